@@ -106,6 +106,12 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
+  check("a journal chunk is stored even if large rows separate it from its invocation", async (fixture) => {
+    const store = await fixture.open();
+    await store.commit([put("journal", "a/000000000", "chunk"), ...bulk("b", 20, 64_000), row("a", {})], 1);
+    assert.equal(new TextDecoder().decode(store.get("journal", "a/000000000")), "chunk");
+  });
+
   check("journal chunks are stored per invocation", async (fixture) => {
     const store = await fixture.open();
     const chunk = (id: string, first: number, value?: string): RowWrite => ({

@@ -38,7 +38,7 @@ import { statementCache } from "./store-file.ts";
 import { markStoreDamaged, prepareStoreFile, type PrepareStoreOptions } from "./store-preparation.ts";
 import { StoreRowReader } from "./store-rows.ts";
 import { SELECT_STORE_SUMMARY, parseStoreSummary, type StoreSummary } from "./store-summary.ts";
-import { StoreThread } from "./store-thread.ts";
+import { STORE_COPY_BYTES_PER_TICK, StoreThread } from "./store-thread.ts";
 import { readStoreRowKey, keyAsBlobSql } from "./stored-key.ts";
 import { BLOOM_FILTERED_TABLES, TableBloomFilters } from "./table-bloom-filters.ts";
 
@@ -46,7 +46,7 @@ const FILE_NAME = "checkpoint.db";
 /** How long a copy waits for queries that are reading an older snapshot, and how often it retries, in milliseconds. */
 const COPY_TIMEOUT_MS = 60_000;
 const COPY_RETRY_MS = 50;
-/** A commit yields to the event loop after sending this many bytes to the store's thread, usually in two blocks. */
+/** A commit yields to the event loop after sending this many bytes of small rows to the store's thread, usually in two blocks. */
 const SLICE_BYTES = 384 * 1024;
 
 export type SqliteStoreOptions = PrepareStoreOptions & {
@@ -366,12 +366,14 @@ export class SqliteStore implements CheckpointStore {
     try {
       // 3. Send the rows in slices, so that this thread can serve callers in between.
       let sentBytes = 0;
+      let rowBytes = 0;
       for (const block of PackedCheckpointWrites.of(writes).blocks()) {
         for (const table of BLOOM_FILTERED_TABLES)
           for (const key of checkpointKeys(block, table)) this.#filters.add(table, key);
         sentBytes += await thread.write(block);
-        if (sentBytes < SLICE_BYTES) continue;
-        sentBytes = 0;
+        rowBytes += block.bytes.length;
+        if (rowBytes < SLICE_BYTES && sentBytes < STORE_COPY_BYTES_PER_TICK) continue;
+        sentBytes = rowBytes = 0;
         await nextTick();
       }
 

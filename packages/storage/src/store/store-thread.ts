@@ -12,6 +12,12 @@ import { startWorker } from "../start-worker.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
 import type { StoreWorkerReply, StoreWorkerRequest, StoreWorkerOptions } from "./store-worker.ts";
 
+/**
+ * The bytes that a commit copies per event loop tick. The ingress admits 1 MiB per tick, and results add to that. A commit that
+ * copied less would fall behind while the store's thread is idle.
+ */
+export const STORE_COPY_BYTES_PER_TICK: number = 2 * 1024 * 1024;
+
 type Waiting = {
   readonly resolve: (reply: StoreWorkerReply) => void;
   readonly reject: (reason: Error) => void;
@@ -56,7 +62,7 @@ export class StoreThread {
 
   /** Sends a copy of the block, because the in-memory tables still read the original. Returns its size in bytes. */
   async write(block: CheckpointBlock): Promise<number> {
-    const copy = await concatWithoutBlocking(checkpointBlockParts(block));
+    const copy = await concatWithoutBlocking(checkpointBlockParts(block), STORE_COPY_BYTES_PER_TICK);
     const { length } = copy;
     this.#post({ kind: "write", block: rebaseWriteBlockOnCopy(block, copy) }, [copy.buffer]);
     return length;

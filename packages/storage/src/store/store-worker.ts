@@ -5,6 +5,7 @@ import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import type { CheckpointBlock } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
+import { freeBytes } from "../free-bytes.ts";
 import { StoreCorruptError, type StoreDamageReport } from "./checkpoint-store.ts";
 import { toCorruptError } from "./store-damage.ts";
 import { StoreWriter } from "./store-writer.ts";
@@ -77,7 +78,9 @@ function main(options: StoreWorkerOptions): void {
   port.on("message", (request: StoreWorkerRequest) => {
     switch (request.kind) {
       case "write":
-        return attempt((open) => open.write(request.block));
+        attempt((open) => open.write(request.block));
+        if (writer?.hasPendingChunks === false) freeBytes(new Uint8Array(request.block.bytes.buffer));
+        return;
       case "commit": {
         attempt((open) => open.commit(request.appliedPosition));
         const reply: StoreWorkerReply = failure ?? { kind: "committed" };
