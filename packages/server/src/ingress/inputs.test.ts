@@ -98,6 +98,19 @@ describe("an input that the schema accepts", () => {
     });
   }
 
+  it("arrives intact if it is large, and its result stays readable", async () => {
+    const texts = [33_000, 65_536, 200_000].map((size) => "".padEnd(size, `${size},`));
+    const echo = (json: string): Promise<HarnessResponse> =>
+      call("/Checks/optional", { json, headers: { "idempotency-key": `large-${json.length}` } });
+    for (const round of ["first", "repeated"]) {
+      const responses = await Promise.all(texts.map(echo));
+      assert.ok(
+        responses.every(({ json }, index) => json === texts[index]),
+        round,
+      );
+    }
+  });
+
   it("is accepted regardless of the JSON Schema that its library generates", async () => {
     assert.equal((await call("/Checks/foreign", { json: "5" })).json, 5);
   });

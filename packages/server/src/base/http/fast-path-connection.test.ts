@@ -128,6 +128,19 @@ describe("a plain connection", () => {
     );
   });
 
+  it("keeps large bodies intact if they share chunks with pipelined requests", async () => {
+    const bodies = [40_000, 90_000, 10, 65_536, 33_000].map((size, index) => `${index}`.repeat(size));
+    const text = bodies.map((body) => plain("/late", body)).join("");
+    for (const size of [35_000, 50_000, text.length]) {
+      const parts = text.match(new RegExp(`.{1,${size}}`, "gs")) ?? [];
+      const responses = await exchange(parts, bodies.length);
+      assert.deepEqual(
+        responses.map(({ body }) => body),
+        bodies,
+      );
+    }
+  });
+
   it("switches to Node's parser at the first request that is not plain, without losing data", async () => {
     const responses = await exchange(
       [plain("/a", "1") + chunked("/b", "two") + plain("/c", "3") + plain("/d")],
