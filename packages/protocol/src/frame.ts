@@ -67,7 +67,7 @@ export type TransportFrame = {
 
 const CHECK_SEED = 0x484f4c44;
 /** The initial allocation for a body that arrives in pieces, so that a header alone cannot cause a 32 MiB allocation. */
-const FIRST_BODY_BYTES = 64 * 1024;
+const FIRST_BODY_BYTES = 256 * 1024;
 const EMPTY = new Uint8Array(0);
 /** Byte fields above this size are sent without copying. For smaller ones, a copy is cheaper than sending another buffer. */
 const COPIED_BYTES_MAX = 16 * 1024;

@@ -15,6 +15,14 @@ import { stripTypeMarkers } from "./value-type-markers.ts";
 
 // -- round trips -----------------------------------------------------------------------------------------------------
 
+test("long values are complete, and do not change when later values are encoded", () => {
+  const values = [2_047, 70_000, 256 * 1024 - 2, 256 * 1024 + 2].flatMap((length) =>
+    ["a", "é", "漢", "😀"].map((character) => "".padEnd(length, character)),
+  );
+  for (const [index, bytes] of values.map((value) => encodeValue(value)).entries())
+    assert.ok(Buffer.from(JSON.stringify(values[index])).equals(bytes), `value ${index}`);
+});
+
 test("JSON is written exactly as JSON.stringify writes it", () => {
   fc.assert(
     fc.property(fc.jsonValue(), (value) => {

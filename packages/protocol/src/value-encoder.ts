@@ -21,6 +21,9 @@ const sharedWriter = /* @__PURE__ */ new ProtobufWriter();
 const textEncoder = new TextEncoder();
 /** Longer strings get their own buffer, because the shared one would have to reserve three bytes per character. */
 const SHARED_TEXT_MAX = 2048;
+/** Strings up to this length are encoded in `scratch`, which is allocated on first use. */
+const SCRATCH_TEXT_MAX = 256 * 1024;
+let scratch: Uint8Array | undefined;
 /** Up to this length, a loop is faster than a call to `TextEncoder`. */
 const SHORT_TEXT_MAX = 64;
 
@@ -35,12 +38,19 @@ export function encodeValue(value: unknown, root = "value"): Uint8Array {
 }
 
 function utf8(text: string): Uint8Array {
-  if (text.length > SHARED_TEXT_MAX) return textEncoder.encode(text);
+  if (text.length > SHARED_TEXT_MAX) return longUtf8(text);
   const ascii = text.length <= SHORT_TEXT_MAX ? asciiBytes(text) : undefined;
   if (ascii !== undefined) return ascii;
   sharedWriter.truncate(0);
   sharedWriter.rawText(text);
   return sharedWriter.finish();
+}
+
+/** `encode` spends most of its time measuring the text. `encodeInto` does not, if it has room for three bytes per character. */
+function longUtf8(text: string): Uint8Array {
+  if (text.length > SCRATCH_TEXT_MAX) return textEncoder.encode(text);
+  scratch ??= new Uint8Array(3 * SCRATCH_TEXT_MAX);
+  return scratch.slice(0, textEncoder.encodeInto(text, scratch).written);
 }
 
 /** Returns undefined if the text contains a character that is not ASCII. */
