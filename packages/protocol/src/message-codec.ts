@@ -46,9 +46,9 @@ export function writeProtocolMessage(writer: ProtobufWriter, message: ProtocolMe
   else writeNotification(writer, message);
 }
 
-/** Decodes a body. Throws only ProtocolError. */
-export function decodeMessage(type: number, body: Uint8Array): ProtocolMessage {
-  sharedReader.open(body);
+/** Decodes a body. Throws only ProtocolError. Byte fields are views into the body, or its slices with `slicesBytes`. */
+export function decodeMessage(type: number, body: Uint8Array, slicesBytes = false): ProtocolMessage {
+  sharedReader.open(body, slicesBytes);
   const message = isCommandType(type)
     ? decodeProtoCommand(sharedReader, type)
     : isNotificationType(type)

@@ -38,9 +38,11 @@ export class ProtobufReader {
   #field = 0;
   #fieldCount = 0;
   #wireType = 0;
+  #slicesBytes = false;
 
-  /** Points the reader at a message. Byte fields that are read are views into `bytes`. */
-  open(bytes: Uint8Array): void {
+  /** Points the reader at a message. Byte fields that are read are views into `bytes`, or its slices with `slicesBytes`. */
+  open(bytes: Uint8Array, slicesBytes = false): void {
+    this.#slicesBytes = slicesBytes;
     this.#bytes = bytes;
     this.#position = 0;
     this.#end = bytes.length;
@@ -105,6 +107,7 @@ export class ProtobufReader {
     if (length === 0) return EMPTY;
     const start = this.#position;
     this.#position = start + length;
+    if (this.#slicesBytes) return this.#bytes.slice(start, start + length);
     return this.#bytes.subarray(start, start + length);
   }
 

@@ -205,7 +205,7 @@ export class SdkNativeConnection {
   #handleFrame(frame: TransportFrame): void {
     if (frame.session === 0) {
       if (frame.type !== FrameType.Ping) return;
-      this.#owedPong = frame.body.slice();
+      this.#owedPong = new Uint8Array(frame.body);
       this.#scheduleWrite();
       return;
     }
@@ -266,7 +266,7 @@ export class SdkNativeConnection {
     };
     this.#sessions.set(number, session);
     try {
-      const start = decodeMessage(frame.type, frame.body.slice());
+      const start = decodeMessage(frame.type, frame.body);
       if (start.type !== MessageType.Start) return;
       const { deployment } = this.#options;
       if (deployment !== undefined && start.deployment !== deployment) {

@@ -198,7 +198,7 @@ export class FetchSession implements SdkSession, HttpExchangeEvents {
       return;
     }
     // Copy the body. Otherwise the journal entry would keep the whole chunk in memory.
-    const body = view.slice();
+    const body = new Uint8Array(view);
     const message = decodeMessage(type, body) as SdkMessage;
     const bytes = MESSAGE_OVERHEAD_BYTES + body.length;
     this.#unconsumed += bytes;

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { EventEmitter } from "node:events";
+import { Socket } from "node:net";
 import { it } from "node:test";
 
 import { decodeMessage, FrameDecoder, FrameWriter, MessageType, type SdkMessage } from "@holdfast/protocol";
@@ -6,29 +8,38 @@ import { decodeMessage, FrameDecoder, FrameWriter, MessageType, type SdkMessage 
 import { fakeConnection } from "./testing/fake-connection.ts";
 import { START } from "./testing/scripted-endpoint.ts";
 
-it("a recorded message retains at most twice its size in memory, regardless of the chunk it arrived in", () => {
-  const { socket, connection } = fakeConnection();
-  const bodies: Uint8Array[] = [];
-  const sizes = [100, 50_000, 200, 150_000, 7];
-  const writer = new FrameWriter();
-  for (const [index, size] of sizes.entries()) {
-    const listener = {
-      onMessage: (_message: SdkMessage, body: Uint8Array) => bodies.push(body),
-      onLost: () => {},
-    };
-    connection.open(START, [], listener, false);
-    const value = new Uint8Array(size).fill(index);
-    writer.appendMessage(index + 1, { type: MessageType.Output, result: { kind: "value", value } });
-  }
-  const bytes = writer.take();
-  for (let at = 0; at < bytes.length; at += 65_536) socket.emit("data", bytes.slice(at, at + 65_536));
-  assert.equal(bodies.length, sizes.length);
-  for (const [index, body] of bodies.entries()) {
-    assert.equal(body.at(-1), index);
-    assert.ok(body.buffer.byteLength <= 2 * body.length, `${body.buffer.byteLength} for ${body.length}`);
-  }
-  connection.close("over");
-});
+for (const [name, toChunk, createSocket] of [
+  ["a plain array", (bytes: Uint8Array<ArrayBuffer>) => bytes, () => new EventEmitter()],
+  // The chunks of a real socket are freed, which must not affect the messages.
+  ["a socket's Buffer", (bytes: Uint8Array<ArrayBuffer>) => Buffer.from(bytes.buffer), () => new Socket()],
+] as const) {
+  it(`a recorded message retains at most twice its size in memory if it arrived in ${name}`, () => {
+    const { socket, connection } = fakeConnection(undefined, createSocket());
+    const bodies: Uint8Array[] = [];
+    const sizes = [100, 50_000, 200, 150_000, 7, 20_000, 60_000];
+    const writer = new FrameWriter();
+    for (const [index, size] of sizes.entries()) {
+      const listener = {
+        onMessage: (_message: SdkMessage, body: Uint8Array) => bodies.push(body),
+        onLost: () => {},
+      };
+      connection.open(START, [], listener, false);
+      const value = new Uint8Array(size).fill(index);
+      writer.appendMessage(index + 1, { type: MessageType.Output, result: { kind: "value", value } });
+    }
+    const bytes = writer.take();
+    const chunks: Uint8Array[] = [];
+    for (let at = 0; at < bytes.length; at += 65_536) chunks.push(toChunk(bytes.slice(at, at + 65_536)));
+    for (const chunk of chunks) socket.emit("data", chunk);
+    assert.equal(chunks.filter(({ length }) => length === 0).length, socket instanceof Socket ? 3 : 0);
+    assert.equal(bodies.length, sizes.length);
+    for (const [index, body] of bodies.entries()) {
+      assert.equal(body.at(-1), index);
+      assert.ok(body.buffer.byteLength <= 2 * body.length, `${body.buffer.byteLength} for ${body.length}`);
+    }
+    connection.close("over");
+  });
+}
 
 it("an SDK that does not announce its limit is suspended early only provisionally, and its limit is estimated", () => {
   const decoder = new FrameDecoder();

@@ -24,8 +24,9 @@ import {
   type StartMessage,
   isFinalAttemptMessage,
 } from "@holdfast/protocol";
+import { FREED_BYTES_MIN } from "@holdfast/storage";
 
-import type { ByteSocket, Clock } from "../../base/index.ts";
+import { freeSocketChunk, type ByteSocket, type Clock } from "../../base/index.ts";
 import { boundedStartMessage, toSessionLoss, type SdkSession, type SessionListener } from "./transport.ts";
 
 const PING_INTERVAL_MS = 10_000;
@@ -89,6 +90,8 @@ type OpenSession = {
   isOver: boolean;
 };
 
+/** V8 keeps an array of up to this length on its heap. A view moves the array off the heap, which costs more than a copy. */
+const HEAP_ARRAY_BYTES_MAX = 64;
 const NO_BODY = new Uint8Array(0);
 const DRAINS = encodeMessage({ type: MessageType.SuspendRequest, drains: true });
 
@@ -275,19 +278,22 @@ export class NativeEndpointLink {
     this.#lastReceivedAt = this.#options.clock.elapsed();
     let frames: readonly TransportFrame[];
     try {
-      frames = this.#decoder.push(chunk);
+      // Views of a plain array are cheaper to create than views of a Buffer.
+      frames = this.#decoder.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
     } catch (error) {
       // The stream is out of sync, so every session on this connection is lost.
       this.#lost(errorMessage(error));
       return;
     }
     for (const frame of frames) this.#dispatch(frame);
+    if (chunk.length >= FREED_BYTES_MIN && !frames.some(({ body }) => retains(body, chunk)))
+      freeSocketChunk(this.#options.socket, chunk);
   }
 
   #dispatch(frame: TransportFrame): void {
     if (frame.session === 0) {
       if (frame.type === FrameType.Ping) {
-        this.#owedPong = frame.body.slice();
+        this.#owedPong = new Uint8Array(frame.body);
         this.#scheduleWrite();
       } else if (frame.type === FrameType.GoAway) {
         this.#options.onGoAway();
@@ -378,7 +384,7 @@ export class NativeEndpointLink {
     let message: SdkMessage;
     const body = ownBytes(frame.body);
     try {
-      message = decodeMessage(frame.type, body) as SdkMessage;
+      message = decodeMessage(frame.type, body, body.length <= HEAP_ARRAY_BYTES_MAX) as SdkMessage;
     } catch (error) {
       this.#violate(session, error);
       return;
@@ -469,8 +475,18 @@ export class NativeEndpointLink {
 
 /**
  * Copies `bytes` if they are a small part of a received chunk. A journal entry would otherwise keep the whole chunk in
- * memory.
+ * memory. The constructor copies every kind of array, whereas the `slice` of a Buffer is a view.
  */
 function ownBytes(bytes: Uint8Array): Uint8Array {
-  return bytes.length * 2 < bytes.buffer.byteLength ? bytes.slice() : bytes;
+  if (bytes.length === 0) return NO_BODY;
+  return isSmallPart(bytes) ? new Uint8Array(bytes) : bytes;
+}
+
+/** True if `ownBytes(body)` is a view of the chunk. */
+function retains(body: Uint8Array, chunk: Uint8Array): boolean {
+  return body.buffer === chunk.buffer && !isSmallPart(body);
+}
+
+function isSmallPart(bytes: Uint8Array): boolean {
+  return bytes.length * 2 < bytes.buffer.byteLength;
 }

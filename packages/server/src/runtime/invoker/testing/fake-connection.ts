@@ -5,10 +5,13 @@ import { VirtualClock } from "../../../base/virtual-clock.ts";
 import { NativeEndpointLink } from "../native-connection.ts";
 
 /** Creates a native transport connection whose socket and clock the test controls. */
-export function fakeConnection(write: (bytes: Uint8Array) => boolean = () => true) {
+export function fakeConnection(
+  write: (bytes: Uint8Array) => boolean = () => true,
+  emitter: EventEmitter = new EventEmitter(),
+) {
   const ignore = (): void => {};
   const clock = new VirtualClock(0);
-  const socket = Object.assign(new EventEmitter(), {
+  const socket = Object.assign(emitter, {
     write,
     setNoDelay: ignore,
     destroySoon: ignore,
