@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { lacksMariadb, MariadbServer, temporaryDirectory } from "@holdfast/testkit";
+import { temporaryDirectory } from "@holdfast/testkit";
+import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
 import { openSharedLog } from "./shared-log-backend.ts";
 import { agreeOnClusterSecret, openMembershipLog } from "./shared-log-setup.ts";

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import { type ServerLog, systemClock } from "../../base/index.ts";
 import { type ClusterAssignment, Membership, pingLeader, toClusterAssignment } from "../../cluster/index.ts";
-import { CopyManager } from "./copy-manager.ts";
+import { CopyReconciler } from "./copy-reconciler.ts";
 import { type Gateway, openGateway } from "./gateway.ts";
 import type { LeaderHintVerifier } from "./leader-hints.ts";
 import type { SupervisorResources } from "./shared-resources.ts";
@@ -24,7 +24,7 @@ export type PartialReplicationDeps = {
 };
 
 export type PartialReplication = {
-  readonly copies: CopyManager;
+  readonly copies: CopyReconciler;
   readonly gateway: Gateway;
   assignment?: ClusterAssignment;
 };
@@ -54,7 +54,7 @@ export async function openPartialReplication(
     replication.assignment = toClusterAssignment(state);
     if (!isDeepStrictEqual(before, [replication.assignment, problem])) deps.onChange();
   };
-  const copies: CopyManager = new CopyManager({ ...common, log, data, membership, partitions, onSync });
+  const copies: CopyReconciler = new CopyReconciler({ ...common, log, data, membership, partitions, onSync });
   opened.defer(() => copies.close());
   const hasProcess = (): boolean => partitions.some(({ isReady, isDraining }) => isReady && !isDraining);
   const gateway = await openGateway(

@@ -8,7 +8,7 @@ import { DirectoryLockedError, requirePartitionData } from "@holdfast/storage/da
 import { systemClock } from "../../base/index.ts";
 import { PartitionPeers } from "../../cluster/index.ts";
 import type { HttpListeners } from "../standalone/http-listeners.ts";
-import type { SiblingProcessMessage } from "../standalone/partition-host.ts";
+import type { SharedLogServerInfo } from "../standalone/partition-host.ts";
 import type { RunningServer, ServerOptions } from "../standalone/running-server.ts";
 import { startServer } from "../standalone/server.ts";
 import type {
@@ -29,13 +29,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   let rest: (() => void) | undefined;
   let status: ServerStatusMessage | undefined;
   const onRest = (listener: () => void): void => void (rest = listener);
-  const notify = (notice: SiblingProcessMessage): void => sendToSupervisor({ kind: "notice", notice });
-  const shared = {
-    siblings: () => status?.siblings ?? new Map(),
-    assignment: () => status?.assignment,
-    tell: notify,
-    onRest,
-  };
+  const shared = sharedLogHooks(() => status, onRest);
   const stopping = Promise.withResolvers<void>();
   const phases: Array<() => void> = [];
   followSupervisor();
@@ -98,6 +92,18 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
     }
   });
   sendToSupervisor({ kind: "loaded" });
+}
+
+function sharedLogHooks(
+  status: () => ServerStatusMessage | undefined,
+  onRest: SharedLogServerInfo["onRest"],
+): Omit<SharedLogServerInfo, "name"> {
+  return {
+    siblings: () => status()?.siblings ?? new Map(),
+    assignment: () => status()?.assignment,
+    tell: (notice) => sendToSupervisor({ kind: "notice", notice }),
+    onRest,
+  };
 }
 
 function exitWith(failure: PartitionExitError): never {

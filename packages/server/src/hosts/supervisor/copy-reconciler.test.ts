@@ -8,12 +8,12 @@ import { seededRandom, temporaryDirectory, until } from "@holdfast/testkit";
 
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { Membership } from "../../cluster/membership.ts";
-import { CopyManager } from "./copy-manager.ts";
+import { CopyReconciler } from "./copy-reconciler.ts";
 
 const SEED = Number(process.env.HOLDFAST_SEED ?? 1);
 const [PARTITIONS, REPLACE_S] = [6, 60];
 
-/** Real managers, membership and directories, with a manual clock and without processes. */
+/** Real reconcilers, membership and directories, with a manual clock and without processes. */
 function createCluster(t, memory = new EntryMemory()) {
   const root = temporaryDirectory(t);
   const servers = new Map();
@@ -55,7 +55,7 @@ function createCluster(t, memory = new EntryMemory()) {
       events.push(kind);
       if (kind === "copy-removed") removing--;
     };
-    const manager = new CopyManager({
+    const reconciler = new CopyReconciler({
       clock,
       name,
       replicas,
@@ -65,14 +65,14 @@ function createCluster(t, memory = new EntryMemory()) {
       log: { write, warn() {} },
       onSync() {},
     });
-    for (const each of await manager.join()) each.add();
-    servers.set(name, { manager, membership, partitions });
+    for (const each of await reconciler.join()) each.add();
+    servers.set(name, { reconciler, membership, partitions });
     return servers.get(name);
   };
   const run = async (seconds) => {
     for (let left = seconds; left > 0; left--) {
       now += 1_000;
-      for (const { manager } of servers.values()) await manager.step();
+      for (const { reconciler } of servers.values()) await reconciler.step();
       if (removing > 0) await until(() => removing === 0, "the removals", { pauseMs: 1 });
     }
   };
@@ -135,9 +135,9 @@ it("a stopping last holder waits until another server has the partition", async 
   servers.get(last).partitions[0].isLeading = true;
   const leaving = servers
     .get(last)
-    .manager.leave()
+    .reconciler.leave()
     .then(() => holdersOf(0).length);
-  await servers.get(last).manager.step();
+  await servers.get(last).reconciler.step();
   assert.equal(await Promise.race([leaving, new Promise((resolve) => setTimeout(resolve, 50))]), undefined);
   await run(3);
   assert.equal(await leaving, 2);
@@ -165,7 +165,7 @@ for (const [reason, names, blocked, cleared] of [
 it("a surplus copy stays if its replacement has just died", async (t) => {
   const { servers, events, start, run, settle } = createCluster(t);
   await settle("ab");
-  await (await start("c")).manager.step();
+  await (await start("c")).reconciler.step();
   servers.delete("c");
   await run(2 * REPLACE_S);
   assert.deepEqual(events, []);
@@ -214,17 +214,17 @@ it("a server on a copy of the backend ignores the original's leaders, and loads 
   const copy = createCluster(t);
   const restore = () => Object.assign(copy.memory, structuredClone(original.memory));
   restore();
-  const { manager } = await copy.start("x");
+  const { reconciler } = await copy.start("x");
   for (let second = 0; second < 20; second++) {
     if (second === 2) await original.run(20).then(restore);
     await copy.run(1);
     assert.deepEqual(
-      manager.leaderHints(0).filter(({ name }) => name !== "leader of x"),
+      reconciler.leaderHints(0).filter(({ name }) => name !== "leader of x"),
       [],
     );
   }
   assert.equal(copy.copies(), "111111");
-  assert.equal(original.servers.get("a").manager.leaderHints(0).length, 2);
+  assert.equal(original.servers.get("a").reconciler.leaderHints(0).length, 2);
 });
 
 it("the highest number of replicas wins", async (t) => {

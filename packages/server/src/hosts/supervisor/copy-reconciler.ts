@@ -28,7 +28,7 @@ const DRAIN_MS = 10 * MINUTE;
 /** How long a stopping server waits for its last heartbeat, and for other servers to load what only it holds. */
 const [LEAVE_MS, SUCCESSOR_MS] = [1_000, 10_000];
 
-export type CopyManagerDeps = {
+export type CopyReconcilerDeps = {
   readonly clock: Pick<Clock, "elapsed">;
   readonly log: ServerLog;
   readonly name: string;
@@ -43,17 +43,17 @@ export type CopyManagerDeps = {
 /** The `Clock.elapsed` times at which a copy became surplus, and at which its connections had ended. */
 type Removal = { readonly since: number; drainedAt?: number; finishing?: Promise<void> };
 
-export class CopyManager {
+export class CopyReconciler {
   /** The reason why the membership log is unreachable. */
   problem: string | undefined;
-  readonly #deps: CopyManagerDeps;
+  readonly #deps: CopyReconcilerDeps;
   readonly #removals = new Map<number, Removal>();
   #joinedAt = 0;
   #cooldownUntil = 0;
   #phase: "running" | "leaving" | "closed" = "running";
   #wake = Promise.withResolvers<void>();
 
-  constructor(deps: CopyManagerDeps) {
+  constructor(deps: CopyReconcilerDeps) {
     this.#deps = deps;
   }
 
@@ -73,7 +73,7 @@ export class CopyManager {
     );
   }
 
-  /** Calls `step` until the manager is closed. */
+  /** Calls `step` until the reconciler is closed. */
   async run(): Promise<void> {
     while (this.#phase !== "closed") {
       const wake = (this.#wake = Promise.withResolvers());
