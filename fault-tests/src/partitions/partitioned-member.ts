@@ -1,18 +1,33 @@
 /** A cluster server with several partitions, and the clients that connect to it. */
-import { readFileSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
 
-import { EngineProcess, isRunning, killProcess, until, type EngineOptions } from "@holdfast/testkit";
+import type { ClusterInfo, ClusterPartitionInfo } from "@holdfast/protocol";
+import {
+  EngineProcess,
+  isRunning,
+  killProcess,
+  spawnEngine,
+  until,
+  type EngineOptions,
+  type HoldfastProcess,
+} from "@holdfast/testkit";
 
 import type { Acknowledgements } from "../workload/acknowledgements.ts";
+import { get } from "../workload/http.ts";
 import type { Load } from "../workload/load.ts";
 import type { Testbed } from "../workload/testbed.ts";
 
 export const PARTITIONS = 6;
+/** The default number of copies of each partition. */
+export const REPLICAS = 2;
 const SETTINGS = {
   "partitions.count": PARTITIONS,
   "checkpoint.interval": 2_000,
+  "cluster.replaceAfter": "10s",
 };
 const LOAD = { clients: 3, pauseMsMax: 300, relayShare: 0.4 };
+const ASK_MS_MAX = 5_000;
 export const WAIT_OPTIONS = { msMax: 180_000 };
 export const POLL = { msMax: 180_000, pauseMs: 200 };
 
@@ -26,15 +41,16 @@ export type MemberOptions = {
   readonly takeOverMs: number;
 };
 
+type PartitionEvent = { readonly kind: string; readonly partition: number; readonly pid?: number };
+
 export class PartitionedMember implements AsyncDisposable {
   readonly name: string;
   readonly #options: MemberOptions;
-  readonly #engines: EngineProcess[] = [];
-  /** The process of each partition. */
-  #pids: number[] = [];
+  readonly #processes: HoldfastProcess[] = [];
+  #engine: EngineProcess | undefined;
   #load: Load | undefined;
-  #isFrozen = false;
-  #restartsAtFault = 0;
+  /** The process that the last fault of a single partition hit, and the event counts at that time. */
+  #fault: { readonly pid: number; readonly recoveries: number; readonly otherExits: number } | undefined;
 
   constructor(options: MemberOptions) {
     this.name = options.name;
@@ -42,13 +58,18 @@ export class PartitionedMember implements AsyncDisposable {
   }
 
   get engine(): EngineProcess {
-    const engine = this.#engines.at(-1);
-    if (engine === undefined) throw new Error(`${this.name} has not been started`);
-    return engine;
+    if (this.#engine === undefined) throw new Error(`${this.name} has not been started`);
+    return this.#engine;
+  }
+
+  get #process(): HoldfastProcess {
+    const process = this.#processes.at(-1);
+    if (process === undefined) throw new Error(`${this.name} has not been started`);
+    return process;
   }
 
   get output(): string {
-    return this.#engines.map(({ output }) => output).join("\n--- next process ---\n");
+    return this.#processes.map(({ output }) => output).join("\n--- next process ---\n");
   }
 
   get isBusy(): boolean {
@@ -60,7 +81,34 @@ export class PartitionedMember implements AsyncDisposable {
     return name?.startsWith(`${this.name}-`) === true;
   }
 
+  hasCopy(partition: number): boolean {
+    return existsSync(join(this.#options.data, "partitions-0", String(partition)));
+  }
+
+  /** Returns the log entries of one kind since the last start. */
+  events(kind: string): readonly PartitionEvent[] {
+    const lines = this.#process.output.split("\n").slice(0, -1);
+    return lines
+      .filter((line) => line.includes(`"kind":"${kind}"`))
+      .map((line) => JSON.parse(line) as PartitionEvent);
+  }
+
+  /** Returns an empty list while the leader of partition 0 is changing. */
+  async partitions(): Promise<readonly ClusterPartitionInfo[]> {
+    try {
+      const { text } = await get(`${this.engine.adminUrl}/cluster`, AbortSignal.timeout(ASK_MS_MAX));
+      return (JSON.parse(text) as ClusterInfo).partitions ?? [];
+    } catch {
+      return [];
+    }
+  }
+
   async start(): Promise<void> {
+    this.spawn();
+    await this.whenReady();
+  }
+
+  spawn(): void {
     const { data, storage, takeOverMs } = this.#options;
     const settings = {
       ...SETTINGS,
@@ -68,8 +116,11 @@ export class PartitionedMember implements AsyncDisposable {
       "cluster.takeOverAfter": `${takeOverMs}ms`,
       ...storage.settings,
     };
-    this.#engines.push(await EngineProcess.start({ ...storage, data, settings }));
-    this.#pids = [...this.engine.partitionPids];
+    this.#processes.push(spawnEngine({ ...storage, data, settings }));
+  }
+
+  async whenReady(): Promise<void> {
+    this.#engine = await EngineProcess.whenReady(this.#process);
   }
 
   beginLoad(acknowledgements: Acknowledgements = this.#options.testbed.acknowledgements): void {
@@ -94,13 +145,13 @@ export class PartitionedMember implements AsyncDisposable {
 
   /** Signals the process of one partition, or the supervisor and all of its processes. */
   signal(signal: NodeJS.Signals, partition?: number): void {
-    const pids =
-      partition === undefined
-        ? [this.engine.pid, ...this.#children()]
-        : this.#pids.slice(partition, partition + 1);
-    this.#isFrozen = signal === "SIGSTOP";
-    if (signal !== "SIGCONT") this.#restartsAtFault = this.#restarts();
-    for (const pid of pids) killProcess(pid, signal);
+    if (partition === undefined) return this.#process.signalAll(signal);
+    if (signal !== "SIGCONT") {
+      const pid = this.events("partition-spawned").findLast((event) => event.partition === partition)?.pid;
+      if (pid === undefined) throw new Error(`${this.name} has no process for partition ${partition}`);
+      this.#fault = { pid, recoveries: this.#recoveries(partition), otherExits: this.#otherExits(partition) };
+    }
+    if (this.#fault !== undefined) killProcess(this.#fault.pid, signal);
   }
 
   /** Kills the process of a partition, and waits until its replacement is ready. */
@@ -112,38 +163,38 @@ export class PartitionedMember implements AsyncDisposable {
   /** Ends a freeze. If it has lasted too long, the supervisor has killed the process. */
   async resume(partition?: number): Promise<void> {
     this.signal("SIGCONT", partition);
-    if (partition !== undefined && !this.#pids.slice(partition, partition + 1).every(isRunning))
+    if (partition !== undefined && this.#fault !== undefined && !isRunning(this.#fault.pid))
       await this.#awaitReplacement(partition);
   }
 
-  #children(): readonly number[] {
-    const { pid } = this.engine;
-    return (readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? []).map(Number);
+  /** A surplus copy can be removed instead of restarted. */
+  #recoveries(partition: number): number {
+    const events = [...this.events("partition-restarted"), ...this.events("copy-removed")];
+    return events.filter((event) => event.partition === partition).length;
   }
 
-  #restarts(): number {
-    return this.engine.output.split("partition-restarted").length;
+  #otherExits(partition: number): number {
+    return this.events("partition-stopped").filter((event) => event.partition !== partition).length;
   }
 
   async #awaitReplacement(partition: number): Promise<void> {
-    const isReplaced = (): boolean => this.#restarts() > this.#restartsAtFault;
-    await until(isReplaced, `partition ${partition} of ${this.name} to restart`, WAIT_OPTIONS);
-    const [fresh, ...more] = this.#children().filter((child) => !this.#pids.includes(child));
-    if (fresh === undefined || more.length > 0) throw new Error(`Another process of ${this.name} has exited`);
-    this.#pids[partition] = fresh;
+    const { recoveries = 0, otherExits = 0 } = this.#fault ?? {};
+    const isReplaced = (): boolean => this.#recoveries(partition) > recoveries;
+    await until(isReplaced, `partition ${partition} of ${this.name} to restart`, POLL);
+    if (this.#otherExits(partition) > otherExits)
+      throw new Error(`Another process of ${this.name} has exited`);
   }
 
   async kill({ losesDisk }: { readonly losesDisk: boolean }): Promise<void> {
-    this.signal("SIGKILL");
-    await this.engine.exited;
+    // The supervisor must not see its processes exit, which it would not if the machine failed.
+    this.#process.signal("SIGSTOP");
+    await this.#process.kill();
     await this.abortLoad();
     if (losesDisk) rmSync(this.#options.data, { recursive: true, maxRetries: 10 });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // A frozen process would not notice that its supervisor has exited.
-    if (this.#isFrozen) this.signal("SIGCONT");
-    await this.#engines.at(-1)?.kill();
+    await this.#processes.at(-1)?.kill();
     await this.abortLoad();
   }
 }

@@ -8,16 +8,16 @@ import { fileURLToPath } from "node:url";
 import { seededRandom, until } from "@holdfast/testkit";
 
 import { byLength, vacuous, type Finding, type RunContext } from "../experiment.ts";
-import { get } from "../workload/http.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
 import { Testbed } from "../workload/testbed.ts";
+import { killMoveSource, killMoveTarget, loseAllHolders, untilReplicated } from "./copy-faults.ts";
 import type { DatabaseName, Databases } from "./databases.ts";
-import { PartitionedMember, PARTITIONS, WAIT_OPTIONS, POLL } from "./partitioned-member.ts";
+import { PartitionedMember, PARTITIONS, REPLICAS, WAIT_OPTIONS, POLL } from "./partitioned-member.ts";
 import { SharedStorage } from "./shared-storage.ts";
 import { restoreDatabase, runCopy, type Installation } from "./snapshot-faults.ts";
 
 const PROGRAM = fileURLToPath(new URL("./handler-program.ts", import.meta.url));
-/** The faults repeat in this order. The first nine include every kind, and the others restart no server. */
+/** The faults repeat in this order. The first twelve include every kind, and the others restart no server. */
 const FAULTS = [
   "a leader was killed",
   "a leader was frozen",
@@ -25,6 +25,9 @@ const FAULTS = [
   "a follower was killed",
   "a server was frozen",
   "a follower was frozen",
+  "all holders of a partition lost their disks",
+  "the source of a move was killed",
+  "the target of a move was killed",
   "a copy of the database was running",
   "the database was restored",
   "a server lost its disk",
@@ -41,9 +44,6 @@ const PROCESS_ROUNDS = FAULTS.indexOf("a copy of the database was running");
 const CHECKPOINT_ENTRIES = 100;
 const SETTLE_EVERY = 10;
 const FREEZE_MS_MAX = 1_500;
-const ASK_MS_MAX = 5_000;
-
-type Partition = { readonly servers: ReadonlyArray<{ readonly name: string; readonly unfit?: string }> };
 
 export async function runRounds(scope: RunContext, databases: Databases): Promise<Finding> {
   const { directory, random, say } = scope;
@@ -67,7 +67,8 @@ export async function runRounds(scope: RunContext, databases: Databases): Promis
     );
   const members = [member("s1"), member("s2"), member("s3")] as const;
   const copy = member("copy", "snapshot");
-  const cluster = new Cluster({ members, copy, storage, testbed }, randomOfFaults);
+  const spare = member("spare");
+  const cluster = new Cluster({ members, copy, spare, storage, testbed }, randomOfFaults);
   const { verifier, acknowledgements } = testbed;
   let round = 0;
   try {
@@ -88,7 +89,8 @@ export async function runRounds(scope: RunContext, databases: Databases): Promis
   }
   if (verifier.violations.length > 0) {
     const outputs = mkdtempSync(join(tmpdir(), "holdfast-partitions-"));
-    for (const { name, output } of [...members, copy]) writeFileSync(join(outputs, `${name}.log`), output);
+    for (const { name, output } of [...members, copy, spare])
+      writeFileSync(join(outputs, `${name}.log`), output);
     say(`The server logs are in ${outputs}`);
   }
   const moves = members.reduce((sum, { output }) => sum + output.split('"rebalancing"').length - 1, 0);
@@ -141,15 +143,19 @@ class Cluster {
   /** The next round does not wait for the leaders to be rebalanced, so faults also hit handovers. */
   async round(fault: (typeof FAULTS)[number]): Promise<void> {
     const partition = between(this.#random, 0, PARTITIONS - 1);
-    const leader = await this.#leaderOf(partition, this.#members);
+    const [leader, follower] = await this.#copiesOf(partition);
     const others = this.#members.filter((member) => member !== leader);
-    const follower = others[between(this.#random, 0, others.length - 1)] ?? leader;
     await until(() => this.#members.some(({ isBusy }) => isBusy), "a request to be in flight", {
       ...WAIT_OPTIONS,
       pauseMs: 1,
     });
     if (fault === "a leader was killed") await leader.killPartition(partition);
     else if (fault === "a follower was killed") await follower.killPartition(partition);
+    else if (fault === "all holders of a partition lost their disks")
+      await loseAllHolders(this.#installation, partition);
+    else if (fault === "the source of a move was killed") await killMoveSource(this.#installation);
+    else if (fault === "the target of a move was killed")
+      await killMoveTarget(this.#installation, this.#random);
     else if (fault === "a copy of the database was running") await runCopy(this.#installation);
     else if (fault === "the database was restored") await restoreDatabase(this.#installation);
     else if (fault === "a server was killed" || fault === "a server lost its disk") {
@@ -164,7 +170,7 @@ class Cluster {
       const frozen = fault === "a leader was frozen" ? partition : undefined;
       leader.signal("SIGSTOP", frozen);
       // The old leader resumes only when another server has replaced it and is serving callers.
-      await this.#leaderOf(partition, others);
+      await this.#untilLedBy(partition, others);
       await Promise.any(others.map((member) => member.responds()));
       await leader.resume(frozen);
     }
@@ -174,45 +180,48 @@ class Cluster {
     await this.#testbed.verifier.checkAccepted(this.#any().engine.ingressUrl);
   }
 
-  /** Waits under load until the leaders are evenly spread. Then pauses the load, and waits for all invocations. */
+  /** Waits under load until the leaders and copies are evenly spread. Then pauses the load, and waits for all invocations. */
   async settle(): Promise<void> {
+    await untilReplicated(this.#members);
     const isSettled = async (): Promise<boolean> => {
-      const partitions = await this.#partitions(this.#any());
+      const partitions = await this.#any().partitions();
       // An unfit server gets no partitions for several minutes.
       if (partitions.some(({ servers }) => servers.some(({ unfit }) => unfit !== undefined))) return true;
       const isEven = this.#members.every(
         (member) =>
           partitions.filter(({ servers }) => member.hasName(servers[0]?.name)).length ===
-          PARTITIONS / this.#members.length,
+            PARTITIONS / this.#members.length &&
+          partitions.filter(({ id }) => member.hasCopy(id)).length ===
+            (PARTITIONS * REPLICAS) / this.#members.length,
       );
       if (isEven) this.evenSpreads += 1;
       return isEven;
     };
-    await until(isSettled, "the leaders to be evenly spread", POLL);
+    await until(isSettled, "the leaders and copies to be evenly spread", POLL);
     await Promise.all(this.#members.map((member) => member.endLoad()));
     await this.#testbed.verifier.settle(this.#any().engine.ingressUrl);
     for (const member of this.#members) member.beginLoad();
   }
 
-  /** Waits until one of `members` leads the partition. Only those members are asked. */
-  async #leaderOf(partition: number, members: readonly PartitionedMember[]): Promise<PartitionedMember> {
-    let leader: PartitionedMember | undefined;
-    const isLed = async (): Promise<boolean> => {
-      const name = (await this.#partitions(members[0] ?? this.#any()))[partition]?.servers[0]?.name;
-      leader = members.find((member) => member.hasName(name));
-      return leader !== undefined;
+  /** Waits until the partition has a leader and an assigned follower, and returns them. */
+  #copiesOf(partition: number): Promise<readonly [PartitionedMember, PartitionedMember]> {
+    const find = async (): Promise<readonly [PartitionedMember, PartitionedMember] | undefined> => {
+      const { servers = [], holders = [] } = (await this.#members[0].partitions())[partition] ?? {};
+      const [leader, follower] = servers
+        .filter(({ name, role }) => role === "leading" || holders.includes(name))
+        .map(({ name }) => this.#members.find((member) => member.hasName(name)));
+      return leader && follower && [leader, follower];
     };
-    await until(isLed, `a leader of partition ${partition}`, POLL);
-    return leader as PartitionedMember;
+    return until(find, `a leader and a follower of partition ${partition}`, POLL);
   }
 
-  async #partitions({ engine }: PartitionedMember): Promise<readonly Partition[]> {
-    try {
-      const { text } = await get(`${engine.adminUrl}/cluster`, AbortSignal.timeout(ASK_MS_MAX));
-      return (JSON.parse(text) as { readonly partitions?: readonly Partition[] }).partitions ?? [];
-    } catch {
-      return []; // The leader of partition 0 is changing.
-    }
+  /** Waits until one of `members` leads the partition. Only those members are asked. */
+  async #untilLedBy(partition: number, members: readonly PartitionedMember[]): Promise<void> {
+    const isLed = async (): Promise<boolean> => {
+      const name = (await members[0]?.partitions())?.[partition]?.servers[0]?.name;
+      return members.some((member) => member.hasName(name));
+    };
+    await until(isLed, `a leader of partition ${partition}`, POLL);
   }
 
   async #allRespond(): Promise<void> {

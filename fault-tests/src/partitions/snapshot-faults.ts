@@ -16,6 +16,8 @@ export type Installation = {
   readonly members: readonly [PartitionedMember, ...PartitionedMember[]];
   /** The server for the snapshot. It runs only during `runCopy`. */
   readonly copy: PartitionedMember;
+  /** A fourth server for the live database. It joins only to make copies of partitions move. */
+  readonly spare: PartitionedMember;
   readonly storage: SharedStorage;
   readonly testbed: Testbed;
 };

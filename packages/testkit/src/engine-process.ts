@@ -39,7 +39,14 @@ export class EngineProcess implements AsyncDisposable {
   /** Starts a server and resolves once it accepts requests. Rejects with `EngineStartError` if it exits first. */
   static async start(options: EngineOptions): Promise<EngineProcess> {
     const startedAt = performance.now();
-    const child = spawnEngine(options);
+    return await EngineProcess.whenReady(spawnEngine(options), startedAt);
+  }
+
+  /** Like `start`, for a process from `spawnEngine`, which the caller can observe or kill while it starts. */
+  static async whenReady(
+    child: HoldfastProcess,
+    startedAt: number = performance.now(),
+  ): Promise<EngineProcess> {
     try {
       const ready = (await child.event("ready")) as Ready;
       return new EngineProcess(child, ready, performance.now() - startedAt);
