@@ -67,8 +67,25 @@ export const AREAS: readonly Area[] = [
   {
     name: "cluster-faults",
     minutes: 10,
-    paths: ["fault-tests/src/cluster.", "fault-tests/src/partitions"],
+    paths: ["fault-tests/src/cluster."],
     dependsOn: ["packages/log-", "packages/storage/src/shared/", `${SERVER}cluster/`],
+  },
+  {
+    name: "partition-faults",
+    minutes: 10,
+    paths: ["fault-tests/src/partitions"],
+    dependsOn: [
+      "packages/log-",
+      "packages/storage/src/shared/",
+      `${SERVER}cluster/`,
+      `${SERVER}hosts/supervisor/`,
+    ],
+  },
+  {
+    name: "partial-replication",
+    minutes: 4,
+    paths: ["packages/cli/src/cluster.replicas."],
+    dependsOn: [`${SERVER}cluster/`, `${SERVER}hosts/supervisor/`],
   },
   {
     name: "log-repair",

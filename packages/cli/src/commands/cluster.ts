@@ -15,7 +15,8 @@ import type { CliOutput } from "../output/output.ts";
 export const list: CliCommand = defineCommand({
   description:
     "You can query any server in the cluster. BEHIND is the number of shared log entries that a server had not read at its last " +
-    "report. Servers report every second. A server that has not reported for five seconds is not listed.",
+    "report. Servers report every second. A server that has not reported for five seconds is not listed as a follower. " +
+    "With partitions, COPIES shows the running and the assigned copies.",
   options: connectFlags,
   examples: [
     { line: "holdfast cluster list", help: "show the leader and its followers" },
@@ -27,7 +28,7 @@ export const list: CliCommand = defineCommand({
   async run({ out, admin }) {
     const info = await admin.cluster();
     out.result(info, () =>
-      info.partitions === undefined ? showCluster(info, out) : showPartitions(info.partitions, out),
+      info.partitions === undefined ? showCluster(info, out) : showPartitions(info.partitions, info, out),
     );
   },
 });
@@ -36,12 +37,21 @@ function formatVersion({ version, build }: ClusterServerInfo): string {
   return build === undefined ? version : `${version}+${build}`;
 }
 
-function showPartitions(partitions: readonly ClusterPartitionInfo[], out: CliOutput): void {
+function showPartitions(
+  partitions: readonly ClusterPartitionInfo[],
+  { members = [] }: ClusterInfo,
+  out: CliOutput,
+): void {
   out.list(partitions, [
     ["PARTITION", ({ id }) => id, "right"],
     ["LEADER", ({ servers }) => servers[0]?.name ?? { text: "unavailable", style: "red" }],
     ["EPOCH", ({ epoch }) => epoch ?? "", "right"],
     ["ENTRIES", ({ position }) => position ?? "", "right"],
+    [
+      "COPIES",
+      ({ servers, holders = servers }) => (servers.length === 0 ? "" : `${servers.length}/${holders.length}`),
+      "right",
+    ],
     [
       "FOLLOWERS (BEHIND)",
       ({ servers }) =>
@@ -52,20 +62,30 @@ function showPartitions(partitions: readonly ClusterPartitionInfo[], out: CliOut
     ],
   ]);
   const byName = new Map(partitions.flatMap(({ servers }) => servers).map((server) => [server.name, server]));
+  const statuses = new Map(members.map(({ name, status }) => [name, status]));
+  const rows = [...new Set([...byName.keys(), ...statuses.keys()])].map((name) => ({
+    name,
+    server: byName.get(name),
+    held: partitions.filter(({ servers }) => servers.some((each) => each.name === name)),
+  }));
   out.print();
-  out.list(
-    [...byName.values()],
-    [
-      ["SERVER", ({ name }) => name],
-      ["VERSION", formatVersion],
-    ],
-  );
-  for (const { id, servers } of partitions) {
-    for (const { name, unfit } of servers)
-      if (unfit !== undefined) out.note(escapeLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
-    if (servers.length === 1)
-      out.note(`Partition ${id} has no followers. No server can take over if its leader fails.`);
-  }
+  out.list(rows, [
+    ["SERVER", ({ name }) => name],
+    ["VERSION", ({ server }) => (server === undefined ? "" : formatVersion(server))],
+    ["STATUS", ({ name }) => (statuses.get(name) === "down" ? { text: "down", style: "red" } : "up")],
+    ["PARTITIONS", ({ held }) => held.map(({ id }) => id).join(", ") || "none"],
+  ]);
+  for (const partition of partitions) showPartitionNotes(partition, out);
+}
+
+function showPartitionNotes({ id, servers, holders = [] }: ClusterPartitionInfo, out: CliOutput): void {
+  for (const { name, unfit } of servers)
+    if (unfit !== undefined) out.note(escapeLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
+  const missing = holders.filter((holder) => !servers.some(({ name }) => name === holder));
+  if (missing.length > 0)
+    out.note(escapeLine(`Partition ${id} is waiting for its copy on ${missing.join(", ")}.`));
+  if (servers.length === 1)
+    out.note(`Partition ${id} has no followers. No server can take over immediately if its leader fails.`);
 }
 
 function showCluster({ servers, epoch, position, checkpointPosition }: ClusterInfo, out: CliOutput): void {

@@ -639,7 +639,8 @@ async function handOver(transport: ClientTransport): Promise<ClusterInfo> {
   const hasMoved = (now: ClusterInfo): boolean =>
     now.epoch > before.epoch && own.every(({ id, epoch = 0 }) => (now.partitions?.[id]?.epoch ?? 0) > epoch);
   if (hasMoved(await pollCluster(transport, LEAD_MS_MAX, hasMoved))) {
-    const hasAllServers = (now: ClusterInfo): boolean => now.servers.length >= before.servers.length;
+    const hasAllServers = (now: ClusterInfo): boolean =>
+      now.servers.length >= Math.min(before.servers.length, now.replicas ?? Infinity);
     return pollCluster(transport, FOLLOW_MS_MAX, hasAllServers);
   }
   throw new HoldfastClientError("The leader did not change within one minute of the handover request", {

@@ -76,15 +76,17 @@ describe("the servers of a cluster", options, () => {
         behind: index === 0 ? 0 : 2,
       }));
     const partitions = [servers("a", "b"), servers("b", "a", "c"), servers("a"), servers()].map(
-      (each, id) => ({ id, servers: each }),
+      (each, id) => ({ id, servers: each, holders: ["a", "b", "d"] }),
     );
+    const members = ["a", "b", "c", "d", "e"].map((name) => ({ name, status: name === "d" ? "down" : "up" }));
     const page = await harness.open("/health", TOKENS["vera:viewer"]);
     await page.route("**/cluster", (route) =>
-      route.fulfill({ json: { ...info, servers: partitions[0].servers, partitions } }),
+      route.fulfill({ json: { ...info, servers: partitions[0].servers, partitions, members } }),
     );
     t.after(() => page.unroute("**/cluster"));
     await page.getByText("The leader of partition 3 did not respond.").waitFor();
     await page.getByText("Partition 2 has no followers").waitFor();
+    await page.getByText("Partition 0 has only 2 of 3 copies.").waitFor();
     const rows = await page.locator(".servers li").allInnerTexts();
     assert.deepEqual(
       rows.map((text) => text.replace(info.servers[0].version, "").replaceAll(/\s+/g, " ").trim()),
@@ -92,6 +94,8 @@ describe("the servers of a cluster", options, () => {
         "a Leads partitions 0, 2 Follows partition 1 (2 entries behind)",
         "b Leads partition 1 Follows partition 0 (2 entries behind)",
         "c Leads no partitions Follows partition 1 (2 entries behind)",
+        "d Down",
+        "e Runs no partitions",
       ],
     );
   });

@@ -15,13 +15,15 @@ type ServersProps = {
 };
 
 export function ClusterServersPanel({ cluster, now, onDone }: ServersProps): JSX.Element {
-  const { servers, partitions } = cluster;
+  const { servers, partitions, members = [] } = cluster;
   const all = [servers, ...(partitions ?? []).map((each) => each.servers)].flat();
   const distinct = [...new Map(all.map((server) => [server.name, server])).values()];
+  const withoutCopies = members.filter(({ name }) => !all.some((server) => server.name === name));
+  const count = distinct.length + withoutCopies.length;
   return (
     <>
       <h2>
-        Servers <span>{distinct.length}</span>
+        Servers <span>{count}</span>
       </h2>
       <ul class="lines servers">
         {distinct.map((server) => (
@@ -33,17 +35,26 @@ export function ClusterServersPanel({ cluster, now, onDone }: ServersProps): JSX
             )}
           </li>
         ))}
+        {withoutCopies.map(({ name, status }) => (
+          <li key={name}>
+            <strong>
+              <SafeText>{name}</SafeText>
+            </strong>
+            <span>
+              {status === "down" && <StatusIcon mark="fail" />}{" "}
+              {status === "down" ? "Down" : "Runs no partitions"}
+            </span>
+          </li>
+        ))}
       </ul>
-      {partitions?.map(({ id, servers: { length } }) =>
-        length === 0 || (length === 1 && distinct.length > 1) ? (
-          <p class="lead" key={id}>
-            <StatusIcon mark="fail" />{" "}
-            {length === 0
-              ? `The leader of partition ${id} did not respond.`
-              : `Partition ${id} has no followers, so no server can take over if its leader fails.`}
+      {partitions?.map((partition) => {
+        const warning = partitionWarning(partition, distinct.length);
+        return warning === undefined ? null : (
+          <p class="lead" key={partition.id}>
+            <StatusIcon mark="fail" /> {warning}
           </p>
-        ) : null,
-      )}
+        );
+      })}
       {distinct.length === 1 ? (
         <p class="lead">
           <StatusIcon mark="fail" /> There are no followers, so no server can take over if this one fails.
@@ -53,6 +64,20 @@ export function ClusterServersPanel({ cluster, now, onDone }: ServersProps): JSX
       )}
     </>
   );
+}
+
+function partitionWarning(
+  { id, servers, holders = [] }: ClusterPartitionInfo,
+  serverCount: number,
+): string | undefined {
+  if (servers.length === 0) return `The leader of partition ${id} did not respond.`;
+  // The panel has one warning for a server that is alone.
+  if (serverCount === 1) return undefined;
+  if (servers.length === 1)
+    return `Partition ${id} has no followers, so no server can take over immediately if its leader fails.`;
+  return servers.length < holders.length
+    ? `Partition ${id} has only ${servers.length} of ${holders.length} copies.`
+    : undefined;
 }
 
 /** Omits the address, because a server has a different one for each partition. */

@@ -52,3 +52,4 @@ export {
   toClusterAssignment,
 } from "./copy-rules.ts";
 export { type CopyStatus, type LeaderHint, type MemberReport, Membership } from "./membership.ts";
+export { UnderReplicationWatch } from "./under-replication.ts";

@@ -32,8 +32,9 @@ const cluster = {
   },
   holdfast_cluster_servers: {
     kind: "gauge",
-    meaning: "Number of servers, including the leader. Reported only by the leader",
-    advice: "If the value is 1, no server can take over when the leader fails",
+    meaning:
+      "Number of servers with a running copy of the partition, including the leader. Reported only by the leader",
+    advice: "If the value is 1, no server can take over immediately when the leader fails",
   },
   holdfast_cluster_behind_entries: {
     kind: "gauge",
@@ -55,7 +56,7 @@ const partitions = {
     meaning:
       "1 if the partition responded to the scrape, and 0 otherwise. Reported only with several partitions",
     advice:
-      "With several partitions, every metric has the label `partition`. The metrics of a partition that does not respond are omitted",
+      "With several partitions, every metric has the label `partition`. The metrics of a partition that does not respond are omitted. A server in a cluster reports only the partitions that it holds",
   },
   holdfast_partition_outbox_messages: {
     kind: "gauge",

@@ -59,6 +59,7 @@ import {
   type StandbyOptions,
   startFollowerReports,
   toLogWriterId,
+  UnderReplicationWatch,
   unreachableLeaderText,
   verifyCheckpoint,
 } from "../../cluster/index.ts";
@@ -112,6 +113,8 @@ export abstract class ClusterReplica implements ClusterAdmin {
   #isServing = false;
   /** Belongs to this server's most recent term as the leader. */
   #repair: LogRepair | undefined;
+  /** Set while this server is the leader. */
+  #underReplication: UnderReplicationWatch | undefined;
   /** The current leader if this server cannot reach it, and otherwise undefined. */
   #unreachableLeader: ClusterNode | undefined;
   /** Undefined once the warning about `#unreachableLeader` has been logged. */
@@ -321,9 +324,11 @@ export abstract class ClusterReplica implements ClusterAdmin {
         if (end.disposed) throw new HoldfastError("not-leader");
         end.defer(this.#keepCheckpoints(engine, log));
         this.#isServing = true;
+        this.#underReplication = new UnderReplicationWatch(systemClock);
       },
       stopServing: () => {
         this.#isServing = false;
+        this.#underReplication = undefined;
         hooks.stopServing();
         this.roster.forget();
       },
@@ -400,9 +405,12 @@ export abstract class ClusterReplica implements ClusterAdmin {
   problems(): readonly ServerProblem[] {
     const { name } = this.#parts.node;
     const ineligibility = this.#eligibility.whyIneligible();
+    const holders = this.partition?.assignment?.holders[this.partition.number] ?? [];
+    const running = [name, ...this.roster.present.map((follower) => follower.name)];
     return [
       ...(ineligibility === undefined ? [] : [ineligibleLeaderProblem(name, ineligibility)]),
       ...this.roster.problems(name),
+      ...(this.#underReplication?.problems(holders, running) ?? []),
       ...(this.#bucket?.problems() ?? []),
       ...(this.#repair?.problems() ?? []),
     ];
