@@ -20,7 +20,7 @@ fullnameOverride: ""
 adminToken: { name: holdfast, key: admin-token }
 
 # Server settings from docs/reference/configuration.md, such as `retention.journal: 7d`. Use `envSecrets` for secret settings.
-# `partitions.count` runs that many processes in each pod, so raise `resources` with it.
+# `partitions.count` runs up to that many processes in each pod, so raise `resources` with it.
 settings: {}
 # The names of Secrets whose keys become environment variables, such as HOLDFAST_IDS_SECRET or AWS_SECRET_ACCESS_KEY.
 envSecrets: []
@@ -30,7 +30,8 @@ fileSecrets: []
 cluster:
   # Runs several servers on a shared log. This value cannot be changed by an upgrade.
   enabled: false
-  # `replicaCount` overrides this value.
+  # The number of servers. `replicaCount` overrides this value. For the number of copies of each partition, set `cluster.replicas`
+  # in `settings`.
   replicas: 3
   # The Secret and the key that hold the URL of the shared log.
   logUrl: { name: holdfast, key: log-url }

@@ -25,6 +25,9 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- if eq (dig "cluster.replicas" 0 .Values.settings | int) 1 }}
+{{- fail "`cluster.replicas` in `settings` is the number of copies of each partition. Remove it, or set it to at least 2." }}
+{{- end }}
 {{- $memory := include "holdfast.memoryLimit" . | int64 }}
 {{- if and (gt $partitions 1) $memory (lt $memory (mul $partitions 256 1048576)) }}
 {{- fail (printf "Each of the %d partitions runs in its own process. Raise `resources.limits.memory` to at least %dMi." $partitions (mul $partitions 256)) }}

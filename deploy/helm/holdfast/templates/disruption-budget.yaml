@@ -5,6 +5,7 @@ kind: PodDisruptionBudget
 metadata:
   {{- include "holdfast.metadata" . | nindent 2 }}
 spec:
+  # Any two servers may hold the only copies of a partition.
   maxUnavailable: 1
   # No server is ready while the shared log is down. That must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
