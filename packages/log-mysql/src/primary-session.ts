@@ -76,7 +76,7 @@ export class MysqlPrimary {
       connectTimeout: 0,
       flags: ["-FOUND_ROWS", "-LOCAL_FILES"],
     });
-    this.#route = detectMysqlProxyRoute(this.#query, server.database);
+    this.#route = detectMysqlProxyRoute(this.#query, server.database, (sql) => this.select(sql, []));
   }
 
   get localAddress(): string | undefined {
@@ -145,6 +145,7 @@ export class MysqlPrimary {
 
   /** Returns true if a replica has acknowledged the last commit, or does not have to. Rejects if the server is no longer usable. */
   async #isConfirmed(): Promise<boolean> {
+    if (this.#options.policy === "unconfirmed") return true;
     const status = await (await this.#route).readStatus();
     const [before, after] = [this.#status, await this.#withGroup(status)];
     if (!isReplicationUnchanged(before, after)) {

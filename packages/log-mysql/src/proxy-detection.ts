@@ -25,20 +25,24 @@ const PROXYSQL_WARNING =
 export const MYSQL_PROXY_HINT = "List the database servers in the URL instead of the proxy";
 
 /** Rejects if the session leads to a Vitess keyspace that is not supported. */
-export async function detectMysqlProxyRoute(query: RunSql, database: string): Promise<MysqlProxyRoute> {
-  const direct = (statusSql: string): MysqlProxyRoute => ({
+export async function detectMysqlProxyRoute(
+  query: RunSql,
+  database: string,
+  runPrepared: RunSql = query,
+): Promise<MysqlProxyRoute> {
+  const direct = (run: RunSql, statusSql: string): MysqlProxyRoute => ({
     rewrite: (sql) => sql,
-    readStatus: async () => parseMysqlVariables(await query(statusSql)),
+    readStatus: async () => parseMysqlVariables(await run(statusSql)),
   });
   // ProxySQL responds to exactly this text itself, and forwards any other spelling.
   const [[product] = []] = await query("select @@version_comment limit 1");
-  if (product === "(ProxySQL)") return { ...direct(SHOW_STATUS_SQL), warning: PROXYSQL_WARNING };
+  if (product === "(ProxySQL)") return { ...direct(query, SHOW_STATUS_SQL), warning: PROXYSQL_WARNING };
   // The version that Vitess reports is configurable, so test for a statement that only Vitess has.
   const shards = await query("SHOW VITESS_SHARDS").catch((error: unknown) => {
     if (mysqlErrno(error) !== SYNTAX_ERROR) throw error;
   });
   if (shards !== undefined) return await openVitess(query, database, shards.flat().map(String));
-  return direct(await chooseStatusSql(query));
+  return direct(runPrepared, await chooseStatusSql(query));
 }
 
 /**
