@@ -78,9 +78,7 @@ function main(options: StoreWorkerOptions): void {
   port.on("message", (request: StoreWorkerRequest) => {
     switch (request.kind) {
       case "write":
-        attempt((open) => open.write(request.block));
-        if (writer?.hasPendingChunks === false) freeBytes(new Uint8Array(request.block.bytes.buffer));
-        return;
+        return attempt((open) => writeAndFree(open, request.block));
       case "commit": {
         attempt((open) => open.commit(request.appliedPosition));
         const reply: StoreWorkerReply = failure ?? { kind: "committed" };
@@ -114,6 +112,12 @@ function main(options: StoreWorkerOptions): void {
         port.close();
     }
   });
+}
+
+/** The block and its large values are views of one buffer, which this thread owns. */
+function writeAndFree(writer: StoreWriter, block: CheckpointBlock): void {
+  writer.write(block);
+  if (!writer.hasPendingChunks) freeBytes(new Uint8Array(block.bytes.buffer));
 }
 
 /** Handles a copy request. A failed copy does not fail the commit in progress. */
