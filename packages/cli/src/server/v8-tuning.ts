@@ -2,26 +2,32 @@
 import { flushCompileCache } from "node:module";
 import { setFlagsFromString } from "node:v8";
 
-/** Each value is the opposite of V8's default. */
-const FLAGS: Readonly<Record<string, boolean>> = {
+type FlagValue = boolean | number;
+
+const FLAGS: Readonly<Record<string, { readonly tuned: FlagValue; readonly default: FlagValue }>> = {
   // With pretenuring, after a burst in which many invocations stay in memory, V8 would allocate all later ones in the old
   // generation. Everything that they refer to would then survive until a full collection, which lengthens every pause.
-  "allocation-site-pretenuring": false,
-  // Node 24 counts new buffers against a limit that follows only the size of the heap, so every 10 MB of payloads would cause a
-  // full collection. Other versions may lack the flag, or have a different default.
-  ...(process.versions.v8.startsWith("13.6.") && { "external-memory-accounted-in-global-limit": true }),
+  "allocation-site-pretenuring": { tuned: false, default: true },
+  // Versions other than Node 24 may lack these flags, or have different defaults.
+  ...(process.versions.v8.startsWith("13.6.") && {
+    // By default, new buffers count against a limit that follows only the size of the heap, so every 10 MB of payloads would
+    // cause a full collection.
+    "external-memory-accounted-in-global-limit": { tuned: true, default: false },
+    // A call runs hundreds of functions once each, so a restarted server needs tens of thousands of calls to reach full speed.
+    "invocation-count-for-turbofan": { tuned: 1_000, default: 10_000 },
+  }),
 };
 
 export function tuneV8(): void {
-  setFlags(true);
+  setFlags("tuned");
   detachFirstBuffer();
 }
 
 /** Stores compiled code after `tuneV8`. V8 records its flags with the code, and the next start loads it with the defaults. */
 export function saveCompiledCode(): void {
-  setFlags(false);
+  setFlags("default");
   flushCompileCache();
-  setFlags(true);
+  setFlags("tuned");
 }
 
 /**
@@ -33,12 +39,12 @@ function detachFirstBuffer(): void {
 }
 
 /** Sets the tuned or the default values, except for flags that the user has set. */
-function setFlags(isTuned: boolean): void {
+function setFlags(kind: "tuned" | "default"): void {
   const userFlags = process.execArgv.map((flag) => flag.replaceAll("_", "-"));
   // V8 aborts the process if a flag changes after the user has frozen the flags.
   if (userFlags.some((flag) => flag.startsWith("--freeze-flags"))) return;
-  for (const [name, value] of Object.entries(FLAGS)) {
-    if (!userFlags.some((flag) => flag.endsWith(name)))
-      setFlagsFromString(`--${value === isTuned ? "" : "no-"}${name}`);
+  for (const [name, { [kind]: value }] of Object.entries(FLAGS)) {
+    if (userFlags.some((flag) => flag.includes(name))) continue;
+    setFlagsFromString(typeof value === "number" ? `--${name}=${value}` : `--${value ? "" : "no-"}${name}`);
   }
 }
