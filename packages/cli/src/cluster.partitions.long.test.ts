@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { after, before, test } from "node:test";
 
 import { connect } from "@holdfast/client";
@@ -8,7 +7,6 @@ import { evenLayout, routeToPartition } from "@holdfast/server/internals";
 import {
   EngineProcess,
   holdfast,
-  needsLinux,
   postgresPrograms,
   PostgresServer,
   TemporaryDirectory,
@@ -178,31 +176,3 @@ test(
     }
   },
 );
-
-/** Returns true if the process has accepted a connection on its abstract socket. State 03 means connected. */
-function hasLocalLink(pid: number): boolean {
-  const links = readFileSync("/proc/net/unix", "utf8").matchAll(/ 03 +(\d+) @holdfast-/g);
-  const sockets = new Set([...links].map(([, inode]) => `socket:[${inode}]`));
-  return readdirSync(`/proc/${pid}/fd`).some((fd) => {
-    try {
-      return sockets.has(readlinkSync(`/proc/${pid}/fd/${fd}`));
-    } catch {
-      return false; // The descriptor has been closed.
-    }
-  });
-}
-
-const onLinux = { skip: skip || needsLinux("abstract sockets") };
-
-test("the partitions of one server use local sockets, and reconnect after a crash", onLinux, async () => {
-  await using handlers = await served([counter]);
-  await using server = await start("sockets", "sockets");
-  await server.register(handlers.url);
-  for (const key of KEYS) assert.equal(await post(server, `/counter/${key}/add`), "1");
-  await until(() => server.partitionPids.every(hasLocalLink), "a local link to each partition");
-  const [first, second] = server.partitionPids;
-  process.kill(second, "SIGKILL");
-  await until(() => server.output.includes("partition-restarted"), "the partition to restart");
-  for (const key of KEYS) assert.equal(await post(server, `/counter/${key}/add`), "2");
-  await until(() => hasLocalLink(first), "a local link from the new process");
-});

@@ -52,11 +52,3 @@ test("an operator's handover prefers an assigned holder, and otherwise accepts a
     assert.equal(successor, expected);
   }
 });
-
-test("reports to other servers omit the local socket of a leader", () => {
-  const leader = { name: "own", host: "127.0.0.1", port: 1 };
-  const lead = { node: { ...leader, socketName: "local" }, epoch: 3 };
-  const peers = { placement: { partition: 0, count: 1 }, watchOf: () => ({ lead }) };
-  using partition = ClusterPartitionHost.of({ peers, shared: { onRest() {}, tell() {} } }, {});
-  assert.deepEqual(JSON.parse(partition.headers()["x-holdfast-leaders"]), [{ leader, epoch: 3 }]);
-});

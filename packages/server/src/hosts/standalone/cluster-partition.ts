@@ -100,11 +100,7 @@ export class ClusterPartitionHost implements Disposable {
    * of a new leader while its own server's process for that partition is frozen or down.
    */
   headers(): Record<string, string> {
-    // Other servers cannot reach a local socket.
-    const leaders = this.#leaderTerms().map((term) => ({
-      leader: term && { ...term.node, socketName: undefined },
-      epoch: term?.epoch ?? 0,
-    }));
+    const leaders = this.#leaderTerms().map((term) => ({ leader: term?.node, epoch: term?.epoch ?? 0 }));
     return { [PARTITION_HEADER]: String(this.number), [LEADERS_HEADER]: JSON.stringify(leaders) };
   }
 

@@ -84,8 +84,6 @@ export type ClusterReplicaDeps = {
   /** See `sharedLogMetadata`. */
   readonly agreed: ReadonlyMap<string, Uint8Array>;
   readonly node: ClusterNode;
-  /** The local socket on which the other processes of this server reach this one. */
-  readonly socketName?: string | undefined;
   readonly client: PeerClient;
   readonly partition?: ServerOptions["partition"];
 };
@@ -170,9 +168,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       checkLog: (isUrgent) => this.checkLog(isUrgent),
       onRole: (state) => {
         this.watch.update(state);
-        const isOwn = state.leader !== undefined && toLogWriterId(state.leader) === toLogWriterId(node);
-        const leader = isOwn ? { ...node, socketName: parts.socketName } : state.leader;
-        if (this.member.hasSeenAppend) partition?.onLeader({ leader, epoch: state.epoch });
+        if (this.member.hasSeenAppend) partition?.onLeader({ leader: state.leader, epoch: state.epoch });
         writeRole(state);
       },
       onWarning: log.warn,

@@ -9,7 +9,6 @@ import { inProcessAdminFetch, METRICS_RPC } from "../../admin/index.ts";
 import { type HttpHandler, type MetricSample, EventLoopLagMeter, systemClock } from "../../base/index.ts";
 import {
   createForwarder,
-  LocalSocketServer,
   type PartitionPeers,
   PeerClient,
   type PeerHandler,
@@ -134,17 +133,14 @@ class ClusterServer extends ClusterReplica {
       number,
     );
     const calls = acceptForwardingLinks(() => holder.server?.handlerFor("ingress"), onInternalError, number);
-    const upgrades = peers?.upgrades(calls) ?? calls;
     const listener = await PeerServer.listen(
       { host, port: values["cluster.port"], secret: peers?.secret ?? secret, name: directory.name },
       routePeerRequests(forwarded, (req, res) =>
         holder.server === undefined ? res.destroy() : holder.server.#requests(forwarded)(req, res),
       ),
-      upgrades,
+      peers?.upgrades(calls) ?? calls,
     );
     opened.defer(() => listener.close());
-    const local = peers && (await LocalSocketServer.listen(peers.secret, upgrades));
-    opened.defer(() => local?.close());
     const client = opened.adopt(new PeerClient(peers?.secret ?? secret), (part) => part.close());
     const node = { name: directory.name, host, port: listener.port };
     const made = new ClusterServer(parts, {
@@ -155,7 +151,6 @@ class ClusterServer extends ClusterReplica {
       logId,
       agreed,
       node,
-      socketName: local?.name,
       client,
       partition: parts.options.partition,
     });
