@@ -13,5 +13,6 @@ export const FREED_BYTES_MIN: number = 32 * 1024;
 export function freeBytes(bytes: Uint8Array): void {
   if (bytes.length < FREED_BYTES_MIN) return;
   const { buffer } = bytes;
-  if (buffer instanceof ArrayBuffer && buffer.byteLength === bytes.length) buffer.transfer(0);
+  // Node 20 lacks `transfer`.
+  if (buffer instanceof ArrayBuffer && buffer.byteLength === bytes.length) buffer.transfer?.(0);
 }
