@@ -37,7 +37,8 @@ for (const file of [
     for (const [selector, name = "", conditions = ""] of used) {
       const family = familyOf(name);
       assert.ok(family !== undefined, `there is no ${name}`);
-      const known = ["instance", "job", "le", ...(family.labels ?? [])];
+      // A server with several partitions adds `partition` to every series.
+      const known = ["instance", "job", "le", "partition", ...(family.labels ?? [])];
       for (const [, label = ""] of conditions.matchAll(/(\w+)\s*(?:=|!=|=~|!~)\s*"/g))
         assert.ok(known.includes(label), `${selector} asks for the label ${label}`);
     }
