@@ -11,7 +11,6 @@ export {
   SHARED_LOG,
 } from "./log/log.ts";
 export { MemoryLogData, MemoryLog } from "./log/memory-log.ts";
-export { FREED_BYTES_MIN, freeBytes } from "./free-bytes.ts";
 export { COPY_BYTES_PER_TICK, concatWithoutBlocking } from "./nonblocking-concat.ts";
 export { startWorker } from "./start-worker.ts";
 export {

@@ -62,7 +62,6 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["data-path-check.ts", "Reports files that prevent the use of a data directory"],
     ["system-files.ts", "Recognizes the files that an operating system adds to a directory"],
     ["nonblocking-concat.ts", "Copies large values over several event loop ticks"],
-    ["free-bytes.ts", "Frees large temporary arrays"],
     ["start-worker.ts", "Starts worker threads"],
     ["error-message.ts", "Returns the message of a thrown value"],
   ],

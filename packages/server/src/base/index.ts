@@ -33,7 +33,6 @@ export {
 } from "./bodies/state-edit-parser.ts";
 export { BUILD_ID } from "./build-id.ts";
 export type { ByteSocket } from "./byte-socket.ts";
-export { freeSocketChunk } from "./free-socket-chunk.ts";
 export { type Clock, systemClock, EPOCH_MS_MAX, toIso } from "./clock.ts";
 export { configError } from "./config-error.ts";
 export { diskSpace, type DiskSpace, type DiskUsage, readDiskUsage, diskUsageSync } from "./disk-usage.ts";

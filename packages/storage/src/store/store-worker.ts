@@ -5,7 +5,6 @@ import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import type { CheckpointBlock } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
-import { freeBytes } from "../free-bytes.ts";
 import { StoreCorruptError, type StoreDamageReport } from "./checkpoint-store.ts";
 import { toCorruptError } from "./store-damage.ts";
 import { StoreWriter } from "./store-writer.ts";
@@ -78,7 +77,7 @@ function main(options: StoreWorkerOptions): void {
   port.on("message", (request: StoreWorkerRequest) => {
     switch (request.kind) {
       case "write":
-        return attempt((open) => writeAndFree(open, request.block));
+        return attempt((open) => open.write(request.block));
       case "commit": {
         attempt((open) => open.commit(request.appliedPosition));
         const reply: StoreWorkerReply = failure ?? { kind: "committed" };
@@ -112,12 +111,6 @@ function main(options: StoreWorkerOptions): void {
         port.close();
     }
   });
-}
-
-/** The block and its large values are views of one buffer, which this thread owns. */
-function writeAndFree(writer: StoreWriter, block: CheckpointBlock): void {
-  writer.write(block);
-  if (!writer.hasPendingChunks) freeBytes(new Uint8Array(block.bytes.buffer));
 }
 
 /** Handles a copy request. A failed copy does not fail the commit in progress. */

@@ -138,11 +138,6 @@ export class StoreWriter {
     }
   }
 
-  /** True if the writer may still refer to a block that was passed to `write`. */
-  get hasPendingChunks(): boolean {
-    return this.#chunks.size > 0;
-  }
-
   /** Commits the transaction, so that the rows, counts and position become durable together. */
   commit(appliedPosition: number): void {
     const groups = this.#begin();

@@ -8,7 +8,6 @@
  */
 
 import type { ByteSocket } from "../byte-socket.ts";
-import { freeSocketChunk } from "../free-socket-chunk.ts";
 import {
   FastPathParser,
   type FastPathHead,
@@ -54,8 +53,6 @@ export class FastPathConnection implements ResponseSink {
   #received: Buffer | undefined;
   /** The chunks of an incomplete body. */
   #chunks: Buffer[] = [];
-  /** The chunk with the head of an incomplete request. `#chunks` has only the part after the head. */
-  #headChunk: Buffer | undefined;
   #head: FastPathHead | undefined;
   #missing = 0;
   /** The amount of the budget that the chunks use. */
@@ -150,7 +147,6 @@ export class FastPathConnection implements ResponseSink {
     }
     this.#setPhase("body");
     this.#head = head;
-    this.#headChunk = received;
     this.#missing = head.bodyBytes;
     if (this.#hasEnded) this.refuse(this.#options.cutShort());
     else this.#bufferChunk(body);
@@ -175,7 +171,6 @@ export class FastPathConnection implements ResponseSink {
     this.#options.budget.release(this.#reservedBytes);
     this.#reservedBytes = 0;
     this.#chunks = [];
-    this.#headChunk = undefined;
   }
 
   #addToBody(chunk: Buffer): void {
@@ -185,9 +180,6 @@ export class FastPathConnection implements ResponseSink {
     if (!this.#bufferChunk(part) || this.#missing > 0) return;
     if (chunk.length > part.length) this.#received = chunk.subarray(part.length);
     const body = Buffer.concat(this.#chunks, head.bodyBytes);
-    // A chunk that is shared with a pipelined request appears here only in part, and is therefore not freed.
-    for (const copied of this.#chunks) freeSocketChunk(this.#options.socket, copied);
-    if (this.#headChunk !== undefined) freeSocketChunk(this.#options.socket, this.#headChunk);
     this.#dropChunks();
     this.#head = undefined;
     this.#handle(head, body);

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 
 import { HoldfastError } from "@holdfast/protocol";
-import { COPY_BYTES_PER_TICK, concatWithoutBlocking, freeBytes } from "@holdfast/storage";
+import { COPY_BYTES_PER_TICK, concatWithoutBlocking } from "@holdfast/storage";
 
 import type { HttpRequest } from "./http-messages.ts";
 import { chunkMemoryBytes, type ReceiveBudget } from "./receive-budget.ts";
@@ -80,7 +80,7 @@ function collect(
   });
   const joinLarge = async (chunks: readonly Uint8Array[], reserved: number): Promise<void> => {
     const body = await concatWithoutBlocking(chunks);
-    for (const chunk of chunks) freeBytes(chunk);
+    for (const chunk of chunks) free(chunk);
     limit.budget.release(reserved);
     done(body);
   };
@@ -102,11 +102,16 @@ function collect(
 }
 
 /**
- * Frees a large body from `readBody`. The body is empty afterwards, so nothing may refer to any part of it. The `body` of a
- * forwarded request is never freed, because its sender may be in this process, and may send it again.
+ * Frees a large body that `readBody` has collected. The body is empty afterwards, so nothing may refer to any part of it.
+ * `req.body` is never freed, because a forwarded request may be sent again.
  */
 export function freeRequestBody(req: HttpRequest, body: Uint8Array): void {
-  if (req.forwarded === undefined || !("body" in req)) freeBytes(body);
+  if (body.length > COPY_BYTES_PER_TICK && !("body" in req)) free(body);
+}
+
+/** Frees the memory now, unless other arrays may share it. Large unused buffers cause full garbage collections. */
+function free({ buffer, length }: Uint8Array): void {
+  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0);
 }
 
 /** Discards the rest of the body for a short time. If the client is still sending after that, closes the connection. */

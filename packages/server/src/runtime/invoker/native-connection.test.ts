@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { EventEmitter } from "node:events";
-import { Socket } from "node:net";
 import { it } from "node:test";
 
 import { decodeMessage, FrameDecoder, FrameWriter, MessageType, type SdkMessage } from "@holdfast/protocol";
@@ -8,13 +6,12 @@ import { decodeMessage, FrameDecoder, FrameWriter, MessageType, type SdkMessage 
 import { fakeConnection } from "./testing/fake-connection.ts";
 import { START } from "./testing/scripted-endpoint.ts";
 
-for (const [name, toChunk, createSocket] of [
-  ["a plain array", (bytes: Uint8Array<ArrayBuffer>) => bytes, () => new EventEmitter()],
-  // The chunks of a real socket are freed, which must not affect the messages.
-  ["a socket's Buffer", (bytes: Uint8Array<ArrayBuffer>) => Buffer.from(bytes.buffer), () => new Socket()],
+for (const [name, toChunk] of [
+  ["a plain array", (bytes: Uint8Array<ArrayBuffer>) => bytes],
+  ["a socket's Buffer", (bytes: Uint8Array<ArrayBuffer>) => Buffer.from(bytes.buffer)],
 ] as const) {
   it(`a recorded message retains at most twice its size in memory if it arrived in ${name}`, () => {
-    const { socket, connection } = fakeConnection(undefined, createSocket());
+    const { socket, connection } = fakeConnection();
     const bodies: Uint8Array[] = [];
     const sizes = [100, 50_000, 200, 150_000, 7, 20_000, 60_000];
     const writer = new FrameWriter();
@@ -28,10 +25,8 @@ for (const [name, toChunk, createSocket] of [
       writer.appendMessage(index + 1, { type: MessageType.Output, result: { kind: "value", value } });
     }
     const bytes = writer.take();
-    const chunks: Uint8Array[] = [];
-    for (let at = 0; at < bytes.length; at += 65_536) chunks.push(toChunk(bytes.slice(at, at + 65_536)));
-    for (const chunk of chunks) socket.emit("data", chunk);
-    assert.equal(chunks.filter(({ length }) => length === 0).length, socket instanceof Socket ? 3 : 0);
+    for (let at = 0; at < bytes.length; at += 65_536)
+      socket.emit("data", toChunk(bytes.slice(at, at + 65_536)));
     assert.equal(bodies.length, sizes.length);
     for (const [index, body] of bodies.entries()) {
       assert.equal(body.at(-1), index);

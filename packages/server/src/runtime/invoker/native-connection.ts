@@ -24,9 +24,8 @@ import {
   type StartMessage,
   isFinalAttemptMessage,
 } from "@holdfast/protocol";
-import { FREED_BYTES_MIN } from "@holdfast/storage";
 
-import { freeSocketChunk, type ByteSocket, type Clock } from "../../base/index.ts";
+import type { ByteSocket, Clock } from "../../base/index.ts";
 import { boundedStartMessage, toSessionLoss, type SdkSession, type SessionListener } from "./transport.ts";
 
 const PING_INTERVAL_MS = 10_000;
@@ -286,8 +285,6 @@ export class NativeEndpointLink {
       return;
     }
     for (const frame of frames) this.#dispatch(frame);
-    if (chunk.length >= FREED_BYTES_MIN && !frames.some(({ body }) => retains(body, chunk)))
-      freeSocketChunk(this.#options.socket, chunk);
   }
 
   #dispatch(frame: TransportFrame): void {
@@ -479,14 +476,5 @@ export class NativeEndpointLink {
  */
 function ownBytes(bytes: Uint8Array): Uint8Array {
   if (bytes.length === 0) return NO_BODY;
-  return isSmallPart(bytes) ? new Uint8Array(bytes) : bytes;
-}
-
-/** True if `ownBytes(body)` is a view of the chunk. */
-function retains(body: Uint8Array, chunk: Uint8Array): boolean {
-  return body.buffer === chunk.buffer && !isSmallPart(body);
-}
-
-function isSmallPart(bytes: Uint8Array): boolean {
-  return bytes.length * 2 < bytes.buffer.byteLength;
+  return bytes.length * 2 < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes;
 }

@@ -5,13 +5,10 @@ import { VirtualClock } from "../../../base/virtual-clock.ts";
 import { NativeEndpointLink } from "../native-connection.ts";
 
 /** Creates a native transport connection whose socket and clock the test controls. */
-export function fakeConnection(
-  write: (bytes: Uint8Array) => boolean = () => true,
-  emitter: EventEmitter = new EventEmitter(),
-) {
+export function fakeConnection(write: (bytes: Uint8Array) => boolean = () => true) {
   const ignore = (): void => {};
   const clock = new VirtualClock(0);
-  const socket = Object.assign(emitter, {
+  const socket = Object.assign(new EventEmitter(), {
     write,
     setNoDelay: ignore,
     destroySoon: ignore,
