@@ -7,6 +7,7 @@ import { SharedLog } from "@holdfast/storage/shared";
 
 import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
 import type { Clock } from "../base/clock.ts";
+import { VirtualClock } from "../base/virtual-clock.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
 import { ClusterMember, type StandbyEngine } from "./member.ts";
 
@@ -61,8 +62,8 @@ function openLog(memory: EntryMemory, writer: string): Promise<SharedLog> {
   return SharedLog.open({ store: new MemoryEntryStore(memory), writer, edition: 1 });
 }
 
-function append(log: SharedLog): ReturnType<SharedLog["append"]> {
-  return log.append({ position: log.tail() + 1, payload: new Uint8Array(9) }, log.tail());
+function append(log: SharedLog, bytes = 9): ReturnType<SharedLog["append"]> {
+  return log.append({ position: log.tail() + 1, payload: new Uint8Array(bytes) }, log.tail());
 }
 
 /** Returns a standby that appends an entry on every heartbeat. */
@@ -71,7 +72,7 @@ function standbyOn(log: SharedLog): StandbyEngine {
   return {
     follow: () => undefined,
     lead: () => Promise.resolve(),
-    beat: () => void append(log).then((outcome) => outcome === "ok" || fail(new Error(outcome))),
+    beat: () => void append(log, 0).then((outcome) => outcome === "ok" || fail(new Error(outcome))),
     failed,
     close: () => Promise.resolve(),
     abandon: () => Promise.resolve(),
@@ -301,7 +302,7 @@ it("a follower causes no commit until the leader is silent, and the withheld ent
   await ticksUntil(() => applied.length === 1);
   const committing = ["read", "range", "put", "agree", "recall"].map((name) => t.mock.method(store, name));
   for (let beats = 0; beats < 5; beats++) {
-    await append(leader);
+    await append(leader, 0);
     const beatAt = clock.elapsed();
     await ticksUntil(() => clock.elapsed() >= beatAt + 500);
   }
@@ -319,3 +320,64 @@ it("a follower causes no commit until the leader is silent, and the withheld ent
   assert.ok(waitedMs >= 1_400 && waitedMs <= 1_600, String(waitedMs));
   assert.deepEqual(applied, [2, 3, 4, 5, 6, 7, 8]);
 });
+
+/** Starts a follower, and returns directly after one of its polls. */
+async function startFollower(memory: EntryMemory, clock: VirtualClock, beat: () => unknown) {
+  const [store, warnings, failures] = [new MemoryEntryStore(memory), [], []];
+  const follower = memberOn(memory, {
+    clock,
+    node: { name: "three", host: "10.0.0.3", port: 1 },
+    openLog: () => SharedLog.open({ store, writer: "three 10.0.0.3:1", edition: 1 }),
+    onWarning: (message) => warnings.push(message),
+    onFailed: (reason) => failures.push(reason.name),
+  });
+  await follower.start();
+  await beat();
+  await advance(clock, 100);
+  return { follower, store, warnings, failures };
+}
+
+async function advance(clock: VirtualClock, ms: number): Promise<void> {
+  const until = clock.elapsed() + ms;
+  do await new Promise(setImmediate);
+  while (clock.step(until));
+}
+
+it("an idle leader confirms its last records with one early heartbeat, so a follower applies them without a commit", async (t) => {
+  const [memory, clock] = [new EntryMemory(), new VirtualClock(0)];
+  const leader = memberOn(memory, { clock });
+  await leader.start();
+  await ticksUntil(() => leader.state.role === "leading");
+  const { follower, store, warnings } = await startFollower(memory, clock, () => append(leader.log, 0));
+  const read = t.mock.method(store, "read");
+  const last = memory.last + 3;
+  for (let count = 0; count < 3; count++) {
+    await advance(clock, 30);
+    await append(leader.log);
+  }
+  await advance(clock, 110);
+  assert.equal(follower.state.position, last);
+  await advance(clock, 150);
+  assert.deepEqual([memory.last, read.mock.callCount(), warnings], [last + 1, 0, []]);
+});
+
+for (const [polls, isReplaced] of [
+  [1, false],
+  [1, true],
+  [2, false],
+  [2, true],
+])
+  it(`a follower reports a dead leader's last entry that is ${isReplaced ? "replaced" : "lost"} after poll ${polls}`, async () => {
+    const [memory, clock] = [new EntryMemory(), new VirtualClock(0)];
+    const leader = await openLog(memory, "two 10.0.0.2:1");
+    await leader.lead();
+    const { warnings, failures } = await startFollower(memory, clock, () => append(leader, 0));
+    await append(leader);
+    await advance(clock, polls * 100);
+    memory.entries.delete(3);
+    if (isReplaced) await (await openLog(memory, "four 10.0.0.4:1")).lead();
+    await advance(clock, 3_000);
+    // After one poll, the entry might never have been acknowledged.
+    assert.match(warnings.join(), polls === 1 ? /lost the entry at position 3/ : /^$/);
+    assert.deepEqual(failures, polls === 1 ? [] : ["LogCorruptError"]);
+  });

@@ -17,6 +17,10 @@ import { leaderAfterEntry, parseLogWriterId, type ClusterNode } from "./node.ts"
 const POLL_MS = 100;
 /** The leader writes to the log at least this often, in ms. */
 const BEAT_MS = 500;
+/** If no entry follows an entry with records for this long, the leader confirms it with an early heartbeat, in ms. */
+const LEADER_CONFIRM_MS = 50;
+/** If that heartbeat is missing for this long, a follower confirms the entry itself, in ms. It is less than `POLL_MS`. */
+const FOLLOWER_CONFIRM_MS = 90;
 /** After a handover, a server does not try to lead for this long, in ms. */
 const REST_MS = 3_000;
 /** The head start of a server that the previous leader has chosen, in ms. */
@@ -291,9 +295,7 @@ export class ClusterMember {
       try {
         const readAt = clock.elapsed();
         const { mark } = log.lastRead;
-        // `poll` withholds the newest entry, so it needs a leader that will append another one.
-        const isSteady = this.#hasCaughtUp && this.state.leader !== undefined && !silence.isOverdue;
-        const batches = await (isSteady ? log.poll(this.#durablePosition) : log.next());
+        const batches = await this.#readBatches(log, silence);
         for (const [index, batch] of batches.entries()) {
           standby.follow(batch);
           if (index % APPLIED_PER_TICK === APPLIED_PER_TICK - 1) await this.#pause(0);
@@ -336,6 +338,26 @@ export class ClusterMember {
     return undefined;
   }
 
+  /** Records must not stay withheld, because only the loss of a confirmed entry proves that the log is damaged. */
+  async #readBatches(log: SharedLog, silence: LeaderTimeout): Promise<readonly LogBatch[]> {
+    const { clock, onWarning } = this.#options;
+    const withheld = log.withheldRecords;
+    // `poll` withholds the newest entry, so it needs a leader that will append another one.
+    const isSteady = this.#hasCaughtUp && this.state.leader !== undefined && !silence.isOverdue;
+    let batches = await (isSteady ? log.poll(this.#durablePosition) : log.next());
+    if (withheld === undefined) return batches;
+    if (log.withheldRecords === withheld && clock.elapsed() - this.#progressAt >= FOLLOWER_CONFIRM_MS)
+      batches = await log.next();
+    if (log.hasLost(withheld)) {
+      onWarning(
+        `The shared log has lost the entry at position ${withheld.position} before this server could confirm it. ` +
+          "This is harmless after a failover to a synchronous replica. " +
+          "Otherwise, acknowledged work may be lost, so check the backend's replication",
+      );
+    }
+    return batches;
+  }
+
   #recordProgress(log: SharedLog): LeaderTimeout {
     const { clock, takeOverMs, askLeader } = this.#options;
     this.#progressAt = clock.elapsed();
@@ -361,18 +383,13 @@ export class ClusterMember {
     this.#successor = undefined;
     if (this.#isClosing) this.#stop.resolve("close");
     let stopBeating = (): void => {};
-    const beat = (): void => {
-      standby.beat();
-      this.#stepDownIfIneligible();
-      stopBeating = this.#options.clock.after(BEAT_MS, beat);
-    };
     try {
       const started = standby.lead(hasCrashed).then(() => {
         this.#setRole("leading");
         return this.#stop.promise;
       });
       // Start the heartbeat now, because scanning a large store takes longer than the followers' takeover timeout.
-      beat();
+      stopBeating = this.#startHeartbeats(log, standby);
       // If the log is full or unreachable, the engine may never finish starting.
       const givenUp = this.#stop.promise.then(() => this.#pause(RESIGN_MS));
       const why = await Promise.race([started, standby.failed, givenUp]);
@@ -400,6 +417,28 @@ export class ClusterMember {
       await standby.abandon();
       if (!log.isFenced) throw error;
     }
+  }
+
+  /** Returns a function that stops the heartbeats. */
+  #startHeartbeats(log: SharedLog, standby: StandbyEngine): () => void {
+    const { clock } = this.#options;
+    let cancelRegular: (() => void) | undefined;
+    let cancelEarly: (() => void) | undefined;
+    const beat = (): void => {
+      standby.beat();
+      this.#stepDownIfIneligible();
+      cancelRegular = clock.after(BEAT_MS, beat);
+    };
+    beat();
+    log.onAppended((needsSuccessor) => {
+      cancelEarly?.();
+      cancelEarly = needsSuccessor ? clock.after(LEADER_CONFIRM_MS, () => standby.beat()) : undefined;
+    });
+    return () => {
+      log.onAppended(undefined);
+      cancelRegular?.();
+      cancelEarly?.();
+    };
   }
 
   #stepDownIfIneligible(): void {

@@ -18,7 +18,7 @@
 
 import { randomBytes } from "node:crypto";
 
-import type { ByteParts } from "@holdfast/engine/byte-parts";
+import { bytePartsLength, type ByteParts } from "@holdfast/engine/byte-parts";
 
 import { errorMessage } from "../error-message.ts";
 import {
@@ -81,6 +81,7 @@ type Append = {
   readonly position: number;
   readonly bytes: Uint8Array;
   readonly end: LastSharedLogEntry;
+  readonly hasRecords: boolean;
   readonly resolve: (outcome: AppendOutcome) => void;
   readonly reject: (reason: Error) => void;
 };
@@ -123,6 +124,7 @@ export class SharedLog implements PartitionLog {
   #isClosed = false;
   #trouble: string | undefined;
   #failure: Error | undefined;
+  #onAppended: ((needsSuccessor: boolean) => void) | undefined;
   #onFailed: ((reason: Error) => void) | undefined;
 
   /** Opens the log by reading its last entry. Fails with `LogCorruptError` if the log once had entries and now has none. */
@@ -170,6 +172,16 @@ export class SharedLog implements PartitionLog {
   /** Like `end`, but includes an entry that `poll` has withheld. A failover of the backend can lose that entry. */
   get lastRead(): LastSharedLogEntry {
     return this.#unconfirmed ?? this.#end;
+  }
+
+  /** The entry that `poll` has withheld, unless it is only a heartbeat. */
+  get withheldRecords(): LastSharedLogEntry | undefined {
+    return this.#unconfirmed?.payload.length === 0 ? undefined : this.#unconfirmed;
+  }
+
+  /** Returns true if an entry that `poll` withheld is missing or was replaced. Call this directly after the following read. */
+  hasLost({ position, mark }: LastSharedLogEntry): boolean {
+    return (this.#marks.get(position) ?? this.#unconfirmed?.mark) !== mark;
   }
 
   /** True if the last entry that `next` returned is from a program that cannot read this program's entries. */
@@ -440,7 +452,8 @@ export class SharedLog implements PartitionLog {
     const { bytes, end } = this.#entry(kind, payload, this.#epoch, this.#last, writer);
     this.#last = end;
     const { promise, resolve, reject } = Promise.withResolvers<AppendOutcome>();
-    this.#appends.push({ position: end.position, bytes, end, resolve, reject });
+    const hasRecords = bytePartsLength(payload) > 0;
+    this.#appends.push({ position: end.position, bytes, end, hasRecords, resolve, reject });
     this.#working ??= this.#work();
     return promise;
   }
@@ -477,6 +490,7 @@ export class SharedLog implements PartitionLog {
           this.#appendedBytes = append.bytes.length;
           this.#advance(append.end);
           append.resolve("ok");
+          this.#onAppended?.(append.hasRecords && this.#store.readUnconfirmed !== undefined);
         } else this.#resolvePending(outcome);
       }
     } catch (error) {
@@ -605,6 +619,11 @@ export class SharedLog implements PartitionLog {
     if (!(await this.#requireOwnHistory())) return;
     await this.#store.trim(last);
     this.#first = last + 1;
+  }
+
+  /** Sets the listener for durable appends. Its argument is true if followers withhold records until the next entry. */
+  onAppended(listener: ((needsSuccessor: boolean) => void) | undefined): void {
+    this.#onAppended = listener;
   }
 
   onFailed(listener: (reason: Error) => void): void {
