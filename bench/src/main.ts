@@ -8,6 +8,7 @@ import { atExit, runCommand } from "@holdfast/testkit";
 
 import { installContenders, runBenchmark, scenarioNames, scenariosOf, type Absences } from "./benchmark.ts";
 import type { ContenderName } from "./contenders/contender.ts";
+import { usePackedProgram } from "./contenders/packed-program.ts";
 import { hasOnlyLoopback, restartInNetworkNamespace } from "./machine/network-namespace.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
 import { headerText, scenarioText } from "./report/table.ts";
@@ -52,6 +53,7 @@ async function prepare(options: Options): Promise<Absences> {
 
 async function measure(options: Options): Promise<number> {
   const absent = await prepare(options);
+  usePackedProgram();
   let missing = scenariosOf(options);
   let file = options.json;
   const forget = atExit(() => {

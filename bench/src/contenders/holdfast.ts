@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import type { Contender } from "./contender.ts";
-import { packedProgram } from "./packed-program.ts";
+import { holdfastLauncher } from "./packed-program.ts";
 import { installPeers, PEERS, peerVersion } from "./peers.ts";
 import { RunningTwoProcesses, type TwoProcesses } from "./two-processes.ts";
 
@@ -22,7 +22,7 @@ export const holdfastProcesses: TwoProcesses = {
   handlers: fileURLToPath(new URL("../handlers/holdfast.ts", import.meta.url)),
   server: ({ dataDirectory, ingressPort, adminPort }) => ({
     command: process.execPath,
-    args: [packedProgram(), "serve", "--data", dataDirectory, ...portArguments(ingressPort, adminPort)],
+    args: [holdfastLauncher(), "serve", "--data", dataDirectory, ...portArguments(ingressPort, adminPort)],
   }),
   registration: (url) => ({ url }),
 };

@@ -5,24 +5,21 @@ import { fileURLToPath } from "node:url";
 
 import { atExit } from "@holdfast/testkit";
 
-import { isCurrentBuild } from "../../../packages/cli/bin/current-build.mjs";
-
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const LAUNCHER = "packages/cli/bin/holdfast.mjs";
 
-let root: string | undefined;
+let root = ROOT;
 
-/** Returns the launcher's path. The benchmark builds first. Its tests do not, so they may run the checkout's sources. */
-export function packedProgram(): string {
-  root ??= isCurrentBuild(join(ROOT, "dist"), ROOT) ? copyPackage() : ROOT;
+/** Returns the launcher's path. It is the checkout's until `usePackedProgram` is called, because tests do not build. */
+export function holdfastLauncher(): string {
   return join(root, LAUNCHER);
 }
 
-/** Copies the package's files that a server reads. The copy is inside the checkout, where Node finds its dependencies. */
-function copyPackage(): string {
+/** Call after a build. Copies the files that a server reads to a directory inside the checkout, where Node finds its dependencies. */
+export function usePackedProgram(): void {
   const copy = mkdtempSync(join(ROOT, "dist/packed-"));
   atExit(() => rmSync(copy, { recursive: true, force: true }));
   for (const path of ["package.json", "dist/node", LAUNCHER])
     cpSync(join(ROOT, path), join(copy, path), { recursive: true });
-  return copy;
+  root = copy;
 }

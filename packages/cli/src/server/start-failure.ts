@@ -1,5 +1,5 @@
-import { PartitionStartError } from "@holdfast/server/partitions";
 /** Converts server startup errors (data directory, addresses) to a message, a hint and an exit code. */
+import { PartitionStartError } from "@holdfast/server/partitions";
 import {
   DirectoryLockedError,
   DirectoryMovedError,
