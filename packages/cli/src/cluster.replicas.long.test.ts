@@ -145,6 +145,19 @@ class Cluster implements AsyncDisposable {
   }
 }
 
+/** Waits for the server to log `reason`. Fails if it leads partition 1 instead. */
+async function untilRejected(server: EngineProcess, reason: RegExp): Promise<void> {
+  const { length } = server.output;
+  const isLeading = (): boolean =>
+    /Partition 1: This server is now the leader/.test(server.output.slice(length));
+  await until(
+    () => reason.test(server.output) || isLeading(),
+    () => server.output,
+    POLL,
+  );
+  assert.equal(isLeading(), false, server.output);
+}
+
 test("copies move to joining servers and back from leaving ones, and no call fails", { skip }, async () => {
   await using cluster = new Cluster("moves", { "cluster.replaceAfter": "1s" });
   await cluster.start(["a"]);
@@ -190,6 +203,35 @@ test("a server without partitions serves both APIs, and recovers the lost ones",
     (await cluster.get("/cluster"))?.partitions.every(({ servers }) => servers.length === 1);
   await until(leadsAll, "the last server to lead both partitions", POLL);
   await cluster.increment();
+});
+
+test("a server does not load a partition whose log has been deleted", { skip }, async () => {
+  await using cluster = new Cluster("deleted");
+  const names = ["a", "b", "c"];
+  await cluster.start(names);
+  await cluster.settled([1, 1, 2]);
+  await Promise.all(
+    names.filter((name) => cluster.stored(name).includes("1")).map((name) => cluster.destroy(name)),
+  );
+  postgres.query("DROP SCHEMA deleted_p1 CASCADE");
+  await untilRejected(cluster.any, /The shared log of partition 1 is missing/);
+});
+
+test("a server does not load a partition whose holders have found lost entries", { skip }, async () => {
+  await using cluster = new Cluster("lost");
+  const names = ["a", "b", "c"];
+  await cluster.start(names);
+  await cluster.any.register(handlersUrl);
+  const { position } = (await cluster.settled([1, 1, 2])).partitions[1];
+  const other = names.find((name) => !cluster.stored(name).includes("1"));
+  await cluster.increment();
+  const hasAdvanced = async () => (await cluster.get("/cluster"))?.partitions[1].position > position + 20;
+  await until(hasAdvanced, "both holders to record later entries", POLL);
+  postgres.query(
+    `BEGIN; LOCK TABLE lost_p1.entry; DELETE FROM lost_p1.entry WHERE position > ${position}; COMMIT`,
+  );
+  await untilRejected(cluster.servers.get(other), /does not load partition 1/);
+  assert.deepEqual(cluster.stored(other), ["0"]);
 });
 
 test("a server that stays down keeps its copies, which are reported as missing", { skip }, async () => {

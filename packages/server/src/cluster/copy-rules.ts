@@ -55,7 +55,7 @@ export function lacksSuccessor({ members }: MembershipState, partition: number, 
   return others.length > 0 && !others.some((each) => hasCurrentCopy(each, partition));
 }
 
-function hasCurrentCopy({ isDown, copies }: Member, partition: number): boolean {
+export function hasCurrentCopy({ isDown, copies }: Member, partition: number): boolean {
   return !isDown && copies[partition]?.status === "current";
 }
 

@@ -46,6 +46,7 @@ export { defaultCheckpointTriggers, SharedCheckpoints } from "./shared-checkpoin
 export { createStandby, type StandbyOptions } from "./standby.ts";
 export {
   type ClusterAssignment,
+  hasCurrentCopy,
   isCopyReplaced,
   lacksSuccessor,
   temporaryHolder,

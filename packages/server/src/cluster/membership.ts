@@ -19,8 +19,11 @@ const MISSED_BEATS_MAX = 3;
 const RECONNECT_MS = 10_000;
 const RETAINED_ENTRIES = 64;
 
-/** A "current" copy has caught up and is fit to lead. The process of a "failed" copy exits repeatedly. */
-export type CopyStatus = "behind" | "current" | "failed";
+/**
+ * A "current" copy has caught up and is fit to lead. The process of a "failed" copy exits repeatedly. "log-damaged" means that the
+ * process has exited because the partition's log has lost or damaged entries.
+ */
+export type CopyStatus = "behind" | "current" | "failed" | "log-damaged";
 export type LeaderHint = { readonly name: string; readonly epoch: number };
 
 export type MemberReport = {

@@ -39,6 +39,7 @@ import {
 } from "./running-server.ts";
 import { originRules, allowedAdminHosts, createApiHandlers, type ApiHttpHandlers } from "./serve-engine.ts";
 import {
+  requirePartitionLogId,
   sharedLogMetadata,
   agreeOnClusterSecret,
   joinUnpartitionedLog,
@@ -66,9 +67,10 @@ export async function startInCluster(options: ServerOptions, input: StartupConte
   const prepared = { ...input, config: { ...input.config, values: { ...values, data: directory.path } } };
   const address = { url: values["log.url"], partition: partition?.peers.placement.partition, log };
   // The supervisor of a partition has already checked the layout and agreed on the keys.
-  const [entries] = await openLogWithRetries(
-    address,
-    async (store) => partition ?? joinUnpartitionedLog(store, directory.path, "standalone"),
+  const [entries] = await openLogWithRetries(address, (store) =>
+    address.partition === undefined
+      ? joinUnpartitionedLog(store, directory.path, "standalone")
+      : requirePartitionLogId(store, address.partition, partition?.shared?.logId),
   );
   opened.defer(() => entries.close());
   const listeners = await openListeners(prepared, tls, partition?.peers);

@@ -45,6 +45,8 @@ export type SiblingProcessMessage =
 export type SharedLogServerInfo = {
   /** The name of the server, which all of its processes use. */
   readonly name: string;
+  /** The ID that the partition's log had when the supervisor checked it. */
+  readonly logId: string | undefined;
   /** The partitions that the server holds, with the addresses of their processes if known. */
   readonly siblings: () => ReadonlyMap<number, ClusterNode | undefined>;
   /** Undefined if the server holds every partition. */

@@ -118,23 +118,40 @@ function idOf(secret: Uint8Array): string {
 
 /**
  * Records the ID of each partition's log in `base` before the partition is first used, and rejects any other log afterward.
- * A missing log would otherwise be created again, and its partition would serve empty state.
+ * A missing log would otherwise be created again, and its partition would serve empty state. Returns the IDs.
  */
 export async function requirePartitionLogs(
   base: SharedLogStore,
   { url, open = openSharedLog }: LogAddress,
   count: number,
-): Promise<void> {
+): Promise<readonly string[]> {
+  const ids: string[] = [];
   for (let partition = 0; partition < count; partition++) {
     await using opened = new AsyncDisposableStack();
     const entries = opened.adopt(wrapBackendErrors(await open(url, partition)), (each) => each.close());
     const id = Buffer.from(idOf(await entries.agree(SECRET, randomBytes(32))));
     if (!id.equals(await base.agree(`log of partition ${partition}`, id)))
-      throw configError(
-        `The shared log of partition ${partition} is missing, or belongs to another installation`,
-        `Its name in the backend contains _p${partition}. ${LOG_RESTORE_HINT}`,
-      );
+      throw missingPartitionLogError(partition);
+    ids.push(id.toString());
   }
+  return ids;
+}
+
+/** Rejects a log that has been deleted or replaced since `requirePartitionLogs`. A new copy has no other record of the ID. */
+export async function requirePartitionLogId(
+  entries: SharedLogStore,
+  partition: number,
+  id: string | undefined,
+): Promise<void> {
+  const secret = await entries.recall(SECRET);
+  if (secret === undefined || idOf(secret) !== id) throw missingPartitionLogError(partition);
+}
+
+function missingPartitionLogError(partition: number): HoldfastError {
+  return configError(
+    `The shared log of partition ${partition} is missing, or belongs to another installation`,
+    `Its name in the backend contains _p${partition}. ${LOG_RESTORE_HINT}`,
+  );
 }
 
 /** Prepares a server that has one partition, or an embedded replica. The first to join determines which kind may use the log. */
@@ -168,7 +185,11 @@ export async function partitionedLogError(entries: SharedLogStore): Promise<Hold
 export async function joinPartitionedLog(
   { values, sources }: LoadedConfig,
   log: ServerLog,
-): Promise<{ readonly marker: PartitionLayoutMarker; readonly secret: Uint8Array }> {
+): Promise<{
+  readonly marker: PartitionLayoutMarker;
+  readonly secret: Uint8Array;
+  readonly logIds: readonly string[];
+}> {
   const { data, "partitions.count": count } = values;
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
   const address = { url: values["log.url"], log };
@@ -180,9 +201,9 @@ export async function joinPartitionedLog(
     if (marker === undefined) throw partitionCountError(1, count);
     await requirePartitionLayout(entries, marker, { values, sources });
     const { secret } = await agreeOnClusterSecret(entries, data);
-    await requirePartitionLogs(entries, address, count);
+    const logIds = await requirePartitionLogs(entries, address, count);
     await agreeOnIdentity(entries, data);
-    return { marker, secret };
+    return { marker, secret, logIds };
   });
   await opened.close();
   return joined;

@@ -126,6 +126,29 @@ it("another server holds a partition while the processes of its holders fail", a
   }
 });
 
+for (const ending of ["a holder has recovered", "all servers are replaced"])
+  it(`no server loads a partition with a damaged log until ${ending}`, async (t) => {
+    const { servers, events, start, run, settle, holdersOf, copies } = createCluster(t);
+    await settle("abcd");
+    const holders = holdersOf(0);
+    for (const name of holders) servers.get(name).partitions[0].status = "log-damaged";
+    await run(10);
+    assert.deepEqual(events, []);
+    if (ending === "all servers are replaced") {
+      servers.clear();
+      await settle("xy");
+    } else {
+      for (const name of holders) servers.delete(name);
+      await run(10);
+      for (const name of servers.keys()) await start(name);
+      await run(2 * REPLACE_S);
+      assert.equal(copies(), "022222");
+      await start(holders[0]);
+    }
+    await run(2 * REPLACE_S);
+    assert.equal(copies(), "222222");
+  });
+
 it("a stopping last holder waits until another server has the partition", async (t) => {
   const { servers, run, settle, holdersOf } = createCluster(t);
   await settle("abc");

@@ -7,6 +7,7 @@ import { describeError, MINUTE } from "@holdfast/protocol";
 import type { Clock, ServerLog } from "../../base/index.ts";
 import {
   HANDOVER_COOLDOWN_MS,
+  hasCurrentCopy,
   isCopyReplaced,
   lacksSuccessor,
   type LeaderHint,
@@ -48,6 +49,9 @@ export class CopyReconciler {
   problem: string | undefined;
   readonly #deps: CopyReconcilerDeps;
   readonly #removals = new Map<number, Removal>();
+  /** The partitions whose logs were reported as damaged. An entry outlasts the membership of the server that reported it. */
+  readonly #damagedLogs = new Set<number>();
+  #hasStartedEmpty = false;
   #joinedAt = 0;
   #cooldownUntil = 0;
   #phase: "running" | "leaving" | "closed" = "running";
@@ -68,8 +72,10 @@ export class CopyReconciler {
     while (!(await awaitLogRequest(membership.sync({ ...this.#report(), copies }))))
       await sleep(Math.random() * CONFLICT_MS);
     this.#joinedAt = clock.elapsed();
+    this.#hasStartedEmpty = stored.length === 0;
     return partitions.filter(
-      ({ number }) => number in copies || membership.state.holders[number]?.includes(name),
+      ({ number }) =>
+        number in copies || (this.#mayLoad(number) && membership.state.holders[number]?.includes(name)),
     );
   }
 
@@ -170,6 +176,7 @@ export class CopyReconciler {
     const removal = this.#removals.get(number) ?? { since: now };
     if (removal.finishing !== undefined) return;
     if (!partition.isHeld) {
+      if (!this.#mayLoad(number)) return;
       if (holders.includes(name)) this.#add(partition, "it is assigned to this server");
       else if (now - this.#joinedAt >= START_MS && temporaryHolder(membership.state, number) === name)
         this.#add(partition, "none of its holders is available");
@@ -185,6 +192,27 @@ export class CopyReconciler {
     // A holder that has just died still counts as up, so each one must send another heartbeat.
     if (holders.every((holder) => (membership.seenAt(holder) ?? 0) > drainedAt))
       removal.finishing = this.#remove(partition).finally(() => this.#removals.delete(number));
+  }
+
+  /**
+   * Returns false from a report of a damaged log until some copy is current again. A new copy cannot detect lost entries, and would
+   * lead without them. An operator accepts the loss by starting all servers with empty directories, which ignore earlier reports.
+   */
+  #mayLoad(partition: number): boolean {
+    const { log, membership } = this.#deps;
+    const members = membership.state.members.filter(
+      ({ name }) => !this.#hasStartedEmpty || membership.seenAt(name) !== undefined,
+    );
+    const reporter = members.find(({ copies }) => copies[partition]?.status === "log-damaged");
+    if (members.some((each) => hasCurrentCopy(each, partition))) this.#damagedLogs.delete(partition);
+    else if (reporter !== undefined && !this.#damagedLogs.has(partition)) {
+      this.#damagedLogs.add(partition);
+      log.warn(
+        `This server does not load partition ${partition}, because ${reporter.name} has found lost or damaged entries in its shared log. ` +
+          "Keep that server's data directory, and see its log for the recovery steps",
+      );
+    }
+    return !this.#damagedLogs.has(partition);
   }
 
   #isReplaced({ number, isLeading, leader }: SupervisedPartition): boolean {

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DirectoryLockedError, requirePartitionData } from "@holdfast/storage/data-directory";
 
 import { systemClock } from "../../base/index.ts";
-import { PartitionPeers } from "../../cluster/index.ts";
+import { isLogDamage, PartitionPeers } from "../../cluster/index.ts";
 import type { HttpListeners } from "../standalone/http-listeners.ts";
 import type { SharedLogServerInfo } from "../standalone/partition-host.ts";
 import type { RunningServer, ServerOptions } from "../standalone/running-server.ts";
@@ -33,8 +33,16 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   const stopping = Promise.withResolvers<void>();
   const phases: Array<() => void> = [];
   followSupervisor();
-  const run = async ({ config, placement, secret, epoch, name }: PartitionStartMessage): Promise<void> => {
-    const fail = (error: unknown): void => exitWith(describe(error, config.values.data));
+  const run = async ({
+    config,
+    placement,
+    secret,
+    epoch,
+    name,
+    logId,
+  }: PartitionStartMessage): Promise<void> => {
+    const fail = (error: unknown): void =>
+      exitWith({ ...describe(error, config.values.data), isLogDamage: isLogDamage(error) });
     peers = new PartitionPeers(placement, secret, systemClock);
     try {
       // The directory can disappear while the supervisor is running.
@@ -52,7 +60,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
           },
           waitForSiblings: (ms) => endStopPhase(phases, ms),
           onLeader: (leader) => sendToSupervisor({ kind: "leader", ...leader }),
-          shared: name === undefined ? undefined : { ...shared, name },
+          shared: name === undefined ? undefined : { ...shared, name, logId },
         },
       });
       sendToSupervisor({ kind: "ready", recovery: server.engine.recovery });
@@ -97,7 +105,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
 function sharedLogHooks(
   status: () => ServerStatusMessage | undefined,
   onRest: SharedLogServerInfo["onRest"],
-): Omit<SharedLogServerInfo, "name"> {
+): Omit<SharedLogServerInfo, "name" | "logId"> {
   return {
     siblings: () => status()?.siblings ?? new Map(),
     assignment: () => status()?.assignment,

@@ -17,6 +17,8 @@ export type PartitionStartMessage = {
   readonly secret: Uint8Array;
   /** The name of the server, if its log is shared. */
   readonly name?: string | undefined;
+  /** The ID that the partition's shared log must have. */
+  readonly logId?: string | undefined;
   /** Counts the processes that the supervisor has started for this partition. */
   readonly epoch: number;
 };
@@ -49,6 +51,8 @@ export type PartitionExitError = {
   readonly message: string;
   readonly hint?: string | undefined;
   readonly exitCode: number;
+  /** True if the shared log has lost or damaged entries. */
+  readonly isLogDamage?: boolean;
 };
 
 export type PartitionToSupervisor =

@@ -32,6 +32,8 @@ export type SupervisorResources = {
   readonly secret: Uint8Array;
   /** The name of the server, if its log is shared. */
   readonly name?: string;
+  /** The IDs of the partitions' shared logs. */
+  readonly logIds?: readonly string[];
   /** Undefined if the server holds every partition. */
   readonly membershipLog?: MembershipLog | undefined;
 };
@@ -71,7 +73,7 @@ async function openShared(
   opened.defer(() => lock.release());
   requireNoOwnLog(path);
   const config = { ...input, values: { ...input.values, data: path } };
-  const { marker, secret } = await joinPartitionedLog(config, log);
+  const { marker, secret, logIds } = await joinPartitionedLog(config, log);
   const membershipLog = await openMembershipLog(config, marker, log);
   opened.defer(() => membershipLog?.store.close());
   return {
@@ -80,6 +82,7 @@ async function openShared(
     generation: SHARED_LOG_DIR_GENERATION,
     layout: marker.layout,
     secret,
+    logIds,
     membershipLog,
   };
 }

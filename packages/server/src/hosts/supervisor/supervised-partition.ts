@@ -66,6 +66,7 @@ export class SupervisedPartition {
   #isDraining = false;
   #hasConnections = false;
   #exits = 0;
+  #isLogDamaged = false;
   readonly #parts: PartitionRunnerDeps;
   readonly #starting = Promise.withResolvers<RecoveryStats>();
   #child: ChildProcess | undefined;
@@ -101,7 +102,7 @@ export class SupervisedPartition {
   add({ isNew }: { readonly isNew: boolean }): void {
     this.#isAdded = true;
     this.#isNew = isNew;
-    this.#hasBeenReady = this.#isStopping = this.#isDraining = false;
+    this.#hasBeenReady = this.#isStopping = this.#isDraining = this.#isLogDamaged = false;
     this.#stopPhases = this.#exits = 0;
     this.#restartMs = RESTART_MS_MIN;
     this.start().catch(() => undefined);
@@ -133,6 +134,7 @@ export class SupervisedPartition {
   }
 
   get status(): CopyStatus {
+    if (this.#isLogDamaged) return "log-damaged";
     if (!this.isReady && this.#exits >= EXITS_MAX) return "failed";
     return this.whyNotReady === undefined && this.#isFit ? "current" : "behind";
   }
@@ -270,6 +272,7 @@ export class SupervisedPartition {
         if (this.#hasBeenReady || this.#exits > 0)
           this.#write("info", "partition-restarted", "is ready again");
         this.#hasBeenReady = true;
+        this.#isLogDamaged = false;
         this.#updateReadiness();
         this.#starting.resolve(message.recovery);
         return parts.onFree();
@@ -313,6 +316,7 @@ export class SupervisedPartition {
 
   #onExit(failure: PartitionExitError): void {
     this.#pings?.close();
+    this.#isLogDamaged ||= failure.isLogDamage === true;
     this.#child = undefined;
     this.#phase = "spawned";
     this.#whyBehind = undefined;

@@ -86,9 +86,8 @@ export async function startSupervisor({
     const placement = { ...layout, partition };
     const data = partitionDirectory(values.data, generation, partition);
     const own = { data, "ingress.port": ingress.port, "admin.port": admin.port };
-    partitions.push(
-      supervise({ config: partitionConfig(config, placement, own), placement, secret, name }, server),
-    );
+    const start = { placement, secret, name, logId: resources.logIds?.[partition] };
+    partitions.push(supervise({ ...start, config: partitionConfig(config, placement, own) }, server));
   }
   const recovery = await startPartitions(server, opened);
   const client = opened.adopt(new PeerClient(secret), (part) => part.close());
