@@ -178,7 +178,7 @@ for (const [reason, names, blocked, cleared] of [
     await start("c");
     const affected = names.split("").flatMap((name) => servers.get(name).partitions);
     for (const each of affected) Object.assign(each, blocked);
-    await run(60);
+    await run("hasConnections" in blocked ? 900 : 60);
     assert.deepEqual(events, []);
     for (const each of affected) Object.assign(each, cleared);
     await run(10);

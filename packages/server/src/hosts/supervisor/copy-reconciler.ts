@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { describeError, MINUTE } from "@holdfast/protocol";
+import { describeError } from "@holdfast/protocol";
 
 import type { Clock, ServerLog } from "../../base/index.ts";
 import {
@@ -24,8 +24,6 @@ const POLL_MS = 200;
 const CONFLICT_MS = 50;
 /** A starting server loads no temporary copy for this long, because the holders may be starting too. */
 const START_MS = 6_000;
-/** How long client connections can delay the removal of a copy. */
-const DRAIN_MS = 10 * MINUTE;
 /** How long a stopping server waits for its last heartbeat, and for other servers to load what only it holds. */
 const [LEAVE_MS, SUCCESSOR_MS] = [1_000, 10_000];
 
@@ -41,8 +39,8 @@ export type CopyReconcilerDeps = {
   readonly onSync: () => void;
 };
 
-/** The `Clock.elapsed` times at which a copy became surplus, and at which its connections had ended. */
-type Removal = { readonly since: number; drainedAt?: number; finishing?: Promise<void> };
+/** `drainedAt` is the `Clock.elapsed` time at which the connections of a surplus copy had ended. */
+type Removal = { drainedAt?: number; finishing?: Promise<void> };
 
 export class CopyReconciler {
   /** The reason why the membership log is unreachable. */
@@ -173,7 +171,7 @@ export class CopyReconciler {
     const { number } = partition;
     const now = clock.elapsed();
     const holders = membership.state.holders[number] ?? [];
-    const removal = this.#removals.get(number) ?? { since: now };
+    const removal = this.#removals.get(number) ?? {};
     if (removal.finishing !== undefined) return;
     if (!partition.isHeld) {
       if (!this.#mayLoad(number)) return;
@@ -187,7 +185,8 @@ export class CopyReconciler {
     partition.setDraining(isSurplus && this.#isReplaced(partition));
     if (!partition.isDraining) return void this.#removals.delete(number);
     this.#removals.set(number, removal);
-    if (partition.hasConnections && now - removal.since < DRAIN_MS) return;
+    // A caller can wait for hours, and must not fail because a copy has moved.
+    if (partition.hasConnections) return;
     const drainedAt = (removal.drainedAt ??= now);
     // A holder that has just died still counts as up, so each one must send another heartbeat.
     if (holders.every((holder) => (membership.seenAt(holder) ?? 0) > drainedAt))
