@@ -17,8 +17,11 @@ import {
   until,
 } from "@holdfast/testkit";
 
-import { openEntries } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
-import { encodeSharedLogEntry, ZERO_ENTRY_HASH } from "../../storage/src/shared/entry-codec.ts";
+import {
+  encodeSharedLogEntry,
+  openEntries,
+  ZERO_ENTRY_HASH,
+} from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 
 const POLL = { pauseMs: 300 };

@@ -5,6 +5,7 @@ import { until } from "@holdfast/testkit";
 
 import { LogUnreachableError, openSharedLog as openOnce } from "../shared-log-backend.ts";
 
+export { encodeSharedLogEntry, ZERO_ENTRY_HASH } from "@holdfast/storage/shared";
 export { streamAdmin } from "../../../../../log-nats/src/testing/stream-admin.ts";
 
 /** Retries as a starting server does, because a connection attempt can time out on a busy machine. */
