@@ -33,16 +33,9 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   const stopping = Promise.withResolvers<void>();
   const phases: Array<() => void> = [];
   followSupervisor();
-  const run = async ({
-    config,
-    placement,
-    secret,
-    epoch,
-    name,
-    logId,
-  }: PartitionStartMessage): Promise<void> => {
-    const fail = (error: unknown): void =>
-      exitWith({ ...describe(error, config.values.data), isLogDamage: isLogDamage(error) });
+  const run = async (start: PartitionStartMessage): Promise<void> => {
+    const { config, placement, secret, epoch, name, logId } = start;
+    const fail = (error: unknown): void => exitWith(describe(error, config.values.data), error);
     peers = new PartitionPeers(placement, secret, systemClock);
     try {
       // The directory can disappear while the supervisor is running.
@@ -71,7 +64,6 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
       fail(error);
     }
   };
-
   process.on("message", (message: MessageFromSupervisor, handle) => {
     switch (message.kind) {
       case "start":
@@ -114,8 +106,8 @@ function sharedLogHooks(
   };
 }
 
-function exitWith(failure: PartitionExitError): never {
-  sendToSupervisor({ kind: "failed", failure });
+function exitWith(failure: PartitionExitError, cause: unknown): never {
+  sendToSupervisor({ kind: "failed", failure: { ...failure, isLogDamage: isLogDamage(cause) } });
   process.exit(failure.exitCode);
 }
 
