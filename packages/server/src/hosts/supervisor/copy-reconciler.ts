@@ -208,7 +208,8 @@ export class CopyReconciler {
       this.#damagedLogs.add(partition);
       log.warn(
         `This server does not load partition ${partition}, because ${reporter.name} has found lost or damaged entries in its shared log. ` +
-          "Keep that server's data directory, and see its log for the recovery steps",
+          "Keep that server's data directory, and see its log for the recovery steps. " +
+          "If that directory is gone, restore the log or accept the loss: stop all servers, and start them with empty directories",
       );
     }
     return !this.#damagedLogs.has(partition);
