@@ -7,18 +7,17 @@ import { type ClusterAssignment, Membership, pingLeader, toClusterAssignment } f
 import { CopyReconciler } from "./copy-reconciler.ts";
 import { type Gateway, openGateway } from "./gateway.ts";
 import type { LeaderHintVerifier } from "./leader-hints.ts";
+import { RemoteLeaderMonitor } from "./remote-leader-monitor.ts";
 import type { SupervisorResources } from "./shared-resources.ts";
 import { heldAddresses, type SupervisedPartition } from "./supervised-partition.ts";
 
 const PING_MS = 1_000;
-/** The number of consecutive lost pings after which the connections to a leader count as broken. */
-const LOST_MAX = 3;
 
 export type PartialReplicationDeps = {
   readonly log: ServerLog;
   readonly partitions: readonly SupervisedPartition[];
   readonly hints: ReadonlyMap<number, LeaderHintVerifier>;
-  /** Called when `assignment` or `copies.problem` has changed. */
+  /** Called when `assignment`, `copies.problem` or `leaders.problem` has changed. */
   readonly onChange: () => void;
   readonly onSilent: (partition: SupervisedPartition) => void;
 };
@@ -26,6 +25,7 @@ export type PartialReplicationDeps = {
 export type PartialReplication = {
   readonly copies: CopyReconciler;
   readonly gateway: Gateway;
+  readonly leaders: RemoteLeaderMonitor;
   assignment?: ClusterAssignment;
 };
 
@@ -61,20 +61,13 @@ export async function openPartialReplication(
     { ...resources, log, hasProcess, siblings: () => heldAddresses(partitions) },
     opened,
   );
-  opened.use(pingRemoteLeaders(gateway, deps));
-  const replication: PartialReplication = { copies, gateway };
+  const leaders = new RemoteLeaderMonitor({
+    ...deps,
+    clock: systemClock,
+    membership,
+    ping: (leader) => pingLeader(gateway.peers.client, leader),
+  });
+  opened.use(setInterval(() => void leaders.check(), PING_MS).unref());
+  const replication: PartialReplication = { copies, gateway, leaders };
   return replication;
-}
-
-/** Detects broken connections to the leaders that no local follower reports to. */
-function pingRemoteLeaders({ peers }: Gateway, { partitions, onSilent }: PartialReplicationDeps): Disposable {
-  const losses = new WeakMap<object, number>();
-  const ping = async (partition: SupervisedPartition): Promise<void> => {
-    const { leader: term } = partition;
-    if (partition.isReady || term.leader === undefined) return;
-    const lost = (await pingLeader(peers.client, term.leader)) ? 0 : (losses.get(term) ?? 0) + 1;
-    losses.set(term, lost % LOST_MAX);
-    if (lost === LOST_MAX && partition.leader === term) onSilent(partition);
-  };
-  return setInterval(() => partitions.forEach((each) => void ping(each)), PING_MS).unref();
 }

@@ -189,7 +189,7 @@ function shareStatus({ partitions, replication }: Server): void {
   const problem = counted.length === 0 ? replication?.copies.problem : undefined;
   const reason = first
     ? `partition ${first.number} is not ready: ${first.whyNotReady}`
-    : problem && `the shared log is unreachable: ${problem}`;
+    : ((problem && `the shared log is unreachable: ${problem}`) ?? replication?.leaders.problem);
   if (replication !== undefined) replication.gateway.peers.whyNotReady = reason;
   const status = { reason, siblings: heldAddresses(partitions), assignment: replication?.assignment };
   for (const each of partitions) each.tell({ kind: "status", ...status });
