@@ -52,3 +52,20 @@ test("an operator's handover prefers an assigned holder, and otherwise accepts a
     assert.equal(successor, expected);
   }
 });
+
+test("the cluster's state omits a follower that is down, although its last report is recent", async () => {
+  const servers = ["a", "b", "c"].map((name) => ({ name, role: name === "a" ? "leading" : "following" }));
+  // A stopping leader is already down, but still serves.
+  const members = servers.map(({ name }) => ({ name, status: name === "c" ? "up" : "down" }));
+  using partition = ClusterPartitionHost.of(
+    {
+      peers: { placement: { partition: 0 } },
+      shared: { onRest() {}, tell() {}, assignment: () => ({ members, holders: [] }) },
+    },
+    {},
+  );
+  partition.serve({
+    partitions: { serve() {}, callAll: async () => [{ status: "fulfilled", value: { servers } }] },
+  });
+  assert.deepEqual((await partition.info()).partitions[0].servers, [servers[0], servers[2]]);
+});

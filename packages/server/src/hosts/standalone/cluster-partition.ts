@@ -136,9 +136,17 @@ export class ClusterPartitionHost implements Disposable {
   async info(): Promise<Pick<ClusterInfo, "partitions" | "replicas" | "members">> {
     const results = (await this.#engine?.partitions?.callAll(INFO, undefined, { timeoutMs: INFO_MS })) ?? [];
     const { assignment } = this;
+    const down = new Set(
+      assignment?.members.filter(({ status }) => status === "down").map(({ name }) => name),
+    );
+    // A leader lists a stopped follower until its last report expires.
+    const withoutStopped = (info: ClusterInfo): ClusterInfo => ({
+      ...info,
+      servers: info.servers.filter(({ name, role }) => role === "leading" || !down.has(name)),
+    });
     const partitions = results.map((each, id) => ({
       id,
-      ...(each.status === "fulfilled" ? each.value : { servers: [] }),
+      ...(each.status === "fulfilled" ? withoutStopped(each.value) : { servers: [] }),
       ...(assignment && { holders: assignment.holders[id] ?? [] }),
     }));
     return { partitions, ...(assignment && { replicas: assignment.replicas, members: assignment.members }) };
