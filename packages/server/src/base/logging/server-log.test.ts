@@ -158,3 +158,13 @@ describe("the line writer", () => {
     assert.match(stream.all, /^.* warn {2}Dropped 3 log lines.*\n.* ready\n$/);
   });
 });
+
+it("lines about different partitions are not repeats", () => {
+  const written = [];
+  const log = new ServerLog("info", ({ fields }) => written.push(fields.partition));
+  const partitions = Array.from({ length: 64 }, (_, partition) => partition);
+  for (const partition of partitions)
+    log.write("info", "partition-spawned", `Partition ${partition} is starting`, { partition });
+  log.close();
+  assert.deepEqual(written, partitions);
+});

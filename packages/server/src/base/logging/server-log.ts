@@ -20,7 +20,10 @@ export class ServerLog {
     this.#repeats = new LogRepeatFilter(write);
   }
 
-  /** Writes a line. Lines with the same `group` count as repeats. The default group is the message without ids and values. */
+  /**
+   * Writes a line. Lines with the same `group` and partition count as repeats. The default group is the message without ids and
+   * values.
+   */
   write(
     level: LogLevel,
     kind: string,
@@ -34,7 +37,7 @@ export class ServerLog {
       formatted[name] = typeof value === "string" ? truncateForLog(value) : value;
     const line = { time: Date.now(), level, kind, message: truncateForLog(message), fields: formatted };
     if (group === UNSUPPRESSED_LOG_GROUP) this.#write(line);
-    else this.#repeats.take(line, `${kind} ${group}`);
+    else this.#repeats.take(line, `${kind} ${fields["partition"] ?? ""} ${group}`);
   }
 
   readonly warn = (message: string): void => this.write("warn", "warning", message);
