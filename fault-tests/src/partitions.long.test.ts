@@ -1,6 +1,5 @@
-import { partitions, partitionsOnMysql, partitionsOnNats } from "./experiments/partitioned-clusters.ts";
+import { partitions, partitionsOnNats } from "./experiments/partitioned-clusters.ts";
 import { testShortRun } from "./testing/short-run.ts";
 
 testShortRun(partitions);
-testShortRun(partitionsOnMysql);
 testShortRun(partitionsOnNats);

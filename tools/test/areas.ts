@@ -66,16 +66,29 @@ export const AREAS: readonly Area[] = [
   },
   {
     name: "cluster-faults",
-    minutes: 10,
+    minutes: 5,
     paths: ["fault-tests/src/cluster."],
     dependsOn: ["packages/log-", "packages/storage/src/shared/", `${SERVER}cluster/`],
   },
   {
     name: "partition-faults",
-    minutes: 10,
+    minutes: 8,
     paths: ["fault-tests/src/partitions"],
     dependsOn: [
-      "packages/log-",
+      "packages/log-postgres/",
+      "packages/log-nats/",
+      "packages/storage/src/shared/",
+      `${SERVER}cluster/`,
+      `${SERVER}hosts/supervisor/`,
+    ],
+  },
+  {
+    name: "partition-faults-mysql",
+    minutes: 6,
+    paths: ["fault-tests/src/partitions-mysql."],
+    dependsOn: [
+      "fault-tests/src/partitions/",
+      "packages/log-mysql/",
       "packages/storage/src/shared/",
       `${SERVER}cluster/`,
       `${SERVER}hosts/supervisor/`,

@@ -1,0 +1,4 @@
+import { partitionsOnMysql } from "./experiments/partitioned-clusters.ts";
+import { testShortRun } from "./testing/short-run.ts";
+
+testShortRun(partitionsOnMysql);
