@@ -237,6 +237,22 @@ test("a server does not load a partition whose holders have found lost entries",
   assert.deepEqual(cluster.stored(other), ["0"]);
 });
 
+test("a returning holder reports entries that were lost while all holders were down", { skip }, async () => {
+  await using cluster = new Cluster("absent");
+  await cluster.start(["a"]);
+  await cluster.any.register(handlersUrl);
+  const { position } = (await cluster.settled([2])).partitions[1];
+  await cluster.increment();
+  await cluster.stop("a");
+  postgres.query(`DELETE FROM absent_p1.entry WHERE position > ${position}`);
+  await cluster.start(["b"]);
+  const isLed = async () => (await cluster.get("/cluster"))?.partitions[1].servers.length === 1;
+  await until(isLed, "the empty server to lead", POLL);
+  for (let attempt = 0; attempt < 2; attempt++)
+    await assert.rejects(cluster.start(["a"]), /The shared log is damaged at position/);
+  assert.deepEqual(cluster.stored("a"), ["0", "1"]);
+});
+
 test("a server that stays down keeps its copies, which are reported as missing", { skip }, async () => {
   await using cluster = new Cluster("missing", { "cluster.replaceAfter": "1h" });
   await cluster.start(["a", "b", "c"]);

@@ -19,16 +19,19 @@ export function saveLastSeenLogEntry(directory: string, log: SharedLog): void {
   writeFileSync(join(directory, FILE), `${position} ${mark}\n`, { mode: FILE_MODE });
 }
 
-/** Throws `LogCorruptError` if the log's history differs from the one that this server has seen. */
-export async function verifyLastSeenLogEntry(directory: string, log: SharedLog): Promise<void> {
+/**
+ * Throws `LogCorruptError` if the log's history differs from the one that this server has seen. Returns false if the log has
+ * been trimmed too far for a comparison.
+ */
+export async function verifyLastSeenLogEntry(directory: string, log: SharedLog): Promise<boolean> {
   let text: string;
   try {
     text = readFileSync(join(directory, FILE), "utf8");
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return true;
     throw error;
   }
   // Ignore a file that was truncated by a crash.
   const [, position, mark = ""] = TEXT.exec(text) ?? [];
-  if (position !== undefined) await log.continues(Number(position), Buffer.from(mark, "hex"));
+  return position === undefined || (await log.continues(Number(position), Buffer.from(mark, "hex")));
 }

@@ -74,6 +74,9 @@ import { logFencingId } from "./shared-log-setup.ts";
 
 /** How often a server records how far it has read the log. */
 const RECORD_ENTRY_MS = 1_000;
+const TRIMMED_WARNING =
+  "The shared log was trimmed past the last entry that this server recorded, so the server continues from a newer checkpoint and cannot check for lost entries. " +
+  "This is expected after a long absence. If the log's backend was restored or failed over in that time, check for missing work";
 
 export type ClusterReplicaDeps = {
   readonly values: Config;
@@ -119,6 +122,8 @@ export abstract class ClusterReplica implements ClusterAdmin {
   #unreachableLeader: ClusterNode | undefined;
   /** Undefined once the warning about `#unreachableLeader` has been logged. */
   #stateWhenUnreachable: ClusterMemberState | undefined;
+  /** The newest log that passed the checks against the data directory. Recording any other would erase the evidence of a loss. */
+  #verifiedLog: SharedLog | undefined;
   /** The last log position that `#recordLastEntry` recorded. */
   #recordedPosition = 0;
   /** The backend's warning when `#logBackendWarning` last ran. */
@@ -173,6 +178,8 @@ export abstract class ClusterReplica implements ClusterAdmin {
       },
       onWarning: log.warn,
       onFailed: (reason) => {
+        // A restart must also find a loss of the entries since the last periodic record.
+        this.#recordLastEntry();
         if (isLogDamage(reason)) log.warn(LOG_DAMAGE_ADVICE);
         this.onFailed(reason);
       },
@@ -196,6 +203,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
     const { node, client, partition } = this.#parts;
     opened.defer(() => this.#eligibility.close());
     opened.use(this.partition);
+    opened.defer(() => this.#recordLastEntry());
     opened.defer(() => this.member.close(() => this.#closing.abort()));
     const stopReporting = startFollowerReports({
       node,
@@ -285,7 +293,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
   }
 
   #recordLastEntry(): void {
-    const { log } = this.member;
+    const log = this.#verifiedLog;
     if (log === undefined || log.tail() === this.#recordedPosition) return;
     try {
       saveLastSeenLogEntry(this.#parts.directory.path, log);
@@ -301,9 +309,11 @@ export abstract class ClusterReplica implements ClusterAdmin {
     await using opened = new AsyncDisposableStack();
     const onNotice = serverLog.warn;
     const location = storeReplicaLocation(directory.path, onNotice);
-    await verifyLastSeenLogEntry(directory.path, log);
+    const isComparable = await verifyLastSeenLogEntry(directory.path, log);
     const store = await openStoreReplica({ place: location, log, storage: this.#storage, onNotice });
     opened.defer(() => store.close());
+    if (!isComparable) onNotice(TRIMMED_WARNING);
+    this.#verifiedLog = log;
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
     // The engine watches for damage only while it leads. A damaged follower must stop before it takes over.
     store.onDamaged(fail);

@@ -149,6 +149,29 @@ for (const ending of ["a holder has recovered", "all servers are replaced"])
     assert.equal(copies(), "222222");
   });
 
+it("an empty server does not load its partition while a running holder reports a damaged log", async (t) => {
+  const { servers, run, settle, holdersOf, copies } = createCluster(t);
+  await settle("a");
+  servers.get("a").partitions[0].status = "log-damaged";
+  await run(1);
+  await settle("b");
+  await run(2 * REPLACE_S);
+  assert.deepEqual([holdersOf(0), copies()], [["a"], "122222"]);
+});
+
+it("a surplus copy stays if it finds lost entries while it stops", async (t) => {
+  const { servers, events, run, settle } = createCluster(t);
+  await settle("ab");
+  const partitions = [...servers.values()].flatMap((server) => server.partitions);
+  for (const each of partitions)
+    each.release = () =>
+      Object.assign(each, { isHeld: false, status: "log-damaged", whyNotReady: "stopped" });
+  await settle("c");
+  await run(10);
+  assert.ok(partitions.some(({ status }) => status === "log-damaged"));
+  assert.deepEqual([events, partitions.filter(({ isHeld }) => !isHeld)], [[], []]);
+});
+
 it("a stopping last holder waits until another server has the partition", async (t) => {
   const { servers, run, settle, holdersOf } = createCluster(t);
   await settle("abc");

@@ -195,14 +195,17 @@ export class CopyReconciler {
 
   /**
    * Returns false from a report of a damaged log until some copy is current again. A new copy cannot detect lost entries, and would
-   * lead without them. An operator accepts the loss by starting all servers with empty directories, which ignore earlier reports.
+   * lead without them. An operator accepts the loss by starting all servers with empty directories, which ignore the reports of
+   * servers that were already down.
    */
   #mayLoad(partition: number): boolean {
     const { log, membership } = this.#deps;
     const members = membership.state.members.filter(
       ({ name }) => !this.#hasStartedEmpty || membership.seenAt(name) !== undefined,
     );
-    const reporter = members.find(({ copies }) => copies[partition]?.status === "log-damaged");
+    const isReporter = ({ copies }: (typeof members)[number]): boolean =>
+      copies[partition]?.status === "log-damaged";
+    const reporter = members.find(isReporter);
     if (members.some((each) => hasCurrentCopy(each, partition))) this.#damagedLogs.delete(partition);
     else if (reporter !== undefined && !this.#damagedLogs.has(partition)) {
       this.#damagedLogs.add(partition);
@@ -212,7 +215,11 @@ export class CopyReconciler {
           "If that directory is gone, restore the log or accept the loss: stop all servers, and start them with empty directories",
       );
     }
-    return !this.#damagedLogs.has(partition);
+    // An ignored reporter may still be running, so wait until it sends a heartbeat or counts as down.
+    const isUndecided = membership.state.members.some(
+      (each) => isReporter(each) && !each.isDown && !members.includes(each),
+    );
+    return !isUndecided && !this.#damagedLogs.has(partition);
   }
 
   #isReplaced({ number, isLeading, leader }: SupervisedPartition): boolean {
@@ -232,8 +239,12 @@ export class CopyReconciler {
     const { data, log } = this.#deps;
     const { number, leader } = partition;
     await partition.release();
-    // The process may have taken over just before it stopped.
-    if (partition.leader.epoch !== leader.epoch || !this.#isReplaced(partition))
+    // The process may have taken over or found lost entries just before it stopped.
+    if (
+      partition.leader.epoch !== leader.epoch ||
+      partition.status === "log-damaged" ||
+      !this.#isReplaced(partition)
+    )
       return partition.add({ isNew: false });
     try {
       await removeCopy(data, number);

@@ -1,0 +1,115 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { SharedLog } from "@holdfast/storage/shared";
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
+import { systemClock } from "../../base/index.ts";
+import { isLogDamage, saveLastSeenLogEntry } from "../../cluster/index.ts";
+import { ClusterReplica } from "./cluster-replica.ts";
+import { loadConfig } from "./config.ts";
+
+class Replica extends ClusterReplica {
+  failure: Error | undefined;
+
+  engineOptions(parts) {
+    return { ...parts, clock: systemClock, onWarning() {} };
+  }
+
+  adoptEngine() {
+    return { serve: async () => {}, stopServing() {} };
+  }
+
+  onFailed(reason) {
+    this.failure = reason;
+  }
+}
+
+/** Replicas record their last entry periodically only when the test advances the mocked timers. */
+function createFixture(t) {
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  const opened = new AsyncDisposableStack();
+  t.after(() => opened.disposeAsync());
+  const directory = opened.use(new TemporaryDirectory());
+  const memory = new EntryMemory();
+  const entries = new MemoryEntryStore(memory);
+  const warnings: string[] = [];
+  const create = (path = directory.path) =>
+    new Replica({
+      values: { ...loadConfig().values, "log.url": "postgres://db/test", "cluster.checkpointEntries": 1 },
+      log: { write() {}, warn: (message) => warnings.push(message) },
+      directory: { path },
+      entries,
+      logId: "log",
+      agreed: new Map(),
+      node: { name: "one", host: "127.0.0.1", port: 0 },
+    });
+  const appendTerm = async () => {
+    const log = await SharedLog.open({ store: entries, writer: "other", edition: 1 });
+    await log.lead();
+    await log.resign();
+    return log;
+  };
+  const loseAfter = (last) => {
+    for (const position of memory.entries.keys()) if (position > last) memory.entries.delete(position);
+  };
+  return { opened, directory, entries, warnings, create, appendTerm, loseAfter };
+}
+
+test("a returning replica keeps its evidence of lost entries, however long its check takes", async (t) => {
+  const { opened, directory, create, appendTerm, loseAfter } = createFixture(t);
+  await appendTerm();
+  saveLastSeenLogEntry(directory.path, await appendTerm());
+  const read = () => readFileSync(join(directory.path, "last-entry"), "utf8");
+  const evidence = read();
+  loseAfter(2);
+  // The log is first shorter than this replica's history, then as long, and then longer.
+  for (let term = 0; term < 3; term++) {
+    await assert.rejects(create().start(opened), isLogDamage);
+    t.mock.timers.tick(1_000);
+    assert.equal(read(), evidence);
+    await appendTerm();
+  }
+});
+
+test("a replica that has found a loss of its newest entries finds it again after a restart", async (t) => {
+  const { opened, create, appendTerm, loseAfter } = createFixture(t);
+  await appendTerm();
+  const replica = create();
+  await replica.start(opened);
+  await until(() => replica.part.isLeading);
+  loseAfter(2);
+  assert.ok(isLogDamage(await until(() => replica.failure)));
+  await assert.rejects(create().start(opened), isLogDamage);
+});
+
+test("a replica warns if the log no longer has the entries that would verify its history", async (t) => {
+  const { opened, directory, entries, warnings, create, appendTerm } = createFixture(t);
+  saveLastSeenLogEntry(directory.path, await appendTerm());
+  {
+    await using term = new AsyncDisposableStack();
+    const leader = create(term.use(new TemporaryDirectory()).path);
+    await leader.start(term);
+    await until(() => leader.info().checkpointPosition > 0);
+  }
+  await entries.trim(3);
+  assert.doesNotMatch(warnings.join(), /cannot check/);
+  await create().start(opened);
+  assert.match(warnings.join(), /cannot check/);
+});
+
+test("a replica finds a loss of the entries that it wrote just before a graceful stop", async (t) => {
+  const { opened, create, appendTerm, loseAfter } = createFixture(t);
+  await appendTerm();
+  const replica = create();
+  {
+    await using term = new AsyncDisposableStack();
+    await replica.start(term);
+    await until(() => replica.part.isLeading);
+  }
+  loseAfter(replica.info().position - 1);
+  await assert.rejects(create().start(opened), isLogDamage);
+});
