@@ -147,7 +147,7 @@ func enter(ctx Context, operation string) (*handlerContext, error) {
 	c := ctx.scope()
 	s := c.session
 	caller, ok := s.owner.check()
-	if !ok || s.hasReleasedOwner.Load() {
+	if !ok {
 		return nil, s.rejectCaller(operation)
 	}
 	s.callSite = caller.site

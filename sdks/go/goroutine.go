@@ -8,71 +8,105 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // A goroutineOwner recognizes the goroutine that runs a handler.
 //
-// Go has no goroutine IDs, and parsing one out of runtime.Stack takes a global lock and formats every frame. The
-// outermost frames of a goroutine never change, however, and runtime.Callers reads them cheaply. A handler
-// therefore runs below a few frames that spell a number which no other running handler has.
+// Go has no goroutine IDs, and parsing one out of runtime.Stack takes a global lock and formats every frame.
+// runtime.Callers is cheaper, so a handler runs below a few frames that spell its mark: a number that no other
+// running handler has. Every frame between the mark and a check adds to the cost of that check.
 type goroutineOwner struct {
-	base []uintptr // the outermost frames; written once, before the handler can share its context
+	mark  atomic.Uint32 // 0 while there is no owner
+	depth atomic.Int32  // the most frames that a check has needed to read the mark
 }
 
-// stackMarks hands out the smallest numbers that it can, because each base-4 digit costs one frame.
+// stackMarks hands out the smallest numbers that it can, because each digit costs one frame.
 var stackMarks struct {
 	sync.Mutex
 	free  []uint32
 	count uint32
 }
 
-// run calls fn, and makes the current goroutine the owner until fn ends. It calls released before another
-// goroutine can get the same frames.
-func (o *goroutineOwner) run(fn, released func()) {
+// run calls fn, and makes the current goroutine the owner until fn ends.
+func (o *goroutineOwner) run(fn func()) {
+	defer o.release()
+	spell(o.acquire(), fn)
+}
+
+func (o *goroutineOwner) acquire() (mark uint32) {
 	stackMarks.Lock()
-	mark := stackMarks.count
+	defer stackMarks.Unlock()
 	if n := len(stackMarks.free); n > 0 {
 		mark, stackMarks.free = stackMarks.free[n-1], stackMarks.free[:n-1]
 	} else {
 		stackMarks.count++
+		mark = stackMarks.count
 	}
-	stackMarks.Unlock()
-	defer func() {
-		released()
-		stackMarks.Lock()
-		defer stackMarks.Unlock()
-		if stackMarks.free = append(stackMarks.free, mark); len(stackMarks.free) == int(stackMarks.count) {
-			stackMarks.free, stackMarks.count = stackMarks.free[:0], 0
-		}
-	}()
-	o.spell(mark, fn)
+	o.mark.Store(mark)
+	return mark
 }
 
-// spell adds one frame for each digit of mark. The cases differ in their return addresses.
+// release clears the mark before another goroutine can acquire it.
+func (o *goroutineOwner) release() {
+	stackMarks.Lock()
+	defer stackMarks.Unlock()
+	if stackMarks.free = append(stackMarks.free, o.mark.Swap(0)); len(stackMarks.free) == int(stackMarks.count) {
+		stackMarks.free, stackMarks.count = stackMarks.free[:0], 0
+	}
+}
+
+const markBase = 8
+
+// spell adds one frame for each digit of mark, and one that calls fn. The cases differ in their return addresses.
 //
 //go:noinline
-func (o *goroutineOwner) spell(mark uint32, fn func()) {
-	switch {
+func spell(mark uint32, fn func()) {
+	switch rest, digit := mark/markBase, mark%markBase; {
 	case mark == 0:
-		o.call(fn)
-	case mark%4 == 0:
-		o.spell(mark/4, fn)
-	case mark%4 == 1:
-		o.spell(mark/4, fn)
-	case mark%4 == 2:
-		o.spell(mark/4, fn)
+		fn()
+	case digit == 0:
+		spell(rest, fn)
+	case digit == 1:
+		spell(rest, fn)
+	case digit == 2:
+		spell(rest, fn)
+	case digit == 3:
+		spell(rest, fn)
+	case digit == 4:
+		spell(rest, fn)
+	case digit == 5:
+		spell(rest, fn)
+	case digit == 6:
+		spell(rest, fn)
 	default:
-		o.spell(mark/4, fn)
+		spell(rest, fn)
 	}
 }
 
-// call records the frames below it. The innermost one ends the number, so no base is a suffix of another.
-//
-//go:noinline
-func (o *goroutineOwner) call(fn func()) {
-	var buf [stackDepth]uintptr
-	o.base = slices.Clone(callers(buf[:], 1))
-	fn()
+// markPC and digitPCs are the return addresses in spell: of the call of fn, and of each digit's case.
+var markPC, digitPCs = func() (mark uintptr, digits [markBase]uintptr) {
+	for digit := range digits {
+		var stack [3]uintptr // the call of fn, a leading 1, and the digit
+		spell(uint32(markBase+digit), func() { runtime.Callers(2, stack[:]) })
+		mark, digits[digit] = stack[0], stack[2]
+	}
+	return mark, digits
+}()
+
+// readMark returns the mark that stack[start:end] spells, or 0 if the stack has no complete mark. Only the frame
+// after the digits shows that a mark is complete, so the range includes it.
+func readMark(stack []uintptr) (mark uint32, start, end int) {
+	if start = slices.Index(stack, markPC); start >= 0 {
+		for i := start + 1; i < len(stack); i++ {
+			digit := slices.Index(digitPCs[:], stack[i])
+			if digit < 0 {
+				return mark, start, i + 1
+			}
+			mark = mark*markBase + uint32(digit)
+		}
+	}
+	return 0, 0, 0
 }
 
 const stackDepth = 48
@@ -96,12 +130,23 @@ type callerInfo struct {
 // check reports whether the owner is the caller and, if so, describes the call.
 func (o *goroutineOwner) check() (caller callerInfo, ok bool) {
 	var buf [stackDepth]uintptr
-	stack := callers(buf[:], 2)
-	inner := len(stack) - len(o.base)
-	if inner < 0 || !slices.Equal(stack[inner:], o.base) {
+	var stack []uintptr
+	depth := int(o.depth.Load())
+	if depth <= len(buf) {
+		stack = buf[:runtime.Callers(3, buf[:depth])]
+	}
+	mark, start, end := readMark(stack)
+	if mark == 0 {
+		stack = callers(buf[:], 2)
+		mark, start, end = readMark(stack)
+	}
+	if mark == 0 || mark != o.mark.Load() {
 		return caller, false
 	}
-	for _, pc := range stack[:inner] {
+	if end > depth {
+		o.depth.Store(int32(end))
+	}
+	for _, pc := range stack[:start] {
 		frame := callerAt(pc)
 		caller = callerInfo{cmp.Or(caller.site, frame.site), caller.isPanicking || frame.isPanicking}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 func TestEachOwnerRecognizesOnlyItsGoroutine(t *testing.T) {
-	owners := make([]goroutineOwner, 70) // enough for marks of four digits
+	owners := make([]goroutineOwner, 70) // enough for marks of three digits
 	var started, checked sync.WaitGroup
 	started.Add(len(owners))
 	checked.Add(len(owners))
@@ -23,9 +23,42 @@ func TestEachOwnerRecognizesOnlyItsGoroutine(t *testing.T) {
 					}
 				})
 			}
-		}, checked.Done)
+			checked.Done()
+			checked.Wait()
+		})
 	}
 	checked.Wait()
+}
+
+func TestOwnerRejectsAReusedMark(t *testing.T) {
+	var former, current goroutineOwner
+	former.run(func() {})
+	if _, ok := former.check(); ok {
+		t.Error("a goroutine without a mark was accepted")
+	}
+	current.run(func() {
+		if _, ok := former.check(); ok {
+			t.Error("the next goroutine with the mark was accepted")
+		}
+	})
+}
+
+// A check reads only as many frames as earlier ones needed, which can end within a mark.
+func TestOwnerReadsTheWholeMarkAtEveryDepth(t *testing.T) {
+	var owner, prefix goroutineOwner
+	owner.mark.Store(0o1234)
+	prefix.mark.Store(0o12)
+	spell(0o1234, func() {
+		for depth := range 2 * stackDepth {
+			prefix.depth.Store(stackDepth / 2)
+			atDepth(depth, func() {
+				_, isOwner := owner.check()
+				if _, isPrefix := prefix.check(); !isOwner || isPrefix {
+					t.Errorf("at depth %d: the mark matches: %v, its prefix matches: %v", depth, isOwner, isPrefix)
+				}
+			})
+		}
+	})
 }
 
 //go:noinline
@@ -48,7 +81,7 @@ func BenchmarkGoroutineCheck(b *testing.B) {
 						check()
 					}
 				})
-			}, func() {})
+			})
 		})
 	}
 	measure("marks", func() { owner.check() })
@@ -71,7 +104,7 @@ func TestOwnerFollowsIterators(t *testing.T) {
 		if ok, _ := next(); ok {
 			t.Error("the goroutine of iter.Pull was accepted")
 		}
-	}, func() {})
+	})
 }
 
 func TestOwnerDetectsAPanic(t *testing.T) {
@@ -83,7 +116,7 @@ func TestOwnerDetectsAPanic(t *testing.T) {
 		defer func() { _ = recover() }()
 		defer check(&during)
 		panic("boom")
-	}, func() {})
+	})
 	if !during.isPanicking || after.isPanicking {
 		t.Errorf("during the panic: %+v, after its recovery: %+v", during, after)
 	}

@@ -39,7 +39,7 @@ func (h logHandler) Handle(ctx context.Context, record slog.Record) error {
 	}
 	e, isStep := ctx.Value(executionKey{}).(*execution)
 	// A step may log with the handler's context, and is never replayed.
-	if _, isHandler := s.owner.check(); !isStep && isHandler && !s.hasReleasedOwner.Load() && (s.isUnwinding || s.isReplaying()) {
+	if _, isHandler := s.owner.check(); !isStep && isHandler && (s.isUnwinding || s.isReplaying()) {
 		return nil
 	}
 	record = record.Clone()

@@ -49,7 +49,6 @@ type session struct {
 	cancelCtx context.CancelCauseFunc
 
 	owner              goroutineOwner
-	hasReleasedOwner   atomic.Bool
 	isHandlerDismissed atomic.Bool // the handler can issue no more commands
 	isWatched          atomic.Bool // someone has called Done or Err
 

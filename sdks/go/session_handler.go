@@ -42,9 +42,7 @@ func (s *session) runHandler(values context.Context) {
 		}
 		s.finish(output, fault)
 	}()
-	s.owner.run(func() {
-		output, err = s.callHandler(&handlerContext{session: s, lifetime: s.ctx, values: values})
-	}, func() { s.hasReleasedOwner.Store(true) })
+	output, err = s.callHandler(&handlerContext{session: s, lifetime: s.ctx, values: values})
 }
 
 func (s *session) callHandler(ctx Context) ([]byte, error) {
@@ -68,10 +66,13 @@ func (s *session) callHandler(ctx Context) ([]byte, error) {
 	}
 	var output []byte
 	err = catchPanic(func() (err error) {
-		output, err = s.handler.call(ctx, input)
+		s.owner.run(func() { output, err = s.handler.call(ctx, input) })
 		return err
 	})
-	return output, s.runDeferred(err)
+	if len(s.deferred) > 0 {
+		s.owner.run(func() { err = s.runDeferred(err) })
+	}
+	return output, err
 }
 
 // reportTags only warns of a problem, because an invocation should run without tags rather than fail.
