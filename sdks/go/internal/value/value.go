@@ -107,6 +107,9 @@ func Encode(v any) ([]byte, error) {
 	case nil:
 		return []byte("null"), nil
 	}
+	if data := encodeScalar(v); data != nil {
+		return data, nil
+	}
 	rv := reflect.ValueOf(v)
 	info := infoOf(rv.Type())
 	var data []byte
@@ -156,6 +159,9 @@ func DecodeStrict[T any](data []byte) (T, error) { return DecodeAs[T](data, Stri
 
 // DecodeAs reads a value.
 func DecodeAs[T any](data []byte, mode Mode) (T, error) {
+	if result, ok := decodeScalar[T](data); ok {
+		return result, nil
+	}
 	var zero, result T
 	t := reflect.TypeFor[T]()
 	if t == reflect.TypeFor[Void]() {
