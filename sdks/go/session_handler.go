@@ -16,6 +16,7 @@ var errGoexit = errors.New("the goroutine exited without returning")
 
 // runHandler calls the handler on the current goroutine, which it may end, and then finishes the invocation.
 func (s *session) runHandler(values context.Context) {
+	growStack()
 	var output []byte
 	err := errGoexit
 	defer func() {
