@@ -18,8 +18,7 @@ type execution struct {
 	cancel          context.CancelCauseFunc
 	values          context.Context
 
-	invocation   invocationKey
-	group        executionGroup
+	*executionOrigin
 	completionID uint32
 	name         string
 	keptKey      string
@@ -27,7 +26,6 @@ type execution struct {
 	fencingToken uint64
 	stopTimeout  time.Duration
 	isExempt     bool
-	scope        string
 	output       atomic.Pointer[stepOutput]
 
 	// The step that receives the result. Its session's lock guards prior and ownedIn.
@@ -46,6 +44,13 @@ type execution struct {
 	expiry      *time.Timer
 }
 
+// An executionOrigin is immutable, and shared by the executions that one attempt starts.
+type executionOrigin struct {
+	invocation invocationKey
+	group      executionGroup
+	scope      string
+}
+
 // The executions of a group must not overlap. It is the object key for exclusive handlers, and else the invocation.
 type executionGroup struct{ deployment, service, scope, key string }
 
@@ -58,11 +63,13 @@ func (s *session) executionGroup() executionGroup {
 
 func newExecution(st *step, fencingToken uint64) *execution {
 	s := st.session
+	if s.origin == nil {
+		s.origin = &executionOrigin{s.invocationKey(), s.executionGroup(), s.start.Scope}
+	}
 	e := &execution{
-		values: st.values, invocation: s.invocationKey(), group: s.executionGroup(), completionID: st.op.key.id,
+		values: st.values, executionOrigin: s.origin, completionID: st.op.key.id,
 		name: st.name, keptKey: st.keptKey, attempt: st.failures + 1, fencingToken: fencingToken,
 		stopTimeout: cmp.Or(st.stopTimeout, 10*time.Second), isExempt: st.op.isExempt, returned: make(chan struct{}),
-		scope: s.start.Scope,
 	}
 	if st.undo != nil {
 		e.stopTimeout = cmp.Or(st.stopTimeout, 30*time.Second)
@@ -136,17 +143,16 @@ func (e *execution) run(s *session, fn func(context.Context) (any, error), isInt
 
 // call runs fn, and encodes its result.
 func (e *execution) call(ctx context.Context, s *session, fn func(context.Context) (any, error), isIntercepted, isUndo bool) (value []byte, err error) {
-	var info *StepInfo
-	var interceptors []Interceptor
-	if isIntercepted && len(s.runner.endpoint.interceptors) > 0 {
-		interceptors = s.runner.endpoint.interceptors
-		info = &StepInfo{AttemptInfo: s.attemptInfo(), Name: e.name, IsUndo: isUndo, IdempotencyKey: e.idempotencyKey()}
-	}
 	var result any
-	if err = s.interceptStep(ctx, info, interceptors, func(ctx context.Context) (err error) {
-		result, err = fn(ctx)
-		return err
-	}); err != nil {
+	if isIntercepted && len(s.runner.endpoint.interceptors) > 0 {
+		result, err = e.intercept(ctx, s, fn, isUndo)
+	} else {
+		err = catchPanic(func() (err error) {
+			result, err = fn(ctx)
+			return err
+		})
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err = catchPanic(func() (err error) {
@@ -157,6 +163,16 @@ func (e *execution) call(ctx context.Context, s *session, fn func(context.Contex
 		return nil, Pause(fmt.Errorf("its result cannot be stored: %w", err))
 	}
 	return value, nil
+}
+
+// intercept is separate from call, because the variables that interceptors can reach are allocated on the heap.
+func (e *execution) intercept(ctx context.Context, s *session, fn func(context.Context) (any, error), isUndo bool) (result any, err error) {
+	info := &StepInfo{AttemptInfo: s.attemptInfo(), Name: e.name, IsUndo: isUndo, IdempotencyKey: e.idempotencyKey()}
+	err = s.interceptStep(ctx, info, s.runner.endpoint.interceptors, func(ctx context.Context) (err error) {
+		result, err = fn(ctx)
+		return err
+	})
+	return result, err
 }
 
 func (e *execution) notifyOwner() {

@@ -56,7 +56,7 @@ type step struct {
 
 	state     stepState
 	execution *execution
-	proposal  wire.Result
+	proposal  transport.StepResult
 	fault     *fault // the last error, in a stalled state
 	failedAt  time.Time
 	retryAt   time.Time
@@ -73,6 +73,7 @@ type stepTable struct {
 	undoable     []*step
 	abandoned    []*step // without op if it was rejected
 	keys         *stepKeys
+	origin       *executionOrigin // nil until the first execution
 
 	// Fencing tokens are based on a log position. An attempt starts at fence, and the next one at a later position.
 	// An acknowledgement of a result that was proposed after the last increment proves that the log has grown.
@@ -399,12 +400,12 @@ func (st *step) proposeFailure(failure wire.Failure, isVerifiable bool) {
 func (st *step) propose(result wire.Result) {
 	s := st.session
 	st.setState(stepProposed)
-	st.proposal, s.hasAddedEntries = result, true
+	s.hasAddedEntries = true
 	if s.fenceWitness == nil {
 		s.fenceWitness = st
 	}
-	proposal := wire.ProposeRunCompletion{CompletionID: st.op.key.id, Result: result}
-	s.send(&transport.StepResult{ProposeRunCompletion: proposal, StepName: st.name})
+	st.proposal.CompletionID, st.proposal.Result, st.proposal.StepName = st.op.key.id, result, st.name
+	s.send(&st.proposal)
 }
 
 // acknowledge gives a proposed result the position that it has in a replay.
@@ -419,7 +420,7 @@ func (s *session) acknowledge(completionID uint32) {
 	}
 	s.position++
 	op.step.isResultOwn = true
-	s.settle(op.key, notification{op.step.proposal, s.position})
+	s.settle(op.key, notification{op.step.proposal.Result, s.position})
 }
 
 var errStepRecorded = errors.New("the result of this step has already been recorded")

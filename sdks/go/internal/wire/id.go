@@ -49,9 +49,17 @@ func formatBase62(text []byte, high, low uint64) {
 	}
 }
 
+// base62Digits maps a character to its value, or to -1.
+var base62Digits = func() (digits [256]int8) {
+	for c := range digits {
+		digits[c] = int8(strings.IndexByte(base62, byte(c)))
+	}
+	return digits
+}()
+
 func parseBase62(text string) (high, low uint64, ok bool) {
 	for i := range len(text) {
-		digit := strings.IndexByte(base62, text[i])
+		digit := base62Digits[text[i]]
 		lowCarry, lowProduct := bits.Mul64(low, 62)
 		overflow, highProduct := bits.Mul64(high, 62)
 		var carry uint64
