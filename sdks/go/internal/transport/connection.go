@@ -58,6 +58,8 @@ type connection struct {
 	out           []byte
 	pong          wire.Opt[[]byte] // only the newest ping is kept, so that a flood uses no memory
 	outputDelayed bool
+	dispatching   bool // the reader is handling the frames of its last read
+	writeHeld     bool // the writer must wake when dispatching ends
 	draining      bool
 	closed        bool // no frames are handled any longer
 }
@@ -78,7 +80,7 @@ func newConnection(config *Config) *connection {
 func (c *connection) serve(input io.Reader) {
 	defer close(c.done)
 	go c.writeLoop()
-	reader := bufio.NewReaderSize(input, readBufferSize)
+	reader := bufio.NewReaderSize(batchReader{c, input}, readBufferSize)
 	for {
 		f, err := wire.ReadFrame(reader, c.config.MaxFrameBytes)
 		if err != nil {
@@ -179,9 +181,12 @@ func (c *connection) queueAtWork(invocationIDs []string, maxSessions int) {
 	c.queue(0, &m)
 }
 
-// scheduleWrite requires c.mu.
+// scheduleWrite requires c.mu. It never holds a write that the reader may not release: the reader waits for a
+// large backlog to be taken, and may have returned if the connection is closed.
 func (c *connection) scheduleWrite(delayed bool) {
-	if !delayed {
+	if !delayed && c.dispatching && !c.closed && len(c.out) < maxWriteSize {
+		c.writeHeld = true
+	} else if !delayed {
 		select {
 		case c.wake <- struct{}{}:
 		default:
@@ -287,6 +292,28 @@ func (c *connection) end(reason string) int {
 func (c *connection) destroy(reason string) {
 	c.socket.Close()
 	c.end(reason)
+}
+
+// batchReader holds writes from the end of one read to the start of the next, so that the responses to frames that
+// arrived together share a write. No write is held while the reader waits for input.
+type batchReader struct {
+	conn  *connection
+	input io.Reader
+}
+
+func (r batchReader) Read(p []byte) (int, error) {
+	r.conn.setDispatching(false)
+	defer r.conn.setDispatching(true)
+	return r.input.Read(p)
+}
+
+func (c *connection) setDispatching(dispatching bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.dispatching = dispatching; c.writeHeld {
+		c.writeHeld = false
+		c.scheduleWrite(false)
+	}
 }
 
 // idleReader fails a read that receives nothing within idleTimeout.

@@ -89,6 +89,14 @@ func TestStepOutputIsSentWithoutOtherMessages(t *testing.T) {
 	}
 }
 
+func TestIncompleteFrameDoesNotHoldWrites(t *testing.T) {
+	p := newFixture(t, Config{}).connect()
+	ping := wire.Frame{Type: wire.TypePing, Body: []byte("ping")}
+	frames := ping.Append(ping.Append(nil))
+	p.socket.Write(frames[:len(frames)-1])
+	equal(t, p.read().Type, wire.TypePong)
+}
+
 func TestAborts(t *testing.T) {
 	p := newFixture(t, Config{}).connect()
 	killed, closed, lost := p.open(1), p.open(2), p.open(3)
