@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { hashBytes } from "./hash.ts";
+import { deriveRandomSeed, hashBytes, hashText } from "./hash.ts";
 
 function bytesOf(length: number): Uint8Array {
   return Uint8Array.from({ length }, (_, index) => (index * 37 + length) % 256);
@@ -43,4 +43,12 @@ describe("the hash of bytes", () => {
       [5197456190800619, 8805591162578, 8589391040616242],
     );
   });
+});
+
+it("a random seed keeps its definition, because replays depend on it", () => {
+  for (let length = 0; length < 80; length++) {
+    const id = String.fromCharCode(...Array.from(bytesOf(length), (byte) => byte * length));
+    const [high, low] = [id, `${id}#seed`].map((text) => BigInt(hashText(text) >>> 0));
+    assert.equal(deriveRandomSeed(id), (high << 32n) | low);
+  }
 });

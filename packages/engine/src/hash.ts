@@ -44,9 +44,24 @@ export function hashText(text: string): number {
   return finishHash(low, high);
 }
 
-/** Derives the 64-bit seed for a handler's random numbers from the invocation id. */
+const SEED_SUFFIX = "#seed";
+const seedBytes = new DataView(new ArrayBuffer(8));
+
+/**
+ * Derives the 64-bit seed for a handler's random numbers. Its halves are the low 32 bits of `hashText` for the invocation id,
+ * and for the id followed by `SEED_SUFFIX`. Every attempt needs it, so both are computed in one pass.
+ */
 export function deriveRandomSeed(invocationId: string): bigint {
-  const a = hashText(invocationId);
-  const b = hashText(invocationId + "#seed");
-  return (BigInt(a >>> 0) << 32n) | BigInt(b >>> 0);
+  let plain = HASH_SEED_LOW ^ invocationId.length;
+  let suffixed = HASH_SEED_LOW ^ (invocationId.length + SEED_SUFFIX.length);
+  for (let i = 0; i < invocationId.length; i++) {
+    const unit = invocationId.charCodeAt(i);
+    plain = Math.imul(plain ^ unit, 0x01000193);
+    suffixed = Math.imul(suffixed ^ unit, 0x01000193);
+  }
+  for (let i = 0; i < SEED_SUFFIX.length; i++)
+    suffixed = Math.imul(suffixed ^ SEED_SUFFIX.charCodeAt(i), 0x01000193);
+  seedBytes.setUint32(0, finalizeHash(plain));
+  seedBytes.setUint32(4, finalizeHash(suffixed));
+  return seedBytes.getBigUint64(0);
 }

@@ -55,3 +55,15 @@ test("a referencing writer copies a large value only if the value is a small par
   assert.ok(parts.includes(whole));
   assert.ok(parts.every(({ buffer }) => buffer !== view.buffer));
 });
+
+test("integers around every power of two get their shortest encoding", () => {
+  const powers = Array.from({ length: 54 }, (_, exponent) => 2 ** exponent);
+  for (const value of powers.flatMap((power) => [power - 1, power, power + 1]).filter(Number.isSafeInteger)) {
+    const expected = [];
+    let rest = BigInt(value);
+    for (; rest > 127n; rest /= 128n) expected.push(Number(rest % 128n) + 128);
+    const writer = new BinaryWriter();
+    writer.uint(value);
+    assert.deepEqual([...writer.take()], [...expected, Number(rest)], String(value));
+  }
+});

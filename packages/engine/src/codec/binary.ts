@@ -12,6 +12,8 @@ export class DecodeError extends Error {
   override readonly name = "DecodeError";
 }
 
+/** The smallest integer that needs more than four bytes. */
+const TWO_28 = 2 ** 28;
 const INITIAL_BYTES = 4096;
 /** The size above which a writer frees its buffer after use. Typical batches are much smaller. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
@@ -94,12 +96,13 @@ export class BinaryWriter {
     this.#reserve(8);
     const bytes = this.#bytes;
     let at = this.#length;
-    let rest = value;
-    while (rest > 0x7f) {
-      // `&` keeps the low bits of any safe integer, and is much faster than a floating-point remainder.
-      bytes[at++] = (rest & 0x7f) | 0x80;
-      rest = Math.floor(rest / 128);
+    // Integer operations are much faster than divisions. `|` keeps the low 32 bits of any safe integer.
+    let rest = value | 0;
+    if (value >= TWO_28) {
+      for (let count = 0; count < 4; count++, rest >>= 7) bytes[at++] = rest | 0x80;
+      rest = (value / TWO_28) | 0;
     }
+    for (; rest > 0x7f; rest >>= 7) bytes[at++] = rest | 0x80;
     bytes[at++] = rest;
     this.#length = at;
   }
