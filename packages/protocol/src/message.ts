@@ -144,8 +144,8 @@ export type StartMessage = FlowControl & {
   /** The completion id and failure count of each step that has failed and has no recorded result yet. Survives restarts. */
   readonly stepFailures: ReadonlyArray<readonly [completionId: number, count: number]>;
   /** The steps whose next execution is not due yet: the completion id and the remaining backoff in milliseconds. */
-  readonly stepDelays?: ReadonlyArray<readonly [completionId: number, ms: number]>;
-  readonly idempotencyKey?: string;
+  stepDelays?: ReadonlyArray<readonly [completionId: number, ms: number]>;
+  idempotencyKey?: string;
   /** The idempotency keys of steps, if they do not all start with `invocationId`. */
   keptKeys?: InheritedStepKeys;
   /** The commands that a restart keeps beyond its copied journal. Requires `takesKeptCommands` in the manifest. */

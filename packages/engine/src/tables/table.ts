@@ -13,7 +13,7 @@
  * last changed it, and is held as bytes among the writes of the next checkpoint. This takes a tenth of the memory and leaves
  * no objects for the garbage collector to visit. `get` decodes a copy, and `edit` breaks the seal.
  */
-import { assert, must } from "../assert.ts";
+import { assert, AssertionFailedError, must } from "../assert.ts";
 import { bytePartsLength } from "../codec/byte-parts.ts";
 import type { RowCodec } from "../codec/versioned-row-codec.ts";
 import { compareCodeUnits } from "./key-order.ts";
@@ -224,10 +224,13 @@ export class Table<Row> {
   /** Returns the row for modification. It may be modified only while the current record is being applied. */
   edit(key: string): Row {
     this.accesses += 1;
-    const slot = must(this.#slot(key), `${this.#options.name}: no row ${key} to edit`);
+    const slot = this.#slot(key);
+    if (slot === undefined) throw new AssertionFailedError(`${this.#options.name}: no row ${key} to edit`);
     this.#touch(key, slot);
     if (this.#options.sealing !== undefined) this.#touched.push(key);
-    return must(slot.row, `${this.#options.name}: row ${key} was deleted`);
+    if (slot.row === undefined)
+      throw new AssertionFailedError(`${this.#options.name}: row ${key} was deleted`);
+    return slot.row;
   }
 
   /** Returns a slot's row. A sealed row stays sealed, and each reader gets a copy. */

@@ -84,6 +84,8 @@ export type ServiceEntry = {
   readonly usesRestateSdk: boolean;
   /** Keyed by handler name. Contains only the handlers that have tags. */
   readonly tagSources: ReadonlyMap<string, HandlerTagPaths>;
+  /** The service's `releaseHistoryKey`. Every call looks it up, and a new string would have to be hashed again. */
+  readonly releasesKey: string;
 };
 
 export type JournalEntrySlice = { readonly first: number; readonly entries: readonly JournalEntry[] };
@@ -116,7 +118,7 @@ export function documentRowKey(name: string): string {
   return DOCUMENTS + name;
 }
 
-export function releaseHistoryKey(service: string): string {
+function releaseHistoryKey(service: string): string {
   return `releases/${service}`;
 }
 
@@ -175,7 +177,7 @@ export class Tables {
   readonly groups: Table<CallGroupRow>;
   /** Keyed by `documentRowKey`. */
   readonly documents: Table<StoredDocumentRow>;
-  /** Keyed by `releaseHistoryKey`. */
+  /** Keyed by `releasesKey`. */
   readonly releases: Table<ReleaseHistoryRow>;
   readonly schedules: ScheduleTables;
   readonly tasks: DeferredTaskTable;
@@ -333,6 +335,11 @@ export class Tables {
     return this.#services.get(name);
   }
 
+  /** Returns the key of a service in `releases`. */
+  releasesKey(service: string): string {
+    return this.#services.get(service)?.releasesKey ?? releaseHistoryKey(service);
+  }
+
   /** The handlers that each event starts, by event name. */
   get subscribers(): ReadonlyMap<string, readonly EventSubscriber[]> {
     return this.#subscribers;
@@ -364,6 +371,7 @@ export class Tables {
           handlers,
           usesRestateSdk,
           tagSources,
+          releasesKey: releaseHistoryKey(manifest.name),
         });
       }
     }

@@ -12,7 +12,6 @@ import {
   SERVICE_RULE_ROOT,
   SCOPES_BUCKET,
   documentRowKey,
-  releaseHistoryKey,
   type Tables,
 } from "../tables/tables.ts";
 import { describeEntry, describeValue, shortTimer } from "./format-values.ts";
@@ -114,7 +113,7 @@ export function documentRows(tables: Tables): ReadonlyArray<readonly [string, { 
 }
 
 export function releaseRows(tables: Tables): ReadonlyArray<readonly [string, object]> {
-  return tables.releases.scan(releaseHistoryKey(""), releaseHistoryKey("\uffff"), ROWS_MAX);
+  return tables.releases.scan(tables.releasesKey(""), tables.releasesKey("\uffff"), ROWS_MAX);
 }
 
 /** Returns every bucket and every call group. `turns` is converted to a list because its order matters. */

@@ -6,7 +6,6 @@
 import type { HandlerOutcomeCounts } from "../../release-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import { RELEASE_BASELINE_SUCCESSES, RELEASE_HANDLERS_MAX } from "../../settings.ts";
-import { releaseHistoryKey } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { wasTerminated } from "../core/termination-reason.ts";
 import { deployedRelease } from "./releases.ts";
@@ -79,7 +78,7 @@ function editOutcomes(
   { tables }: ApplyContext,
   { deployment, target: { service, handler } }: Readonly<Invocation>,
 ): { readonly release: number; readonly outcomes: HandlerOutcomeCounts } | undefined {
-  const key = releaseHistoryKey(service);
+  const key = tables.releasesKey(service);
   if (!tables.hasBehavior("releaseHistory") || tables.releases.get(key) === undefined) return undefined;
   const release = deployedRelease(tables.releases.edit(key), deployment);
   if (release === undefined) return undefined;

@@ -7,7 +7,7 @@ import type { EndpointManifest, ReleaseSwitchCause } from "@holdfast/protocol";
 import type { ReleaseHistoryRow, StoredRelease } from "../../release-rows.ts";
 import type { DeploymentRow } from "../../rows.ts";
 import { RELEASE_SWITCHES_MAX, RELEASES_PER_SERVICE_MAX } from "../../settings.ts";
-import { releaseHistoryKey, type Tables } from "../../tables/tables.ts";
+import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 
 type Deployment = Readonly<DeploymentRow>;
@@ -23,7 +23,7 @@ export type ReleaseRoutingChange = {
 };
 
 export function releaseHistory(tables: Tables, service: string): Readonly<ReleaseHistoryRow> | undefined {
-  return tables.releases.get(releaseHistoryKey(service));
+  return tables.releases.get(tables.releasesKey(service));
 }
 
 /** The release that the deployment serves now, or served when it was removed. */
@@ -88,7 +88,7 @@ export function recordReleases(context: ApplyContext, change: ReleaseRoutingChan
   for (const service of new Set([...served, ...(before?.manifest.services.map(({ name }) => name) ?? [])])) {
     const current = tables.service(service)?.deployment;
     if (current === undefined) {
-      if (releaseHistory(tables, service) !== undefined) tables.releases.delete(releaseHistoryKey(service));
+      if (releaseHistory(tables, service) !== undefined) tables.releases.delete(tables.releasesKey(service));
       continue;
     }
     const history = editHistory(tables, service);
@@ -147,8 +147,9 @@ export function reconstructReleases({ tables }: ApplyContext): void {
   }
 }
 
-function editHistory({ releases }: Tables, service: string): ReleaseHistoryRow {
-  const key = releaseHistoryKey(service);
+function editHistory(tables: Tables, service: string): ReleaseHistoryRow {
+  const { releases } = tables;
+  const key = tables.releasesKey(service);
   if (releases.get(key) === undefined) releases.insert(key, { releases: [], changes: [] });
   return releases.edit(key);
 }

@@ -8,6 +8,12 @@ import type { SchemaFingerprints, StartMessage } from "@holdfast/protocol";
 import { IN_PROCESS_SCHEME, type JournalEntry, type HandlerTarget } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 
+/** The latest stamp of each handler. Its invocations share one string, which is cheap to compare and to encode. */
+const stamps = new WeakMap<
+  SchemaFingerprints,
+  { readonly revision: number; readonly start: number; readonly text: string }
+>();
+
 /** Returns the stamp of the code that a new invocation would run on, or "" if the handler has no schemas. */
 export function newestSchemaVersionStamp(tables: Tables, target: HandlerTarget): string {
   const service = tables.service(target.service);
@@ -31,9 +37,8 @@ export function addSchemaToStartMessage(
     ?.manifest.services.find(({ name }) => name === start.service)
     ?.handlers.find(({ name }) => name === start.handler)?.certain?.fingerprints;
   if (fingerprints === undefined) return;
-  const [input = "", promises = ""] = stamp.split(" ");
-  start.acceptedBy = { input, promises };
-  if (stamp !== schemaStamp(tables, start.deployment, start, fingerprints)) start.isCodeReplaced = true;
+  if (stamp === schemaStamp(tables, start.deployment, start, fingerprints)) start.acceptedBy = fingerprints;
+  else Object.assign(start, replacedCodeStartFields(tables, stamp));
 }
 
 /** Returns the fields that `addSchemaToStartMessage` adds when the code was replaced. */
@@ -53,5 +58,10 @@ function schemaStamp(
   const row = tables.deployments.get(deployment ?? "");
   // In-process handlers can have different code after every start, even with the same manifest.
   const start = row?.url.startsWith(IN_PROCESS_SCHEME) === true ? tables.meta.epoch : 0;
-  return `${fingerprints.input} ${fingerprints.promises} ${row?.revisions[service] ?? 0}.${start}`;
+  const revision = row?.revisions[service] ?? 0;
+  const known = stamps.get(fingerprints);
+  if (known?.revision === revision && known.start === start) return known.text;
+  const text = [fingerprints.input, fingerprints.promises, `${revision}.${start}`].join(" ");
+  stamps.set(fingerprints, { revision, start, text });
+  return text;
 }

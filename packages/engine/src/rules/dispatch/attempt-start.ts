@@ -96,7 +96,7 @@ function startMessage(context: Pick<ApplyContext, "tables" | "at">, row: Readonl
   const state = isEager
     ? stateSeenByHandler(row, tables.objects.get(toObjectRowKey(row.target))?.state)
     : undefined;
-  return {
+  const start: StartMessage = {
     type: MessageType.Start,
     invocationId: row.id,
     knownEntries: row.journalLength,
@@ -112,11 +112,12 @@ function startMessage(context: Pick<ApplyContext, "tables" | "at">, row: Readonl
     stepFailures,
     recordedOn: row.recordedOn === row.deployment ? "" : row.recordedOn,
     deployment: row.deployment ?? "",
-    ...(stepDelays.length === 0 ? {} : { stepDelays }),
-    ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: row.idempotencyKey }),
     ...pickFlowControl(row.target),
-    ...(tables.hasBehavior("callOwnership") && { endsCalls: true }),
   };
+  if (stepDelays.length > 0) start.stepDelays = stepDelays;
+  if (row.idempotencyKey !== undefined) start.idempotencyKey = row.idempotencyKey;
+  if (tables.hasBehavior("callOwnership")) start.endsCalls = true;
+  return start;
 }
 
 // Reports how far earlier attempts progressed after the last command. `ctx.since` needs this information. Waiting for a
