@@ -45,7 +45,6 @@ type HeaderBlock = {
 };
 
 const HEAD_END = Buffer.from("\r\n\r\n");
-const CR = 0x0d;
 const VERSION = " HTTP/1.1";
 const URL = /^\/[\x21-\x7e]*$/;
 /** A subset of valid header names. Excludes names with a special meaning in JavaScript objects. */
@@ -68,9 +67,11 @@ const FRAMING = new Set([
   "upgrade",
 ]);
 
-/** Parses the requests of one connection. If a request has the same headers as the previous one, they are not parsed again. */
+/** Parses the requests of one connection. A head or a header block that equals the previous one is not parsed again. */
 export class FastPathParser {
   readonly #limits: FastPathLimits;
+  #headText = "";
+  #head: FastPathHead | "unusual" = "unusual";
   #blockText = "";
   #block: HeaderBlock | undefined;
 
@@ -83,7 +84,18 @@ export class FastPathParser {
     const end = bytes.indexOf(HEAD_END);
     // A head that arrives in several pieces is rare. Leave it to Node's parser, which enforces timeouts while it waits.
     if (end < 0 || end > this.#limits.headBytesMax) return "unusual";
-    const lineEnd = bytes.indexOf(CR);
+    // Include the first CR of `HEAD_END`, which ends the request line if there are no headers.
+    const text = bytes.toString("latin1", 0, end + 1);
+    if (text !== this.#headText) {
+      this.#head = this.#readHead(bytes, text, end);
+      this.#headText = text;
+    }
+    return this.#head;
+  }
+
+  #readHead(bytes: Buffer, text: string, end: number): FastPathHead | "unusual" {
+    const lineEnd = text.indexOf("\r");
+    // A slice of `text` would keep all headers in memory for as long as a key from the path.
     const line = bytes.toString("latin1", 0, lineEnd);
     const urlAt = line.startsWith("POST ") ? 5 : line.startsWith("GET ") ? 4 : 0;
     if (urlAt === 0 || !line.endsWith(VERSION)) return "unusual";
@@ -93,7 +105,7 @@ export class FastPathParser {
     if (streamedPaths.some((path) => url.startsWith(path))) return "unusual";
     if (urlAt === 4 && isEventStreamRequest("GET", url)) return "unusual";
 
-    const block = this.#readBlock(bytes.toString("latin1", lineEnd, end));
+    const block = this.#readBlock(text.slice(lineEnd, end));
     if (block === undefined || block.bodyBytes > this.#limits.bodyBytesMax) return "unusual";
     const { headers, headerCount, bodyBytes } = block;
     const method = urlAt === 5 ? "POST" : "GET";

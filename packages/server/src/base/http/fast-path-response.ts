@@ -93,7 +93,10 @@ export class FastPathResponse {
   }
 
   #head(bodyBytes: number): string {
-    let head = `HTTP/1.1 ${this.#status} ${STATUS_CODES[this.#status] ?? ""}\r\n`;
+    let head =
+      this.#status === 200
+        ? "HTTP/1.1 200 OK\r\n"
+        : `HTTP/1.1 ${this.#status} ${STATUS_CODES[this.#status] ?? ""}\r\n`;
     let hasLength = this.#status === 204;
     for (const headers of [this.#headers, this.#extra ?? []]) {
       for (let at = 0; at + 1 < headers.length; at += 2) {
@@ -106,22 +109,22 @@ export class FastPathResponse {
       }
     }
     if (!hasLength) head += `content-length: ${bodyBytes}\r\n`;
-    const connection = this.shouldKeepAlive
-      ? `Connection: keep-alive\r\nKeep-Alive: timeout=${this.#keepAliveS}`
-      : "Connection: close";
-    return `${head}Date: ${httpDate(this.#now())}\r\n${connection}\r\n\r\n`;
+    return head + endOfHead(this.#now(), this.shouldKeepAlive ? this.#keepAliveS : undefined);
   }
 }
 
-let dateSecond = 0;
-let dateText = "";
+let latestEnd:
+  | { readonly second: number; readonly keepAliveS: number | undefined; readonly text: string }
+  | undefined;
 
-/** Returns the value of the Date header, which is computed once per second. */
-function httpDate(now: number): string {
+/** Returns the Date and Connection headers, and the empty line. Without `keepAliveS`, the connection closes. */
+function endOfHead(now: number, keepAliveS: number | undefined): string {
   const second = Math.floor(now / 1_000);
-  if (second !== dateSecond) {
-    dateSecond = second;
-    dateText = new Date(second * 1_000).toUTCString();
+  if (latestEnd?.second !== second || latestEnd.keepAliveS !== keepAliveS) {
+    const connection = keepAliveS === undefined ? "close" : `keep-alive\r\nKeep-Alive: timeout=${keepAliveS}`;
+    // `join` returns a flat string, which each response copies in one piece.
+    const text = [`Date: ${new Date(now).toUTCString()}`, `Connection: ${connection}`, "", ""].join("\r\n");
+    latestEnd = { second, keepAliveS, text };
   }
-  return dateText;
+  return latestEnd.text;
 }

@@ -40,12 +40,24 @@ export function parseUrlPath(target: string): RequestPath {
   let start = 1;
   while (path.charCodeAt(start) === SLASH) start++;
   if (path.length > start && path.charCodeAt(path.length - 1) === SLASH) path = path.slice(0, -1);
-  const segments = path.slice(start).split("/");
+  const segments = splitSegments(path, start);
   // Both parsers accept only printable ASCII in a target, so only percent-encoded paths need decoding and checking.
   if (path.includes("%")) {
     for (const [index, segment] of segments.entries()) segments[index] = decodeSegment(segment, path);
   }
   return { segments, query: mark === -1 ? "" : url.slice(mark + 1) };
+}
+
+/** Faster than `split`, which leaves optimized code. */
+function splitSegments(path: string, start: number): string[] {
+  const segments: string[] = [];
+  let from = start;
+  for (let to = path.indexOf("/", from); to >= 0; to = path.indexOf("/", from)) {
+    segments.push(path.slice(from, to));
+    from = to + 1;
+  }
+  segments.push(path.slice(from));
+  return segments;
 }
 
 export function pathNotFound(
