@@ -218,7 +218,8 @@ export class AttemptSession {
         readonly bytes: number;
       }
     | undefined {
-    const pending = this.#pending.shift();
+    // Usually there is one record, and `pop` is much faster than `shift`.
+    const pending = this.#pending.length === 1 ? this.#pending.pop() : this.#pending.shift();
     if (pending === undefined) return undefined;
     const { messages, bytes } = pending;
     const childIds: string[] = [];

@@ -135,6 +135,7 @@ class CodeReplacements {
   readonly #tables: Tables;
   readonly #clock: EngineClock;
   readonly #startedAt: number;
+  #isFirstMillisecond = true;
   /**
    * The first attempt of each invocation that opened in the engine's first millisecond. A test clock can stand still across a
    * restart, so a timestamp from that millisecond does not identify the process.
@@ -150,8 +151,8 @@ class CodeReplacements {
   /** Call this for every attempt. */
   mayBeReplaced(start: StartMessage, journal: readonly JournalEntry[]): boolean {
     const { invocationId: id, attempt, deployment, service } = start;
-    if (this.#clock.now() === this.#startedAt && !this.#firstAttempts.has(id))
-      this.#firstAttempts.set(id, attempt);
+    this.#isFirstMillisecond &&= this.#clock.now() === this.#startedAt;
+    if (this.#isFirstMillisecond && !this.#firstAttempts.has(id)) this.#firstAttempts.set(id, attempt);
     if (attempt === 1) return false;
     const code = this.#tables.deployments.get(deployment);
     const command = journal.findLast(({ type }) => isCommandType(type));

@@ -76,8 +76,9 @@ export class InvocationIdGenerator {
       this.#fillRandom(this.#pool);
       this.#used = 0;
     }
-    const bytes = this.#pool.subarray(this.#used, this.#used + count);
-    this.#used += count;
+    // For a few bytes, a copy is cheaper than a view.
+    const bytes = new Uint8Array(count);
+    for (let index = 0; index < count; index++) bytes[index] = this.#pool[this.#used++] as number;
     return bytes;
   }
 
@@ -139,7 +140,7 @@ export class InvocationIdGenerator {
    * writing the rest of the row.
    */
   #partitionKeyOfNow(): Uint8Array {
-    const key = this.#random(PARTITION_KEY_BYTES).slice();
+    const key = this.#random(PARTITION_KEY_BYTES);
     const seconds = Math.floor(this.#now() / 1_000);
     // The string form of an id starts with the last bytes of its partition key.
     for (let index = 0; index < TIME_BYTES; index++)
