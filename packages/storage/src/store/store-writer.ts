@@ -66,6 +66,8 @@ class Groups {
   readonly #byId = new Map<number, Group>();
   readonly #byName = new Map<string, Group>();
   #lastId = 0;
+  /** The latest lookup. Consecutive rows usually belong to one group. */
+  #latest: { readonly columns: InvocationGroupKey; readonly group: Group } | undefined;
 
   constructor(stored: readonly InvocationGroupRow[]) {
     for (const group of stored) this.#add({ ...group, isChanged: false });
@@ -76,7 +78,11 @@ class Groups {
   }
 
   of(columns: InvocationGroupKey): Group {
-    return this.#byName.get(groupKey(columns)) ?? this.#add(newGroup(this.#lastId + 1, columns));
+    if (this.#latest === undefined || !isSameGroup(this.#latest.columns, columns)) {
+      const group = this.#byName.get(groupKey(columns)) ?? this.#add(newGroup(this.#lastId + 1, columns));
+      this.#latest = { columns, group };
+    }
+    return this.#latest.group;
   }
 
   /** Returns the groups in their stored order. */
@@ -95,6 +101,17 @@ class Groups {
 /** Returns a group's lookup key. A lone surrogate is stored as U+FFFD, and must map to the same group when it is read back. */
 function groupKey({ service, handler, status, deployment, result, reason }: InvocationGroupKey): string {
   return `${service}\0${handler}\0${status}\0${deployment}\0${result}\0${reason}`.toWellFormed();
+}
+
+function isSameGroup(a: InvocationGroupKey, b: InvocationGroupKey): boolean {
+  return (
+    a.service === b.service &&
+    a.handler === b.handler &&
+    a.status === b.status &&
+    a.deployment === b.deployment &&
+    a.result === b.result &&
+    a.reason === b.reason
+  );
 }
 
 function newGroup(id: number, columns: InvocationGroupKey): Group {
