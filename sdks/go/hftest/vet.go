@@ -15,6 +15,7 @@ import (
 //   - a loop in map order that uses the Context or a Future
 //   - a slice that is filled in map order and not sorted later in the same function
 //   - select statements
+//   - a defer statement that starts an operation, directly or in a function literal
 //   - the clock and the timers of package time, and the global functions of math/rand
 //
 // It does not examine test files, or follow calls into functions that have no Context. To accept a finding, end its

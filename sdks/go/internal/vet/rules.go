@@ -18,6 +18,9 @@ var sortFunctions = []string{
 	"sort.Sort", "sort.Stable", "sort.Slice", "sort.SliceStable", "sort.Strings", "sort.Ints", "sort.Float64s",
 }
 
+// deferrableFunctions take a Context, but start no operation.
+var deferrableFunctions = []string{"Defer", "Rand", "Random", "Select", "UUID", "Wait", "WithValue"}
+
 type checker struct {
 	fset     *token.FileSet
 	info     *types.Info
@@ -66,6 +69,8 @@ func (c *checker) check(node, handler ast.Node) {
 	switch n := node.(type) {
 	case *ast.SelectStmt:
 		c.report(n, "select", "select can choose another case on replay. Use hf.Select")
+	case *ast.DeferStmt:
+		c.checkDeferred(n.Call)
 	case *ast.Ident:
 		name := c.function(n)
 		if replacement, ok := timeReplacements[name]; ok {
@@ -92,6 +97,35 @@ func (c *checker) check(node, handler ast.Node) {
 			c.requireSort(target, handler)
 		}
 	})
+}
+
+// checkDeferred skips the arguments of the deferred call, because they are evaluated immediately.
+func (c *checker) checkDeferred(deferred *ast.CallExpr) {
+	found := c.startsOperation(deferred)
+	if literal, ok := ast.Unparen(deferred.Fun).(*ast.FuncLit); ok {
+		ast.Inspect(literal.Body, func(node ast.Node) bool {
+			call, isCall := node.(*ast.CallExpr)
+			found = found || isCall && c.startsOperation(call)
+			return !isCall || c.function(call.Fun) != sdkPath+".Defer"
+		})
+	}
+	if found {
+		c.report(deferred, "defer", "defer also records this operation before an error that is retried, which causes a journal mismatch. Use hf.Defer")
+	}
+}
+
+func (c *checker) startsOperation(call *ast.CallExpr) bool {
+	f, ok := c.object(call.Fun).(*types.Func)
+	if !ok || f.Pkg() == nil || f.Pkg().Path() != sdkPath && f.Pkg().Path() != sdkPath+"/hfsql" {
+		return false
+	}
+	if params := f.Signature().Params(); params.Len() == 0 || !isNamed(params.At(0).Type(), sdkPath, "Context") {
+		return false
+	}
+	if receiver := f.Signature().Recv(); receiver != nil {
+		return !holdsContext(receiver.Type(), map[types.Type]bool{}) // The operation of a Future has already started.
+	}
+	return !slices.Contains(deferrableFunctions, f.Name())
 }
 
 func (c *checker) checkLoop(loop, body, handler ast.Node) {

@@ -86,3 +86,19 @@ func register() any {
 		})
 	}
 }
+
+func deferred(c hf.Context, mu *sync.Mutex, state *hf.State[int], logExit func(hf.Context)) {
+	defer hf.Do(c, "unlock", step) // want defer
+	defer state.Clear(c)           // want defer
+	defer func() {                 // want defer
+		_ = hf.Cleanup(c, state.Clear)
+	}()
+	defer mu.Unlock()
+	defer logExit(c)
+	defer hf.After(c, 1).Get(c)
+	defer slog.Info("done", "error", hf.Do(c, "lock", step))
+	defer func() {
+		slog.InfoContext(hf.WithValue(c, mu, 1), c.Invocation().ID)
+		hf.Defer(c, func(c hf.Context) error { return hf.Do(c, "unlock", step) })
+	}()
+}
