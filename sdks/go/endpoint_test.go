@@ -71,6 +71,7 @@ func TestEndpointReportsEachProblem(t *testing.T) {
 		"this endpoint does not define":   {voidHandler("s", "h", OnFailure(NewHandler[FailedInvocation[Void], Void]("s", "x")))},
 		"set either Cron or Every":        {voidHandler("s", "h", Schedule{})},
 		"two schedules have the name":     {voidHandler("s", "h", Schedule{Every: 1}, Schedule{Every: 2})},
+		"a value is required":             {order.Handle(returnZero, Schedule{Every: time.Hour})},
 		"at /di: unknown field":           {order.Handle(returnZero, Schedule{Every: time.Hour, Input: map[string]int{"di": 1}})},
 		"the Tags function takes":         {order.Handle(returnZero, noTags)},
 		"cannot be combined":              {voidHandler("s", "h", Tag("a", "$.a"), noTags)},

@@ -69,7 +69,7 @@ type Error struct {
 // bytes, maps and large integers of a TypeScript handler. It returns the zero value if there is no data.
 func ErrorData[T any](err error) (T, error) {
 	var failure *Error
-	if !errors.As(err, &failure) {
+	if !errors.As(err, &failure) || len(failure.Data) == 0 {
 		var zero T
 		return zero, nil
 	}

@@ -47,7 +47,8 @@ func TestBatchInput(t *testing.T) {
 	e, _ := validEndpoint(t, NewHandler[[]int, Void]("s", "h").Handle(returnZero, On(NewEvent[int]("paid", nil)), Batch(5, time.Second)))
 	h := e.lookup("s", "h")
 	for _, c := range []struct{ input, header, want string }{
-		{`[1,null,23]`, `[["paid","","a",1],["paid","","b",0],["paid","","c",2]]`, "[1 0 23]"},
+		{`[1,null,23]`, `[["paid","","a",1],["paid","","b",0],["paid","","c",2]]`, "invalid 1"},
+		{`[1,0,23]`, `[["paid","","a",1],["paid","","b",1],["paid","","c",2]]`, "[1 0 23]"},
 		{`[100, 2]`, `[["paid","","a",1],["paid","","b",1]]`, "[100 2]"},
 		{`7`, `[["paid","","a"]]`, "[7]"},
 		{`[1,2,3,"x"]`, `[["paid","","a",1],["paid","","b",3],["paid","","c",3]]`, "invalid 1 2"},

@@ -98,20 +98,24 @@ func get[T any](c *handlerContext, op *operation) (T, error) {
 }
 
 func decodeResult[T any](c *handlerContext, op *operation) (value T, err error) {
-	switch op.result.Kind {
-	case wire.ResultFailure:
+	switch {
+	case op.result.Kind == wire.ResultFailure:
 		return value, op.failure()
-	case wire.ResultValue:
-		if op.isExternal() {
-			return decodeExternal[T](c, op)
-		}
-		decoded, err := decodeValue[T](op.result.Value, op.decodeMode())
-		if err != nil {
-			return value, c.fail(fmt.Errorf("the result of %s: %w", op, err))
-		}
-		return decoded, nil
+	case op.result.Kind != wire.ResultValue && op.isLookup():
+		return value, nil
+	case op.isExternal():
+		return decodeExternal[T](c, op)
+	}
+	if value, err = decodeValue[T](op.result.Value, op.decodeMode()); err != nil {
+		return value, c.fail(fmt.Errorf("the result of %s: %w", op, err))
 	}
 	return value, nil
+}
+
+// isLookup reports whether a void result means that nothing was found. For other operations, it is an empty value.
+func (op *operation) isLookup() bool {
+	c := op.command
+	return c != nil && (c.Type == wire.TypeGetEagerState || c.Type == wire.TypeGetLazyState || c.Type == wire.TypePeekPromise)
 }
 
 // decodeMode requires a complete read of what the service's own code has written. A handler may read the values of

@@ -116,9 +116,12 @@ type serverSchemas struct {
 }
 
 type serverSchema struct {
-	Schema json.RawMessage `json:"schema"`
-	// IsRequired is always false, because a missing value is decoded as the zero value.
-	IsRequired bool `json:"isRequired"`
+	Schema     json.RawMessage `json:"schema"`
+	IsRequired bool            `json:"isRequired"`
+}
+
+func newServerSchema(s *schema.Schema) *serverSchema {
+	return &serverSchema{Schema: s.Render(schema.Validation), IsRequired: !s.AllowsNull()}
 }
 
 // manifest describes h under its current name. It also sets h.fingerprint, and adds to h.problems.
@@ -132,7 +135,7 @@ func (h *handler) manifest() handlerManifest {
 		m.InputSchema = input.Render(schema.Input)
 		// The server starts a failure handler with the input of the failed invocation, which has another schema.
 		if !h.takesFailures() {
-			m.Certain.Input = &serverSchema{Schema: input.Render(schema.Validation)}
+			m.Certain.Input = newServerSchema(input)
 		}
 	}
 	if output := h.describe("result", h.outputType); output != nil {
@@ -184,7 +187,7 @@ func (h *handler) addPromises(m *handlerManifest) {
 		m.Promises[p.Name()] = json.RawMessage("true")
 		if s := h.describe("promise "+p.Name(), p.valueType()); s != nil {
 			m.Promises[p.Name()] = s.Render(schema.Input)
-			m.Certain.Promises[p.Name()] = &serverSchema{Schema: s.Render(schema.Validation)}
+			m.Certain.Promises[p.Name()] = newServerSchema(s)
 		}
 	}
 	all, _ := json.Marshal(m.Promises) // The schemas are valid JSON.

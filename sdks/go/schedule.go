@@ -43,7 +43,7 @@ type Schedule struct {
 	CatchUp time.Duration
 	// PauseOnFailure pauses the schedule when a run fails.
 	PauseOnFailure bool
-	// Input must match the handler's input type. Nil means no input.
+	// Input must match the handler's input type. Nil means no input, which needs a type such as [Void] or a pointer.
 	Input any
 	// Key is the key of an object. For a workflow, it is the prefix of each run's key, and defaults to the schedule's name.
 	Key             string
@@ -91,12 +91,13 @@ func (s Schedule) manifest(h *handler) (m scheduleManifest, err error) {
 		Key: s.Key, Scope: s.Scope, LimitKey: s.LimitKey, Description: s.Description, RenamedFrom: s.RenamedFrom,
 	}
 	if s.Input != nil {
-		if m.Input, err = value.Encode(s.Input); err == nil {
-			_, err = h.decode(m.Input, value.Strict)
-		}
-		if err != nil {
-			return m, fmt.Errorf("its Input is not a valid %s: %w", h.inputType, err)
-		}
+		m.Input, err = value.Encode(s.Input)
+	}
+	if err == nil {
+		_, err = h.decode(m.Input, value.Strict)
+	}
+	if err != nil {
+		return m, fmt.Errorf("its Input is not a valid %s: %w", h.inputType, err)
 	}
 	return m, nil
 }

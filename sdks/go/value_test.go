@@ -124,3 +124,29 @@ func TestCheckDoesNotSuggestSinceForMisuse(t *testing.T) {
 	expectEqual(t, v.Kind, "stops")
 	expectEqual(t, strings.Contains(v.Edit, "Since"), false)
 }
+
+func TestMissingResultIsNotZero(t *testing.T) {
+	for _, result := range []wire.Result{{}, wire.ValueResult([]byte{}), wire.ValueResult([]byte("null"))} {
+		e := newFakeEngine(t, func(ctx Context) (string, error) {
+			_, future := NewAwakeable[string](ctx)
+			return future.Get(ctx)
+		})
+		e.open().notify(&wire.Notification{Type: wire.TypeSignal, SignalIndex: wire.FirstAwakeableIndex, Result: result})
+		expectEqual(t, errors.Is(e.failure(), ErrInputInvalid), true)
+
+		e = newFakeEngine(t, handlerOf(buildOp(1)))
+		e.open().until(wire.TypeProposeRunCompletion)
+		e.journal[len(e.journal)-1].(*wire.Notification).Result = result
+		next := newFakeEngine(t, handlerOf(buildOp(1)))
+		next.journal = e.journal
+		if m := next.open().attemptError(); m.Code != wire.CodeIncompatible || m.Behavior != wire.BehaviorPause {
+			t.Errorf("the attempt ended with %+v", m)
+		}
+	}
+}
+
+func TestErrorWithoutDataGivesZero(t *testing.T) {
+	if got, err := ErrorData[int](NewError("declined")); got != 0 || err != nil {
+		t.Errorf("got %v, %v", got, err)
+	}
+}

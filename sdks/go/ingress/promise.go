@@ -60,7 +60,9 @@ func (p *PromiseClient[T]) Peek(ctx context.Context) (v T, settled bool, err err
 		if state.Failure != nil {
 			return v, true, state.Failure
 		}
-		v, err = value.Decode[T](state.Value)
+		if state.Status == "resolved" {
+			v, err = value.Decode[T](state.Value)
+		}
 	}
 	if err != nil {
 		return v, false, &Error{Code: CodeUnexpectedResponse, Message: fmt.Sprintf("cannot decode the promise: %v", err), cause: err}

@@ -40,7 +40,7 @@ func TestClientAgainstTheServer(t *testing.T) {
 		echo.Handle(func(_ hf.Context, o order) (order, error) { return o, nil },
 			hf.RenamedFrom("former"), hf.Tag("order", "$.id"), hf.Documentation("Echoes."), hf.Metadata(map[string]string{"a": "b"}),
 			hf.Schedule{Name: "cron", Cron: []string{"0 2 * * *"}, Zone: "Europe/Berlin", Jitter: 1500 * time.Millisecond, Input: order{ID: 1}},
-			hf.Schedule{Name: "every", Every: 36 * time.Hour, Start: time.Now(), Overlap: hf.OverlapQueueOne}),
+			hf.Schedule{Name: "every", Every: 36 * time.Hour, Start: time.Now(), Overlap: hf.OverlapQueueOne, Input: order{}}),
 		decline.Handle(func(hf.Context, order) (hf.Void, error) { return hf.Void{}, fmt.Errorf("charge: %w", errDeclined) },
 			hf.OnFailure(report), hf.Tags(func(o order) map[string]string { return map[string]string{"order": fmt.Sprint(o.ID)} })),
 		report.Handle(func(_ hf.Context, f hf.FailedInvocation[order]) (hf.Void, error) {

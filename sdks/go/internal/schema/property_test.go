@@ -203,6 +203,9 @@ func TestSchemasAgreeWithEncodingJSON(t *testing.T) {
 		if m := s.Validate(value); m != nil {
 			t.Fatalf("seed %d: %s is not a valid %s: %v", seed, text, typ, m)
 		}
+		if m := s.FindInvalidNull(text); m != nil {
+			t.Fatalf("seed %d: %s cannot be read back as %s: %v", seed, text, typ, m)
+		}
 		for _, purpose := range []Purpose{Input, Validation, Output} {
 			if rendered := parse(t, s.Render(purpose)); !conforms(rendered, rendered, value) {
 				t.Fatalf("seed %d: %s of type %s does not conform to %s", seed, text, typ, s.Render(purpose))

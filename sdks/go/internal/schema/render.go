@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/json"
+	"math"
 	"slices"
 	"strconv"
 )
@@ -86,6 +87,14 @@ func (r *renderer) inline(s *Schema) object {
 	add(s.integerKeys && r.purpose == Validation, "propertyNames", object{{"pattern", integerPattern}})
 	add(s.min != nil, "minimum", s.min)
 	add(s.max != nil, "maximum", s.max)
+	if s.jsonType == "integer" && s.max == nil && r.purpose == Validation {
+		// The server compares doubles, so these bounds of 64-bit integers are rounded outward. The decoder rejects the
+		// invalid values that round to a bound.
+		isSigned := s.min == nil
+		add(isSigned, "minimum", float64(math.MinInt64))
+		add(isSigned, "maximum", float64(math.MaxInt64))
+		add(!isSigned, "maximum", float64(math.MaxUint64))
+	}
 	add(s.length != nil, "minItems", s.length)
 	add(s.length != nil, "maxItems", s.length)
 	switch {

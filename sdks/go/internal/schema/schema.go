@@ -14,6 +14,7 @@ import (
 type Schema struct {
 	jsonType    string // "" for any value
 	nullable    bool
+	rejectsNull bool // although jsonType is ""
 	format      string
 	base64      bool
 	integerKeys bool // of a map
@@ -88,8 +89,9 @@ func (b builder) describe(t reflect.Type, addressable bool) (*Schema, error) {
 		return nil, err
 	}
 	if encodes || decodes {
-		// One direction uses the structure, which was just checked. The other direction can use any JSON.
-		return &Schema{}, nil
+		// One direction uses the structure, which was just checked. The other direction can use any JSON. Only JSON
+		// methods can write or read null.
+		return &Schema{rejectsNull: !encodesJSON && !decodesJSON && !s.nullable}, nil
 	}
 	return s, nil
 }
@@ -197,7 +199,7 @@ func scalarType(kind reflect.Kind) string {
 	return ""
 }
 
-// integerBounds omits the bounds of 64-bit integers, because the server validates with doubles. It treats int and uint
+// integerBounds omits the bounds of 64-bit integers, which a double cannot represent exactly. It treats int and uint
 // as 64-bit integers, so that the schema is the same on every platform.
 func integerBounds(t reflect.Type) (lowest, highest *int64) {
 	switch t.Kind() {

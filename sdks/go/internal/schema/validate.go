@@ -30,7 +30,15 @@ func (m *Mismatch) under(name string) *Mismatch {
 	return m
 }
 
-// AllowsAnything reports whether every value matches.
+// AllowsNull reports whether the type can represent null, or has JSON methods that decide this.
+func (s *Schema) AllowsNull() bool {
+	if s.ref != nil {
+		return s.nullable || s.ref.AllowsNull()
+	}
+	return s.nullable || s.jsonType == "" && !s.rejectsNull
+}
+
+// AllowsAnything reports whether every value matches the rendered schema.
 func (s *Schema) AllowsAnything() bool { return s.jsonType == "" && s.ref == nil }
 
 // Validate checks a value that was parsed with UseNumber. It finds what encoding/json would silently accept: unknown

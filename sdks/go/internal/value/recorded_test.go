@@ -38,7 +38,7 @@ func TestRecordedDropsNothing(t *testing.T) {
 		`{"byName":{"a":{},"b":{"digest":"a"}}}`:   "byName/b",
 		`{"digest":{"$bigint":"1"}}`:               "",
 		`{}`:                                       "-",
-		`null`:                                     "-",
+		`{"base":null}`:                            "-",
 		`{"sha":"a"}`:                              "-",
 		`{"SHA":"a"}`:                              "-",
 		`{"\u0073ha":"a"}`:                         "-",

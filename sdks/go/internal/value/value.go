@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
-	"regexp"
 	"sync"
 
 	"holdfast/internal/schema"
@@ -142,7 +141,7 @@ func Encode(v any) ([]byte, error) {
 type Mode int
 
 const (
-	// Lenient ignores unknown fields. Missing fields, and empty data, give zero values.
+	// Lenient ignores unknown fields. Missing fields give zero values.
 	Lenient Mode = iota
 	// Recorded is for a value that another version of the type may have written or accepted. It is like Lenient,
 	// but rejects a value of which decoding would drop a part.
@@ -157,7 +156,9 @@ func Decode[T any](data []byte) (T, error) { return DecodeAs[T](data, Lenient) }
 // DecodeStrict reads a value in the mode [Strict].
 func DecodeStrict[T any](data []byte) (T, error) { return DecodeAs[T](data, Strict) }
 
-// DecodeAs reads a value.
+var errValueRequired = errors.New("a value is required; to accept none, use a pointer type or hf.Void")
+
+// DecodeAs reads a value. In every mode, null and empty data decode only into a type that can represent null.
 func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 	if result, ok := decodeScalar[T](data); ok {
 		return result, nil
@@ -176,8 +177,16 @@ func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 		return zero, info.err
 	}
 	data, err := removeTags(data)
-	if err != nil || len(data) == 0 {
+	switch {
+	case err != nil:
 		return zero, err
+	case len(data) > 0:
+	case !info.schema.AllowsNull():
+		return zero, errValueRequired
+	case t == reflect.TypeFor[json.RawMessage]():
+		return zero, nil
+	default:
+		data = []byte("null") // An UnmarshalJSON method can reject it.
 	}
 	if mode == Strict && !info.schema.AllowsAnything() {
 		var tree any
@@ -197,28 +206,24 @@ func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 		result = reflect.New(t.Elem()).Interface().(T)
 		err = info.codec.Unmarshal(data, result)
 	}
-	if _, isMismatch := err.(*json.UnmarshalTypeError); isMismatch && info.codec == nil {
-		// JSON Schema counts 1.0 as an integer, so the server has accepted it.
-		if whole := zeroFraction.ReplaceAll(data, []byte("$1$2")); len(whole) < len(data) {
-			var second T
-			if unmarshal(whole, &second) == nil {
-				result, err = second, nil
-			}
-		}
+	if _, isMismatch := err.(*json.UnmarshalTypeError); isMismatch && info.codec == nil && json.Valid(data) {
+		result = zero
+		err = unmarshal(info.schema.NormalizeIntegers(data), &result)
 	}
 	if err != nil {
 		return zero, err
 	}
-	if mode != Lenient && !info.schema.AllowsAnything() {
-		if mismatch := info.schema.FindLoss(data); mismatch != nil {
-			return zero, mismatch
-		}
+	var mismatch *schema.Mismatch
+	if mode == Lenient {
+		mismatch = info.schema.FindInvalidNull(data)
+	} else {
+		mismatch = info.schema.FindLoss(data)
+	}
+	if mismatch != nil {
+		return zero, mismatch
 	}
 	return result, nil
 }
-
-// zeroFraction matches a string, or a fraction of zeros and the character after it.
-var zeroFraction = regexp.MustCompile(`("(?:[^"\\]|\\.)*")|\.0+([^0-9eE]|$)`)
 
 func marshal(v any) ([]byte, error) {
 	var buffer bytes.Buffer

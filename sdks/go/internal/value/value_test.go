@@ -18,6 +18,17 @@ func expectDecoded[T any](t *testing.T, text string, want T) {
 	}
 }
 
+func expectRejected[T any](t *testing.T, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		for _, mode := range []Mode{Lenient, Recorded, Strict} {
+			if got, err := DecodeAs[T]([]byte(text), mode); err == nil {
+				t.Errorf("%q was decoded as the %T %[2]v in mode %d", text, got, mode)
+			}
+		}
+	}
+}
+
 func expectEncoded(t *testing.T, v any, want string) {
 	t.Helper()
 	if got, err := Encode(v); err != nil || string(got) != want {
@@ -39,7 +50,7 @@ func TestDecodesTaggedValues(t *testing.T) {
 	expectDecoded(t, `{"$error":{"name":"E","message":"m"}}`, map[string]string{"name": "E", "message": "m"})
 	expectDecoded(t, `[{"$undefined":true}]`, []*int{nil})
 	expectDecoded(t, `{"N":{"$undefined":true}}`, struct{ N int }{})
-	expectDecoded(t, `{"$undefined":true}`, 0)
+	expectDecoded(t, `{"$undefined":true}`, (*int)(nil))
 	expectDecoded(t, `{"$object":[["$date","2026-12-18"]]}`, map[string]string{"$date": "2026-12-18"})
 	expectDecoded(t, `{"$set":{"paid":true}}`, map[string]map[string]bool{"$set": {"paid": true}})
 	expectDecoded(t, `{"$date":"room 5"}`, map[string]string{"$date": "room 5"})
@@ -64,6 +75,20 @@ func TestIntegerMayHaveAZeroFraction(t *testing.T) {
 	if got, err := Decode[int]([]byte(`1.05`)); err == nil {
 		t.Errorf("1.05 was decoded as %d", got)
 	}
+}
+
+func TestEveryFormOfAnIntegerIsExact(t *testing.T) {
+	expectDecoded(t, `[1e3, 1E+3 ,10e-1,-0.0250e3,0e99999999999,9.007199254740993e15,-9.223372036854775808e18]`,
+		[]int64{1000, 1000, 1, -25, 0, 9007199254740993, math.MinInt64})
+	expectDecoded(t, `[-0,1.8446744073709551615e19]`, []uint64{0, math.MaxUint64})
+	expectRejected[int64](t, `1e-1`, `9.223372036854775808e18`, `1e2000000000`, `1e-99999999999`, `1.0000000000000000001`, `"1"`)
+	type mixed struct {
+		Count *int
+		Other any
+	}
+	count := 100
+	expectDecoded(t, `{"Other":1.0,"Count":1e2}`, mixed{&count, json.Number("1.0")})
+	expectRejected[mixed](t, `1.0 "`, `{"Count":[1.0]}`)
 }
 
 type cyclic struct {
@@ -104,7 +129,43 @@ func TestNoValue(t *testing.T) {
 	expectEncoded(t, Void{}, "")
 	expectEncoded(t, nil, "null")
 	expectDecoded(t, `{"any":"thing"}`, Void{})
-	expectDecoded(t, "", struct{ N int }{})
+	expectDecoded(t, "", json.RawMessage(nil))
+	for _, text := range []string{"", "null", " null\n", `{"$undefined":true}`} {
+		expectDecoded(t, text, Void{})
+		expectDecoded(t, text, (*image)(nil))
+		expectDecoded(t, text, (*textOnly)(nil))
+		expectDecoded(t, text, []int(nil))
+		expectDecoded(t, text, map[string]int(nil))
+		expectDecoded[any](t, text, nil)
+		expectDecoded(t, text, jsonText("null"))
+		expectRejected[int64](t, text)
+		expectRejected[string](t, text)
+		expectRejected[bool](t, text)
+		expectRejected[image](t, text)
+		expectRejected[time.Time](t, text)
+		expectRejected[textOnly](t, text)
+	}
+}
+
+type (
+	jsonText string
+	textOnly string
+)
+
+func (v *jsonText) UnmarshalJSON(data []byte) error { *v = jsonText(data); return nil }
+func (v *textOnly) UnmarshalText(data []byte) error { *v = textOnly(data); return nil }
+
+func TestNestedNull(t *testing.T) {
+	expectRejected[image](t, `{"sha":null}`, `{"layers":[null]}`, `{"byName":{"a":null}}`, `{"other":1,"base":{"pair":[1,null]}}`)
+	expectDecoded(t, `{"sha":"null","base":null,"layers":null,"extra":[null]}`, image{SHA: "null", Extra: []any{nil}})
+	if _, err := Decode[image]([]byte(`{"other":[null],"pair":[1,2,3],"sha":"a","SHA":"b"}`)); err != nil {
+		t.Errorf("a value that contains null cannot be read in part: %v", err)
+	}
+}
+
+func TestOnlyBytesKeepInvalidUTF8(t *testing.T) {
+	expectEncoded(t, "a\xffb", `"a\ufffdb"`)
+	expectEncoded(t, []byte("a\xffb"), `"Yf9i"`)
 }
 
 func TestStoredValuesOutliveTheirType(t *testing.T) {

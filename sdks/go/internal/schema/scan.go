@@ -2,46 +2,74 @@ package schema
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strconv"
 )
 
-// FindLoss returns the first part of a value that decoding would drop, apart from null fields and fields that are
-// declared as removed. Zero values count as data, because a pointer distinguishes them from an absent field.
+// FindLoss returns the first part of a value that decoding would drop, apart from unknown fields that are null or
+// declared as removed. Zero values count as data, because a pointer distinguishes them from an absent field. It also
+// finds what [Schema.FindInvalidNull] finds.
 //
 // data must be valid JSON. It is scanned without allocations, because every read of state passes through here.
 func (s *Schema) FindLoss(data []byte) *Mismatch {
 	if !bytes.ContainsAny(data, "{[") {
-		return nil
+		return s.FindInvalidNull(data)
 	}
-	_, mismatch := s.findLoss(skipSeparators(data))
-	return mismatch
+	return s.scan(data, scanOptions{})
 }
 
-// findLoss scans the value at the start of data, and returns the data after it.
-func (s *Schema) findLoss(data []byte) (rest []byte, m *Mismatch) {
+// FindInvalidNull returns the first null that its type cannot represent, which encoding/json would read as a zero
+// value. data must be valid JSON.
+func (s *Schema) FindInvalidNull(data []byte) *Mismatch {
+	if !bytes.Contains(data, []byte("null")) {
+		return nil
+	}
+	return s.scan(data, scanOptions{allowsLoss: true})
+}
+
+type scanOptions struct {
+	allowsLoss bool
+	// onInteger, if set, receives the remaining data at each value whose type is an integer.
+	onInteger func(rest []byte)
+}
+
+func (s *Schema) scan(data []byte, options scanOptions) (m *Mismatch) {
+	if !s.AllowsAnything() || !s.AllowsNull() {
+		_, m = s.scanValue(skipSeparators(data), options)
+	}
+	return m
+}
+
+// scanValue scans the value at the start of data, and returns the data after it.
+func (s *Schema) scanValue(data []byte, options scanOptions) (rest []byte, m *Mismatch) {
 	switch {
+	case data[0] == 'n' && !s.AllowsNull():
+		return nil, mismatchf("expected %s, but got null; to accept null, use a pointer type", cmp.Or(s.jsonType, "a value"))
+	case data[0] == 'n':
 	case s.ref != nil:
-		return s.ref.findLoss(data)
+		return s.ref.scanValue(data, options)
+	case options.onInteger != nil && s.jsonType == "integer":
+		options.onInteger(data)
 	case s.jsonType == "array" && data[0] == '[':
 		rest = skipSeparators(data[1:])
 		for i := 0; rest[0] != ']'; i++ {
-			if s.length != nil && i == *s.length {
+			if s.length != nil && i == *s.length && !options.allowsLoss {
 				return nil, mismatchf("the type holds only %d items, so the others would be lost", i)
 			}
-			if rest, m = s.elem.findLoss(rest); m != nil {
+			if rest, m = s.elem.scanValue(rest, options); m != nil {
 				return nil, m.under(strconv.Itoa(i))
 			}
 		}
 		return skipSeparators(rest[1:]), nil
 	case s.jsonType == "object" && data[0] == '{':
-		return s.findLossInObject(data)
+		return s.scanObject(data, options)
 	}
 	return skipValue(data), nil
 }
 
-func (s *Schema) findLossInObject(data []byte) (rest []byte, m *Mismatch) {
+func (s *Schema) scanObject(data []byte, options scanOptions) (rest []byte, m *Mismatch) {
 	present := append(make([]bool, 0, 64), make([]bool, len(s.properties))...)
 	rest = skipSeparators(data[1:])
 	for position := 0; rest[0] != '}'; position++ {
@@ -49,18 +77,18 @@ func (s *Schema) findLossInObject(data []byte) (rest []byte, m *Mismatch) {
 		name, rest = readName(rest)
 		member := s.elem
 		if i := s.propertyIndex(name, position); i >= 0 {
-			if present[i] {
+			if present[i] && !options.allowsLoss {
 				return nil, mismatchf("the field %.100q would overwrite another one, because both are decoded into %q", name, s.properties[i].name)
 			}
 			member, present[i] = s.properties[i].schema, true
 		}
 		if member == nil {
-			if rest[0] != 'n' && !s.removed[string(name)] {
+			if !options.allowsLoss && rest[0] != 'n' && !s.removed[string(name)] {
 				return nil, mismatchf("the type has no field %.100q, so its value would be lost. Add a field with this JSON name, "+
 					"or discard the value by adding _ struct{} `holdfast:\"removed=%.100[1]s\"` to the struct", name)
 			}
 			rest = skipValue(rest)
-		} else if rest, m = member.findLoss(rest); m != nil {
+		} else if rest, m = member.scanValue(rest, options); m != nil {
 			return nil, m.under(string(name))
 		}
 	}
