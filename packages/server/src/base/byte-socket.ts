@@ -17,6 +17,8 @@ export interface ByteSocket {
   off(event: "data", listener: (chunk: Buffer) => void): unknown;
   off(event: "drain" | "end" | "close", listener: () => void): unknown;
   off(event: "error", listener: (error: Error) => void): unknown;
+  /** Requests more data, and consumes none. Unless a "data" listener does this, Node schedules a costly callback for it. */
+  read?(size: 0): unknown;
   setNoDelay(on: boolean): unknown;
   /** Returns false if the caller should wait for `drain` before it writes more. */
   write(bytes: Uint8Array): boolean;

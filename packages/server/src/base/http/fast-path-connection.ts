@@ -122,6 +122,7 @@ export class FastPathConnection implements ResponseSink {
     // Pause the socket only when the read-ahead buffer is full, because a paused socket does not report that its client has
     // disconnected.
     else if (this.#received.length > AHEAD_BYTES_MAX) this.#options.socket.pause();
+    if (this.#phase === "answer") this.#options.socket.read?.(0);
   };
 
   /** Handles buffered requests in a loop, so that synchronous responses do not cause recursion. */

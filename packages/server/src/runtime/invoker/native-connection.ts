@@ -76,7 +76,7 @@ type OpenSession = {
   readonly listener: SessionListener;
   /** The number of bytes that the engine may still send. One large message can make it negative. */
   credit: number;
-  readonly queue: Array<{ readonly type: number; readonly body: Uint8Array }>;
+  queue: Array<{ readonly type: number; readonly body: Uint8Array }>;
   /** The number of bytes that the peer may still send. One large message can make it negative. */
   allowance: number;
   /** The bytes that have been processed but not yet returned as credit. */
@@ -126,7 +126,10 @@ export class NativeEndpointLink {
     this.#lastReceivedAt = options.clock.elapsed();
     const { socket } = options;
     socket.setNoDelay(true);
-    socket.on("data", (chunk: Uint8Array) => this.receive(chunk));
+    socket.on("data", (chunk: Uint8Array) => {
+      this.receive(chunk);
+      socket.read?.(0);
+    });
     socket.on("drain", () => {
       this.#isBlocked = false;
       this.#scheduleWrite();
@@ -407,7 +410,7 @@ export class NativeEndpointLink {
 
   #end(session: OpenSession): void {
     session.isOver = true;
-    session.queue.length = 0;
+    session.queue = [];
     this.#sessions.delete(session.number);
     if (this.#closesWhenIdle) this.#closeIfIdle();
   }
