@@ -29,8 +29,10 @@
 // no value, and [RegisterCodec] for another JSON encoder. A type whose values would be lost, such as a channel or a
 // struct without exported fields, is an error. [NewEndpoint] checks the types of inputs, results and declared promises.
 //
-// Null and a missing value decode only into Void, a type that can be nil, or a type whose JSON methods accept null. For
-// any other type, they are values of the wrong type. Invalid UTF-8 in a string becomes U+FFFD, so use []byte for binary data.
+// Null and a missing value decode only into Void or a type that can be nil. In addition, an empty struct accepts a missing
+// value, and a type with JSON methods decides what null means.
+//
+// Invalid UTF-8 in a string becomes U+FFFD, so use []byte for binary data.
 //
 // A missing field is always its zero value. The effect of an unknown field depends on the data:
 //

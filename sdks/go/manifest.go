@@ -120,8 +120,8 @@ type serverSchema struct {
 	IsRequired bool            `json:"isRequired"`
 }
 
-func newServerSchema(s *schema.Schema) *serverSchema {
-	return &serverSchema{Schema: s.Render(schema.Validation), IsRequired: !s.AllowsNull()}
+func newServerSchema(t reflect.Type, s *schema.Schema) *serverSchema {
+	return &serverSchema{Schema: s.Render(schema.Validation), IsRequired: !value.IsOptional(t)}
 }
 
 // manifest describes h under its current name. It also sets h.fingerprint, and adds to h.problems.
@@ -135,7 +135,7 @@ func (h *handler) manifest() handlerManifest {
 		m.InputSchema = input.Render(schema.Input)
 		// The server starts a failure handler with the input of the failed invocation, which has another schema.
 		if !h.takesFailures() {
-			m.Certain.Input = newServerSchema(input)
+			m.Certain.Input = newServerSchema(h.inputType, input)
 		}
 	}
 	if output := h.describe("result", h.outputType); output != nil {
@@ -187,7 +187,7 @@ func (h *handler) addPromises(m *handlerManifest) {
 		m.Promises[p.Name()] = json.RawMessage("true")
 		if s := h.describe("promise "+p.Name(), p.valueType()); s != nil {
 			m.Promises[p.Name()] = s.Render(schema.Input)
-			m.Certain.Promises[p.Name()] = newServerSchema(s)
+			m.Certain.Promises[p.Name()] = newServerSchema(p.valueType(), s)
 		}
 	}
 	all, _ := json.Marshal(m.Promises) // The schemas are valid JSON.

@@ -36,7 +36,7 @@ type scanOptions struct {
 }
 
 func (s *Schema) scan(data []byte, options scanOptions) (m *Mismatch) {
-	if !s.AllowsAnything() || !s.AllowsNull() {
+	if !s.AllowsAnything() || !s.allowsNull() {
 		_, m = s.scanValue(skipSeparators(data), options)
 	}
 	return m
@@ -45,8 +45,10 @@ func (s *Schema) scan(data []byte, options scanOptions) (m *Mismatch) {
 // scanValue scans the value at the start of data, and returns the data after it.
 func (s *Schema) scanValue(data []byte, options scanOptions) (rest []byte, m *Mismatch) {
 	switch {
-	case data[0] == 'n' && !s.AllowsNull():
+	case data[0] == 'n' && !s.allowsNull():
 		return nil, mismatchf("expected %s, but got null; to accept null, use a pointer type", cmp.Or(s.jsonType, "a value"))
+	case s.quoted && !s.nullable && bytes.HasPrefix(data, []byte(`"null"`)):
+		return nil, mismatchf(`expected a value, but got "null"; to accept it, use a pointer type`)
 	case data[0] == 'n':
 	case s.ref != nil:
 		return s.ref.scanValue(data, options)

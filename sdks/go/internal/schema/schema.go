@@ -17,6 +17,7 @@ type Schema struct {
 	rejectsNull bool // although jsonType is ""
 	format      string
 	base64      bool
+	quoted      bool // by the "string" option, with which encoding/json reads "null" as null
 	integerKeys bool // of a map
 	min, max    *int64
 	length      *int    // of a Go array
@@ -167,7 +168,7 @@ func (b builder) fillStruct(s *Schema, t reflect.Type, addressable bool) error {
 			return fmt.Errorf("field %s: %w", t.FieldByIndex(f.index).Name, err)
 		}
 		if f.quoted && inner.jsonType != "" {
-			inner = &Schema{jsonType: "string", nullable: inner.nullable}
+			inner = &Schema{jsonType: "string", nullable: inner.nullable, quoted: true}
 		}
 		s.properties = append(s.properties, property{f.name, inner, f.optional})
 	}

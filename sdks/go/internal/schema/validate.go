@@ -30,10 +30,10 @@ func (m *Mismatch) under(name string) *Mismatch {
 	return m
 }
 
-// AllowsNull reports whether the type can represent null, or has JSON methods that decide this.
-func (s *Schema) AllowsNull() bool {
+// allowsNull reports whether the type can represent null, or has JSON methods that decide this.
+func (s *Schema) allowsNull() bool {
 	if s.ref != nil {
-		return s.nullable || s.ref.AllowsNull()
+		return s.nullable || s.ref.allowsNull()
 	}
 	return s.nullable || s.jsonType == "" && !s.rejectsNull
 }

@@ -158,7 +158,17 @@ func DecodeStrict[T any](data []byte) (T, error) { return DecodeAs[T](data, Stri
 
 var errValueRequired = errors.New("a value is required; to accept none, use a pointer type or hf.Void")
 
-// DecodeAs reads a value. In every mode, null and empty data decode only into a type that can represent null.
+// IsOptional reports whether empty data decodes as the zero value of t. That value cannot be mistaken for a real one if
+// it is nil, or if t holds no data. UnmarshalJSON methods are not consulted, because by convention they ignore null.
+func IsOptional(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Map, reflect.Interface:
+		return true
+	}
+	return t.Size() == 0
+}
+
+// DecodeAs reads a value. In every mode, null needs a type that can represent it, and empty data an optional type.
 func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 	if result, ok := decodeScalar[T](data); ok {
 		return result, nil
@@ -177,16 +187,11 @@ func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 		return zero, info.err
 	}
 	data, err := removeTags(data)
-	switch {
-	case err != nil:
+	if err == nil && len(data) == 0 && !IsOptional(t) {
+		err = errValueRequired
+	}
+	if err != nil || len(data) == 0 {
 		return zero, err
-	case len(data) > 0:
-	case !info.schema.AllowsNull():
-		return zero, errValueRequired
-	case t == reflect.TypeFor[json.RawMessage]():
-		return zero, nil
-	default:
-		data = []byte("null") // An UnmarshalJSON method can reject it.
 	}
 	if mode == Strict && !info.schema.AllowsAnything() {
 		var tree any

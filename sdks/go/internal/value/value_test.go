@@ -130,6 +130,9 @@ func TestNoValue(t *testing.T) {
 	expectEncoded(t, nil, "null")
 	expectDecoded(t, `{"any":"thing"}`, Void{})
 	expectDecoded(t, "", json.RawMessage(nil))
+	expectDecoded(t, "", struct{}{})
+	expectDecoded(t, "null", jsonText("null"))
+	expectRejected[big.Int](t, "", `{"$undefined":true}`) // Its UnmarshalJSON ignores null.
 	for _, text := range []string{"", "null", " null\n", `{"$undefined":true}`} {
 		expectDecoded(t, text, Void{})
 		expectDecoded(t, text, (*image)(nil))
@@ -137,7 +140,6 @@ func TestNoValue(t *testing.T) {
 		expectDecoded(t, text, []int(nil))
 		expectDecoded(t, text, map[string]int(nil))
 		expectDecoded[any](t, text, nil)
-		expectDecoded(t, text, jsonText("null"))
 		expectRejected[int64](t, text)
 		expectRejected[string](t, text)
 		expectRejected[bool](t, text)
@@ -161,6 +163,16 @@ func TestNestedNull(t *testing.T) {
 	if _, err := Decode[image]([]byte(`{"other":[null],"pair":[1,2,3],"sha":"a","SHA":"b"}`)); err != nil {
 		t.Errorf("a value that contains null cannot be read in part: %v", err)
 	}
+}
+
+func TestQuotedNull(t *testing.T) {
+	type account struct {
+		ID     int64  `json:",string"`
+		Parent *int64 `json:",string"`
+		Name   string `json:",string"`
+	}
+	expectRejected[account](t, `{"ID":"null"}`)
+	expectDecoded(t, `{"ID":"1","Parent":"null","Name":"\"null\""}`, account{ID: 1, Name: "null"})
 }
 
 func TestOnlyBytesKeepInvalidUTF8(t *testing.T) {
