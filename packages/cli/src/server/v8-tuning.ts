@@ -8,11 +8,8 @@ const FLAGS: Readonly<Record<string, { readonly tuned: FlagValue; readonly defau
   // With pretenuring, after a burst in which many invocations stay in memory, V8 would allocate all later ones in the old
   // generation. Everything that they refer to would then survive until a full collection, which lengthens every pause.
   "allocation-site-pretenuring": { tuned: false, default: true },
-  // Versions other than Node 24 may lack these flags, or have different defaults.
+  // Versions other than Node 24 may lack this flag, or have a different default.
   ...(process.versions.v8.startsWith("13.6.") && {
-    // By default, new buffers count against a limit that follows only the size of the heap, so every 10 MB of payloads would
-    // cause a full collection.
-    "external-memory-accounted-in-global-limit": { tuned: true, default: false },
     // A call runs hundreds of functions once each, so a restarted server needs tens of thousands of calls to reach full speed.
     "invocation-count-for-turbofan": { tuned: 1_000, default: 10_000 },
   }),
