@@ -76,6 +76,9 @@ export class Membership {
   /** True if a server has started, and is waiting to learn who is alive. */
   #hasNewMember = false;
   #outageAt = Number.NEGATIVE_INFINITY;
+  /** The latest heartbeat that another process has written under this server's name. */
+  #otherRun: Member | undefined;
+  #hasDuplicateName = false;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -85,6 +88,11 @@ export class Membership {
 
   get state(): MembershipState {
     return this.#state;
+  }
+
+  /** True once another running server has used this server's name. */
+  get hasDuplicateName(): boolean {
+    return this.#hasDuplicateName;
   }
 
   /**
@@ -150,6 +158,17 @@ export class Membership {
     }
     this.#observations = observations;
     this.#state = state;
+    this.#detectDuplicateName();
+  }
+
+  /** A restart or a restore also shows another run with this name, but the heartbeat of that run no longer advances. */
+  #detectDuplicateName(): void {
+    const other = this.#state.members.find(
+      ({ name, run }) => name === this.#options.name && run !== this.#run,
+    );
+    if (other === undefined || this.#beatAt === undefined) return;
+    this.#hasDuplicateName ||= other.run === this.#otherRun?.run && other.beat > this.#otherRun.beat;
+    this.#otherRun = other;
   }
 
   async #write(report: MemberReport): Promise<boolean> {

@@ -18,6 +18,7 @@ function createCluster(t, memory = new EntryMemory()) {
   const root = temporaryDirectory(t);
   const servers = new Map();
   const events: string[] = [];
+  const warnings: string[] = [];
   let [now, removing] = [0, 0];
   const pathOf = (name, number) => partitionDirectory(join(root, name), 0, number);
   const start = async (name, { replicas = 2, status = "current" } = {}) => {
@@ -62,7 +63,7 @@ function createCluster(t, memory = new EntryMemory()) {
       membership,
       partitions,
       data: join(root, name),
-      log: { write, warn() {} },
+      log: { write, warn: (message) => warnings.push(message) },
       onSync() {},
     });
     for (const each of await reconciler.join()) each.add();
@@ -84,7 +85,7 @@ function createCluster(t, memory = new EntryMemory()) {
   const holdersOf = (number) =>
     [...servers.keys()].filter((name) => servers.get(name).partitions[number].isHeld);
   const copies = () => Array.from({ length: PARTITIONS }, (_, number) => holdersOf(number).length).join("");
-  return { memory, servers, events, pathOf, start, run, settle, holdersOf, copies };
+  return { memory, servers, events, warnings, pathOf, start, run, settle, holdersOf, copies };
 }
 
 it("a restart of one server or of all moves no data", async (t) => {
@@ -299,4 +300,18 @@ it(`converges and stays bounded while servers change their names (seed ${SEED})`
   assert.equal(copies(), "222222");
   assert.equal(servers.get("s24").membership.state.members.length, servers.size);
   assert.ok(memory.last > 500 && memory.entries.size <= 128, `${memory.entries.size} of ${memory.last}`);
+});
+
+it("two running servers with the same name warn once each, but a restart or a restore causes no warning", async (t) => {
+  const { memory, servers, warnings, run, settle } = createCluster(t);
+  await settle("ab");
+  const backup = structuredClone(memory);
+  await settle("a");
+  Object.assign(memory, backup);
+  await run(10);
+  assert.deepEqual(warnings, []);
+  servers.set("original", servers.get("a"));
+  await settle("a");
+  assert.equal(warnings.length, 2);
+  for (const warning of warnings) assert.match(warning, /also has the name a\b/);
 });

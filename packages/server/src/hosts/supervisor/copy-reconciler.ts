@@ -50,6 +50,7 @@ export class CopyReconciler {
   /** The partitions whose logs were reported as damaged. An entry outlasts the membership of the server that reported it. */
   readonly #damagedLogs = new Set<number>();
   #hasStartedEmpty = false;
+  #hasWarnedOfName = false;
   #joinedAt = 0;
   #cooldownUntil = 0;
   #phase: "running" | "leaving" | "closed" = "running";
@@ -102,6 +103,7 @@ export class CopyReconciler {
         );
       this.problem = describeError(error);
     }
+    this.#warnOfDuplicateName();
     if (isSynced === true && this.#phase === "running") for (const each of partitions) this.#adjust(each);
     if (this.#phase !== "closed") onSync();
     return isSynced;
@@ -146,6 +148,16 @@ export class CopyReconciler {
   close(): void {
     this.#phase = "closed";
     this.wake();
+  }
+
+  #warnOfDuplicateName(): void {
+    const { log, membership, name } = this.#deps;
+    if (!membership.hasDuplicateName || this.#hasWarnedOfName) return;
+    this.#hasWarnedOfName = true;
+    log.warn(
+      `Another running server also has the name ${name}, so the two count as one server and compete for leadership. ` +
+        "This happens if a data directory was copied. Restart one of them with a different cluster.name",
+    );
   }
 
   #report(): MemberReport {
@@ -200,13 +212,13 @@ export class CopyReconciler {
    */
   #mayLoad(partition: number): boolean {
     const { log, membership } = this.#deps;
-    const members = membership.state.members.filter(
-      ({ name }) => !this.#hasStartedEmpty || membership.seenAt(name) !== undefined,
-    );
-    const isReporter = ({ copies }: (typeof members)[number]): boolean =>
-      copies[partition]?.status === "log-damaged";
-    const reporter = members.find(isReporter);
-    if (members.some((each) => hasCurrentCopy(each, partition))) this.#damagedLogs.delete(partition);
+    const { members } = membership.state;
+    const isTrusted = ({ name }: { readonly name: string }): boolean =>
+      !this.#hasStartedEmpty || membership.seenAt(name) !== undefined;
+    const reporters = members.filter(({ copies }) => copies[partition]?.status === "log-damaged");
+    const reporter = reporters.find(isTrusted);
+    if (members.some((each) => isTrusted(each) && hasCurrentCopy(each, partition)))
+      this.#damagedLogs.delete(partition);
     else if (reporter !== undefined && !this.#damagedLogs.has(partition)) {
       this.#damagedLogs.add(partition);
       log.warn(
@@ -216,10 +228,7 @@ export class CopyReconciler {
       );
     }
     // An ignored reporter may still be running, so wait until it sends a heartbeat or counts as down.
-    const isUndecided = membership.state.members.some(
-      (each) => isReporter(each) && !each.isDown && !members.includes(each),
-    );
-    return !isUndecided && !this.#damagedLogs.has(partition);
+    return !this.#damagedLogs.has(partition) && reporters.every((each) => isTrusted(each) || each.isDown);
   }
 
   #isReplaced({ number, isLeading, leader }: SupervisedPartition): boolean {
