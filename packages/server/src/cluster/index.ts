@@ -20,13 +20,19 @@ export {
 } from "./follower-roster.ts";
 export { createForwarder, serveForwardedRequests, routePeerRequests } from "./forwarding.ts";
 export { checkLogBeforeHandover, type HandoverRisk } from "./handover-check.ts";
-export { saveLastSeenLogEntry, verifyLastSeenLogEntry } from "./last-seen-entry.ts";
+export {
+  clearLogDivergence,
+  recordLogDivergence,
+  saveLastSeenLogEntry,
+  verifyLastSeenLogEntry,
+} from "./last-seen-entry.ts";
 export { HANDOVER_COOLDOWN_MS, LeaderMoveDebounce, planLeaderMoves } from "./leader-balance.ts";
 export { cpuTimeMs, LeaderEligibility } from "./leader-eligibility.ts";
 export { type LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 export { LocalSocketServer } from "./local-socket.ts";
+export { isLogDamage, isLogDivergence, LOG_DAMAGE_ADVICE } from "./log-damage.ts";
 export { LogRepair } from "./log-repair.ts";
-export { isLogDamage, LOG_DAMAGE_ADVICE, clusterMemberHealth } from "./member-status.ts";
+export { clusterMemberHealth } from "./member-status.ts";
 export { ClusterMember, type ClusterMemberState, type StandbyEngine } from "./member.ts";
 export { type ClusterNode, leaderAfterEntry, toLogWriterId, unreachableLeaderText } from "./node.ts";
 export { type PartitionLeader, PartitionPeers } from "./partition-peers.ts";

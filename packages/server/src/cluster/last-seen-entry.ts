@@ -4,12 +4,15 @@
  * entries.
  */
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { SharedLog } from "@holdfast/storage/shared";
+import { NodeDisk } from "@holdfast/storage/internals";
+import { divergedLogError, type SharedLog } from "@holdfast/storage/shared";
 
 const FILE = "last-entry";
+/** Exists while the directory may have the only copy of lost entries. It is empty, so a crash cannot truncate it. */
+const DIVERGED_FILE = "log-diverged";
 const FILE_MODE = 0o600;
 const TEXT = /^(\d{1,16}) ([0-9a-f]{32})\n$/;
 
@@ -19,19 +22,41 @@ export function saveLastSeenLogEntry(directory: string, log: SharedLog): void {
   writeFileSync(join(directory, FILE), `${position} ${mark}\n`, { mode: FILE_MODE });
 }
 
+/** Preserves the finding that the log has lost entries, because a trim removes the entries that prove it. */
+export function recordLogDivergence(directory: string): void {
+  writeFileSync(join(directory, DIVERGED_FILE), "", { mode: FILE_MODE, flush: true });
+  new NodeDisk().syncDirectory(directory);
+}
+
+/** Call this only after the log has passed all checks against the directory. */
+export function clearLogDivergence(directory: string): void {
+  rmSync(join(directory, DIVERGED_FILE), { force: true });
+}
+
 /**
- * Throws `LogCorruptError` if the log's history differs from the one that this server has seen. Returns false if the log has
- * been trimmed too far for a comparison.
+ * Throws `LogCorruptError` if the log's history differs from the one that this server has seen, or if it differed earlier and
+ * cannot be compared now. Otherwise, returns false if the log has been trimmed too far for a comparison.
  */
 export async function verifyLastSeenLogEntry(directory: string, log: SharedLog): Promise<boolean> {
+  const entry = readLastSeenLogEntry(directory);
+  if (entry !== undefined && (await log.continues(entry.position, entry.mark))) return true;
+  if (!existsSync(join(directory, DIVERGED_FILE))) return entry === undefined;
+  throw divergedLogError(
+    entry?.position ?? log.head(),
+    `this server found lost entries earlier, and cannot verify that they were restored. ${directory} may have the only copy of acknowledged work. ` +
+      "To accept the loss, stop this server and move that directory aside",
+  );
+}
+
+function readLastSeenLogEntry(directory: string): { position: number; mark: Uint8Array } | undefined {
   let text: string;
   try {
     text = readFileSync(join(directory, FILE), "utf8");
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return true;
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
   }
   // Ignore a file that was truncated by a crash.
   const [, position, mark = ""] = TEXT.exec(text) ?? [];
-  return position === undefined || (await log.continues(Number(position), Buffer.from(mark, "hex")));
+  return position === undefined ? undefined : { position: Number(position), mark: Buffer.from(mark, "hex") };
 }

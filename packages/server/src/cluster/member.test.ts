@@ -381,3 +381,20 @@ for (const [polls, isReplaced] of [
     assert.match(warnings.join(), polls === 1 ? /lost the entry at position 3/ : /^$/);
     assert.deepEqual(failures, polls === 1 ? [] : ["LogCorruptError"]);
   });
+
+it("a closing server reports a damaged log, but not an error that its shutdown causes", async () => {
+  const damage = new LogCorruptError("Lost", { file: SHARED_LOG, offset: 0, position: 1, witness: "" });
+  const failures: Error[] = [];
+  for (const reason of [damage, new HoldfastError("shutting-down")]) {
+    const member = memberOn(new EntryMemory(), { onFailed: (error) => failures.push(error) });
+    member.retire();
+    await member.start();
+    const failRead = await new Promise((resolve) => {
+      member.log.next = () => new Promise((_, reject) => resolve(reject));
+    });
+    const closing = member.close();
+    failRead(reason);
+    await closing;
+  }
+  assert.deepEqual(failures, [damage]);
+});

@@ -11,6 +11,7 @@ import type { Clock } from "../base/index.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
 import type { HandoverRisk } from "./handover-check.ts";
 import { LeaderTimeout } from "./leader-timeout.ts";
+import { isLogDamage } from "./log-damage.ts";
 import { leaderAfterEntry, parseLogWriterId, type ClusterNode } from "./node.ts";
 
 /** The interval between polls of the log, in ms. */
@@ -80,7 +81,10 @@ export type ClusterMemberOptions = {
   readonly checkLog?: (isUrgent: boolean) => Promise<HandoverRisk | undefined>;
   readonly onRole: (state: ClusterMemberState) => void;
   readonly onWarning: (message: string) => void;
-  /** Called when the server can no longer run as a leader or as a follower. Not called if `start` rejects. */
+  /**
+   * Called when the server can no longer run as a leader or as a follower. Not called if `start` rejects. During `close`, which can
+   * itself cause errors, it is called only for a damaged log, because the server's copy must then be kept.
+   */
   readonly onFailed: (reason: Error) => void;
 };
 
@@ -246,7 +250,7 @@ export class ClusterMember {
         if (isPermanent(reason)) {
           // The caller of `start` prints the reason and the suggested fix.
           if (!this.#hasStarted) this.#ready.reject(reason);
-          else if (!this.#isClosing) this.#options.onFailed(reason);
+          else if (!this.#isClosing || isLogDamage(reason)) this.#options.onFailed(reason);
           return;
         }
         this.#recordProblem(reason);

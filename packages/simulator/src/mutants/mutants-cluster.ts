@@ -68,15 +68,15 @@ export const clusterMutants: readonly Mutant[] = [
     name: "lost-end-not-noticed",
     breaks: "A server whose log has lost its newest entries waits for entries that never arrive.",
     file: LOG,
-    find: "    if (last < this.tail()) throw sharedLogError(this.tail(), `it now ends at ${last}`);",
-    replace: "    if (last < 0) throw sharedLogError(this.tail(), `it now ends at ${last}`);",
+    find: "    if (last < this.tail()) throw divergedLogError(this.tail(), `it now ends at ${last}`);",
+    replace: "    if (last < 0) throw divergedLogError(this.tail(), `it now ends at ${last}`);",
   },
   {
     name: "store-of-another-history",
     breaks: "A server resumes from its own checkpoint, although the log has a different history.",
     file: LOG,
     find: `    if ((entry?.previous ?? this.#end.mark) !== mark)
-      throw sharedLogError(position, "its history does not match the checkpoint");
+      throw divergedLogError(position, "its history does not match the checkpoint");
     this.#marks.set(position, mark);`,
     replace: "    this.#marks.set(position, entry?.previous ?? this.#end.mark);",
   },

@@ -121,6 +121,11 @@ export type LogCorruptionReport = {
   readonly position: number;
   /** The proof that the bytes were durable: a later frame, the seal or the checkpoint. */
   readonly witness: string;
+  /**
+   * True if a shared log has lost its newest entries, or has others in their place. A server can continue such a log without the
+   * lost work. In contrast, only a server that has the data can get past a gap or a damaged entry.
+   */
+  readonly isDiverged?: boolean;
 };
 
 /**

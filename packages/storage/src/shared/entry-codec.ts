@@ -119,6 +119,12 @@ export function sharedLogError(position: number, what: string): LogCorruptError 
   });
 }
 
+/** See `LogCorruptionReport.isDiverged`. */
+export function divergedLogError(position: number, what: string): LogCorruptError {
+  const { message, report } = sharedLogError(position, what);
+  return new LogCorruptError(message, { ...report, isDiverged: true });
+}
+
 function hashEntry(bytes: Uint8Array): LogEntryHash {
   return hash("sha256", bytes, "binary").slice(0, MARK_BYTES);
 }

@@ -8,7 +8,13 @@ export type {
   StoredLogEntry,
 } from "./shared-log-store.ts";
 export { FileIncompleteError } from "./shared-log-store.ts";
-export { decodeLogEntry, encodeSharedLogEntry, ZERO_ENTRY_HASH, ZERO_HASH_BYTES } from "./entry-codec.ts";
+export {
+  decodeLogEntry,
+  divergedLogError,
+  encodeSharedLogEntry,
+  ZERO_ENTRY_HASH,
+  ZERO_HASH_BYTES,
+} from "./entry-codec.ts";
 export {
   newPartitionMarkerId,
   putPartitionMarker,

@@ -33,6 +33,7 @@ import {
   checkAppendPosition,
 } from "../log/log.ts";
 import {
+  divergedLogError,
   sharedLogError,
   encodeSharedLogEntry,
   ZERO_ENTRY_HASH,
@@ -244,7 +245,7 @@ export class SharedLog implements PartitionLog {
     // Other servers may have appended entries and taken the checkpoint since this log was opened.
     while (position > this.tail()) {
       if ((await this.next()).length === 0)
-        throw sharedLogError(position, `it ends at ${this.tail()}, before the position of a checkpoint`);
+        throw divergedLogError(position, `it ends at ${this.tail()}, before the position of a checkpoint`);
     }
     const isEnd = position === this.tail();
     const [entry] = isEnd ? [] : await readVerifiedEntries(this.#store, position + 1);
@@ -253,7 +254,7 @@ export class SharedLog implements PartitionLog {
       return false;
     }
     if ((entry?.previous ?? this.#end.mark) !== mark)
-      throw sharedLogError(position, "its history does not match the checkpoint");
+      throw divergedLogError(position, "its history does not match the checkpoint");
     this.#marks.set(position, mark);
     return true;
   }
@@ -553,7 +554,7 @@ export class SharedLog implements PartitionLog {
   async #find({ position, end }: Append): Promise<"ok" | "fenced" | "absent"> {
     const { first, last } = await this.#store.range();
     if (last < position) {
-      if (last < position - 1) throw sharedLogError(position - 1, `it now ends at ${last}`);
+      if (last < position - 1) throw divergedLogError(position - 1, `it now ends at ${last}`);
       await this.#requireOwnHistory();
       return "absent";
     }
@@ -572,13 +573,13 @@ export class SharedLog implements PartitionLog {
       return "fenced";
     }
     if (stored.mark !== end.mark)
-      throw sharedLogError(
+      throw divergedLogError(
         position,
         "it contains an entry that is attributed to this server, but that this server did not write",
       );
     const before = position > first ? await entryAt(position - 1) : undefined;
     if (before !== undefined && before.mark !== stored.previous)
-      throw sharedLogError(position, "the entry does not follow from the previous entry");
+      throw divergedLogError(position, "the entry does not follow from the previous entry");
     return "ok";
   }
 
@@ -589,14 +590,14 @@ export class SharedLog implements PartitionLog {
     if (stored?.position !== position) return false;
     const [entry] = await readVerifiedEntries(this.#store, position, undefined, [stored]);
     if (entry !== undefined && entry.mark !== mark)
-      throw sharedLogError(position, "its history does not match the entries that this server wrote");
+      throw divergedLogError(position, "its history does not match the entries that this server wrote");
     return entry !== undefined;
   }
 
   /** Fails if the log has lost entries that this process has seen, or if its next entry exists but cannot be read. */
   async #requireTail(): Promise<void> {
     const { last } = await this.#store.range();
-    if (last < this.tail()) throw sharedLogError(this.tail(), `it now ends at ${last}`);
+    if (last < this.tail()) throw divergedLogError(this.tail(), `it now ends at ${last}`);
     const next = this.tail() + 1;
     // The entry is not applied here, so its edition does not matter.
     if (last >= next && (await readVerifiedEntries(this.#store, next, this.#end.mark)).length === 0)

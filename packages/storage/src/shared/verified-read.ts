@@ -1,4 +1,10 @@
-import { sharedLogError, decodeLogEntry, type LogEntryHash, type DecodedEntry } from "./entry-codec.ts";
+import {
+  divergedLogError,
+  sharedLogError,
+  decodeLogEntry,
+  type LogEntryHash,
+  type DecodedEntry,
+} from "./entry-codec.ts";
 import type { SharedLogStore, StoredLogEntry } from "./shared-log-store.ts";
 
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
@@ -41,7 +47,7 @@ export function verifyEntries(
       throw sharedLogError(from + entries.length, "an entry is missing");
     const entry = decodeLogEntry(bytes, position);
     if (previous !== undefined && entry.previous !== previous)
-      throw sharedLogError(position, "the entry does not follow from the previous entry");
+      throw divergedLogError(position, "the entry does not follow from the previous entry");
     entries.push(entry);
     previous = entry.mark;
   }

@@ -56,7 +56,31 @@ function createFixture(t) {
   const loseAfter = (last) => {
     for (const position of memory.entries.keys()) if (position > last) memory.entries.delete(position);
   };
-  return { opened, directory, entries, warnings, create, appendTerm, loseAfter };
+  /** Lets a server with an empty directory write a shared checkpoint, and returns its position. */
+  const writeCheckpoint = async () => {
+    await using term = new AsyncDisposableStack();
+    const { last } = memory;
+    const leader = create(term.use(new TemporaryDirectory()).path);
+    await leader.start(term);
+    await until(() => leader.info().checkpointPosition > last);
+    return leader.info().checkpointPosition;
+  };
+  const startAndStop = async () => {
+    await using term = new AsyncDisposableStack();
+    await create().start(term);
+  };
+  return {
+    opened,
+    directory,
+    memory,
+    entries,
+    warnings,
+    create,
+    appendTerm,
+    loseAfter,
+    writeCheckpoint,
+    startAndStop,
+  };
 }
 
 test("a returning replica keeps its evidence of lost entries, however long its check takes", async (t) => {
@@ -87,14 +111,9 @@ test("a replica that has found a loss of its newest entries finds it again after
 });
 
 test("a replica warns if the log no longer has the entries that would verify its history", async (t) => {
-  const { opened, directory, entries, warnings, create, appendTerm } = createFixture(t);
+  const { opened, directory, entries, warnings, create, appendTerm, writeCheckpoint } = createFixture(t);
   saveLastSeenLogEntry(directory.path, await appendTerm());
-  {
-    await using term = new AsyncDisposableStack();
-    const leader = create(term.use(new TemporaryDirectory()).path);
-    await leader.start(term);
-    await until(() => leader.info().checkpointPosition > 0);
-  }
+  await writeCheckpoint();
   await entries.trim(3);
   assert.doesNotMatch(warnings.join(), /cannot check/);
   await create().start(opened);
@@ -112,4 +131,58 @@ test("a replica finds a loss of the entries that it wrote just before a graceful
   }
   loseAfter(replica.info().position - 1);
   await assert.rejects(create().start(opened), isLogDamage);
+});
+
+for (const role of ["starting", "following", "leading"])
+  test(`a replica that found a loss while ${role} keeps its copy after the log is trimmed`, async (t) => {
+    const { directory, memory, entries, create, appendTerm, loseAfter, writeCheckpoint, startAndStop } =
+      createFixture(t);
+    await appendTerm();
+    await appendTerm();
+    const replica = create();
+    {
+      await using term = new AsyncDisposableStack();
+      if (role !== "leading") replica.retire();
+      await replica.start(term);
+      if (role === "leading") await until(() => replica.part.isLeading);
+      loseAfter(2);
+      // A follower finds the loss when it reads an entry of the other history.
+      if (role === "following") while (memory.last <= 4) await appendTerm();
+      if (role !== "starting") await until(() => replica.failure);
+    }
+    if (role === "starting") await assert.rejects(startAndStop(), isLogDamage);
+    while (memory.last <= replica.info().position) await appendTerm();
+    await entries.trim(await writeCheckpoint());
+    const read = () => readFileSync(directory.file("checkpoint.db"));
+    const copy = read();
+    for (let attempt = 0; attempt < 2; attempt++) await assert.rejects(startAndStop(), isLogDamage);
+    assert.ok(read().equals(copy));
+  });
+
+test("a replica forgets a loss once the log has the entries again", async (t) => {
+  const { directory, memory, entries, appendTerm, loseAfter, writeCheckpoint, startAndStop } =
+    createFixture(t);
+  await appendTerm();
+  saveLastSeenLogEntry(directory.path, await appendTerm());
+  const complete = structuredClone(memory);
+  loseAfter(2);
+  await assert.rejects(startAndStop(), isLogDamage);
+  Object.assign(memory, complete);
+  await startAndStop();
+  await entries.trim(await writeCheckpoint());
+  await startAndStop();
+});
+
+test("a replica that found a gap continues after the log is repaired", async (t) => {
+  const { directory, memory, entries, appendTerm, writeCheckpoint, startAndStop } = createFixture(t);
+  saveLastSeenLogEntry(directory.path, await appendTerm());
+  const gap = memory.last + 1;
+  await appendTerm();
+  await appendTerm();
+  const entry = memory.entries.get(gap);
+  memory.entries.delete(gap);
+  await assert.rejects(startAndStop(), isLogDamage);
+  memory.entries.set(gap, entry);
+  await entries.trim(await writeCheckpoint());
+  await startAndStop();
 });

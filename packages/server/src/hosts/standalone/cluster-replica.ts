@@ -4,7 +4,7 @@
  */
 
 import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
-import { HoldfastError, type ClusterInfo } from "@holdfast/protocol";
+import { describeError, HoldfastError, type ClusterInfo } from "@holdfast/protocol";
 import { type SharedLogStore, SharedLog } from "@holdfast/storage/shared";
 
 import packageJson from "../../../package.json" with { type: "json" };
@@ -29,6 +29,7 @@ import {
   checkLogBeforeHandover,
   checkpointLogId,
   type CheckpointStorage,
+  clearLogDivergence,
   ClusterMember,
   type ClusterMemberState,
   type ClusterNode,
@@ -41,6 +42,7 @@ import {
   type HandoverRisk,
   ineligibleLeaderProblem,
   isLogDamage,
+  isLogDivergence,
   LeaderEligibility,
   LeaderWatch,
   LOG_DAMAGE_ADVICE,
@@ -50,6 +52,7 @@ import {
   type PeerClient,
   type PeerHandler,
   receiveFollowerReports,
+  recordLogDivergence,
   saveLastSeenLogEntry,
   storeReplicaLocation,
   verifyLastSeenLogEntry,
@@ -178,8 +181,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       },
       onWarning: log.warn,
       onFailed: (reason) => {
-        // A restart must also find a loss of the entries since the last periodic record.
-        this.#recordLastEntry();
+        this.#recordFailure(reason);
         if (isLogDamage(reason)) log.warn(LOG_DAMAGE_ADVICE);
         this.onFailed(reason);
       },
@@ -226,7 +228,10 @@ export abstract class ClusterReplica implements ClusterAdmin {
       this.#logBackendWarning();
     }, RECORD_ENTRY_MS).unref();
     opened.defer(() => clearInterval(recording));
-    return this.member.start();
+    return this.member.start().catch((error: unknown) => {
+      this.#recordFailure(error);
+      throw error;
+    });
   }
 
   /** Responds to the reports and probes of followers, and passes all other requests to `others`. */
@@ -304,6 +309,20 @@ export abstract class ClusterReplica implements ClusterAdmin {
     }
   }
 
+  #recordFailure(reason: unknown): void {
+    const { directory, log } = this.#parts;
+    // A restart must also find a loss of the entries since the last periodic record.
+    this.#recordLastEntry();
+    if (!isLogDivergence(reason)) return;
+    try {
+      recordLogDivergence(directory.path);
+    } catch (error) {
+      log.warn(
+        `The loss of log entries could not be recorded in ${directory.path}: ${describeError(error)}. Copy that directory now, because a later start may replace its data`,
+      );
+    }
+  }
+
   async #openStandby(log: SharedLog): Promise<StandbyEngine> {
     const { log: serverLog, directory } = this.#parts;
     await using opened = new AsyncDisposableStack();
@@ -313,6 +332,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
     const store = await openStoreReplica({ place: location, log, storage: this.#storage, onNotice });
     opened.defer(() => store.close());
     if (!isComparable) onNotice(TRIMMED_WARNING);
+    clearLogDivergence(directory.path);
     this.#verifiedLog = log;
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
     // The engine watches for damage only while it leads. A damaged follower must stop before it takes over.
