@@ -1,4 +1,4 @@
-/** Detects that a partition has fewer running copies than it was assigned. */
+/** Detects that a partition has fewer running copies than were assigned or configured. */
 
 import { MINUTE } from "@holdfast/protocol";
 
@@ -9,10 +9,13 @@ const TOLERATED_MS = MINUTE;
 
 export class UnderReplicationWatch {
   readonly #clock: Pick<Clock, "elapsed">;
+  readonly #replicas: number;
   #since: number | undefined;
 
-  constructor(clock: Pick<Clock, "elapsed">) {
+  /** `replicas` is `cluster.replicas`, or 0 if it is not set. The default does not count, because a server may run alone on purpose. */
+  constructor(clock: Pick<Clock, "elapsed">, replicas: number) {
     this.#clock = clock;
+    this.#replicas = replicas;
   }
 
   /**
@@ -21,12 +24,15 @@ export class UnderReplicationWatch {
    */
   problems(holders: readonly string[], running: readonly string[]): readonly ServerProblem[] {
     const now = this.#clock.elapsed();
-    this.#since = running.length < holders.length ? (this.#since ?? now) : undefined;
+    const expected = holders.length === 0 ? 0 : Math.max(holders.length, this.#replicas);
+    this.#since = running.length < expected ? (this.#since ?? now) : undefined;
     if (this.#since === undefined || now - this.#since < TOLERATED_MS) return [];
     const missing = holders.filter((name) => !running.includes(name)).join(", ");
     const message =
-      `Only ${running.length} of ${holders.length} copies ${running.length === 1 ? "is" : "are"} running, so a failover can take longer. ` +
-      `Check ${missing}, or start another server`;
+      `Only ${running.length} of ${expected} copies ${running.length === 1 ? "is" : "are"} running, so a failover can take longer. ` +
+      (missing === ""
+        ? "Start another server, or lower or remove cluster.replicas"
+        : `Check ${missing}, or start another server`);
     return [{ code: "partition-under-replicated", message }];
   }
 }

@@ -324,7 +324,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
   }
 
   async #openStandby(log: SharedLog): Promise<StandbyEngine> {
-    const { log: serverLog, directory } = this.#parts;
+    const { log: serverLog, directory, values } = this.#parts;
     await using opened = new AsyncDisposableStack();
     const onNotice = serverLog.warn;
     const location = storeReplicaLocation(directory.path, onNotice);
@@ -354,7 +354,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
         if (end.disposed) throw new HoldfastError("not-leader");
         end.defer(this.#keepCheckpoints(engine, log));
         this.#isServing = true;
-        this.#underReplication = new UnderReplicationWatch(systemClock);
+        this.#underReplication = new UnderReplicationWatch(systemClock, values["cluster.replicas"]);
       },
       stopServing: () => {
         this.#isServing = false;
