@@ -6,18 +6,15 @@ import { setImmediate } from "node:timers";
 export const COPY_BYTES_PER_TICK: number = 512 * 1024;
 
 /** Concatenates the parts. The result has its own `ArrayBuffer`, which can be transferred to another thread. */
-export async function concatWithoutBlocking(
-  parts: readonly Uint8Array[],
-  bytesPerTick: number = COPY_BYTES_PER_TICK,
-): Promise<Uint8Array<ArrayBuffer>> {
+export async function concatWithoutBlocking(parts: readonly Uint8Array[]): Promise<Uint8Array<ArrayBuffer>> {
   const copy = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
   let copied = 0;
-  let pauseAt = bytesPerTick;
+  let pauseAt = COPY_BYTES_PER_TICK;
   for (const part of parts) {
     for (let at = 0; at < part.length;) {
       if (copied === pauseAt) {
         await new Promise((resolve) => setImmediate(resolve));
-        pauseAt += bytesPerTick;
+        pauseAt += COPY_BYTES_PER_TICK;
       }
       const slice = part.subarray(at, at + pauseAt - copied);
       copy.set(slice, copied);

@@ -4,10 +4,8 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import {
-  rebaseWriteBlockOnCopy,
   checkpointKeys,
   PackedCheckpointWrites,
-  checkpointBlockParts,
   readCheckpointBlockWrites,
   type CheckpointWrite,
 } from "./packed-writes.ts";
@@ -99,26 +97,8 @@ test("large rows leave little unused memory, even between small rows", () => {
   assert.ok(allocated < 1.2 * 20 * 132_000, `${allocated} bytes`);
 });
 
-test("a copy of a block has the joined values, even if the block is read while it is being copied", () => {
-  const parts = [3, 40_000, 0, 5].map((length, index) => new Uint8Array(length).fill(index));
-  const values = [parts, [parts[0], parts[3]], parts[1]];
-  const packed = PackedCheckpointWrites.of(values.map((value) => ({ table: "objects", key: "k", value })));
-  const expected = values.map((value) => new Uint8Array(Buffer.concat([value].flat())));
-  const [original] = packed.blocks();
-  const copy = new Uint8Array(Buffer.concat(checkpointBlockParts(original)));
-  assert.deepEqual(
-    Array.from(packed, ({ value }) => value),
-    expected,
-  );
-  const block = rebaseWriteBlockOnCopy(original, copy);
-  assert.deepEqual(
-    Array.from(readCheckpointBlockWrites(block), ({ value }) => value),
-    expected,
-  );
-});
-
 test("large values are not copied, and are spread over blocks", () => {
-  const values = Array.from({ length: 6 }, () => new Uint8Array(300_000));
+  const values = Array.from({ length: 6 }, () => new Uint8Array(150_000));
   const packed = PackedCheckpointWrites.of(
     values.map((large) => ({ table: "objects", key: "k", value: large })),
   );

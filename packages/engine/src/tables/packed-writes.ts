@@ -68,8 +68,8 @@ export type PackedWriteOffset = number;
 const BLOCK_BYTES = 256 * 1024;
 const FIRST_BLOCK_BYTES = 16 * 1024;
 const LARGE_VALUE_BYTES_MIN = 32 * 1024;
-/** A block accepts no more rows once its large values reach this size, because the store receives a block as one message. */
-const REFERENCED_BYTES_MAX = 512 * 1024;
+/** A block accepts no more rows once its large values reach this size, so that most blocks reach the store in one slice. */
+const REFERENCED_BYTES_MAX = 256 * 1024;
 
 /**
  * The size of a write's header: flags (8 bits), table (16 bits), and the byte lengths of the key and the value (32 bits
@@ -231,21 +231,6 @@ export function* readCheckpointBlockWrites(block: CheckpointBlock): IterableIter
   for (let at = 0; at < bytes.length; at = endOffset(view, at)) {
     if ((view.getUint8(at) & DROPPED) === 0) yield readWrite(block, view, at);
   }
-}
-
-/** Returns all bytes of a block, in the order that `rebaseWriteBlockOnCopy` expects. */
-export function checkpointBlockParts({ bytes, largeValues }: CheckpointBlock): Uint8Array[] {
-  return [bytes, ...largeValues.flat()];
-}
-
-/** Returns a block that has the same writes, and refers only to `copy`, which is the concatenation of `checkpointBlockParts`. */
-export function rebaseWriteBlockOnCopy(
-  { bytes, names, largeValues }: CheckpointBlock,
-  copy: Uint8Array,
-): CheckpointBlock {
-  let end = 0;
-  const next = (value: ByteParts): Uint8Array => copy.subarray(end, (end += bytePartsLength(value)));
-  return { bytes: next(bytes), names, largeValues: largeValues.map(next) };
 }
 
 /** Yields the keys of the rows that the block writes to a table. */

@@ -1,7 +1,7 @@
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { setImmediate } from "node:timers";
+import { setImmediate as nextTick } from "node:timers/promises";
 
 import { checkpointKeys, PackedCheckpointWrites } from "@holdfast/engine/packed-writes";
 
@@ -38,7 +38,7 @@ import { statementCache } from "./store-file.ts";
 import { markStoreDamaged, prepareStoreFile, type PrepareStoreOptions } from "./store-preparation.ts";
 import { StoreRowReader } from "./store-rows.ts";
 import { SELECT_STORE_SUMMARY, parseStoreSummary, type StoreSummary } from "./store-summary.ts";
-import { STORE_COPY_BYTES_PER_TICK, StoreThread } from "./store-thread.ts";
+import { StoreThread } from "./store-thread.ts";
 import { readStoreRowKey, keyAsBlobSql } from "./stored-key.ts";
 import { BLOOM_FILTERED_TABLES, TableBloomFilters } from "./table-bloom-filters.ts";
 
@@ -365,15 +365,14 @@ export class SqliteStore implements CheckpointStore {
     this.#statement("SELECT applied_position FROM store").get();
     try {
       // 3. Send the rows in slices, so that this thread can serve callers in between.
-      let sentBytes = 0;
       let rowBytes = 0;
       for (const block of PackedCheckpointWrites.of(writes).blocks()) {
         for (const table of BLOOM_FILTERED_TABLES)
           for (const key of checkpointKeys(block, table)) this.#filters.add(table, key);
-        sentBytes += await thread.write(block);
+        await thread.write(block);
         rowBytes += block.bytes.length;
-        if (rowBytes < SLICE_BYTES && sentBytes < STORE_COPY_BYTES_PER_TICK) continue;
-        sentBytes = rowBytes = 0;
+        if (rowBytes < SLICE_BYTES) continue;
+        rowBytes = 0;
         await nextTick();
       }
 
@@ -418,8 +417,4 @@ export class SqliteStore implements CheckpointStore {
     }
     return error;
   }
-}
-
-function nextTick(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }

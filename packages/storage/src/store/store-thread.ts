@@ -1,22 +1,19 @@
 import { once } from "node:events";
+import { setImmediate as nextTick } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
 
-import {
-  rebaseWriteBlockOnCopy,
-  checkpointBlockParts,
-  type CheckpointBlock,
-} from "@holdfast/engine/packed-writes";
+import type { CheckpointBlock } from "@holdfast/engine/packed-writes";
 
-import { concatWithoutBlocking } from "../nonblocking-concat.ts";
 import { startWorker } from "../start-worker.ts";
+import { sliceBlock } from "./block-slices.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
 import type { StoreWorkerReply, StoreWorkerRequest, StoreWorkerOptions } from "./store-worker.ts";
 
 /**
- * The bytes that a commit copies per event loop tick. The ingress admits 1 MiB per tick, and results add to that. A commit that
- * copied less would fall behind while the store's thread is idle.
+ * Bounds the copies that wait for the thread, and thereby the bytes that a commit copies per event loop tick. The ingress admits
+ * 1 MiB per tick, and results add to that. With a smaller queue, a commit would fall behind while the store's thread is idle.
  */
-export const STORE_COPY_BYTES_PER_TICK: number = 2 * 1024 * 1024;
+export const STORE_QUEUE_BYTES_MAX: number = 2 * 1024 * 1024;
 
 type Waiting = {
   readonly resolve: (reply: StoreWorkerReply) => void;
@@ -31,6 +28,8 @@ export class StoreThread {
   readonly #worker: Worker;
   /** One element per pending request. */
   readonly #waiting: Waiting[] = [];
+  #queuedBytes = 0;
+  #onQueueChange: (() => void) | undefined;
   #hasEnded = false;
   #holds = 0;
 
@@ -60,12 +59,18 @@ export class StoreThread {
     if (this.#holds === 0) this.#worker.unref();
   }
 
-  /** Sends a copy of the block, because the in-memory tables still read the original. Returns its size in bytes. */
-  async write(block: CheckpointBlock): Promise<number> {
-    const copy = await concatWithoutBlocking(checkpointBlockParts(block), STORE_COPY_BYTES_PER_TICK);
-    const { length } = copy;
-    this.#post({ kind: "write", block: rebaseWriteBlockOnCopy(block, copy) }, [copy.buffer]);
-    return length;
+  /** Sends a copy of the block as fast as the thread takes it. Calls must not overlap. `commit` reports any failure. */
+  async write(block: CheckpointBlock): Promise<void> {
+    for (const slice of sliceBlock(block)) {
+      if (this.#hasEnded) return;
+      this.#queuedBytes += slice.bytes.length;
+      this.#post({ kind: "write", slice }, [slice.bytes.buffer]);
+      while (this.#queuedBytes >= STORE_QUEUE_BYTES_MAX && !this.#hasEnded) {
+        await new Promise<void>((resolve) => (this.#onQueueChange = resolve));
+        // Node would otherwise keep delivering the replies of a fast thread within one tick.
+        await nextTick();
+      }
+    }
   }
 
   async commit(appliedPosition: number): Promise<void> {
@@ -120,6 +125,10 @@ export class StoreThread {
   }
 
   #onReply(reply: StoreWorkerReply): void {
+    if (reply.kind === "written") {
+      this.#queuedBytes -= reply.bytes;
+      return this.#onQueueChange?.();
+    }
     const waiting = this.#waiting.shift();
     if (reply.kind === "failed") {
       const { message, damage } = reply;
@@ -131,6 +140,7 @@ export class StoreThread {
 
   #onEnded(reason: string): void {
     this.#hasEnded = true;
+    this.#onQueueChange?.();
     for (const { reject, what } of this.#waiting.splice(0)) reject(this.#failure(what, reason));
   }
 

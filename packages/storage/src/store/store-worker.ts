@@ -2,15 +2,14 @@
 
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 
-import type { CheckpointBlock } from "@holdfast/engine/packed-writes";
-
 import { errorMessage } from "../error-message.ts";
+import { BlockAssembler, type BlockSlice } from "./block-slices.ts";
 import { StoreCorruptError, type StoreDamageReport } from "./checkpoint-store.ts";
 import { toCorruptError } from "./store-damage.ts";
 import { StoreWriter } from "./store-writer.ts";
 
 export type StoreWorkerRequest =
-  | { readonly kind: "write"; readonly block: CheckpointBlock }
+  | { readonly kind: "write"; readonly slice: BlockSlice }
   | { readonly kind: "commit"; readonly appliedPosition: number }
   /** Discards the writes since the last commit. This request gets no reply. */
   | { readonly kind: "abandon" }
@@ -26,6 +25,8 @@ export type StoreWorkerRequest =
 
 /** The replies to requests, in request order. Some requests get no reply. */
 export type StoreWorkerReply =
+  /** A slice has left the queue. If it could not be written, the commit fails. */
+  | { readonly kind: "written"; readonly bytes: number }
   | { readonly kind: "committed" }
   /** `damage` is set if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport }
@@ -43,10 +44,14 @@ const SHRINK_PAUSE_MS = 20;
 
 export type StoreWorkerOptions = { readonly path: string; readonly fileBytesMax: number | undefined };
 
-function main(options: StoreWorkerOptions): void {
-  const port = parentPort;
-  if (port === null) throw new Error("Cannot run the store writer: not in a worker thread");
+const assembler = new BlockAssembler();
 
+function writeSlice(writer: StoreWriter, slice: BlockSlice): void {
+  const block = assembler.add(slice);
+  if (block !== undefined) writer.write(block);
+}
+
+function main(port: MessagePort, options: StoreWorkerOptions): void {
   let writer: StoreWriter | undefined;
   /** Set when the commit in progress can no longer succeed. */
   let failure: Extract<StoreWorkerReply, { kind: "failed" }> | undefined;
@@ -76,8 +81,11 @@ function main(options: StoreWorkerOptions): void {
 
   port.on("message", (request: StoreWorkerRequest) => {
     switch (request.kind) {
-      case "write":
-        return attempt((open) => open.write(request.block));
+      case "write": {
+        const bytes = request.slice.bytes.length;
+        attempt((open) => writeSlice(open, request.slice));
+        return port.postMessage({ kind: "written", bytes } satisfies StoreWorkerReply);
+      }
       case "commit": {
         attempt((open) => open.commit(request.appliedPosition));
         const reply: StoreWorkerReply = failure ?? { kind: "committed" };
@@ -143,4 +151,5 @@ function toFailureReply(error: unknown, path: string): Extract<StoreWorkerReply,
     : { kind: "failed", message };
 }
 
-main(workerData as StoreWorkerOptions);
+if (parentPort === null) throw new Error("Cannot run the store writer: not in a worker thread");
+main(parentPort, workerData as StoreWorkerOptions);
