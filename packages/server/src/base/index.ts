@@ -14,6 +14,7 @@ export {
   SCHEMA_VALIDATION_COST_FACTOR,
   type BodyValidationOptions,
 } from "./bodies/call-input.ts";
+export type { TaskBody } from "./http/chunked-body.ts";
 export { SDK_METADATA_PREFIX } from "./bodies/failure-response.ts";
 export { type InputCheckSpec, checkEncodedInput, checkInput } from "./bodies/input-check.ts";
 export {
@@ -85,7 +86,7 @@ export { FastPathResponse } from "./http/fast-path-response.ts";
 export { HttpStartupGate, type HealthProbes } from "./http/readiness-gate.ts";
 export { ReceiveBudget } from "./http/receive-budget.ts";
 export { ReloadingCertificate } from "./http/reloading-certificate.ts";
-export { type BodyLimit, readBody, freeRequestBody } from "./http/request-body.ts";
+export { type BodyLimit, readBody } from "./http/request-body.ts";
 export {
   isEventStreamRequest,
   pathNotFound,

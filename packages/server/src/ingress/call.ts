@@ -24,10 +24,10 @@ import {
   type MaybePromise,
   type PreparedCallInput,
   readBody,
-  freeRequestBody,
   sendError,
   sendJson,
   splitAbsoluteTarget,
+  type TaskBody,
   toIso,
 } from "../base/index.ts";
 import { type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
@@ -123,7 +123,7 @@ export function handleCall(
     if (isDelivery) countRejectedWebhook(engine, address, error);
     sendError(res, error, "ingress", context.onInternalError);
   };
-  const start = (body: Uint8Array, delivery?: WebhookDeliveryKeys): MaybePromise<void> => {
+  const start = (body: TaskBody, delivery?: WebhookDeliveryKeys): MaybePromise<void> => {
     const request = {
       idempotencyKey: idempotencyKey ?? delivery?.idempotencyKey,
       body,
@@ -134,11 +134,6 @@ export function handleCall(
     // A delivery has no principal, so that a token cannot change which deliveries are duplicates.
     const caller = delivery === undefined ? context : { ...context, principal: undefined };
     const target = delivery === undefined ? address : { ...address, key: delivery.key };
-    if (
-      delivery !== undefined &&
-      proxyToPartition({ context, req, res, body }, target, { ...request, delivery })
-    )
-      return countAcceptedWebhook(engine, address);
     return andThen(prepareCall(caller, req, target, request), (prepared) => {
       if (isDelivery) countAcceptedWebhook(engine, address);
       const keyed = delivery === undefined ? valid : withWebhookKeys(valid, delivery);
@@ -148,19 +143,30 @@ export function handleCall(
       });
       if (req.forwarded !== undefined) saveShortRetention(engine, callRetention(engine.tables, record));
       propose(context, res, address, isDelivery ? dedupeWebhook(engine, record) : record, repetition);
-      // The record contains a copy.
-      freeRequestBody(req, body);
     });
   };
-  const accept = (body: Uint8Array): void =>
+  const accept = <Body extends TaskBody>(body: Body, use: (body: Body) => MaybePromise<void>): void =>
     catchErrors(
-      () => (isDelivery ? admitWebhook(context, { req, res, address, body }, start) : start(body)),
+      () => use(body),
       (error) => {
-        engine.meters.rejected.record(error, { body, contentType: req.headers["content-type"] });
+        const contentType = req.headers["content-type"];
+        engine.meters.rejected.record(error, body instanceof Uint8Array ? { body, contentType } : undefined);
         reject(error);
       },
     );
-  readBody(req, bodyLimit(settings), accept, reject);
+  const done = (body: TaskBody): void => accept(body, start);
+  if (!isDelivery) return readBody(req, bodyLimit(settings), done, reject, done);
+  const deliver = (body: Uint8Array, delivery: WebhookDeliveryKeys): MaybePromise<void> =>
+    proxyToPartition(
+      { context, req, res, body },
+      { ...address, key: delivery.key },
+      { idempotencyKey: delivery.idempotencyKey, delivery },
+    )
+      ? countAcceptedWebhook(engine, address)
+      : start(body, delivery);
+  const admit = (body: Uint8Array): Promise<void> =>
+    admitWebhook(context, { req, res, address, body }, deliver);
+  readBody(req, bodyLimit(settings), (body) => accept(body, admit), reject);
 }
 
 function parseCall(req: HttpRequest, address: ResolvedCall, query: string): ParsedCall {
@@ -202,7 +208,7 @@ function outputOf({ row, handler }: ResolvedCall): OutputContentType {
 
 type CallRequest = {
   readonly idempotencyKey: string | undefined;
-  readonly body: Uint8Array;
+  readonly body: TaskBody;
   readonly depthMax: number;
   /** If true, the body is opaque bytes. Otherwise it is an encoded value, even for a raw handler. */
   readonly isRaw?: boolean;
@@ -231,9 +237,9 @@ export function prepareCall(
   const certain = isVerified === true ? undefined : handler.certain?.input;
   const check = row.usesRestateSdk || isRaw ? undefined : { what, certain, contentType, depthMax };
   const cost = validationCost(body, check);
-  // The stored value of a raw body differs from the body, so its hashes must come from the digest.
+  // The stored value of a raw body differs from the body, and chunks are consumed, so their hashes must come from the digest.
   const digest =
-    isRaw || engine.bodies.isLarge(cost)
+    isRaw || "chunks" in body || engine.bodies.isLarge(cost)
       ? inputDigestOptions(engine.tables, what, idempotencyKey)
       : undefined;
   return engine.bodies.runOrReject("prepareInput", body, { check, isRaw, headers, digest }, cost);

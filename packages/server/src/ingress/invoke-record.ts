@@ -9,7 +9,7 @@ import {
   type Queueing,
 } from "@holdfast/protocol";
 
-import { type PreparedCallInput, EPOCH_MS_MAX } from "../base/index.ts";
+import { type PreparedCallInput, type TaskBody, EPOCH_MS_MAX } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
 import { requireValidKey } from "./call-target.ts";
 import { requireScopeAndLimitKey } from "./scopes.ts";
@@ -94,7 +94,7 @@ type Caller = {
 export function toInvokeRecord(
   engine: EngineAccess,
   { target, idempotencyKey, startAt, queueing }: ValidCall,
-  body: Uint8Array,
+  body: TaskBody,
   { input, digest }: PreparedCallInput,
   { principal, forwarded }: Caller = {},
 ): InvokeRecord {
@@ -118,13 +118,18 @@ export function toInvokeRecord(
     // Also hash the body of a request that another server forwarded, because it may arrive again with the same ID.
     inputHash:
       idempotencyKey !== undefined
-        ? (digest?.jsonHash ?? hashJson(body))
+        ? (digest?.jsonHash ?? hashJson(requireBytes(body)))
         : forwarded === undefined
           ? 0
-          : (digest?.bytesHash ?? hashBytes(body)),
+          : (digest?.bytesHash ?? hashBytes(requireBytes(body))),
     idempotencyKey,
     startAt,
     source: { kind: "ingress", id: principal ?? "" },
   };
   return queueing === undefined ? record : { ...record, extras: { queueing } };
+}
+
+function requireBytes(body: TaskBody): Uint8Array {
+  if ("chunks" in body) throw new Error("Cannot hash a body whose chunks were consumed");
+  return body;
 }

@@ -22,7 +22,7 @@ const DISPLAY_LENGTH = 100;
 
 /** Throws `input-refused` if the rule does not allow the request. */
 export function checkInputContentType(
-  body: Uint8Array,
+  body: { readonly length: number },
   contentType: string | undefined,
   { what, rule }: { readonly what: object; readonly rule: HandlerInputSpec | undefined },
 ): void {

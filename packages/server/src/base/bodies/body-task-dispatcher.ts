@@ -2,6 +2,7 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
+import type { TaskBody } from "../http/chunked-body.ts";
 import {
   runPayloadParseTask,
   type BodyTaskArgument,
@@ -42,7 +43,7 @@ export class BodyTaskDispatcher {
   /** Like `run`, for a request that has had no effect yet. Throws `overloaded` if too many bodies are queued. */
   runOrReject<Name extends BodyTaskName>(
     name: Name,
-    body: Uint8Array,
+    body: TaskBody,
     argument: BodyTaskArgument<Name>,
     cost: number = body.length,
   ): MaybePromise<BodyTaskResult<Name>> {
@@ -65,7 +66,7 @@ export class BodyTaskDispatcher {
   /** Runs a task. `cost` is the number of bytes that could be parsed in the time that the task takes. */
   run<Name extends BodyTaskName>(
     name: Name,
-    body: Uint8Array,
+    body: TaskBody,
     argument: BodyTaskArgument<Name>,
     cost: number = body.length,
   ): MaybePromise<BodyTaskResult<Name>> {
@@ -81,7 +82,7 @@ export class BodyTaskDispatcher {
   }
 }
 
-function threadFor({ length }: Uint8Array): BodyTaskThread {
+function threadFor({ length }: TaskBody): BodyTaskThread {
   return length > MEDIUM_BYTES_MAX ? largeBodies : mediumBodies;
 }
 

@@ -6,6 +6,7 @@
 import { digestInput } from "@holdfast/engine";
 import type { ErrorCode, HoldfastError } from "@holdfast/protocol";
 
+import type { TaskBody } from "../http/chunked-body.ts";
 import { prepareInput, checkValue } from "./call-input.ts";
 import { parseEventList } from "./event-list-parser.ts";
 import { failureResponse } from "./failure-response.ts";
@@ -43,7 +44,7 @@ const TASKS: {
 
 export type BodyTaskRequest<Name extends BodyTaskName = BodyTaskName> = {
   readonly name: Name;
-  readonly body: Uint8Array;
+  readonly body: TaskBody;
   readonly argument: BodyTaskArgument<Name>;
 };
 
@@ -58,5 +59,5 @@ export function runPayloadParseTask<Name extends BodyTaskName>({
   body,
   argument,
 }: BodyTaskRequest<Name>): BodyTaskResult<Name> {
-  return TASKS[name](body, argument);
+  return TASKS[name]("chunks" in body ? Buffer.concat(body.chunks) : body, argument);
 }

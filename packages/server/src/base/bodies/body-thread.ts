@@ -6,6 +6,7 @@ import type { Worker } from "node:worker_threads";
 import { HoldfastError } from "@holdfast/protocol";
 import { concatWithoutBlocking, startWorker } from "@holdfast/storage";
 
+import type { TaskBody } from "../http/chunked-body.ts";
 import type { BodyTaskReply, BodyTaskRequest } from "./body-tasks.ts";
 
 /** The idle time after which the thread exits, which frees the values that it has parsed. */
@@ -56,10 +57,20 @@ export class BodyTaskThread {
   }
 
   async #send(task: Task): Promise<void> {
-    const body = await concatWithoutBlocking([task.request.body]);
+    const { body } = task.request;
+    // A task that is sent behind another one keeps its body, because it is retried if the other one crashes the thread.
+    if ("chunks" in body && this.#inFlight.length === 0) return this.#post(task, body, body.chunks);
+    const copy = await concatWithoutBlocking("chunks" in body ? body.chunks : [body]);
+    this.#post(task, copy, [copy]);
+  }
+
+  #post(task: Task, body: TaskBody, transferred: readonly Uint8Array<ArrayBuffer>[]): void {
     const worker = (this.#worker ??= this.#start());
     worker.ref();
-    worker.postMessage({ ...task.request, body }, [body.buffer]);
+    worker.postMessage(
+      { ...task.request, body },
+      transferred.map(({ buffer }) => buffer),
+    );
     this.#inFlight.push(task);
   }
 

@@ -3,6 +3,7 @@
 import { digestInput, type InputDigestOptions, type InputDigest, type Tables } from "@holdfast/engine";
 import { encodeMessage, MessageType, type InputCommand } from "@holdfast/protocol";
 
+import type { TaskBody } from "../http/chunked-body.ts";
 import { checkInput, type InputCheckSpec } from "./input-check.ts";
 
 export type BodyValidationOptions = InputCheckSpec & {
@@ -26,7 +27,7 @@ export type PreparedCallInput = { readonly input: Uint8Array; readonly digest: I
 export const SCHEMA_VALIDATION_COST_FACTOR = 8;
 
 /** Returns the cost of a check, for `BodyTaskDispatcher.run`. */
-export function validationCost({ length }: Uint8Array, check: BodyValidationOptions | undefined): number {
+export function validationCost({ length }: TaskBody, check: BodyValidationOptions | undefined): number {
   return check?.certain?.schema === undefined ? length : SCHEMA_VALIDATION_COST_FACTOR * length;
 }
 

@@ -8,6 +8,7 @@ import { until } from "@holdfast/testkit";
 
 import { AdminHarness } from "../../admin/testing/admin-harness.ts";
 import { assertProblem, IngressHarness } from "../../ingress/testing/ingress-harness.ts";
+import { BODY_CHUNKS_MAX, toChunkedBody } from "../http/chunked-body.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
 import { BodyTaskDispatcher } from "./body-task-dispatcher.ts";
 import { BodyTaskThread } from "./body-thread.ts";
@@ -146,6 +147,36 @@ test("tasks that are in flight together get their own results, even if one crash
     outcomes.map((outcome) => (outcome.status === "fulfilled" ? outcome.value : "failed")),
     [true, false, "failed", false, true],
   );
+});
+
+test("the chunks of a large call move to the thread without a copy", async (t) => {
+  const harness = await IngressHarness.start(() => LIMITS);
+  t.after(() => harness.close());
+  const run = t.mock.method(BodyTaskThread.prototype, "run");
+  const response = await harness.request("/Greeter/echo", { json: NUMBERS });
+  assert.equal(response.json.body, JSON.stringify(NUMBERS));
+  const { chunks } = run.mock.calls[0].arguments[0].body;
+  assert.ok(chunks.length > 1 && chunks.every(({ buffer }) => buffer.detached));
+});
+
+test("a chunked body stays whole behind a task that crashes the thread, and without threads", async () => {
+  const chunked = () =>
+    toChunkedBody(
+      ["[1,", "2]"].map((text) => new TextEncoder().encode(text.padEnd(MIB / 4))),
+      MIB / 2,
+    );
+  const bodies = new BodyTaskDispatcher(true);
+  const crashing = bodies.run("digestInput", chunked(), undefined);
+  const next = bodies.run("isPlainStateValue", chunked(), undefined);
+  await assert.rejects(Promise.resolve(crashing), TypeError);
+  assert.equal(await next, true);
+  assert.equal(new BodyTaskDispatcher(false).run("isPlainStateValue", chunked(), undefined), true);
+});
+
+test("chunks are not transferred if they share a buffer, or if there are too many", () => {
+  const chunks = Array.from({ length: BODY_CHUNKS_MAX + 1 }, () => new Uint8Array(1));
+  assert.equal(toChunkedBody(chunks, chunks.length), undefined);
+  assert.equal(toChunkedBody([new Uint8Array(2).subarray(1)], 1), undefined);
 });
 
 test("a thread receives several medium bodies in one tick, up to a limit", async (t) => {

@@ -1,10 +1,12 @@
 /** Receives the body of a request, up to a limit. */
 
 import type { IncomingMessage } from "node:http";
+import { setImmediate } from "node:timers";
 
 import { HoldfastError } from "@holdfast/protocol";
 import { COPY_BYTES_PER_TICK, concatWithoutBlocking } from "@holdfast/storage";
 
+import { ownsBuffer, toChunkedBody, type ChunkedBody } from "./chunked-body.ts";
 import type { HttpRequest } from "./http-messages.ts";
 import { chunkMemoryBytes, type ReceiveBudget } from "./receive-budget.ts";
 
@@ -18,16 +20,20 @@ export type BodyLimit = {
 const EMPTY = new Uint8Array(0);
 /** How long the client may keep sending a rejected body, in ms. This gives it time to read the response. */
 const LINGER_MS = 2_000;
+/** Node would read 2 MiB of one body per event loop tick, and each step of other calls would wait for that. */
+const READ_BYTES_PER_TICK = 256 * 1024;
 
 /**
  * Reads the body, and calls either `done` or `failed` once, possibly synchronously. Calls neither if the client disconnects
- * first. The body may share its buffer with other requests.
+ * first. The body may share its buffer with other requests. If `doneChunked` is set, it may be called in place of `done` for a
+ * large body.
  */
 export function readBody(
   req: HttpRequest,
   limit: BodyLimit,
   done: (body: Uint8Array) => void,
   failed: (error: HoldfastError) => void,
+  doneChunked?: (body: ChunkedBody) => void,
 ): void {
   const { headers } = req;
   const length = headers["content-length"];
@@ -41,7 +47,7 @@ export function readBody(
     failed(isTooLarge ? bodyTooLarge(limit) : encodingUnsupported(encoding ?? ""));
     discardRest(req);
   } else if ("body" in req) done(req.body);
-  else collect(req, limit, done, failed);
+  else collect(req, limit, done, failed, doneChunked);
 }
 
 function collect(
@@ -49,6 +55,7 @@ function collect(
   limit: BodyLimit,
   done: (body: Uint8Array) => void,
   failed: (error: HoldfastError) => void,
+  doneChunked: ((body: ChunkedBody) => void) | undefined,
 ): void {
   let first: Uint8Array | undefined;
   let rest: Uint8Array[] | undefined;
@@ -76,17 +83,25 @@ function collect(
       reservedBytes += bytes;
       if (first === undefined) first = chunk;
       else (rest ??= [first]).push(chunk);
+      if (size % READ_BYTES_PER_TICK < chunk.length) pauseForOneTick(req);
     }
   });
   const joinLarge = async (chunks: readonly Uint8Array[], reserved: number): Promise<void> => {
     const body = await concatWithoutBlocking(chunks);
-    for (const chunk of chunks) free(chunk);
+    // Free the memory now, because large unused buffers cause full garbage collections.
+    for (const chunk of chunks) if (ownsBuffer(chunk)) chunk.buffer.transfer(0);
     limit.budget.release(reserved);
     done(body);
   };
   req.on("end", () => {
     if (isRejected) return;
     if (rest !== undefined && size > COPY_BYTES_PER_TICK) {
+      const chunked = doneChunked && toChunkedBody(rest, size);
+      if (chunked !== undefined) {
+        release();
+        doneChunked?.(chunked);
+        return;
+      }
       // The chunks count against the budget until they have been copied, even if the request closes first.
       void joinLarge(rest, reservedBytes);
       reservedBytes = 0;
@@ -101,17 +116,9 @@ function collect(
   req.on("close", () => release());
 }
 
-/**
- * Frees a large body that `readBody` has collected. The body is empty afterwards, so nothing may refer to any part of it.
- * `req.body` is never freed, because a forwarded request may be sent again.
- */
-export function freeRequestBody(req: HttpRequest, body: Uint8Array): void {
-  if (body.length > COPY_BYTES_PER_TICK && !("body" in req)) free(body);
-}
-
-/** Frees the memory now, unless other arrays may share it. Large unused buffers cause full garbage collections. */
-function free({ buffer, length }: Uint8Array): void {
-  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0);
+function pauseForOneTick(req: IncomingMessage): void {
+  req.pause();
+  setImmediate(() => req.resume());
 }
 
 /** Discards the rest of the body for a short time. If the client is still sending after that, closes the connection. */
