@@ -1,22 +1,38 @@
 /** Configures V8 for a process that runs only a server. An embedded engine must not change V8 flags. */
 import { flushCompileCache } from "node:module";
-import { setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
 type FlagValue = boolean | number;
+
+const IS_NODE_24 = process.versions.v8.startsWith("13.6.");
 
 const FLAGS: Readonly<Record<string, { readonly tuned: FlagValue; readonly default: FlagValue }>> = {
   // With pretenuring, after a burst in which many invocations stay in memory, V8 would allocate all later ones in the old
   // generation. Everything that they refer to would then survive until a full collection, which lengthens every pause.
   "allocation-site-pretenuring": { tuned: false, default: true },
-  // Versions other than Node 24 may lack this flag, or have a different default.
-  ...(process.versions.v8.startsWith("13.6.") && {
+  // Versions other than Node 24 may lack these flags, or have different defaults.
+  ...(IS_NODE_24 && {
     // A call runs hundreds of functions once each, so a restarted server needs tens of thousands of calls to reach full speed.
     "invocation-count-for-turbofan": { tuned: 1_000, default: 10_000 },
+    // New buffers count toward the heap's limit, so a small heap would be collected after every 10 MB of bodies. A large heap
+    // keeps V8's own growth factor, which saves memory.
+    "heap-growing-percent": {
+      get tuned(): number {
+        return oldGenerationBytes() <= SMALL_HEAP_BYTES_MAX ? 300 : 0;
+      },
+      default: 0,
+    },
   }),
 };
 
+const SMALL_HEAP_BYTES_MAX = 48 * 1024 * 1024;
+const HEAP_CHECK_MS = 1_000;
+
+const appliedValues = new Map<string, FlagValue>();
+
 export function tuneV8(): void {
   setFlags("tuned");
+  if (IS_NODE_24) setInterval(setFlags, HEAP_CHECK_MS, "tuned").unref();
   detachFirstBuffer();
 }
 
@@ -35,13 +51,20 @@ function detachFirstBuffer(): void {
   new ArrayBuffer(1).transfer();
 }
 
+function oldGenerationBytes(): number {
+  return getHeapSpaceStatistics()
+    .filter(({ space_name: name }) => name === "old_space" || name === "large_object_space")
+    .reduce((sum, space) => sum + space.space_used_size, 0);
+}
+
 /** Sets the tuned or the default values, except for flags that the user has set. */
 function setFlags(kind: "tuned" | "default"): void {
   const userFlags = process.execArgv.map((flag) => flag.replaceAll("_", "-"));
   // V8 aborts the process if a flag changes after the user has frozen the flags.
   if (userFlags.some((flag) => flag.startsWith("--freeze-flags"))) return;
   for (const [name, { [kind]: value }] of Object.entries(FLAGS)) {
-    if (userFlags.some((flag) => flag.includes(name))) continue;
+    if (appliedValues.get(name) === value || userFlags.some((flag) => flag.includes(name))) continue;
+    appliedValues.set(name, value);
     setFlagsFromString(typeof value === "number" ? `--${name}=${value}` : `--${value ? "" : "no-"}${name}`);
   }
 }
