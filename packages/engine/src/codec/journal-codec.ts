@@ -32,7 +32,6 @@ const writer = BinaryWriter.referencing();
 
 /** Returns the key of the chunk whose first entry has this index. Keys sort by index. */
 export function journalChunkKey(invocationId: string, firstIndex: number): string {
-  if (firstIndex === 0) return `${invocationId}/000000000`;
   return `${invocationId}/${String(firstIndex).padStart(9, "0")}`;
 }
 

@@ -49,24 +49,16 @@ export function verifyOrigin(rules: OriginRules, req: HttpRequest): void {
   const { host } = req.headers;
   if (host === undefined ? req.httpVersion !== "1.0" : host.includes(","))
     throw malformedRequest("it must have exactly one Host header");
-  verifyHost(rules.hosts, host);
+  const authority = HOST_PORT_PATTERN.exec(host ?? "");
+  if (authority === null && host !== undefined && rules.hosts.length === 0)
+    throw malformedRequest("the Host header must be a host name with an optional port");
+  if (rules.hosts.length > 0 && !isOneOf(rules.hosts, authority)) {
+    throw new HoldfastError("host-not-allowed", { host: (host ?? "").slice(0, DISPLAY_LENGTH) });
+  }
   const { authority: addressed } = splitAbsoluteTarget(req.url ?? "/");
   if (addressed !== undefined && addressed.toLowerCase() !== host?.toLowerCase())
     throw malformedRequest("the request target and the Host header specify different hosts");
   if (rules.refuseCrossSite) checkOrigin(rules, req);
-}
-
-/** The arguments of the latest successful `verifyHost`. Most requests have the same ones. */
-let verified: { readonly hosts: readonly string[]; readonly host: string | undefined } | undefined;
-
-function verifyHost(hosts: readonly string[], host: string | undefined): void {
-  if (verified?.hosts === hosts && verified.host === host) return;
-  const authority = HOST_PORT_PATTERN.exec(host ?? "");
-  if (authority === null && host !== undefined && hosts.length === 0)
-    throw malformedRequest("the Host header must be a host name with an optional port");
-  if (hosts.length > 0 && !isOneOf(hosts, authority))
-    throw new HoldfastError("host-not-allowed", { host: (host ?? "").slice(0, DISPLAY_LENGTH) });
-  verified = { hosts, host };
 }
 
 export function isOriginAllowed(rules: OriginRules, origin: string): boolean {

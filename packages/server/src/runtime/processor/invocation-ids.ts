@@ -98,9 +98,7 @@ export class InvocationIdGenerator {
       tables === undefined || address.isUngrouped === true
         ? callRoutingKey(tables?.partitions.placement, address)
         : callGroupRoutingKey(tables, address);
-    const now = this.#now();
     const partitionKey = this.#partitionKey(
-      now,
       routingKey,
       address.request,
       address.isSpread === true ? undefined : tables,
@@ -121,18 +119,17 @@ export class InvocationIdGenerator {
     }
     const { request } = address;
     if (request !== undefined) return this.#derived(partitionKey, ["request", request]);
-    return formatInvocationId(newRawInvocationId(partitionKey, now, this.#random(UUID_RANDOM_BYTES)));
+    return formatInvocationId(newRawInvocationId(partitionKey, this.#now(), this.#random(UUID_RANDOM_BYTES)));
   }
 
   /** A call without a place stays in this partition. */
   #partitionKey(
-    now: number,
     routingKey: string | undefined,
     request: string | undefined,
     tables: Tables | undefined,
   ): Uint8Array {
     if (routingKey !== undefined) return hashPartitionKey(routingKey);
-    const key = request === undefined ? this.#partitionKeyAt(now) : hashPartitionKey(request);
+    const key = request === undefined ? this.#partitionKeyOfNow() : hashPartitionKey(request);
     const placement = tables?.partitions.placement;
     return placement === undefined ? key : remapKeyToOwnSlot(placement, key);
   }
@@ -142,9 +139,9 @@ export class InvocationIdGenerator {
    * random keys, each call would touch a different index page. In a store with millions of rows, that costs more than
    * writing the rest of the row.
    */
-  #partitionKeyAt(now: number): Uint8Array {
+  #partitionKeyOfNow(): Uint8Array {
     const key = this.#random(PARTITION_KEY_BYTES);
-    const seconds = Math.floor(now / 1_000);
+    const seconds = Math.floor(this.#now() / 1_000);
     // The string form of an id starts with the last bytes of its partition key.
     for (let index = 0; index < TIME_BYTES; index++)
       key[PARTITION_KEY_BYTES - TIME_BYTES + index] = seconds >>> (8 * index);
