@@ -191,8 +191,11 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   }
 
   protected onFailed(reason: Error): void {
+    const wasClosing = this.#isClosing;
     this.#stopClients();
-    this.#deps.setup.onFailed(reason);
+    // By default, a failure exits the process, which would skip the rest of the application's shutdown.
+    if (wasClosing) this.#deps.log.warn(reason.message);
+    else this.#deps.setup.onFailed(reason);
   }
 
   protected engineOptions(parts: ReplicaEngineDeps): Omit<EngineOptions, "onFailed"> {
