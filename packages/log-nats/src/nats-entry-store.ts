@@ -141,6 +141,7 @@ class NatsEntryStore implements SharedLogStore {
         offset: 0,
         position: 1,
         witness: what,
+        isDiverged: true,
       });
     }
   }

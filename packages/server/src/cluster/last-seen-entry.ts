@@ -11,8 +11,9 @@ import { NodeDisk } from "@holdfast/storage/internals";
 import { divergedLogError, type SharedLog } from "@holdfast/storage/shared";
 
 const FILE = "last-entry";
-/** Exists while the directory may have the only copy of lost entries. It is empty, so a crash cannot truncate it. */
+/** Exists while the directory may have the only copy of lost entries. It is a synced copy of `FILE`, and counts even if empty. */
 const DIVERGED_FILE = "log-diverged";
+const STORE_FILE = "checkpoint.db";
 const FILE_MODE = 0o600;
 const TEXT = /^(\d{1,16}) ([0-9a-f]{32})\n$/;
 
@@ -24,13 +25,20 @@ export function saveLastSeenLogEntry(directory: string, log: SharedLog): void {
 
 /** Preserves the finding that the log has lost entries, because a trim removes the entries that prove it. */
 export function recordLogDivergence(directory: string): void {
-  writeFileSync(join(directory, DIVERGED_FILE), "", { mode: FILE_MODE, flush: true });
+  const [source, target] = [join(directory, FILE), join(directory, DIVERGED_FILE)];
+  const hasEntry = existsSync(source);
+  // An empty directory has nothing to lose. A complete marker is never rewritten, so a crash cannot truncate it.
+  if (!(hasEntry || existsSync(join(directory, STORE_FILE))) || readEntry(target) !== undefined) return;
+  writeFileSync(target, hasEntry ? readFileSync(source) : "", { mode: FILE_MODE, flush: true });
   new NodeDisk().syncDirectory(directory);
 }
 
 /** Call this only after the log has passed all checks against the directory. */
 export function clearLogDivergence(directory: string): void {
-  rmSync(join(directory, DIVERGED_FILE), { force: true });
+  const path = join(directory, DIVERGED_FILE);
+  if (!existsSync(path)) return;
+  rmSync(path);
+  new NodeDisk().syncDirectory(directory);
 }
 
 /**
@@ -38,20 +46,21 @@ export function clearLogDivergence(directory: string): void {
  * cannot be compared now. Otherwise, returns false if the log has been trimmed too far for a comparison.
  */
 export async function verifyLastSeenLogEntry(directory: string, log: SharedLog): Promise<boolean> {
-  const entry = readLastSeenLogEntry(directory);
+  const marker = join(directory, DIVERGED_FILE);
+  const entry = readEntry(marker) ?? readEntry(join(directory, FILE));
   if (entry !== undefined && (await log.continues(entry.position, entry.mark))) return true;
-  if (!existsSync(join(directory, DIVERGED_FILE))) return entry === undefined;
+  if (!existsSync(marker)) return entry === undefined;
   throw divergedLogError(
     entry?.position ?? log.head(),
     `this server found lost entries earlier, and cannot verify that they were restored. ${directory} may have the only copy of acknowledged work. ` +
-      "To accept the loss, stop this server and move that directory aside",
+      "If the log is complete again, or to accept the loss, stop this server and move that directory aside",
   );
 }
 
-function readLastSeenLogEntry(directory: string): { position: number; mark: Uint8Array } | undefined {
+function readEntry(path: string): { position: number; mark: Uint8Array } | undefined {
   let text: string;
   try {
-    text = readFileSync(join(directory, FILE), "utf8");
+    text = readFileSync(path, "utf8");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;

@@ -398,3 +398,24 @@ it("a closing server reports a damaged log, but not an error that its shutdown c
   }
   assert.deepEqual(failures, [damage]);
 });
+
+it("a leader reports entries that the log loses while it drains", async () => {
+  const memory = new EntryMemory();
+  const failures = [];
+  const leading = Promise.withResolvers();
+  const member = memberOn(memory, {
+    openStandby: async (log) => ({
+      ...standbyOn(log),
+      close: async () => {
+        await append(log);
+        memory.entries.delete(memory.last);
+      },
+    }),
+    onRole: ({ role }) => role === "leading" && leading.resolve(),
+    onFailed: (error) => failures.push(error.report.isDiverged),
+  });
+  await member.start();
+  await leading.promise;
+  await member.close();
+  assert.deepEqual(failures, [true]);
+});

@@ -11,7 +11,7 @@ import type { Clock } from "../base/index.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
 import type { HandoverRisk } from "./handover-check.ts";
 import { LeaderTimeout } from "./leader-timeout.ts";
-import { isLogDamage } from "./log-damage.ts";
+import { isLogDamage, isLogDivergence } from "./log-damage.ts";
 import { leaderAfterEntry, parseLogWriterId, type ClusterNode } from "./node.ts";
 
 /** The interval between polls of the log, in ms. */
@@ -421,6 +421,8 @@ export class ClusterMember {
       await standby.abandon();
       if (!log.isFenced) throw error;
     }
+    // Nothing else watches the log while the leader drains and resigns.
+    if (log.failure !== undefined && isLogDivergence(log.failure)) throw log.failure;
   }
 
   /** Returns a function that stops the heartbeats. */

@@ -139,7 +139,7 @@ export class SharedLog implements PartitionLog {
       if (entry === undefined) throw sharedLogError(last, "the newest entry cannot be read");
       return new SharedLog(options, first, toLogEnd(entry));
     }
-    if (isUsed) throw sharedLogError(first, "it previously had entries, but is now empty");
+    if (isUsed) throw divergedLogError(first, "it previously had entries, but is now empty");
     return new SharedLog(options, first, {
       kind: "end",
       epoch: 0,
@@ -244,8 +244,11 @@ export class SharedLog implements PartitionLog {
     const mark = Buffer.from(markOfCheckpoint).toString("latin1");
     // Other servers may have appended entries and taken the checkpoint since this log was opened.
     while (position > this.tail()) {
-      if ((await this.next()).length === 0)
-        throw divergedLogError(position, `it ends at ${this.tail()}, before the position of a checkpoint`);
+      // Read the range first, because an entry that is appended after the empty read would make a loss look like a gap.
+      const { last } = await this.#store.range();
+      if ((await this.next()).length > 0) continue;
+      if (last >= position) throw sharedLogError(this.tail() + 1, "an entry is missing");
+      throw divergedLogError(position, `it ends at ${last}, before the position of a checkpoint`);
     }
     const isEnd = position === this.tail();
     const [entry] = isEnd ? [] : await readVerifiedEntries(this.#store, position + 1);
@@ -429,6 +432,11 @@ export class SharedLog implements PartitionLog {
     const rejection = checkAppendPosition(position, expectedTail, next);
     if (rejection !== undefined) return Promise.reject(rejection);
     return this.#append("records", payload);
+  }
+
+  /** The error after which this log accepts no more appends. */
+  get failure(): Error | undefined {
+    return this.#failure;
   }
 
   /**

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
@@ -167,9 +167,38 @@ test("a replica forgets a loss once the log has the entries again", async (t) =>
   const complete = structuredClone(memory);
   loseAfter(2);
   await assert.rejects(startAndStop(), isLogDamage);
+  // A power loss can truncate this file, which is not synced.
+  truncateSync(directory.file("last-entry"));
+  await assert.rejects(startAndStop(), isLogDamage);
   Object.assign(memory, complete);
   await startAndStop();
   await entries.trim(await writeCheckpoint());
+  await startAndStop();
+});
+
+test("a replica keeps its copy even if a crash has truncated its record of a loss", async (t) => {
+  const { directory, memory, entries, appendTerm, loseAfter, writeCheckpoint, startAndStop } =
+    createFixture(t);
+  saveLastSeenLogEntry(directory.path, await appendTerm());
+  const complete = structuredClone(memory);
+  loseAfter(0);
+  await assert.rejects(startAndStop(), isLogDamage);
+  Object.assign(memory, complete);
+  await appendTerm();
+  await entries.trim(await writeCheckpoint());
+  for (const name of ["log-diverged", "last-entry"]) {
+    truncateSync(directory.file(name));
+    await assert.rejects(startAndStop(), isLogDamage);
+  }
+});
+
+test("an empty replica that found an emptied log starts once the log is restored", async (t) => {
+  const { memory, loseAfter, writeCheckpoint, startAndStop } = createFixture(t);
+  await writeCheckpoint();
+  const complete = structuredClone(memory);
+  loseAfter(0);
+  await assert.rejects(startAndStop(), isLogDamage);
+  Object.assign(memory, complete);
   await startAndStop();
 });
 
