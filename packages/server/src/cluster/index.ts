@@ -22,6 +22,7 @@ export { createForwarder, serveForwardedRequests, routePeerRequests } from "./fo
 export { checkLogBeforeHandover, type HandoverRisk } from "./handover-check.ts";
 export {
   clearLogDivergence,
+  hasLogDivergence,
   recordLogDivergence,
   saveLastSeenLogEntry,
   verifyLastSeenLogEntry,

@@ -33,6 +33,10 @@ export function recordLogDivergence(directory: string): void {
   new NodeDisk().syncDirectory(directory);
 }
 
+export function hasLogDivergence(directory: string): boolean {
+  return existsSync(join(directory, DIVERGED_FILE));
+}
+
 /** Call this only after the log has passed all checks against the directory. */
 export function clearLogDivergence(directory: string): void {
   const path = join(directory, DIVERGED_FILE);

@@ -7,6 +7,7 @@ import { dirname } from "node:path";
 import { partitionDirectory } from "@holdfast/storage/data-directory";
 import { NodeDisk } from "@holdfast/storage/internals";
 
+import { hasLogDivergence } from "../../cluster/index.ts";
 import { SHARED_LOG_DIR_GENERATION } from "../standalone/shared-log-setup.ts";
 
 /** Returns the partitions that have a copy in `data`, and finishes interrupted removals. */
@@ -14,6 +15,11 @@ export async function findCopies(data: string, count: number): Promise<readonly 
   const all = Array.from({ length: count }, (_, partition) => partition);
   for (const partition of all) await deleteRemoved(pathOf(data, partition));
   return all.filter((partition) => existsSync(pathOf(data, partition)));
+}
+
+/** Reads the disk, because the copy's process may have died before it could report the loss. */
+export function hasCopyFoundLoss(data: string, partition: number): boolean {
+  return hasLogDivergence(pathOf(data, partition));
 }
 
 /** The rename is durable before any file is deleted, so a crash leaves the whole copy or none. */

@@ -173,6 +173,21 @@ it("a surplus copy stays if it finds lost entries while it stops", async (t) => 
   assert.deepEqual([events, partitions.filter(({ isHeld }) => !isHeld)], [[], []]);
 });
 
+it("a surplus copy stays if its process records a loss, but dies before reporting it", async (t) => {
+  const { servers, pathOf, run, settle } = createCluster(t);
+  await settle("ab");
+  const marked = [];
+  for (const [name, { partitions }] of servers)
+    for (const each of partitions)
+      each.release = () => {
+        writeFileSync(join(pathOf(name, each.number), "log-diverged"), "");
+        marked.push(Object.assign(each, { isHeld: false, whyNotReady: "stopped" }));
+      };
+  await settle("c");
+  await run(10);
+  assert.ok(marked.length > 0 && marked.every(({ isHeld }) => isHeld));
+});
+
 it("a stopping last holder waits until another server has the partition", async (t) => {
   const { servers, run, settle, holdersOf } = createCluster(t);
   await settle("abc");

@@ -16,7 +16,7 @@ import {
   temporaryHolder,
 } from "../../cluster/index.ts";
 import { awaitLogRequest } from "../standalone/shared-log-backend.ts";
-import { findCopies, removeCopy } from "./copy-directories.ts";
+import { findCopies, hasCopyFoundLoss, removeCopy } from "./copy-directories.ts";
 import type { SupervisedPartition } from "./supervised-partition.ts";
 
 const POLL_MS = 200;
@@ -252,6 +252,7 @@ export class CopyReconciler {
     if (
       partition.leader.epoch !== leader.epoch ||
       partition.status === "log-damaged" ||
+      hasCopyFoundLoss(data, number) ||
       !this.#isReplaced(partition)
     )
       return partition.add({ isNew: false });
