@@ -140,9 +140,9 @@ async function openSource(
   }
   const directory = resolve(environment.directory, options.data);
   if (!["log", "partitions.json"].some((name) => existsSync(join(directory, name))))
-    throw new CliError("data-directory-not-found", `${directory} is not a Holdfast data directory`, {
+    throw new CliError("data-directory-not-found", `${directory} has no Holdfast log`, {
       exitCode: ExitCode.notFound,
-      hint: "Pass the directory that the server uses as --data. It contains a directory named log.",
+      hint: "Pass the directory that the server uses as --data. It contains a directory named log. If the server uses a shared log, omit --data to back up the running cluster.",
     });
   try {
     return await backUpOffline(directory, programVersion);

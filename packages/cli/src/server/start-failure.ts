@@ -130,7 +130,7 @@ function sharedLogFailure(cause: Error): CliError | undefined {
       exitCode: ExitCode.dataDamaged,
       hint:
         "The system that stores the log has lost entries or was restored to an earlier state. If a leader is still running, keep it running, and retry after it has repaired the log. " +
-        "Otherwise, restore the system to a newer state, or restore a Holdfast backup into a new log. If a replaced database is running again, stop it. " +
+        "Otherwise, restore the system to a newer state and start all servers together, or restore a Holdfast backup into a new log. If a replaced database is running again, stop it. " +
         "If only the newest entries are missing and you accept their loss, stop all servers and move their data directories aside. See docs/operations/high-availability.md.",
       cause,
     });
