@@ -57,7 +57,7 @@ export class BlockAssembler {
     const end = offset + bytes.length;
     all.set(bytes, offset);
     // The next slice can reuse freed memory, which saves the main thread its page faults.
-    bytes.buffer.transfer(0);
+    if ("transfer" in bytes.buffer) bytes.buffer.transfer(0);
     if (end < all.length) return undefined;
     this.#partial = undefined;
     return toBlock(layout, all);

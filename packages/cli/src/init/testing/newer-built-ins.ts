@@ -22,6 +22,7 @@ const ALLOWED = [
   // sqlite.mjs adds these properties.
   / DatabaseSync\.is(Open|Transaction)$/,
   // This code tests whether the API exists.
+  /\/block-slices\.ts ArrayBuffer\.transfer$/,
   /\/value-compression\.ts node:zlib\.zstd/,
   /\/(exact-json|state-admin)\.ts JSON\.(is)?[rR]awJSON$/,
 ];
