@@ -25,6 +25,7 @@ export type EmbeddedHostSetup = Omit<LeaderServiceDeps, "consoleServer" | "clust
   readonly options: {
     readonly dir: string;
     readonly services: readonly Servable[] | (() => readonly Servable[]);
+    readonly onFailed?: (reason: Error) => void;
   };
   readonly drainMs: number;
   readonly onFailed: (reason: Error) => void;

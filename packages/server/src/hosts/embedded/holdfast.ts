@@ -74,7 +74,7 @@ export type HoldfastOptions<Services = readonly Servable[]> = {
   /**
    * Called when the engine fails because a disk sync failed or an invariant was violated. A failed engine acknowledges no
    * further requests. Default: print the reason and exit with status 70, so that a supervisor restarts the process.
-   * A replica that fails during `close` logs a warning instead.
+   * If a replica fails during `close`, the default is to log a warning.
    */
   readonly onFailed?: (reason: Error) => void;
   /** Receives the handlers' log entries, and messages about failed attempts. Default: the global `console`. */

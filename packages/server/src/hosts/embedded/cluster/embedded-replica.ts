@@ -191,11 +191,12 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   }
 
   protected onFailed(reason: Error): void {
+    const { setup, log } = this.#deps;
     const wasClosing = this.#isClosing;
     this.#stopClients();
     // By default, a failure exits the process, which would skip the rest of the application's shutdown.
-    if (wasClosing) this.#deps.log.warn(reason.message);
-    else this.#deps.setup.onFailed(reason);
+    if (wasClosing && setup.options.onFailed === undefined) log.warn(reason.message);
+    else setup.onFailed(reason);
   }
 
   protected engineOptions(parts: ReplicaEngineDeps): Omit<EngineOptions, "onFailed"> {

@@ -349,6 +349,31 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
     assert.equal(onLeadershipLost.mock.callCount(), 0);
   });
 
+  for (const hasCallback of [true, false])
+    it(`a closing replica reports lost entries ${hasCallback ? "to onFailed" : "without exiting"}`, async (t) => {
+      const schema = `log_${count++}`;
+      const exit = t.mock.method(process, "exit", () => {});
+      const [warnings, failures] = [[], []];
+      const engine = await open(
+        t,
+        { log: postgres.url(schema) },
+        {
+          onWarning: (message) => warnings.push(message),
+          ...(hasCallback && { onFailed: ({ message }) => failures.push(message) }),
+        },
+      );
+      await engine.cluster.whenLeader();
+      await engine.call(tools.echo, 1);
+      const close = engine.engine.close.bind(engine.engine);
+      t.mock.method(engine.engine, "close", async (...args) => {
+        await close(...args);
+        postgres.query(`DELETE FROM ${schema}.entry WHERE position > 1`);
+      });
+      await engine.close();
+      assert.match((hasCallback ? failures : warnings).join(), /it now ends at 1/);
+      assert.equal(exit.mock.callCount(), 0);
+    });
+
   it("work that needs new code survives a term of a replica with old code", async (t) => {
     const version = (step: string) =>
       workflow("order", { promises: { paid: z.boolean() } }, async (ctx) => [
