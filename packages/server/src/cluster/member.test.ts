@@ -9,6 +9,7 @@ import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memo
 import type { Clock } from "../base/clock.ts";
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
+import { isLogDivergence } from "./log-damage.ts";
 import { ClusterMember, type StandbyEngine } from "./member.ts";
 
 it("a server that cannot start reports the reason and the suggested fix once", async () => {
@@ -106,8 +107,35 @@ it("a replaced leader does not follow a history that lacks the entries it wrote"
   const other = await openLog(memory, "two 10.0.0.2:1");
   assert.equal(await other.lead(), true);
   for (let count = 0; count < 20; count++) assert.equal(await append(other), "ok");
-  assert.match(String(await ended), /LogCorruptError: .*history does not match/);
+  assert.ok(isLogDivergence(await ended));
   await member.close();
+});
+
+it("a former leader does not follow a history that replaced its entries after a handover", async () => {
+  const memory = new EntryMemory();
+  const leading = Promise.withResolvers();
+  const ended = Promise.withResolvers();
+  const member = memberOn(memory, {
+    openLog: async () => {
+      const { last } = memory;
+      if (last > 0) {
+        memory.entries.delete(last);
+        await (await openLog(memory, "two 10.0.0.2:1")).lead();
+      }
+      return openLog(memory, "one 10.0.0.1:1");
+    },
+    onRole: ({ role, leader }) => {
+      if (role === "leading") leading.resolve();
+      if (leader?.name === "two") ended.resolve("It follows the other server");
+    },
+    onFailed: ended.resolve,
+  });
+  await member.start();
+  await leading.promise;
+  await member.handOver();
+  const reason = await ended.promise;
+  await member.close();
+  assert.ok(isLogDivergence(reason));
 });
 
 it("a server that is stuck becoming the leader still stops when it is closed", async () => {
@@ -399,23 +427,52 @@ it("a closing server reports a damaged log, but not an error that its shutdown c
   assert.deepEqual(failures, [damage]);
 });
 
-it("a leader reports entries that the log loses while it drains", async () => {
-  const memory = new EntryMemory();
-  const failures = [];
-  const leading = Promise.withResolvers();
-  const member = memberOn(memory, {
-    openStandby: async (log) => ({
-      ...standbyOn(log),
-      close: async () => {
-        await append(log);
-        memory.entries.delete(memory.last);
-      },
-    }),
-    onRole: ({ role }) => role === "leading" && leading.resolve(),
-    onFailed: (error) => failures.push(error.report.isDiverged),
+for (const isReplaced of [false, true])
+  it(`a leader reports entries that the log ${isReplaced ? "replaces" : "loses"} while it drains`, async () => {
+    const memory = new EntryMemory();
+    const failures = [];
+    const leading = Promise.withResolvers();
+    const member = memberOn(memory, {
+      openStandby: async (log) => ({
+        ...standbyOn(log),
+        close: async () => {
+          await append(log);
+          memory.entries.delete(memory.last);
+          if (!isReplaced) return;
+          const other = await openLog(memory, "two 10.0.0.2:1");
+          await other.lead();
+          await append(other);
+        },
+      }),
+      onRole: ({ role }) => role === "leading" && leading.resolve(),
+      onFailed: (error) => failures.push(error.report.isDiverged),
+    });
+    await member.start();
+    await leading.promise;
+    await member.close();
+    assert.deepEqual(failures, [true]);
   });
-  await member.start();
-  await leading.promise;
-  await member.close();
-  assert.deepEqual(failures, [true]);
-});
+
+for (const [backend, reopen, warningCount] of [
+  ["has its entries", (memory) => openLog(memory, "one"), 0],
+  ["rejects the check", () => Promise.reject(new Error("connection reset")), 1],
+  ["does not respond", () => new Promise(() => {}), 1],
+])
+  it(`a replaced leader closes with ${warningCount} warnings if the log ${backend}`, async () => {
+    const memory = new EntryMemory();
+    const warnings = [];
+    const leading = Promise.withResolvers();
+    const member = memberOn(memory, {
+      openLog: () => (memory.last === 0 ? openLog(memory, "one 10.0.0.1:1") : reopen(memory)),
+      openStandby: async (log) => ({
+        ...standbyOn(log),
+        close: async () => assert.ok(await (await openLog(memory, "two 10.0.0.2:1")).lead()),
+      }),
+      onRole: ({ role }) => role === "leading" && leading.resolve(),
+      onWarning: (message) => warnings.push(message),
+    });
+    await member.start();
+    await leading.promise;
+    await member.close();
+    assert.deepEqual([member.log.isFenced, warnings.length], [true, warningCount]);
+  });

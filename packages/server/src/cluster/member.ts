@@ -37,7 +37,7 @@ const INELIGIBLE_DELAY_MS = 1_500;
 const STEP_DOWN_MS = 60_000;
 /** The delay before a retry, in ms. */
 const RETRY_MS = 500;
-/** How long a server waits for its resignation to be written to the log, in ms. */
+/** How long a server waits for its resignation to be written to the log, or for `#verifyTerm`, in ms. */
 const RESIGN_MS = 2_000;
 /** The maximum number of distinct warnings about an unreachable log. */
 const WARNED_MAX = 10;
@@ -262,11 +262,7 @@ export class ClusterMember {
   /** Runs one cycle: opens the log, follows it, and leads until this server loses or gives up leadership. */
   async #runCycle(): Promise<void> {
     this.#hasCaughtUp = false;
-    const known = this.#log?.end;
-    const log = await this.#options.openLog();
-    // Verify that the log still contains the last entry that this server read. If the log's backend lost entries, another
-    // leader may have continued from an earlier position.
-    if (known !== undefined) await log.continues(known.position, Buffer.from(known.mark, "latin1"));
+    const log = await this.#openVerifiedLog();
     this.#log = log;
     this.#openedAt ??= log.tail();
     const standby = await this.#options.openStandby(log);
@@ -282,7 +278,40 @@ export class ClusterMember {
       await standby.abandon();
       return;
     }
-    await this.#lead(log, standby, last.kind !== "end");
+    try {
+      await this.#lead(log, standby, last.kind !== "end");
+    } finally {
+      await this.#verifyTerm(log);
+    }
+  }
+
+  async #openVerifiedLog(): Promise<SharedLog> {
+    const known = this.#log?.end;
+    const log = await this.#options.openLog();
+    // Verify that the log still contains the last entry that this server read. If the log's backend lost entries, another
+    // leader may have continued from an earlier position.
+    if (known !== undefined) await log.continues(known.position, Buffer.from(known.mark, "latin1"));
+    return log;
+  }
+
+  /**
+   * Throws if the log has lost entries of the term that just ended. The next cycle checks this too, but a closing server has none,
+   * and a trim can remove the evidence before its next start. A stored resignation needs no check, like any other append.
+   */
+  async #verifyTerm(log: SharedLog): Promise<void> {
+    if (log.failure !== undefined && isLogDivergence(log.failure)) throw log.failure;
+    if (!this.#isClosing || log.end.kind === "end") return;
+    const { clock, onWarning } = this.#options;
+    const timeout = Promise.withResolvers<never>();
+    const cancel = clock.after(RESIGN_MS, () => timeout.reject(new Error("the operation timed out")));
+    try {
+      await Promise.race([this.#openVerifiedLog(), timeout.promise]).finally(cancel);
+    } catch (error) {
+      if (isLogDamage(error)) throw error;
+      onWarning(
+        `This server cannot verify that the shared log has its last entries: ${messageOf(error)}. ${KEEP_DATA}`,
+      );
+    }
   }
 
   /**
@@ -421,8 +450,6 @@ export class ClusterMember {
       await standby.abandon();
       if (!log.isFenced) throw error;
     }
-    // Nothing else watches the log while the leader drains and resigns.
-    if (log.failure !== undefined && isLogDivergence(log.failure)) throw log.failure;
   }
 
   /** Returns a function that stops the heartbeats. */
