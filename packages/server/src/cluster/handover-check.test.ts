@@ -6,7 +6,11 @@ import { checkLogBeforeHandover } from "./handover-check.ts";
 import { LogRepair } from "./log-repair.ts";
 
 /** Checks a log that starts at position 3. `onSave` receives the time of each local checkpoint. */
-async function riskOf(findCheckpoint: () => Promise<number>, onSave = (_time: number) => {}) {
+async function riskOf(
+  findCheckpoint: () => Promise<number>,
+  onSave = (_time: number) => {},
+  leadsAt = (_time: number) => true,
+) {
   const entries = new MemoryEntryStore(new EntryMemory());
   for (const position of [1, 2, 3]) await entries.put(position, Uint8Array.of(position));
   await entries.trim(2);
@@ -25,7 +29,14 @@ async function riskOf(findCheckpoint: () => Promise<number>, onSave = (_time: nu
   return (
     await checkLogBeforeHandover(
       clock,
-      repair,
+      {
+        repair,
+        log: {
+          get isLeading() {
+            return leadsAt(now);
+          },
+        },
+      },
       () => repair.checkNow(findCheckpoint),
       false,
       async () => onSave(now),
@@ -58,4 +69,10 @@ it("a leader saves its state unless the check confirms the log", async () => {
   assert.equal(await countSaves(async () => 2), 0);
   assert.equal(await countSaves(() => Promise.reject(new Error("status 503"))), 1);
   assert.equal(await countSaves(() => new Promise(() => {})), 1);
+});
+
+it("a replaced leader stops waiting for a repair, and reports no risk", async () => {
+  let lastTime;
+  const leadsAt = (time) => (lastTime = time) < 300;
+  assert.deepEqual([await riskOf(async () => 1, undefined, leadsAt), lastTime], [undefined, 300]);
 });

@@ -14,10 +14,20 @@ const SAVE_MS = 5_000;
 /** The reason why the next leader might lack acknowledged work. */
 export type HandoverRisk = { readonly code: "incomplete" | "unverified"; readonly message: string };
 
-/** Returns undefined if the log is complete, or was repaired in time. Never rejects. */
+type CheckedTerm = {
+  readonly log: { readonly isLeading: boolean };
+  readonly repair: { readonly isIncomplete: boolean };
+};
+
+/**
+ * Returns undefined if the log is complete, or was repaired in time. Never rejects.
+ *
+ * It also returns undefined once this server no longer leads. A former leader cannot repair the log, and cannot recognize its
+ * successor's checkpoints, so a trim looks like a loss. `ClusterMember` verifies its entries instead.
+ */
 export async function checkLogBeforeHandover(
   clock: Clock,
-  repair: { readonly isIncomplete: boolean },
+  { log, repair }: CheckedTerm,
   check: () => Promise<void>,
   isUrgent: boolean,
   saveLocally: () => Promise<void>,
@@ -27,8 +37,9 @@ export async function checkLogBeforeHandover(
   // Unless the check confirms the log, work that is newer than the local checkpoint may be only in memory. A process manager
   // can kill this server during the wait, so save it first.
   if (repair.isIncomplete || failure !== undefined) await failureOf(clock, SAVE_MS, saveLocally);
-  while (repair.isIncomplete && clock.elapsed() < deadline)
+  while (log.isLeading && repair.isIncomplete && clock.elapsed() < deadline)
     await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
+  if (!log.isLeading) return undefined;
   if (repair.isIncomplete) {
     // This also saves the work that was accepted during the wait.
     const unsaved = await failureOf(clock, SAVE_MS, saveLocally);

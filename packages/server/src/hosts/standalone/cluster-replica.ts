@@ -395,7 +395,9 @@ export abstract class ClusterReplica implements ClusterAdmin {
     const { log } = this.member;
     if (repair === undefined || log === undefined) return undefined;
     const check = (): Promise<void> => repair.checkNow(() => this.#checkpoints.findNewest(log));
-    return checkLogBeforeHandover(systemClock, repair, check, isUrgent, async () => this.engine.checkpoint());
+    return checkLogBeforeHandover(systemClock, { log, repair }, check, isUrgent, async () =>
+      this.engine.checkpoint(),
+    );
   }
 
   info(): ClusterInfo {
