@@ -72,9 +72,9 @@ export type HoldfastOptions<Services = readonly Servable[]> = {
   /** How long `close` waits for running steps, as a duration such as "30s" or a number of milliseconds. Default: "10s". */
   readonly drainTimeout?: string | number;
   /**
-   * Called when the engine fails because a disk sync failed or an invariant was violated. A failed engine acknowledges no
-   * further requests. Default: print the reason and exit with status 70, so that a supervisor restarts the process.
-   * If a replica fails during `close`, the default is to log a warning.
+   * Called when the engine fails because a disk sync failed, an invariant was violated or a shared log is damaged. A failed
+   * engine acknowledges no further requests. Default: print the reason and exit with status 70, so that a supervisor restarts
+   * the process. If a replica fails during `close`, the default is to log a warning.
    */
   readonly onFailed?: (reason: Error) => void;
   /** Receives the handlers' log entries, and messages about failed attempts. Default: the global `console`. */
