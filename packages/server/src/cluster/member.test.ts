@@ -476,3 +476,29 @@ for (const [backend, reopen, warningCount] of [
     await member.close();
     assert.deepEqual([member.log.isFenced, warnings.length], [true, warningCount]);
   });
+
+for (const error of [new Error("connection reset"), new HoldfastError("shutting-down")])
+  it(`a replaced leader that closes between cycles reports lost entries (${error.name})`, async () => {
+    const memory = new EntryMemory();
+    const failures = [];
+    const [leading, closed] = [Promise.withResolvers(), Promise.withResolvers()];
+    let opens = 0;
+    const member = memberOn(memory, {
+      openLog: async () => {
+        if (++opens !== 2) return openLog(memory, "one 10.0.0.1:1");
+        closed.resolve(member.close());
+        throw error;
+      },
+      onRole: ({ role }) => role === "leading" && leading.resolve(),
+      onFailed: (reason) => failures.push(isLogDivergence(reason)),
+    });
+    await member.start();
+    await leading.promise;
+    await new Promise(setImmediate);
+    memory.entries.delete(memory.last);
+    const other = await openLog(memory, "two 10.0.0.2:1");
+    await other.lead();
+    await append(other);
+    await closed.promise;
+    assert.deepEqual(failures, [true]);
+  });

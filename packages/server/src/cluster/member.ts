@@ -37,7 +37,7 @@ const INELIGIBLE_DELAY_MS = 1_500;
 const STEP_DOWN_MS = 60_000;
 /** The delay before a retry, in ms. */
 const RETRY_MS = 500;
-/** How long a server waits for its resignation to be written to the log, or for `#verifyTerm`, in ms. */
+/** How long a server waits for its resignation to be written to the log, or for `#verifyLastTerm`, in ms. */
 const RESIGN_MS = 2_000;
 /** The maximum number of distinct warnings about an unreachable log. */
 const WARNED_MAX = 10;
@@ -251,12 +251,14 @@ export class ClusterMember {
           // The caller of `start` prints the reason and the suggested fix.
           if (!this.#hasStarted) this.#ready.reject(reason);
           else if (!this.#isClosing || isLogDamage(reason)) this.#options.onFailed(reason);
+          else break;
           return;
         }
         this.#recordProblem(reason);
         await this.#pause(RETRY_MS);
       }
     }
+    await this.#verifyLastTerm();
   }
 
   /** Runs one cycle: opens the log, follows it, and leads until this server loses or gives up leadership. */
@@ -278,14 +280,13 @@ export class ClusterMember {
       await standby.abandon();
       return;
     }
-    try {
-      await this.#lead(log, standby, last.kind !== "end");
-    } finally {
-      await this.#verifyTerm(log);
-    }
+    await this.#lead(log, standby, last.kind !== "end");
   }
 
   async #openVerifiedLog(): Promise<SharedLog> {
+    // Nothing else watches the log while a leader drains and resigns.
+    const failure = this.#log?.failure;
+    if (failure !== undefined && isLogDivergence(failure)) throw failure;
     const known = this.#log?.end;
     const log = await this.#options.openLog();
     // Verify that the log still contains the last entry that this server read. If the log's backend lost entries, another
@@ -295,19 +296,19 @@ export class ClusterMember {
   }
 
   /**
-   * Throws if the log has lost entries of the term that just ended. The next cycle checks this too, but a closing server has none,
-   * and a trim can remove the evidence before its next start. A stored resignation needs no check, like any other append.
+   * Gives a closing former leader the check of its next cycle, because a trim can remove the evidence of a loss before its next
+   * start. If the log is already trimmed, that start warns. A stored resignation needs no check, like any other append.
    */
-  async #verifyTerm(log: SharedLog): Promise<void> {
-    if (log.failure !== undefined && isLogDivergence(log.failure)) throw log.failure;
-    if (!this.#isClosing || log.end.kind === "end") return;
-    const { clock, onWarning } = this.#options;
+  async #verifyLastTerm(): Promise<void> {
+    const log = this.#log;
+    if (log === undefined || log.epoch === 0 || log.end.kind === "end") return;
+    const { clock, onWarning, onFailed } = this.#options;
     const timeout = Promise.withResolvers<never>();
     const cancel = clock.after(RESIGN_MS, () => timeout.reject(new Error("the operation timed out")));
     try {
       await Promise.race([this.#openVerifiedLog(), timeout.promise]).finally(cancel);
     } catch (error) {
-      if (isLogDamage(error)) throw error;
+      if (error instanceof Error && isLogDamage(error)) return onFailed(error);
       onWarning(
         `This server cannot verify that the shared log has its last entries: ${messageOf(error)}. ${KEEP_DATA}`,
       );
