@@ -16,14 +16,14 @@ export type HandoverRisk = { readonly code: "incomplete" | "unverified"; readonl
 
 type CheckedTerm = {
   readonly log: { readonly isLeading: boolean };
-  readonly repair: { readonly isIncomplete: boolean };
+  readonly repair: { readonly isIncomplete: boolean; readonly isLossConfirmed: boolean };
 };
 
 /**
  * Returns undefined if the log is complete, or was repaired in time. Never rejects.
  *
- * It also returns undefined once this server no longer leads. A former leader cannot repair the log, and cannot recognize its
- * successor's checkpoints, so a trim looks like a loss. `ClusterMember` verifies its entries instead.
+ * A former leader cannot repair the log, and reports only a loss that it confirmed during its term. It cannot recognize its
+ * successor's checkpoints, so a trim also looks like a loss.
  */
 export async function checkLogBeforeHandover(
   clock: Clock,
@@ -39,7 +39,7 @@ export async function checkLogBeforeHandover(
   if (repair.isIncomplete || failure !== undefined) await failureOf(clock, SAVE_MS, saveLocally);
   while (log.isLeading && repair.isIncomplete && clock.elapsed() < deadline)
     await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
-  if (!log.isLeading) return undefined;
+  if (!log.isLeading && !repair.isLossConfirmed) return undefined;
   if (repair.isIncomplete) {
     // This also saves the work that was accepted during the wait.
     const unsaved = await failureOf(clock, SAVE_MS, saveLocally);
