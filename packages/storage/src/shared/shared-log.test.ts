@@ -422,3 +422,14 @@ test("a poll reports damaged and trimmed entries", async () => {
   await one.trim(3);
   await assert.rejects(follower.poll(), LogTrimmedError);
 });
+
+test("a trim while the log is being opened is not damage", async (t) => {
+  const memory = new EntryMemory();
+  const leader = await leading(memory);
+  const store = new MemoryEntryStore(memory);
+  const range = await store.range();
+  t.mock.method(store, "range", async () => range, { times: 1 });
+  await append(leader);
+  await leader.trim(1);
+  assert.equal((await SharedLog.open({ store, writer: "two", edition: 1 })).tail(), 2);
+});

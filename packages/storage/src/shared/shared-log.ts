@@ -136,8 +136,10 @@ export class SharedLog implements PartitionLog {
     const { first, last } = await store.range();
     if (last >= first) {
       const [entry] = await readVerifiedEntries(store, last);
-      if (entry === undefined) throw sharedLogError(last, "the newest entry cannot be read");
-      return new SharedLog(options, first, toLogEnd(entry));
+      if (entry !== undefined) return new SharedLog(options, first, toLogEnd(entry));
+      // A leader can append and trim after the range was read.
+      if ((await store.range()).first > last) return await SharedLog.open(options);
+      throw sharedLogError(last, "the newest entry cannot be read");
     }
     if (isUsed) throw divergedLogError(first, "it previously had entries, but is now empty");
     return new SharedLog(options, first, {
