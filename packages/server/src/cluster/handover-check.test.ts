@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
-import { systemClock } from "../base/index.ts";
 import { checkLogBeforeHandover } from "./handover-check.ts";
 import { LogRepair } from "./log-repair.ts";
 
@@ -72,15 +71,8 @@ it("a leader saves its state unless the check confirms the log", async () => {
   assert.equal(await countSaves(() => new Promise(() => {})), 1);
 });
 
-it("a replaced leader stops waiting for a repair, and reports no unconfirmed loss", async () => {
+it("a replaced leader stops waiting for a repair, and reports the log as unverified", async () => {
   let lastTime;
   const leadsAt = (time) => (lastTime = time) < 300;
-  assert.deepEqual([await riskOf(async () => 1, undefined, leadsAt), lastTime], [undefined, 300]);
-});
-
-it("a replaced leader reports a loss that it confirmed during its term", async () => {
-  const term = { log: { isLeading: false }, repair: { isIncomplete: true, isLossConfirmed: true } };
-  const succeed = async () => {};
-  const risk = await checkLogBeforeHandover(systemClock, term, succeed, true, succeed);
-  assert.equal(risk.code, "incomplete");
+  assert.deepEqual([await riskOf(async () => 1, undefined, leadsAt), lastTime], ["unverified", 300]);
 });

@@ -16,15 +16,10 @@ export type HandoverRisk = { readonly code: "incomplete" | "unverified"; readonl
 
 type CheckedTerm = {
   readonly log: { readonly isLeading: boolean };
-  readonly repair: { readonly isIncomplete: boolean; readonly isLossConfirmed: boolean };
+  readonly repair: { readonly isIncomplete: boolean };
 };
 
-/**
- * Returns undefined if the log is complete, or was repaired in time. Never rejects.
- *
- * A former leader cannot repair the log, and reports only a loss that it confirmed during its term. It cannot recognize its
- * successor's checkpoints, so a trim also looks like a loss.
- */
+/** Returns undefined if the log is complete, or was repaired in time. Never rejects. */
 export async function checkLogBeforeHandover(
   clock: Clock,
   { log, repair }: CheckedTerm,
@@ -39,8 +34,13 @@ export async function checkLogBeforeHandover(
   if (repair.isIncomplete || failure !== undefined) await failureOf(clock, SAVE_MS, saveLocally);
   while (log.isLeading && repair.isIncomplete && clock.elapsed() < deadline)
     await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
-  if (!log.isLeading && !repair.isLossConfirmed) return undefined;
   if (repair.isIncomplete) {
+    // A former leader cannot recognize its successor's checkpoints, so it cannot distinguish a trim from a loss.
+    if (!log.isLeading)
+      return {
+        code: "unverified",
+        message: "This server stopped leading before it could verify that the shared log is complete",
+      };
     // This also saves the work that was accepted during the wait.
     const unsaved = await failureOf(clock, SAVE_MS, saveLocally);
     const recovery =

@@ -137,16 +137,3 @@ test("a check that hangs ends when another check finds a loss", async (t) => {
   await new Promise(setImmediate);
   assert.deepEqual(codes(), []);
 });
-
-for (const isLeader of [true, false])
-  test(`a loss is ${isLeader ? "confirmed until its repair" : "not confirmed by a former leader"}`, async () => {
-    const { entries, server, repair } = await prepare();
-    await entries.trim(4);
-    await repair.checkNow(async () => 0);
-    server.isLeader = isLeader;
-    await assert.rejects(repair.repair(() => Promise.reject(new Error("disk full"))));
-    assert.equal(repair.isLossConfirmed, isLeader);
-    server.isLeader = true;
-    await repair.repair(async () => 7);
-    assert.equal(repair.isLossConfirmed, false);
-  });

@@ -53,7 +53,6 @@ export class LogRepair {
   /** Each check reads one batch of entries, starting at this position. */
   #verifyFrom = 0;
   #loss: Loss | undefined;
-  #isLossConfirmed = false;
   #failed: { readonly count: number; readonly position: number; readonly reason: string } | undefined;
 
   constructor(options: LogRepairOptions) {
@@ -64,11 +63,6 @@ export class LogRepair {
   /** True from the detection of a loss until its repair. */
   get isIncomplete(): boolean {
     return this.#loss !== undefined;
-  }
-
-  /** True if `isIncomplete` is, and this server still led after the detection. */
-  get isLossConfirmed(): boolean {
-    return this.#isLossConfirmed;
   }
 
   /** Checks the log, and updates `isIncomplete`. Rejects if the check fails. */
@@ -127,7 +121,6 @@ export class LogRepair {
     if (loss === undefined) return;
     // Only appends are fenced. To a former leader, a log that was replaced or is being restored also looks incomplete.
     await confirmLeader();
-    this.#isLossConfirmed = true;
     for (const [name, value] of values) this.#stored.set(name, await entries.agree(name, value));
     const position = await writeCheckpoint();
     // Intact entries are kept, because a server with a different `cluster.checkpoints` cannot load the new checkpoint.
@@ -137,7 +130,6 @@ export class LogRepair {
       await entries.trim(position);
     }
     this.#loss = undefined;
-    this.#isLossConfirmed = false;
     onWarning(this.#hasOtherKeys() ? OTHER_KEYS : REPAIRED[loss]);
   }
 

@@ -251,7 +251,7 @@ export class ClusterMember {
           // The caller of `start` prints the reason and the suggested fix.
           if (!this.#hasStarted) this.#ready.reject(reason);
           else if (!this.#isClosing || isLogDamage(reason)) this.#options.onFailed(reason);
-          else break;
+          else break; // The shutdown may have caused this error, so the last term still needs its check.
           return;
         }
         this.#recordProblem(reason);
@@ -284,7 +284,7 @@ export class ClusterMember {
   }
 
   async #openVerifiedLog(): Promise<SharedLog> {
-    // Nothing else watches the log while a leader drains and resigns.
+    // The previous term's log can fail unobserved while the leader drains and resigns.
     const failure = this.#log?.failure;
     if (failure !== undefined && isLogDivergence(failure)) throw failure;
     const known = this.#log?.end;
