@@ -144,8 +144,11 @@ async function perform(scope: Scope, node: Node, path: string): Promise<unknown>
 async function sleep({ ctx }: Scope, { ms, named, until, isCut }: SleepNode, path: string): Promise<string> {
   const name = isCut === true ? withLoneSurrogate(`sleep ${path}`) : `sleep ${path}`;
   const given = named ? [name] : [];
-  if (until === true) await ctx.sleepUntil(new Date((await ctx.date.now()) + ms), ...given);
-  else await ctx.sleep(duration(ms), ...given);
+  if (until === true) {
+    // A restart "with another result" can replace the recorded time with a string.
+    const now: unknown = await ctx.date.now();
+    await ctx.sleepUntil(typeof now === "number" ? new Date(now + ms) : new Date(0), ...given);
+  } else await ctx.sleep(duration(ms), ...given);
   return SLEPT;
 }
 
