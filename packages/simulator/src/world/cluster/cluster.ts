@@ -1,5 +1,6 @@
 /** Simulates several servers, their shared log and the faults that affect them. */
 
+import { HoldfastError } from "@holdfast/protocol";
 import { LogCorruptError, MemoryStoreData } from "@holdfast/storage";
 
 import type { WorldEvent } from "../../invariants/world-event.ts";
@@ -51,6 +52,8 @@ export class Cluster {
   /** True once only a single server is left. */
   #isCalm = false;
   #forgotten: LostEntries | undefined;
+  /** True if a trimmed log has lost the entries of all its shared checkpoints. A server that needs one must refuse to start. */
+  #hasLostCheckpoints = false;
   /** How long to freeze the next server that connects to handlers. */
   #freezeAtDialMs: number | undefined;
 
@@ -149,6 +152,12 @@ export class Cluster {
     } else if (reason.message.includes("without ids.secret")) {
       this.#options.seen("cluster: a server with a different secret did not start");
       this.#restart(server, "");
+    } else if (
+      this.#hasLostCheckpoints &&
+      reason instanceof HoldfastError &&
+      reason.code === "config-invalid"
+    ) {
+      this.#end(server, false);
     } else {
       const what = `LOG-1: server ${server.number} exited unexpectedly: ${reason.name}: ${reason.message}`;
       this.#options.fail(new Error(what, { cause: reason }));
@@ -345,6 +354,9 @@ export class Cluster {
       known.set(disk, disk.appliedPosition);
     }
     this.#forgotten = new LostEntries(memory, count, known);
+    const positions = [...memory.files.keys()].map((name) => Number(name.split("-")[1]));
+    const covering = positions.filter((position) => position + 1 >= memory.first);
+    this.#hasLostCheckpoints = memory.first > 1 && covering.length > 0 && Math.min(...covering) > memory.last;
   }
 
   #requireNoticed(forgotten: LostEntries): void {
