@@ -36,6 +36,7 @@ export const ratesHistory: HistoryTheme = {
     else if (kind < 13) setRule(world, draws, draws.oneOf(PATTERNS));
     else if (kind < 15) retryRunning(world, draws);
     else if (kind < 16) cancelQueued(world, draws);
+    else if (kind < 17) resumeOverdue(world, draws);
   },
   /** Fires the timers that overdue invocations are waiting for. */
   end: (world) => world.fireDue(),
@@ -138,15 +139,36 @@ function finishOne(world: World, draws: Draws): void {
 /** Queues calls for two limit keys in a paused scope, cancels one call, and then resumes the scope. */
 function cancelQueued(world: World, draws: Draws): void {
   if (idsWith(world, (status) => status !== "completed").length >= LIVE_MAX) return;
-  const setConcurrency = (concurrency: number): void => {
-    const rule = { concurrency, description: "", disabled: false };
-    draws.apply({ kind: "change-limit-rules", changes: [{ pattern: "u", rule, expectedVersion: -1 }] });
-  };
-  setConcurrency(0);
+  setConcurrency(draws, 0);
   const outcomes = ["a", "a", "b"].map((limitKey) => world.tryInvoke("hasty/go", { scope: "u", limitKey }));
   const cancelled = draws.oneOf(outcomes);
   if (cancelled.ok) draws.apply({ kind: "cancel", id: cancelled.detail?.id ?? "" });
-  setConcurrency(1);
+  setConcurrency(draws, 1);
+}
+
+/** Queues a call in a paused scope, and resumes the scope after the call's deadline, but before its expiry timer fires. */
+function resumeOverdue(world: World, draws: Draws): void {
+  if (idsWith(world, (status) => status !== "completed").length >= LIVE_MAX) return;
+  setConcurrency(draws, 0);
+  const target = { service: "hasty", handler: "go", key: "", scope: "u", kind: "plain" } as const;
+  draws.apply({
+    kind: "invoke",
+    id: world.idOf(target, undefined),
+    target,
+    input: encodeMessage({ type: MessageType.Input, headers: [], value: new Uint8Array(0) }),
+    inputHash: 0,
+    idempotencyKey: undefined,
+    startAt: 0,
+    source: { kind: "ingress", id: "" },
+    extras: { queueing: { expireAfterMs: 1 } },
+  });
+  world.now += 2;
+  setConcurrency(draws, 1);
+}
+
+function setConcurrency(draws: Draws, concurrency: number): void {
+  const rule = { concurrency, description: "", disabled: false };
+  draws.apply({ kind: "change-limit-rules", changes: [{ pattern: "u", rule, expectedVersion: -1 }] });
 }
 
 /** Fails the running attempts several times in a row, so that retries compete with new calls for the rate limits. */
