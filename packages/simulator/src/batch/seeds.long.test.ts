@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { MessageType } from "@holdfast/protocol";
+
 import { SHARD, SHARDS } from "../testing/shard.ts";
 import { THEMES } from "../themes.ts";
 import { simulate } from "./simulate.ts";
+import { runTrapped } from "./worker.ts";
 
 /** Enough seeds for the batch to also check coverage. A single shard checks only that every verb was used. */
 const SEEDS = 500;
@@ -34,3 +37,11 @@ for (const theme of [...Object.keys(THEMES), "cluster-schedules", "cluster-strea
     assert.equal(await simulate(options), 0);
   });
 }
+
+it("the callees theme records CancelCalls, which no other program issues", async () => {
+  for (let number = 0; number < THEME_SEEDS; number++) {
+    const { coverage } = await runTrapped(`callees-${BASE}-${number}`);
+    if (new Map(coverage.counts().messages).has(MessageType.CancelCalls)) return;
+  }
+  assert.fail("No seed recorded it");
+});

@@ -119,8 +119,9 @@ export class VerbCoverage {
   }
 }
 
-/** Only the "streams" theme records these types. */
+/** Only themes record these types: "callees" the first, and "streams" the others. */
 const THEME_TYPES: ReadonlySet<number> = new Set([
+  MessageType.CancelCalls,
   MessageType.WriteStream,
   MessageType.AppendList,
   MessageType.ReadList,
