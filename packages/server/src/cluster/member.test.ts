@@ -108,6 +108,7 @@ it("a replaced leader does not follow a history that lacks the entries it wrote"
   assert.equal(await other.lead(), true);
   for (let count = 0; count < 20; count++) assert.equal(await append(other), "ok");
   assert.ok(isLogDivergence(await ended));
+  assert.match(String(await ended), /LogCorruptError: .*history does not match/);
   await member.close();
 });
 
