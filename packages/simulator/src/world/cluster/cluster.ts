@@ -52,8 +52,6 @@ export class Cluster {
   /** True once only a single server is left. */
   #isCalm = false;
   #forgotten: LostEntries | undefined;
-  /** True if a trimmed log has lost the entries of all its shared checkpoints. A server that needs one must refuse to start. */
-  #hasLostCheckpoints = false;
   /** How long to freeze the next server that connects to handlers. */
   #freezeAtDialMs: number | undefined;
 
@@ -136,7 +134,7 @@ export class Cluster {
           this.#history.led(epoch, tables);
         },
         foundElsewhere: () => seen("cluster: a server resumed from another server's checkpoint"),
-        ended: (reason) => this.#ended(server, reason),
+        ended: (reason) => this.#ended(server, reason, idSecret),
         defect: fail,
       },
     );
@@ -145,18 +143,15 @@ export class Cluster {
   }
 
   /** Handles a process that exited on its own. This is valid only if the log lost entries or the server has the wrong secret. */
-  #ended(server: Server, reason: Error): void {
+  #ended(server: Server, reason: Error, idSecret: string): void {
+    const hasRefused = reason instanceof HoldfastError && reason.code === "config-invalid";
     if (this.hasForgotten && (reason.cause ?? reason) instanceof LogCorruptError) {
       this.#options.seen("cluster: a server detected that the log had lost entries");
       this.#end(server, false);
-    } else if (reason.message.includes("without ids.secret")) {
+    } else if (hasRefused && idSecret !== "") {
       this.#options.seen("cluster: a server with a different secret did not start");
       this.#restart(server, "");
-    } else if (
-      this.#hasLostCheckpoints &&
-      reason instanceof HoldfastError &&
-      reason.code === "config-invalid"
-    ) {
+    } else if (hasRefused && this.#forgotten?.preventsStartFrom(server.memory.appliedPosition) === true) {
       this.#end(server, false);
     } else {
       const what = `LOG-1: server ${server.number} exited unexpectedly: ${reason.name}: ${reason.message}`;
@@ -354,9 +349,6 @@ export class Cluster {
       known.set(disk, disk.appliedPosition);
     }
     this.#forgotten = new LostEntries(memory, count, known);
-    const positions = [...memory.files.keys()].map((name) => Number(name.split("-")[1]));
-    const covering = positions.filter((position) => position + 1 >= memory.first);
-    this.#hasLostCheckpoints = memory.first > 1 && covering.length > 0 && Math.min(...covering) > memory.last;
   }
 
   #requireNoticed(forgotten: LostEntries): void {

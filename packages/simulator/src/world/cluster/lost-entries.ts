@@ -11,6 +11,8 @@ export class LostEntries {
   readonly #lastBefore: number;
   /** The position up to which each process and each data directory had read. */
   readonly #known: ReadonlyMap<object, number>;
+  /** The names of the shared checkpoints that include lost entries. */
+  readonly #lostCheckpoints: ReadonlySet<string>;
   /** The position up to which the log is unchanged. */
   #same: number;
   #hasBranched = false;
@@ -26,6 +28,25 @@ export class LostEntries {
       memory.entries.delete(last);
     }
     this.#same = memory.last;
+    this.#lostCheckpoints = new Set(this.#checkpointsFrom(memory.last + 1));
+  }
+
+  /**
+   * Returns true if a data directory at this position needs a shared checkpoint, and the loss has invalidated all of them.
+   * Having no checkpoint at all does not count, because then the log was trimmed too far.
+   */
+  preventsStartFrom(appliedPosition: number): boolean {
+    const trimmed = this.#memory.first - 1;
+    const covering = this.#checkpointsFrom(trimmed);
+    return (
+      appliedPosition < trimmed &&
+      covering.length > 0 &&
+      covering.every((name) => this.#lostCheckpoints.has(name))
+    );
+  }
+
+  #checkpointsFrom(position: number): string[] {
+    return [...this.#memory.files.keys()].filter((name) => Number(name.split("-")[1]) >= position);
   }
 
   /**
