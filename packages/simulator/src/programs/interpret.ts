@@ -145,9 +145,9 @@ async function sleep({ ctx }: Scope, { ms, named, until, isCut }: SleepNode, pat
   const name = isCut === true ? withLoneSurrogate(`sleep ${path}`) : `sleep ${path}`;
   const given = named ? [name] : [];
   if (until === true) {
-    // A restart "with another result" can replace the recorded time with a string.
-    const now: unknown = await ctx.date.now();
-    await ctx.sleepUntil(typeof now === "number" ? new Date(now + ms) : new Date(0), ...given);
+    // A restart "with another result" can replace the recorded time with this string.
+    const now = (await ctx.date.now()) as number | "another";
+    await ctx.sleepUntil(new Date(now === "another" ? 0 : now + ms), ...given);
   } else await ctx.sleep(duration(ms), ...given);
   return SLEPT;
 }
