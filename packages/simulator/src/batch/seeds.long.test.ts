@@ -38,7 +38,7 @@ for (const theme of [...Object.keys(THEMES), "cluster-schedules", "cluster-strea
   });
 }
 
-it("the callees theme records CancelCalls, which no other program issues", async () => {
+it("the callees theme records CancelCalls", async () => {
   for (let number = 0; number < THEME_SEEDS; number++) {
     const { coverage } = await runTrapped(`callees-${BASE}-${number}`);
     if (new Map(coverage.counts().messages).has(MessageType.CancelCalls)) return;

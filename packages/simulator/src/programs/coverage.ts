@@ -119,7 +119,7 @@ export class VerbCoverage {
   }
 }
 
-/** Only themes record these types: "callees" the first, and "streams" the others. */
+/** Only themes record these types: "callees" records CancelCalls, and "streams" the others. */
 const THEME_TYPES: ReadonlySet<number> = new Set([
   MessageType.CancelCalls,
   MessageType.WriteStream,
