@@ -150,18 +150,7 @@ function cancelQueued(world: World, draws: Draws): void {
 function resumeOverdue(world: World, draws: Draws): void {
   if (idsWith(world, (status) => status !== "completed").length >= LIVE_MAX) return;
   setConcurrency(draws, 0);
-  const target = { service: "hasty", handler: "go", key: "", scope: "u", kind: "plain" } as const;
-  draws.apply({
-    kind: "invoke",
-    id: world.idOf(target, undefined),
-    target,
-    input: encodeMessage({ type: MessageType.Input, headers: [], value: new Uint8Array(0) }),
-    inputHash: 0,
-    idempotencyKey: undefined,
-    startAt: 0,
-    source: { kind: "ingress", id: "" },
-    extras: { queueing: { expireAfterMs: 1 } },
-  });
+  world.tryInvoke("hasty/go", { scope: "u", queueing: { expireAfterMs: 1 } });
   world.now += 2;
   setConcurrency(draws, 1);
 }

@@ -8,6 +8,7 @@ import {
   pickFlowControl,
   MessageType,
   type FlowControl,
+  type Queueing,
   type RestateProtocolSupport,
   type Result,
   type ServiceManifest,
@@ -54,6 +55,7 @@ export type InvokeOptions = FlowControl & {
   readonly input?: string;
   readonly idempotencyKey?: string;
   readonly delayMs?: number;
+  readonly queueing?: Queueing;
 };
 
 export type RegisterOptions = {
@@ -176,7 +178,7 @@ export class World {
   }
 
   tryInvoke(address: string, options: InvokeOptions = {}): ApplyOutcome {
-    const { input = "", delayMs = 0, idempotencyKey, as } = options;
+    const { input = "", delayMs = 0, idempotencyKey, as, queueing } = options;
     const target = { ...parseAddress(address), ...pickFlowControl(options) };
     const id = as ?? this.idOf(target, idempotencyKey);
     const kind = this.tables.service(target.service)?.handlers.get(target.handler)?.kind ?? "plain";
@@ -190,6 +192,7 @@ export class World {
       idempotencyKey,
       startAt: delayMs === 0 ? 0 : this.now + delayMs,
       source: { kind: "ingress", id: "" },
+      ...(queueing === undefined ? {} : { extras: { queueing } }),
     }).outcome;
   }
 
