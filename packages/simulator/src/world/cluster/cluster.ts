@@ -142,7 +142,10 @@ export class Cluster {
     process.start();
   }
 
-  /** Handles a process that exited on its own. This is valid only if the log lost entries or the server has the wrong secret. */
+  /**
+   * Handles a process that exited on its own. This is valid only if it detected lost entries, has the wrong secret, or needs a
+   * checkpoint that the loss invalidated.
+   */
   #ended(server: Server, reason: Error, idSecret: string): void {
     const hasRefused = reason instanceof HoldfastError && reason.code === "config-invalid";
     if (this.hasForgotten && (reason.cause ?? reason) instanceof LogCorruptError) {

@@ -11,8 +11,6 @@ export class LostEntries {
   readonly #lastBefore: number;
   /** The position up to which each process and each data directory had read. */
   readonly #known: ReadonlyMap<object, number>;
-  /** The names of the shared checkpoints that include lost entries. */
-  readonly #lostCheckpoints: ReadonlySet<string>;
   /** The position up to which the log is unchanged. */
   #same: number;
   #hasBranched = false;
@@ -28,7 +26,6 @@ export class LostEntries {
       memory.entries.delete(last);
     }
     this.#same = memory.last;
-    this.#lostCheckpoints = new Set(this.#checkpointsFrom(memory.last + 1));
   }
 
   /**
@@ -37,16 +34,10 @@ export class LostEntries {
    */
   preventsStartFrom(appliedPosition: number): boolean {
     const trimmed = this.#memory.first - 1;
-    const covering = this.#checkpointsFrom(trimmed);
-    return (
-      appliedPosition < trimmed &&
-      covering.length > 0 &&
-      covering.every((name) => this.#lostCheckpoints.has(name))
-    );
-  }
-
-  #checkpointsFrom(position: number): string[] {
-    return [...this.#memory.files.keys()].filter((name) => Number(name.split("-")[1]) >= position);
+    const positions = Array.from(this.#memory.files.keys(), (name) => Number(name.split("-")[1]));
+    const covering = positions.filter((position) => position >= trimmed);
+    const isLost = (position: number): boolean => position > this.#same && position <= this.#lastBefore;
+    return appliedPosition < trimmed && covering.length > 0 && covering.every(isLost);
   }
 
   /**
