@@ -63,7 +63,7 @@ import { keepLegacyDurations } from "./legacy-durations.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { raceDurableOperations } from "./race.ts";
 import { SeededRandom, randomValueName } from "./random.ts";
-import { ResultValidators } from "./result-validators.ts";
+import { clockReader, ResultValidators } from "./result-validators.ts";
 import { HandlerStateAccessor } from "./state.ts";
 import { readRawInput } from "./stored-input.ts";
 import { WaitsWithTimeout } from "./timed-waits.ts";
@@ -219,7 +219,8 @@ export class HandlerContext implements Context {
     const session = this.#session;
     const now = (): Promise<number> => {
       session.assertOutsideStep("ctx.date.now");
-      return session.run(CLOCK_STEP_NAME, session.environment.now, { role: "clock" }, now) as Promise<number>;
+      const options: ParsedStepOptions = { role: "clock", readerOf: (place) => clockReader(session, place) };
+      return session.run(CLOCK_STEP_NAME, session.environment.now, options, now) as Promise<number>;
     };
     return { now };
   }

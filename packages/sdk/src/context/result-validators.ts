@@ -40,6 +40,20 @@ interface Source {
   readonly wasOther: () => "yes" | "maybe" | "no";
 }
 
+/** Returns the reader for a clock step. An operator can replace its result, and the server cannot check an encrypted one. */
+export function clockReader(session: HandlerSession, location: ValuePlace): ResultDecoder<number> {
+  return (result) => {
+    const time = session.values.reader(location)(result);
+    if (typeof time === "number") return time;
+    session.failWith(
+      new PauseError(
+        "The recorded result of ctx.date.now() is not a number. Cancel the invocation, and restart it with --edit to set that result to milliseconds since the Unix epoch.",
+      ),
+    );
+    throw new AttemptOver();
+  };
+}
+
 export class ResultValidators {
   readonly #session: HandlerSession;
   readonly #counts = new Map<string, number>();

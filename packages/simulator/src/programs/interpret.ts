@@ -144,11 +144,8 @@ async function perform(scope: Scope, node: Node, path: string): Promise<unknown>
 async function sleep({ ctx }: Scope, { ms, named, until, isCut }: SleepNode, path: string): Promise<string> {
   const name = isCut === true ? withLoneSurrogate(`sleep ${path}`) : `sleep ${path}`;
   const given = named ? [name] : [];
-  if (until === true) {
-    // A restart "with another result" can replace the recorded time with this string.
-    const now = (await ctx.date.now()) as number | "another";
-    await ctx.sleepUntil(new Date(now === "another" ? 0 : now + ms), ...given);
-  } else await ctx.sleep(duration(ms), ...given);
+  if (until === true) await ctx.sleepUntil(new Date((await ctx.date.now()) + ms), ...given);
+  else await ctx.sleep(duration(ms), ...given);
   return SLEPT;
 }
 

@@ -21,13 +21,12 @@ import type { ActionRequest } from "../invocations/action-request.ts";
 import { analyzeJournal } from "../journal/command-history.ts";
 import { allowedManualStepOutcomes } from "../journal/journal-outcomes.ts";
 import { type Step, stepLabel } from "../journal/journal-step.ts";
+import { checkStepResultType, isEncrypted } from "../journal/step-result-type.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 
 /** The default maximum message size of the SDKs, minus room for the other message fields. */
 const VALUE_BYTES_MAX = 32 * 1024 * 1024 - 1024;
 const STEPS_NAMED_MAX = 10;
-/** The prefix of values that `aesGcmCodec` stores. */
-const ENCRYPTED = /^\s*\[\s*"\$encrypted"/;
 
 type RunStep = Step & { readonly command: RunCommand };
 
@@ -53,6 +52,7 @@ export function prepareCompleteStep(
   }
   const limit = Math.max(0, Math.min(VALUE_BYTES_MAX, tables.settings.journalBytesMax - row.journalBytes));
   if (value.length > limit) throw new HoldfastError("message-too-large", { size: value.length, limit });
+  checkStepResultType(step, value, "complete-step");
   if (request.unencrypted !== true) requireEncryptedResult(row, steps, step.command, value);
 
   // Stay paused if other steps are open. Resuming would execute them, and the operator may already have performed them
@@ -139,10 +139,6 @@ function storesEncrypted(steps: readonly Step[]): boolean {
   const newest = steps.findLast(({ command, value }) => command.type === MessageType.Run && value?.length);
   const stored = newest?.value ?? (input?.type === MessageType.Input ? input.value : undefined);
   return stored !== undefined && isEncrypted(stored);
-}
-
-function isEncrypted(value: Uint8Array): boolean {
-  return ENCRYPTED.test(new TextDecoder().decode(value.subarray(0, 64)));
 }
 
 /** Throws if the handler could not read `value` as the result of `command`, because it is not encrypted. */

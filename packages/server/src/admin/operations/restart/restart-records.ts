@@ -36,6 +36,7 @@ import {
 } from "../journal/command-history.ts";
 import { filterCooperatively, findCooperatively } from "../journal/cooperative-work.ts";
 import { stepHasSideEffect, hasStepSucceeded, stepLabel, type Step } from "../journal/journal-step.ts";
+import { checkStepResultType } from "../journal/step-result-type.ts";
 import { planRestartInheritance, NOTHING_INHERITED, inheritUnknownSteps } from "./inherited-results.ts";
 import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartStateUsage } from "./journaled-state-accesses.ts";
@@ -166,6 +167,8 @@ export function* planRestartFromCommand(
   const record = { ...fromInput(engine, row, options), fromCommand, ...(result && { result }) };
   const history = yield* analyzeJournal(tables, row);
   const kept = history.steps.slice(0, fromCommand + 1);
+  const edited = kept[fromCommand];
+  if (edited !== undefined && result?.kind === "value") checkStepResultType(edited, result.value, "restart");
   // The check of the journal stops at the first missing callee. Looking up all of them now requests their copies together.
   for (const { callee, doneAt } of engine.isRemote === undefined ? [] : kept) {
     if (callee !== undefined && doneAt === Infinity) tables.invocations.get(callee);
