@@ -2,57 +2,64 @@
  * Describes where the test programs are and how to build and run them. These programs are in other languages or have their
  * own dependencies.
  */
-import { createHash } from "node:crypto";
-import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const FOLDER = fileURLToPath(new URL("../languages/", import.meta.url));
-/** The directory for build output, which git ignores. */
-const BUILT: string = join(FOLDER, ".built");
 
-/** A test program. Its tests run only if it has been built. */
+export type Command = readonly [command: string, ...args: string[]];
+
 export type Program = {
   readonly name: string;
-  /** A description of the required toolchain. The first `build` command detects whether it is installed. */
+  /** A description of the required toolchain. */
   readonly tool: string;
-  /** The build commands, which run in order in `folder`. */
-  readonly build: ReadonlyArray<readonly [command: string, ...args: string[]]>;
+  /** Commands that print the version of each tool in their first line, and fail if it is missing. */
+  readonly versionCommands: readonly Command[];
+  /** The build commands, which run in order in a copy of `folder`. */
+  readonly build: readonly Command[];
   readonly folder: string;
-  /** The file that the last build command creates. */
-  readonly product: string;
 };
 
 export type Language = Program & {
   /** The SDK's package name and version. */
   readonly sdk: string;
-  /** The command that runs the program. The port and the directory for the ledger and gates are appended as arguments. */
-  readonly run: readonly [command: string, ...args: string[]];
+  /**
+   * Returns the command that runs the program from its build directory. The port and the directory for the ledger and gates
+   * are appended as arguments.
+   */
+  readonly run: (directory: string) => Command;
   /** The name prefixes of the conformance cases that need features missing from this SDK. */
   readonly lacks: readonly string[];
 };
 
-const rustFolder = join(BUILT, "rust");
-const rustProgram = join(rustFolder, "debug", "program");
 const typescriptProgram = fileURLToPath(new URL("conformance/program.ts", import.meta.url));
 
-const python = join(BUILT, "python");
-const pythonFolder = join(FOLDER, "python");
-const goProgram = join(BUILT, "go", "program");
+/** Returns the command that runs a script of the Python program. `-B` keeps it from writing to the build cache. */
+export function pythonCommand(directory: string, script: string): Command {
+  return [join(directory, "venv/bin/python"), "-B", join(directory, script)];
+}
 
 /** Describes the Maven project in `folder`. The Java and Kotlin SDKs share one core, so they lack the same features. */
 function onJvm(folder: string, main: string): Omit<Language, "name" | "sdk"> {
-  const built = join(BUILT, folder);
-  const product = join(built, "program.jar");
-  const classPath = product + delimiter + join(built, "lib", "*");
+  const classPath = (directory: string): string =>
+    [join(directory, "target/program.jar"), join(directory, "target/lib/*")].join(delimiter);
   return {
     tool: "Maven and JDK 17 or newer",
     folder: join(FOLDER, folder),
-    // Always clean first. A library left from an earlier build could hide a missing dependency.
-    build: [["mvn", "--batch-mode", "--quiet", "clean", "package"]],
-    product,
+    versionCommands: [
+      ["mvn", "--batch-mode", "--version"],
+      ["javac", "--version"],
+    ],
+    build: [["mvn", "--batch-mode", "--quiet", "package"]],
     // The program runs for only seconds, so these flags favor startup time over peak speed.
-    run: ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath, main],
+    run: (directory) => [
+      "java",
+      "-XX:TieredStopAtLevel=1",
+      "-XX:+UseSerialGC",
+      "-cp",
+      classPath(directory),
+      main,
+    ],
     lacks: [
       "UserErrors.withMetadata",
       "Signals.",
@@ -69,9 +76,9 @@ export const LANGUAGES: readonly Language[] = [
     sdk: "@restatedev/restate-sdk 1.17.2",
     tool: "Node",
     folder: FOLDER,
+    versionCommands: [],
     build: [],
-    product: typescriptProgram,
-    run: [process.execPath, typescriptProgram],
+    run: () => [process.execPath, typescriptProgram],
     lacks: [],
   },
   {
@@ -79,23 +86,23 @@ export const LANGUAGES: readonly Language[] = [
     sdk: "github.com/restatedev/sdk-go 1.2.0",
     tool: "Go 1.25 or newer",
     folder: join(FOLDER, "go"),
-    build: [["go", "build", "-o", goProgram, "."]],
-    product: goProgram,
-    run: [goProgram],
+    versionCommands: [["go", "version"]],
+    build: [["go", "build", "-o", "program", "."]],
+    run: (directory) => [join(directory, "program")],
     lacks: [],
   },
   {
     name: "Python",
     sdk: "restate-sdk 1.3.0",
     tool: "Python 3.11 or newer with venv",
-    folder: pythonFolder,
+    folder: join(FOLDER, "python"),
+    // A virtual environment links to its interpreter, so the interpreter's location is also an input of the build.
+    versionCommands: [["python3", "-c", "import ensurepip, sys; print(sys.executable, sys.version)"]],
     build: [
-      ["python3", "-m", "venv", python],
-      [join(python, "bin", "pip"), "install", "--quiet", "--requirement", "requirements.txt"],
+      ["python3", "-m", "venv", "venv"],
+      ["venv/bin/pip", "install", "--quiet", "--requirement", "requirements.txt"],
     ],
-    product: join(python, "bin", "hypercorn"),
-    // `-B` prevents bytecode files, which would be written next to the sources and change their hash.
-    run: [join(python, "bin", "python"), "-B", join(pythonFolder, "program.py")],
+    run: (directory) => pythonCommand(directory, "program.py"),
     lacks: [],
   },
   {
@@ -111,60 +118,31 @@ export const LANGUAGES: readonly Language[] = [
   {
     name: "Rust",
     sdk: "restate-sdk 0.13.0",
-    tool: "Cargo 1.90 or newer",
+    tool: "Cargo 1.90 or newer and a C compiler",
     folder: join(FOLDER, "rust"),
-    build: [["cargo", "build", "--locked", "--quiet", "--target-dir", rustFolder]],
-    product: rustProgram,
-    run: [rustProgram],
+    versionCommands: [
+      ["cargo", "--version"],
+      ["cc", "--version"],
+    ],
+    build: [["cargo", "build", "--locked", "--quiet", "--target-dir", "target"]],
+    run: (directory) => [join(directory, "target/debug/program")],
     lacks: ["UserErrors.withMetadata", "Combinators.firstSuccessfulCompletedAwakeable", "Combinators.mixed"],
   },
 ];
-
-const harnessFolder = join(FOLDER, "typescript");
 
 /** The program that uses the TypeScript SDK's test harness. It has dependencies that nothing else in the repository needs. */
 export const TYPESCRIPT_HARNESS: Program = {
   name: "TypeScript (harness)",
   tool: "npm",
-  folder: harnessFolder,
+  folder: join(FOLDER, "typescript"),
+  versionCommands: [["npm", "--version"]],
   build: [["npm", "ci", "--ignore-scripts"]],
-  product: join(harnessFolder, "node_modules", "testcontainers"),
 };
 
 export function languageNamed(name: string): Language {
   const language = LANGUAGES.find((one) => one.name === name);
   if (language === undefined) throw new Error(`There is no test program for ${name}.`);
   return language;
-}
-
-/** Returns true if the build output is up to date with the sources. */
-export function isBuilt(program: Program): boolean {
-  if (program.build.length === 0) return true;
-  const stamp = stampOf(program);
-  return existsSync(program.product) && existsSync(stamp) && readFileSync(stamp, "utf8") === hashOf(program);
-}
-
-/** Records the hash of the sources after a successful build. */
-export function markBuilt(program: Program): void {
-  mkdirSync(BUILT, { recursive: true });
-  writeFileSync(stampOf(program), hashOf(program));
-}
-
-function stampOf({ name }: Program): string {
-  return join(BUILT, `${name}.sources`);
-}
-
-function hashOf({ folder }: Program): string {
-  const hash = createHash("sha256");
-  const files = globSync("**", {
-    cwd: folder,
-    withFileTypes: true,
-    exclude: ({ name }) => name === "node_modules",
-  }).filter((entry) => entry.isFile());
-  for (const path of files.map((file) => join(file.parentPath, file.name)).toSorted()) {
-    hash.update(`${path}\0`).update(readFileSync(path));
-  }
-  return hash.digest("hex");
 }
 
 /** Returns true if the language's SDK has the features that the case needs. */

@@ -4,17 +4,16 @@
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
-import { Child, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
+import { cachedBuild, Child, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 import { build } from "esbuild";
 
 import { ROOT } from "../source-files.ts";
 import { buildExecutable } from "./build-executable.ts";
 
-const SYSTEM = join(ROOT, "node_modules/.cache/debian-with-systemd");
 const PACKAGES = "systemd,systemd-sysv,dbus,curl,netbase";
 const canRun =
   process.getuid?.() === 0 &&
@@ -105,21 +104,31 @@ class Page {
   }
 }
 
+/** Returns the root directory of a minimal Debian system with systemd. */
+async function installDebian(): Promise<string> {
+  const entry = await cachedBuild("debian-with-systemd", [PACKAGES], async (directory) => {
+    const args = ["--variant=minbase", `--include=${PACKAGES}`, "bookworm", join(directory, "root")];
+    // The namespace ensures that an interrupted installation leaves no mounts in a directory that will be deleted.
+    await runProgram("unshare", ["--mount", "mmdebstrap", ...args]);
+  });
+  return join(entry, "root");
+}
+
 /** A freshly installed Debian system. All changes are discarded when it stops. */
 class Machine implements AsyncDisposable {
   readonly #process: Child;
 
-  private constructor(folder: string) {
+  private constructor(system: string, folder: string) {
     const binds = [`${folder}:/srv/holdfast`, `${join(ROOT, "deploy")}:/srv/holdfast/deploy`];
     const options = ["--boot", "--volatile=overlay", "--private-network", "--register=no", "--keep-unit"];
     this.#process = new Child({
       command: "systemd-nspawn",
-      args: [`--directory=${SYSTEM}`, ...options, "--console=pipe", ...binds.map((bind) => `--bind=${bind}`)],
+      args: [`--directory=${system}`, ...options, "--console=pipe", ...binds.map((bind) => `--bind=${bind}`)],
     });
   }
 
   static async boot(folder: string): Promise<Machine> {
-    const machine = new Machine(folder);
+    const machine = new Machine(await installDebian(), folder);
     await until(async () => (await machine.try("systemctl is-system-running --wait")).stdout === "running\n");
     await machine.run(`printf '${HOSTS}' > /etc/hosts`);
     return machine;
@@ -153,11 +162,6 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
 
   before(
     async () => {
-      if (!existsSync(SYSTEM)) {
-        const made = `${SYSTEM}.${process.pid}`;
-        await runProgram("mmdebstrap", ["--variant=minbase", `--include=${PACKAGES}`, "bookworm", made]);
-        renameSync(made, SYSTEM);
-      }
       mkdirSync(folder.file("dist"));
       mkdirSync(folder.file("deploy"));
       copyFileSync(await buildExecutable(), folder.file("dist/holdfast"));

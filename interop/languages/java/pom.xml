@@ -39,7 +39,6 @@
     </dependency>
   </dependencies>
   <build>
-    <directory>../.built/java</directory>
     <finalName>program</finalName>
     <plugins>
       <plugin>

@@ -44,7 +44,6 @@
     </dependency>
   </dependencies>
   <build>
-    <directory>../.built/kotlin</directory>
     <finalName>program</finalName>
     <sourceDirectory>src/main/kotlin</sourceDirectory>
     <plugins>

@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import { Child, freePort, until } from "@holdfast/testkit";
 
+import { buildProgram } from "../build-program.ts";
 import type { Language } from "../languages.ts";
 import { REQUEST_SIGNING_KEY } from "./request-signing.ts";
 
@@ -27,7 +28,7 @@ export class ServedProgram {
   /** Starts the program, configured to reject requests that the server has not signed. */
   async start(): Promise<void> {
     this.port = await freePort();
-    const [command, ...words] = this.#language.run;
+    const [command, ...words] = this.#language.run(await buildProgram(this.#language));
     const args = [...words, String(this.port), this.#folder];
     this.#process = new Child({ command, args, environment: { E2E_REQUEST_SIGNING: REQUEST_SIGNING_KEY } });
   }

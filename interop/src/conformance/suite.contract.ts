@@ -2,10 +2,10 @@
  * Runs Restate's conformance cases against one language's program, both without faults and with the server or the program
  * killed.
  */
-import { after, describe, it } from "node:test";
+import { after, before, describe, it } from "node:test";
 
-import { notTried } from "../build-program.ts";
-import { canTry, isBuilt, languageNamed, suiteTitle, type Language } from "../languages.ts";
+import { buildProgram, lacksToolchain } from "../build-program.ts";
+import { canTry, languageNamed, suiteTitle, type Language } from "../languages.ts";
 import { MODES, OPEN, type Mode } from "../modes.ts";
 import { CALL_CASES } from "./cases/calls.ts";
 import type { ConformanceCase } from "./cases/case.ts";
@@ -44,7 +44,12 @@ const HAS_EVERY_KILL = process.env["INTEROP_EVERY_KILL"] === "1";
 /** Declares the tests for a language whose program needs a build. */
 export function languageSuite(name: string): void {
   const language = languageNamed(name);
-  if (!isBuilt(language)) return notTried(language, "conformance");
+  const skip = lacksToolchain(language);
+  if (skip) {
+    it(`${suiteTitle(language)}conformance`, { skip }, () => {});
+    return;
+  }
+  before(() => buildProgram(language));
   for (const mode of MODES) conformanceSuite(language, SDK_CASES, mode);
   if (HAS_EVERY_KILL) killSuite(language, SDK_CASES);
 }

@@ -7,9 +7,9 @@ import { execFile } from "node:child_process";
 import { before, describe, it } from "node:test";
 import { promisify } from "node:util";
 
-import { notTried } from "../build-program.ts";
+import { buildProgram, lacksToolchain } from "../build-program.ts";
 import { Harness } from "../conformance/harness.ts";
-import { isBuilt, languageNamed } from "../languages.ts";
+import { languageNamed } from "../languages.ts";
 import { OPEN } from "../modes.ts";
 
 /** The timeout for the whole run, which normally takes a second. */
@@ -50,26 +50,23 @@ const EXPECTED: ReadonlyArray<readonly [name: string, title: string, result: unk
 ];
 
 const go = languageNamed("Go");
-if (isBuilt(go)) {
-  describe("The ingress client of Restate's SDK for Go", () => {
-    let results: ReadonlyMap<string, unknown>;
-    before(async () => {
-      await using harness = await Harness.start(go, OPEN);
-      results = await runClient(harness.tester(false).addresses.ingressUrl);
-    });
 
-    for (const [name, title, result] of EXPECTED)
-      it(title, () => assert.deepEqual(results.get(name), result));
-
-    it("prints no other results", () => assert.equal(results.size, EXPECTED.length));
+describe("The ingress client of Restate's SDK for Go", { skip: lacksToolchain(go) }, () => {
+  let results: ReadonlyMap<string, unknown>;
+  before(async () => {
+    const [program] = go.run(await buildProgram(go));
+    await using harness = await Harness.start(go, OPEN);
+    results = await runClient(program, harness.tester(false).addresses.ingressUrl);
   });
-} else {
-  notTried(go, "its client of the ingress");
-}
 
-async function runClient(ingressUrl: string): Promise<ReadonlyMap<string, unknown>> {
+  for (const [name, title, result] of EXPECTED) it(title, () => assert.deepEqual(results.get(name), result));
+
+  it("prints no other results", () => assert.equal(results.size, EXPECTED.length));
+});
+
+async function runClient(program: string, ingressUrl: string): Promise<ReadonlyMap<string, unknown>> {
   const options = { timeout: CLIENT_TIMEOUT_MS, killSignal: "SIGKILL" } as const;
-  const { stdout } = await promisify(execFile)(go.product, ["client", ingressUrl], options);
+  const { stdout } = await promisify(execFile)(program, ["client", ingressUrl], options);
   const lines = stdout.trimEnd().split("\n");
   const results = lines.map(
     (line) => JSON.parse(line) as { readonly name: string; readonly result: unknown },

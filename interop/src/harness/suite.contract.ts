@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 
-import { notTried } from "../build-program.ts";
-import { isBuilt, type Program } from "../languages.ts";
+import { buildProgram, lacksToolchain } from "../build-program.ts";
+import type { Command, Program } from "../languages.ts";
 import { canNameHosts } from "./container.ts";
 import { IMAGE, runHarness } from "./run-harness.ts";
 
@@ -14,32 +14,20 @@ type Results = {
   readonly withoutRetries: { readonly status: number; readonly attempts: number };
 };
 
-const NAMED_HOSTS = {
-  name: "all languages",
-  tool: "Linux, and leave to mount a file in a namespace of one's own",
-};
-
 /**
- * Declares the harness tests. `run` receives the image name as its last argument. `more` declares additional tests of its
- * output.
+ * Declares the harness tests. `run` returns the command for a build directory, and the image name is appended to it. `more`
+ * declares additional tests of its output.
  */
 export function harnessSuite(
   program: Program,
-  run: readonly [string, ...string[]],
+  run: (directory: string) => Command,
   more: (results: () => Readonly<Record<string, unknown>>) => void = () => {},
 ): void {
-  if (!canNameHosts()) {
-    notTried(NAMED_HOSTS, `the harness of ${program.name}`);
-    return;
-  }
-  if (!isBuilt(program)) {
-    notTried(program, "its test harness");
-    return;
-  }
-  describe(`The test harness of Restate's SDK for ${program.name}`, () => {
+  const skip = canNameHosts() ? lacksToolchain(program) : "needs Linux with user and mount namespaces";
+  describe(`The test harness of Restate's SDK for ${program.name}`, { skip }, () => {
     let results: Results;
     before(async () => {
-      results = (await runHarness([...run, IMAGE])) as Results;
+      results = (await runHarness([...run(await buildProgram(program)), IMAGE])) as Results;
     });
 
     it("starts Holdfast, registers the services and calls them", () => assert.equal(results.attempt, 1));

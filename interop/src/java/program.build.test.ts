@@ -1,4 +1,4 @@
-import { buildProgram } from "../build-program.ts";
+import { testBuild } from "../build-program.ts";
 import { languageNamed } from "../languages.ts";
 
-buildProgram(languageNamed("Java"));
+testBuild(languageNamed("Java"));

@@ -1,4 +1,4 @@
-import { buildProgram } from "../build-program.ts";
+import { testBuild } from "../build-program.ts";
 import { TYPESCRIPT_HARNESS } from "../languages.ts";
 
-buildProgram(TYPESCRIPT_HARNESS);
+testBuild(TYPESCRIPT_HARNESS);

@@ -1,4 +1,5 @@
 export { atExit } from "./at-exit.ts";
+export { cachedBuild } from "./cached-build.ts";
 export { type CertificateOptions, makeCertificate, type TestCertificate } from "./certificate.ts";
 export { Child, type ChildOptions, type ChildResult, type Exit, killProcess } from "./child.ts";
 export { collectGarbage } from "./collect-garbage.ts";

@@ -2,12 +2,12 @@
 
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { homedir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { Admin, Producer, type ProducerOptions } from "@platformatic/kafka";
 
+import { cachedBuild } from "./cached-build.ts";
 import { Child } from "./child.ts";
 import { freePort } from "./free-port.ts";
 import { runBuild, runProgram } from "./run-program.ts";
@@ -15,9 +15,7 @@ import { TemporaryDirectory } from "./temporary-directory.ts";
 import { until } from "./until.ts";
 
 const VERSION = "4.1.0";
-const CACHE = join(homedir(), ".cache", "holdfast");
-const JARS = join(CACHE, `kafka-${VERSION}`);
-const JVM = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", join(JARS, "*")];
+const JVM = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 const POM = `<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>holdfast</groupId><artifactId>kafka-broker</artifactId><version>1</version>
@@ -30,26 +28,21 @@ const POM = `<project>
 export function lacksKafka(): string | false {
   const { stderr } = spawnSync("java", ["-version"], { encoding: "utf8" });
   const hasJava = Number(/version "(\d+)/.exec(stderr ?? "")?.[1]) >= 17;
-  const hasJars = existsSync(JARS) || spawnSync("mvn", ["--version"]).status === 0;
-  return hasJava && hasJars
+  const hasMaven = spawnSync("mvn", ["--version"]).status === 0;
+  return hasJava && hasMaven
     ? false
     : "Kafka needs Java 17 and Maven: apt-get install default-jre-headless maven";
 }
 
-/** Downloads into a private directory and then renames it, so that concurrent tests never see a partial download. */
-function download(): void {
-  if (existsSync(JARS)) return;
-  mkdirSync(CACHE, { recursive: true });
-  const cwd = mkdtempSync(join(CACHE, "download-"));
-  try {
+/** Downloads Kafka unless it is cached, and returns its class path. */
+async function download(): Promise<string> {
+  const directory = await cachedBuild("kafka", [POM], (cwd) => {
     writeFileSync(join(cwd, "pom.xml"), POM);
     const args = ["--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=jars"];
     const { status, stdout } = runBuild("mvn", args, { cwd });
     if (status !== 0) throw new Error(`Maven could not download Kafka:\n${stdout}`);
-    if (!existsSync(JARS)) renameSync(join(cwd, "jars"), JARS);
-  } finally {
-    rmSync(cwd, { recursive: true, force: true });
-  }
+  });
+  return join(directory, "jars", "*");
 }
 
 export type KafkaOptions = {
@@ -86,7 +79,7 @@ export class KafkaBroker {
     settings = [],
     format = [],
   }: KafkaOptions = {}): Promise<KafkaBroker> {
-    download();
+    const classPath = await download();
     const protocols = Object.entries({ CONTROLLER: "PLAINTEXT", PLAIN: "PLAINTEXT", ...listeners });
     const ports = new Map<string, number>();
     for (const [name] of protocols) ports.set(name, await freePort());
@@ -119,7 +112,7 @@ export class KafkaBroker {
     writeFileSync(configuration, `${lines.join("\n")}\n`);
     const clusterId = `A${randomBytes(16).toString("base64url").slice(1)}`;
     const formatting = ["format", "--cluster-id", clusterId, "--config", configuration, ...format];
-    await runProgram("java", [...JVM, "kafka.tools.StorageTool", ...formatting]);
+    await runProgram("java", [...JVM, "-cp", classPath, "kafka.tools.StorageTool", ...formatting]);
     await broker.start();
     return broker;
   }
@@ -135,7 +128,7 @@ export class KafkaBroker {
 
   /** Starts the process, also after `kill`, and waits until it accepts requests. */
   async start(): Promise<void> {
-    const args = [...JVM, "kafka.Kafka", this.#folder.file("server.properties")];
+    const args = [...JVM, "-cp", await download(), "kafka.Kafka", this.#folder.file("server.properties")];
     const child = new Child({ command: "java", args });
     this.#process = child;
     const isReady = async (): Promise<boolean> => {
