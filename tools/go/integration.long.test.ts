@@ -29,7 +29,11 @@ test(MODULE, { skip: lacksGo }, async (t) => {
 /** Returns the address in the format of go-sql-driver/mysql. The user has all privileges. */
 async function startMysql(t: TestContext): Promise<string | undefined> {
   const program = process.env["HOLDFAST_TEST_MYSQLD"] ?? "mariadbd";
-  if (lacksMariadb(program) !== undefined) return undefined;
+  const skip = lacksMariadb(program);
+  if (skip !== undefined) {
+    await t.test("with MySQL", { skip });
+    return undefined;
+  }
   const server = await MariadbServer.start(temporaryDirectory(t), [], { program });
   t.after(() => server.kill());
   await server.query("CREATE DATABASE holdfast CHARACTER SET utf8mb4");
@@ -39,7 +43,10 @@ async function startMysql(t: TestContext): Promise<string | undefined> {
 }
 
 async function startPostgres(t: TestContext): Promise<string | undefined> {
-  if (postgresPrograms() === undefined) return undefined;
+  if (postgresPrograms() === undefined) {
+    await t.test("with PostgreSQL", { skip: "needs PostgreSQL: apt-get install postgresql" });
+    return undefined;
+  }
   const server = await PostgresServer.start();
   t.after(() => server.stop());
   return `${server.url()}?sslmode=disable`;

@@ -12,7 +12,6 @@ const executable = NAMES.flatMap((name) => folders.map((folder) => join(folder, 
   existsSync(path),
 );
 const NEEDS = "needs Chromium: apt-get install chromium";
-if (executable === undefined) console.log(`NOT TRIED: pages in a browser: ${NEEDS}`);
 
 /**
  * Options for the `describe` around browser tests. The timeout covers the whole suite, which takes minutes on two shared

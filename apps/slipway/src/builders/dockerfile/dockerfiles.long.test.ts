@@ -83,7 +83,7 @@ for (const [name, path] of [
     return { ...own, build, made };
   }
 
-  describe(`Dockerfiles with ${name}`, { skip: version === undefined && "it is not installed" }, () => {
+  describe(`Dockerfiles with ${name}`, { skip: version === undefined && `needs ${name}` }, () => {
     it("copies the sticky bit of a directory", async () => {
       const own = await open();
       const Dockerfile = `${BASE_DOCKERFILE}COPY src /s\nRUN test -k /s/t -a ! -k /s/g && echo kept > /made\n`;

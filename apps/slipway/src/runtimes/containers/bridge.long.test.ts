@@ -23,7 +23,7 @@ if (outside === undefined) {
     spawnSync("unshare", ["--net", "iptables", "-t", "nat", "-L"], { env: { PATH } }).status === 0;
   it(
     "containers on a bridge network",
-    { skip: skip || (!canBridge && "no bridge can be made here") },
+    { skip: skip || (!canBridge && "needs network namespaces, iptables and containernetworking-plugins") },
     async () => {
       const { NODE_TEST_CONTEXT: _, ...others } = process.env;
       const env = { ...others, PATH, OUTER_NETWORK: readlinkSync("/proc/self/ns/net") };

@@ -58,109 +58,106 @@ describe("Prometheus", { skip: needs }, () => {
     promtool(["test", "rules", join(DEPLOY, "prometheus/holdfast-alerts.test.yml")]);
   });
 
-  it("scrapes a server, and has data for every metric and every panel of the dashboard", async (t) => {
-    const directory = temporaryDirectory(t);
-    // Only a server with a shared log has cluster metrics.
-    const isShared = postgresPrograms() !== undefined;
-    if (!isShared) t.diagnostic("NOT TRIED: metrics of clusters need a server: apt-get install postgresql");
-    // Only a subscription has Kafka metrics.
-    const broker = lacksKafka() === false ? await KafkaBroker.start() : undefined;
-    t.after(() => broker?.stop());
-    if (broker === undefined) t.diagnostic(`NOT TRIED: ${lacksKafka()}`);
-    const isTried = (text: string): boolean =>
+  // Only a server with a shared log has cluster metrics, and only a subscription has Kafka metrics.
+  const skip =
+    postgresPrograms() === undefined ? "needs PostgreSQL: apt-get install postgresql" : lacksKafka();
+  it(
+    "scrapes a server, and has data for every metric and every panel of the dashboard",
+    { skip },
+    async (t) => {
+      const directory = temporaryDirectory(t);
+      const broker = await KafkaBroker.start();
+      t.after(() => broker.stop());
       // This server has one partition. src/admin/merged-routes.slow.test.ts covers the metrics of several.
-      !text.includes("holdfast_partition_") &&
-      (isShared || !text.includes("holdfast_cluster_")) &&
-      (broker !== undefined || !text.includes("holdfast_kafka_"));
-    const database = isShared ? await PostgresServer.start() : undefined;
-    writeFileSync(join(directory, "shop.db"), "");
-    const server = await startServer({
-      config: loadConfig({
-        arguments: {
-          data: join(directory, "data"),
-          "outbox.url": `sqlite:${join(directory, "shop.db")}`,
-          "ingress.port": 0,
-          "admin.port": 0,
-          "admin.token": TOKEN,
-          // The first backup is taken shortly after startup.
-          "backup.to": join(directory, "backups"),
-          ...(broker === undefined ? {} : clusterAt(broker)),
-          ...(database === undefined ? {} : { "log.url": database.url() }),
-        },
-      }),
-      services: [shop],
-      onWarning: () => {},
-    });
-    t.after(async () => {
-      await server.close();
-      await database?.stop();
-    });
-    const call = async (handler: string): Promise<string> =>
-      (await fetch(`${server.ingressUrl}/shop/${handler}`, { method: "POST" })).text();
-    for (const handler of ["pay", "refuse", "nothing"]) await call(handler);
-    const headers = { authorization: `Bearer ${TOKEN}` };
-    // A pause becomes an incident at the server's next check.
-    const pause = JSON.stringify({ handler: "shop/refuse", because: "a test" });
-    const posted = {
-      method: "POST",
-      headers: { ...headers, "content-type": "application/json" },
-      body: pause,
-    };
-    assert.equal((await fetch(`${server.adminUrl}/limits/rules/pause`, posted)).status, 200);
-    if (broker !== undefined) {
+      const isExpected = (text: string): boolean => !text.includes("holdfast_partition_");
+      const database = await PostgresServer.start();
+      writeFileSync(join(directory, "shop.db"), "");
+      const server = await startServer({
+        config: loadConfig({
+          arguments: {
+            data: join(directory, "data"),
+            "outbox.url": `sqlite:${join(directory, "shop.db")}`,
+            "ingress.port": 0,
+            "admin.port": 0,
+            "admin.token": TOKEN,
+            // The first backup is taken shortly after startup.
+            "backup.to": join(directory, "backups"),
+            ...clusterAt(broker),
+            "log.url": database.url(),
+          },
+        }),
+        services: [shop],
+        onWarning: () => {},
+      });
+      t.after(async () => {
+        await server.close();
+        await database.stop();
+      });
+      const call = async (handler: string): Promise<string> =>
+        (await fetch(`${server.ingressUrl}/shop/${handler}`, { method: "POST" })).text();
+      for (const handler of ["pay", "refuse", "nothing"]) await call(handler);
+      const headers = { authorization: `Bearer ${TOKEN}` };
+      // A pause becomes an incident at the server's next check.
+      const pause = JSON.stringify({ handler: "shop/refuse", because: "a test" });
+      const posted = {
+        method: "POST",
+        headers: { ...headers, "content-type": "application/json" },
+        body: pause,
+      };
+      assert.equal((await fetch(`${server.adminUrl}/limits/rules/pause`, posted)).status, 200);
       const body = JSON.stringify({
         source: `kafka://main/${await broker.createTopic()}`,
         sink: "service://shop/pay",
       });
       assert.equal((await fetch(`${server.adminUrl}/subscriptions`, { ...posted, body })).status, 201);
-    }
-    await (await fetch(`${server.adminUrl}/incidents`, { headers })).text();
-    promtool(["check", "metrics"], await (await fetch(`${server.adminUrl}/metrics`, { headers })).text());
+      await (await fetch(`${server.adminUrl}/incidents`, { headers })).text();
+      promtool(["check", "metrics"], await (await fetch(`${server.adminUrl}/metrics`, { headers })).text());
 
-    const config = join(directory, "prometheus.yml");
-    const job = {
-      job_name: "holdfast",
-      scrape_interval: "1s",
-      authorization: { credentials: TOKEN },
-      static_configs: [{ targets: [new URL(server.adminUrl).host] }],
-    };
-    // JSON is valid YAML.
-    const rules = [join(DEPLOY, "prometheus/holdfast-alerts.yml")];
-    writeFileSync(config, JSON.stringify({ scrape_configs: [job], rule_files: rules }));
-    const address = `127.0.0.1:${await freePort()}`;
-    const storage = `--storage.tsdb.path=${join(directory, "prometheus")}`;
-    const prometheus = new Child({
-      command: "prometheus",
-      args: [`--config.file=${config}`, storage, `--web.listen-address=${address}`, FINDS_AT_ONCE],
-      logFile: join(directory, "prometheus.log"),
-    });
-    t.after(() => prometheus.stop());
-    const ask = async (path: string): Promise<unknown> => {
-      const response = await fetch(`http://${address}/api/v1/${path}`).catch(() => undefined);
-      // Prometheus responds with 503 while it is starting.
-      if (response === undefined || response.status === 503) return undefined;
-      const answer = (await response.json()) as { readonly data?: unknown; readonly error?: string };
-      assert.equal(answer.error, undefined, path);
-      return answer.data;
-    };
-    const resultOf = async (query: string): Promise<readonly unknown[]> => {
-      const data = await ask(`query?query=${encodeURIComponent(query)}`);
-      return (data as { readonly result?: readonly unknown[] } | undefined)?.result ?? [];
-    };
+      const config = join(directory, "prometheus.yml");
+      const job = {
+        job_name: "holdfast",
+        scrape_interval: "1s",
+        authorization: { credentials: TOKEN },
+        static_configs: [{ targets: [new URL(server.adminUrl).host] }],
+      };
+      // JSON is valid YAML.
+      const rules = [join(DEPLOY, "prometheus/holdfast-alerts.yml")];
+      writeFileSync(config, JSON.stringify({ scrape_configs: [job], rule_files: rules }));
+      const address = `127.0.0.1:${await freePort()}`;
+      const storage = `--storage.tsdb.path=${join(directory, "prometheus")}`;
+      const prometheus = new Child({
+        command: "prometheus",
+        args: [`--config.file=${config}`, storage, `--web.listen-address=${address}`, FINDS_AT_ONCE],
+        logFile: join(directory, "prometheus.log"),
+      });
+      t.after(() => prometheus.stop());
+      const ask = async (path: string): Promise<unknown> => {
+        const response = await fetch(`http://${address}/api/v1/${path}`).catch(() => undefined);
+        // Prometheus responds with 503 while it is starting.
+        if (response === undefined || response.status === 503) return undefined;
+        const answer = (await response.json()) as { readonly data?: unknown; readonly error?: string };
+        assert.equal(answer.error, undefined, path);
+        return answer.data;
+      };
+      const resultOf = async (query: string): Promise<readonly unknown[]> => {
+        const data = await ask(`query?query=${encodeURIComponent(query)}`);
+        return (data as { readonly result?: readonly unknown[] } | undefined)?.result ?? [];
+      };
 
-    await until(
-      async () => (await resultOf('up{job="holdfast"} == 1')).length === 1,
-      "a scrape that succeeds",
-    );
-    for (const [name, { kind }] of Object.entries(metricFamilies)) {
-      if (!isTried(name)) continue;
-      const shown = kind === "histogram" ? `${name}_bucket` : name;
       await until(
-        async () => ((await ask("label/__name__/values")) as readonly string[]).includes(shown),
-        shown,
+        async () => (await resultOf('up{job="holdfast"} == 1')).length === 1,
+        "a scrape that succeeds",
       );
-    }
-    for (const query of dashboardQueries().filter(isTried))
-      await until(async () => (await resultOf(query)).length > 0, `data for ${query}`);
-  });
+      for (const [name, { kind }] of Object.entries(metricFamilies)) {
+        if (!isExpected(name)) continue;
+        const shown = kind === "histogram" ? `${name}_bucket` : name;
+        await until(
+          async () => ((await ask("label/__name__/values")) as readonly string[]).includes(shown),
+          shown,
+        );
+      }
+      for (const query of dashboardQueries().filter(isExpected))
+        await until(async () => (await resultOf(query)).length > 0, `data for ${query}`);
+    },
+  );
 });
