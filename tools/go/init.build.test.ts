@@ -1,14 +1,13 @@
 /** Creates, tests and runs a Go project with the packed product, outside the checkout and without a network. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { before, describe, it } from "node:test";
 
-import { Child, runProgram, TemporaryDirectory } from "@holdfast/testkit";
+import { Child, packedTarball, runProgram, TemporaryDirectory } from "@holdfast/testkit";
 
 import { buildExecutable, EXECUTABLE_NAME } from "../package/build-executable.ts";
-import { ROOT } from "../source-files.ts";
 import { lacksGo } from "./testing/go-checks.ts";
 
 const NO_VARIABLES = Object.fromEntries(Object.keys(process.env).map((name) => [name, undefined]));
@@ -99,10 +98,9 @@ describe("a Go project from the executable", OPTIONS, () => {
 describe("a Go project from the npm package", OPTIONS, () => {
   it("passes its tests", async () => {
     using folder = new TemporaryDirectory();
-    const [tarballs, tools] = [folder.make("tarballs"), folder.make("tools")];
-    await runProgram("npm", ["pack", "--pack-destination", tarballs], { directory: ROOT });
+    const tools = folder.make("tools");
     writeFileSync(join(tools, "package.json"), "{}");
-    const tarball = join(tarballs, readdirSync(tarballs)[0]);
+    const tarball = await packedTarball();
     await runProgram("npm", ["install", "--prefer-offline", "--no-audit", "--no-fund", tarball], {
       directory: tools,
     });

@@ -1,10 +1,18 @@
 /** Follows the guide in docs/guides/frameworks exactly, using the packed package in a directory outside the repository. */
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
-import { Child, type ChildOptions, freePort, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
+import {
+  Child,
+  type ChildOptions,
+  freePort,
+  packedTarball,
+  runProgram,
+  TemporaryDirectory,
+  until,
+} from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
 
@@ -96,10 +104,9 @@ describe("the framework guides", () => {
 
   before(
     async () => {
-      await run(`npm pack --pack-destination "${directory.path}"`, { directory: ROOT });
-      const tarball = readdirSync(directory.path).find((name) => name.endsWith(".tgz"));
+      const tarball = await packedTarball();
       writeFileSync(directory.file("package.json"), JSON.stringify({ private: true, type: "module" }));
-      await run(`npm install --no-audit --no-fund --ignore-scripts ./${tarball} ${PACKAGES.join(" ")}`);
+      await run(`npm install --no-audit --no-fund --ignore-scripts "${tarball}" ${PACKAGES.join(" ")}`);
       // Bun is the only one of these packages that needs its install script.
       await run("node install.js", { directory: directory.file("node_modules/bun") });
       server = start("exec holdfast serve --data ./data --ingress-port 0 --admin-port 0 --json");

@@ -8,7 +8,7 @@ import { delimiter, dirname, join } from "node:path";
 import { before, describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
 
-import { Child, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
+import { Child, packedTarball, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 import { build } from "esbuild";
 
 import { ROOT } from "../source-files.ts";
@@ -145,11 +145,7 @@ export const orders = service("orders", {
 const environment = { PATH: [dirname(process.execPath), process.env["PATH"]].join(delimiter) };
 
 describe("the package from a tarball", { timeout: TIMEOUT_MS }, () => {
-  const { folder, run, binary } = suite(async () => {
-    const tarballs = new TemporaryDirectory();
-    await runProgram("npm", ["pack", "--pack-destination", tarballs.path], { directory: ROOT });
-    return tarballs.file(readdirSync(tarballs.path)[0] ?? "");
-  });
+  const { folder, run, binary } = suite(packedTarball);
 
   it("runs and checks a CommonJS application in a monorepo", async (t) => {
     const project = join(folder, "monorepo");

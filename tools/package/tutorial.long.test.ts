@@ -10,7 +10,7 @@ import { delimiter, join } from "node:path";
 import { json } from "node:stream/consumers";
 import { it } from "node:test";
 
-import { Child, freePort, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
+import { Child, freePort, packedTarball, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
 
@@ -18,7 +18,7 @@ const PAGE = readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8");
 
 it("the tutorial leads from an empty directory to a monitored server with a backup", async (t) => {
   using home = new TemporaryDirectory();
-  await runProgram("npm", ["pack", "--pack-destination", home.path], { directory: ROOT });
+  const tarball = await packedTarball();
   const alerts = [];
   const receiver = createServer((request, response) => {
     void json(request).then((alert) => {
@@ -34,7 +34,7 @@ it("the tutorial leads from an empty directory to a monitored server with a back
     language,
     text: text
       .replaceAll(/\b(8080|9070|9080)\b/g, (port) => ports[port])
-      .replace(/\/path\/to\/\S+\.tgz/, home.file(readdirSync(home.path)[0]))
+      .replace(/\/path\/to\/\S+\.tgz/, tarball)
       .replace("https://hooks.example.com", `http://127.0.0.1:${receiver.address().port}`),
   }));
   const next = (language) => {

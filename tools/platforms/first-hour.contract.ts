@@ -1,10 +1,10 @@
 /** What a new user does with the tarball and the tutorial's code. Each test continues in the project that the previous one left. */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 
-import { type Child, freePort, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
+import { type Child, freePort, packedTarball, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
 import { type Emulator, printed } from "./testing/emulator.ts";
@@ -93,16 +93,9 @@ export function testFirstHour(platform: string, createEmulator: () => Promise<Em
   it("installs the tarball, and `init` creates a project whose test passes", async () => {
     const { emulator } = project;
     assert.equal((await project.run("-p", "process.platform + '-' + process.arch")).trim(), platform);
-    using packed = new TemporaryDirectory();
-    await runProgram("npm", ["pack", "--pack-destination", packed.path], { directory: ROOT });
     project.write("package.json", JSON.stringify({ name: "deployer", type: "module" }));
     project.write(".npmrc", "audit=false\nupdate-notifier=false\n");
-    await project.run(
-      emulator.npm,
-      "install",
-      emulator.path(packed.file(readdirSync(packed.path)[0] ?? "")),
-      "zod",
-    );
+    await project.run(emulator.npm, "install", emulator.path(await packedTarball()), "zod");
     await project.run(emulator.npm, "exec", "--", "holdfast", "init");
     assert.match(await project.run(emulator.npm, "test"), /pass 1$/m);
   });

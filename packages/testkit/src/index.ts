@@ -19,6 +19,7 @@ export {
 } from "./holdfast-process.ts";
 export { isRunning } from "./is-running.ts";
 export { natsProgram, type NatsServer, NatsServers } from "./nats-server.ts";
+export { packedTarball } from "./packed-tarball.ts";
 export { PgBouncer, pgBouncerProgram } from "./pgbouncer.ts";
 export { needsLinks, needsLinux, needsPosix } from "./platform.ts";
 export { type PostgresOptions, postgresPrograms, PostgresServer } from "./postgres-server.ts";

@@ -4,23 +4,17 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 
-import { Child, runProgram, TemporaryDirectory } from "@holdfast/testkit";
+import { Child, packedTarball, runProgram, TemporaryDirectory } from "@holdfast/testkit";
 
 import { nodeBinPackage } from "./install-packages.ts";
-import {
-  AI_SDK,
-  documentedRuntimes,
-  INSTALLED_CLI,
-  packTarball,
-  testEntryPoints,
-} from "./testing/runtimes.ts";
+import { AI_SDK, documentedRuntimes, INSTALLED_CLI, testEntryPoints } from "./testing/runtimes.ts";
 
 const OPTIONS = { bun: [], deno: ["run", "--allow-all"] };
 const INSTALL_SCRIPTS = { bun: "install.js", deno: "install.cjs" };
 
 describe("the tarball", { timeout: 900_000 }, () => {
   let tarball;
-  before(async () => (tarball = await packTarball()));
+  before(async () => (tarball = await packedTarball()));
   const install = (directory, ...packages) => {
     writeFileSync(join(directory, "package.json"), "{}");
     return runProgram(

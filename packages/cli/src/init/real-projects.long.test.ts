@@ -4,11 +4,10 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { before, describe, it } from "node:test";
 
-import { Child, freePort, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
+import { Child, freePort, packedTarball, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { planInitPackageInstalls } from "./install-packages.ts";
 import { findPackageManager } from "./package-commands.ts";
-import { packTarball } from "./testing/runtimes.ts";
 
 const NEST = "new . --skip-git --skip-install --package-manager npm";
 const NEST_12 = `npx --yes @nestjs/cli@12.0.15 ${NEST} --no-observe --skip-skills --no-interactive`;
@@ -109,7 +108,7 @@ class Project implements Disposable {
 
 describe("`init` in an existing project", { timeout: 3_000_000 }, () => {
   let tarball;
-  before(async () => (tarball = await packTarball()));
+  before(async () => (tarball = await packedTarball()));
 
   for (const [name, commands] of Object.entries(FRAMEWORKS))
     it(`${name}: the build, the linter and the tests pass`, async () => {

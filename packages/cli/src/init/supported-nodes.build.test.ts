@@ -1,6 +1,6 @@
 /**
  * Tests the packed product in an empty project, on each Node in the table of docs/operations/packaging.md and on the one that
- * `holdfast init` would install. Every CI run includes this file. Set HOLDFAST_NODES to test the server on other versions.
+ * `holdfast init` would install. Set HOLDFAST_NODES to test the server on other versions.
  */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -8,11 +8,11 @@ import { delimiter, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { after, before, describe, it } from "node:test";
 
-import { Child, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
+import { Child, packedTarball, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { nodeBinPackage } from "./install-packages.ts";
 import { findUnsupportedUses } from "./testing/newer-built-ins.ts";
-import { AI_SDK, documentedRuntimes, packTarball, testEntryPoints } from "./testing/runtimes.ts";
+import { AI_SDK, documentedRuntimes, testEntryPoints } from "./testing/runtimes.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 const { engines } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
@@ -110,7 +110,7 @@ class Project {
 describe("the packed product", { concurrency: 2, timeout: 900_000 }, () => {
   const projects = RUNTIMES.map((runtime) => ({ runtime, project: new Project() }));
   before(async () => {
-    const tarball = await packTarball();
+    const tarball = await packedTarball();
     await Promise.all(projects.map(({ runtime, project }) => project.install(tarball, runtime.version)));
   });
 

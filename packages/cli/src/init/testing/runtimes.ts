@@ -1,10 +1,10 @@
 /** Reads the table of supported runtimes from the documentation, and tests each of its cells with the installed package. */
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 
-import { Child, runProgram, TemporaryDirectory } from "@holdfast/testkit";
+import { Child, runProgram } from "@holdfast/testkit";
 
 import { INSTALLED_NAMES } from "../../../../../tools/package/entry-points.mjs";
 
@@ -34,13 +34,6 @@ export function documentedRuntimes(): Runtime[] {
       serves: cli.startsWith("Yes"),
     }));
   });
-}
-
-/** Builds the tarball and returns its path. */
-export async function packTarball(): Promise<string> {
-  const tarballs = new TemporaryDirectory();
-  await runProgram("npm", ["pack", "--pack-destination", tarballs.path], { directory: ROOT });
-  return tarballs.file(readdirSync(tarballs.path)[0]);
 }
 
 /** `directory` has the package and the AI SDK installed. `command` and `options` start the runtime. */
