@@ -1,4 +1,4 @@
 import { kills } from "./experiments/kills.ts";
 import { testShortRun } from "./testing/short-run.ts";
 
-testShortRun(kills);
+testShortRun(kills, { sample: 20 });

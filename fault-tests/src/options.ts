@@ -21,7 +21,7 @@ export const HELP = `Injects faults into real processes and verifies every ackno
   --short         run each experiment for seconds instead of minutes, as npm run test:long does
   --only NAME     run only this experiment (repeatable); --help lists them
   --seed N        repeat the random choices of an earlier run
-  --rounds N      number of rounds for the cluster, partitions and streams experiments
+  --rounds N      number of rounds for the kill-9, cluster, partitions and streams experiments
   --json FILE     write all results to FILE
   --write         update the table in docs/internals/testing.md; with --only, update only those rows
   --help`;

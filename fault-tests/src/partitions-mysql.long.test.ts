@@ -1,4 +1,4 @@
 import { partitionsOnMysql } from "./experiments/partitioned-clusters.ts";
 import { testShortRun } from "./testing/short-run.ts";
 
-testShortRun(partitionsOnMysql);
+testShortRun(partitionsOnMysql, { sample: 3 });

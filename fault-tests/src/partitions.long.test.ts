@@ -1,5 +1,5 @@
 import { partitions, partitionsOnNats } from "./experiments/partitioned-clusters.ts";
 import { testShortRun } from "./testing/short-run.ts";
 
-testShortRun(partitions);
-testShortRun(partitionsOnNats);
+testShortRun(partitions, { sample: 3 });
+testShortRun(partitionsOnNats, { sample: 3 });

@@ -46,7 +46,7 @@ export const killsOfApps: Experiment = {
 
 async function run(scope: RunContext, handlers: { readonly program?: string } = {}): Promise<Finding> {
   const { random, directory, say } = scope;
-  const rounds = byLength(scope, { short: 100, long: 1_000 });
+  const rounds = scope.rounds ?? byLength(scope, { short: 100, long: 1_000 });
   await using testbed = await Testbed.begin({ directory, random, ...handlers });
   const { verifier, acknowledgements } = testbed;
   const options = { data: testbed.data, settings: SETTINGS };

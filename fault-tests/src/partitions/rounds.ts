@@ -47,8 +47,8 @@ const FREEZE_MS_MAX = 1_500;
 
 export async function runRounds(scope: RunContext, databases: Databases): Promise<Finding> {
   const { directory, random, say } = scope;
-  const rounds = scope.rounds ?? byLength(scope, { short: PROCESS_ROUNDS, long: 60 });
-  // A short run shares the machine with other tests, where the minimum would cause constant takeovers.
+  const rounds = scope.rounds ?? byLength(scope, { short: new Set(FAULTS).size, long: 60 });
+  // A short run must also pass on a busy machine, where the minimum would cause constant takeovers.
   const takeOverMs = byLength(scope, { short: 4_000, long: 1_000 });
   await using stack = new AsyncDisposableStack();
   // Faults use a separate generator, so that a seed produces the same faults regardless of the number of requests.

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { byDepth, type Depth, testDepth } from "@holdfast/testkit";
+
 import type { Experiment } from "../experiment.ts";
 import { missingRequirements } from "../requirements.ts";
 import { failureReasons, isInconclusive, runExperiment, type Result } from "../run-experiment.ts";
@@ -11,25 +13,26 @@ const TIMEOUT_MS = 900_000;
 const ATTEMPTS_MAX = 3;
 
 /**
- * Set `FAULT_SEED` to reproduce the random choices of an earlier run. No test is registered if the experiment cannot run on
- * this machine.
+ * `rounds` overrides the number of rounds of a short run at the given depths. Set `FAULT_SEED` to reproduce the random choices
+ * of an earlier run.
  */
-export function testShortRun(experiment: Experiment): void {
+export function testShortRun(experiment: Experiment, rounds: Partial<Record<Depth, number>> = {}): void {
   const { name, tries, needs } = experiment;
-  const lacking = missingRequirements(needs);
-  if (lacking !== undefined) {
-    // The test runner displays lines with this prefix.
-    console.log(`NOT TRIED: fault-tests, ${name}: ${lacking}`);
-    return;
-  }
   test(
     `${name}: no acknowledged work is lost or duplicated (${tries})`,
-    { timeout: TIMEOUT_MS },
+    { skip: missingRequirements(needs), timeout: TIMEOUT_MS },
     async (t) => {
       const run = (chosen: number): Promise<Result> =>
-        runExperiment(experiment, { length: "short", seed: chosen, say: (text) => t.diagnostic(text) });
+        runExperiment(experiment, {
+          length: "short",
+          rounds: rounds[testDepth()],
+          seed: chosen,
+          say: (text) => t.diagnostic(text),
+        });
       const seed = Number(
-        process.env["FAULT_SEED"] ?? process.env["CRUCIBLE_SEED"] ?? Date.now() % 1_000_000,
+        process.env["FAULT_SEED"] ??
+          process.env["CRUCIBLE_SEED"] ??
+          byDepth({ sample: 1, full: Date.now() % 1_000_000 }),
       );
       t.diagnostic(`FAULT_SEED=${seed}`);
       let result = await run(seed);
