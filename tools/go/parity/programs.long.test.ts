@@ -5,6 +5,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { byDepth } from "@holdfast/testkit";
+
 import { lacksGo } from "../testing/go-checks.ts";
 import { CrashBarrier } from "./testing/crash-barrier.ts";
 import { Deployment } from "./testing/deployment.ts";
@@ -14,12 +16,12 @@ import type { Scenario } from "./testing/program.ts";
 import { type Observation, Run, type Variant } from "./testing/run.ts";
 import { summarize } from "./testing/summary.ts";
 
-const SELECTED_SEEDS = process.env["PARITY_SEEDS"];
+const SELECTED_SEEDS = process.env["PARITY_SEEDS"] ?? byDepth({ sample: "1-10", full: undefined });
 const [FIRST_SEED = 1, LAST_SEED = FIRST_SEED] = (SELECTED_SEEDS ?? "1-200").split("-").map(Number);
 /** The number of programs that share their crashes. */
 const BATCH_SIZE = 100;
 
-/** Situations that the default seeds must reach, as patterns for their summaries. */
+/** Situations that the seeds of the full depth must reach, as patterns for their summaries. */
 const SITUATIONS = [
   ...[
     "crash of the handlers",

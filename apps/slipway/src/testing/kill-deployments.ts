@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { createRandom } from "@holdfast/simulator/random";
+import { byDepth } from "@holdfast/testkit";
 
 import { callLegacyRoute, fetchPage, TestData, untilNothingRuns, type StepRow } from "./slipway-process.ts";
 
@@ -39,7 +40,7 @@ export interface KillScenario {
 /** Kills Slipway during deployments. Checks that each deployment goes live and that no completed step runs twice. */
 export async function killDeployments(t: TestContext, scenario: KillScenario): Promise<void> {
   const { eventsMax, lateMsMax, isSecond, killsMin, killsMax } = scenario;
-  const seed = process.env["SLIPWAY_KILL_SEED"] ?? randomUUID();
+  const seed = process.env["SLIPWAY_KILL_SEED"] ?? byDepth({ sample: "sample", full: randomUUID() });
   t.diagnostic(`SLIPWAY_KILL_SEED=${seed}`);
   const random = createRandom(seed);
   const next = (): KillPlan => ({

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { SHARD, SHARDS } from "../testing/shard.ts";
-import { simulate } from "./simulate.ts";
+import { byDepth } from "@holdfast/testkit";
 
-/** Enough seeds for the batch to also check coverage. A single shard checks only that every verb was used. */
-const SEEDS = 500;
+import { simulate } from "./simulate.ts";
+import { SEEDS_FOR_COVERAGE } from "./summary.ts";
+
+/** At full depth, the batch is large enough to also check coverage. */
+const SEEDS = byDepth({ sample: 20, full: 2 * SEEDS_FOR_COVERAGE });
 
 /** A fixed base, so that only a code change can alter the result. `npm run sim` uses fresh seeds. */
 const BASE = "long-day-2026-12-21";
 
 it("fixed seeds violate no invariant", async () => {
-  const seeds = Math.ceil(SEEDS / SHARDS);
-  const skipped = seeds * (SHARD - 1);
-  assert.equal(await simulate({ seeds: String(seeds), skipped, base: BASE, write: false }), 0);
+  assert.equal(await simulate({ seeds: String(SEEDS), base: BASE, write: false }), 0);
 });

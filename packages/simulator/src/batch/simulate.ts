@@ -21,8 +21,6 @@ const NAME_WIDTH = 14;
 
 export type SimulateOptions = {
   readonly seeds?: string | undefined;
-  /** The number of seeds to skip, for example because an earlier batch already ran them. */
-  readonly skipped?: number;
   readonly minutes?: string | undefined;
   readonly jobs?: string | undefined;
   readonly base?: string | undefined;
@@ -37,13 +35,11 @@ export async function simulate(options: SimulateOptions): Promise<number> {
   const jobs = readNumber("--jobs", options.jobs) ?? Math.min(JOBS_MAX, availableParallelism());
   // Use fresh seeds on each run. Passing the same base reproduces all of them.
   const base = options.base ?? Date.now().toString(36);
-  const { skipped = 0 } = options;
   const run = (part: { readonly base: string; readonly share: number }): Promise<BatchReport> =>
     runBatch({
       main: MAIN,
       base: part.base,
-      first: Math.ceil(skipped * part.share),
-      seeds: Math.ceil((skipped + seeds) * part.share),
+      seeds: Math.ceil(seeds * part.share),
       seconds: minutes * 60 * part.share,
       jobs,
       failuresMax: FAILURES_MAX,

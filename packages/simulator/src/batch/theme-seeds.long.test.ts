@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { MessageType } from "@holdfast/protocol";
+import { byDepth } from "@holdfast/testkit";
 
-import { SHARD, SHARDS } from "../testing/shard.ts";
 import { THEMES } from "../themes.ts";
 import { simulate } from "./simulate.ts";
 import { runTrapped } from "./worker.ts";
@@ -18,14 +18,8 @@ const THEME_SEEDS = 50;
 // that readers and events continue after a leader change.
 for (const theme of [...Object.keys(THEMES), "cluster-schedules", "cluster-streams"]) {
   it(`fixed seeds with the verbs of ${theme} violate no invariant`, async () => {
-    const seeds = Math.ceil(THEME_SEEDS / SHARDS);
-    const options = {
-      seeds: String(seeds),
-      skipped: seeds * (SHARD - 1),
-      base: `${theme}-${BASE}`,
-      write: false,
-    };
-    assert.equal(await simulate(options), 0);
+    const seeds = String(byDepth({ sample: 2, full: THEME_SEEDS }));
+    assert.equal(await simulate({ seeds, base: `${theme}-${BASE}`, write: false }), 0);
   });
 }
 

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { SHARD, SHARDS } from "../testing/shard.ts";
+import { byDepth } from "@holdfast/testkit";
+
 import { compareVerdicts, problemsOf } from "./verdicts.ts";
 
-it("the replay check predicts the outcome of thousands of changed programs", async () => {
-  const tally = await compareVerdicts(SHARDS === 1 ? "long" : `long${SHARD}`, 25_000 / SHARDS);
+it("the replay check predicts the outcome of changed programs", async () => {
+  const tally = await compareVerdicts("long", byDepth({ sample: 200, full: 25_000 }));
   assert.deepEqual(problemsOf(tally), []);
 });
 

@@ -1,3 +1,5 @@
+import { byDepth } from "@holdfast/testkit";
+
 import { testRandomHistories } from "../testing/random-histories.ts";
 
-testRandomHistories(60);
+testRandomHistories(byDepth({ sample: 15, full: 60 }));

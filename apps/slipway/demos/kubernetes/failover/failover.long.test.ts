@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
+import { byDepth } from "@holdfast/testkit";
 import { lacksMysql } from "@holdfast/testkit/mysql-pair";
 
 import { toolMissing } from "../../../test-servers/kubernetes-tools.ts";
@@ -55,7 +56,10 @@ test("another replica finishes the deployment", { skip }, async (t) => {
   );
   const site = await startFailoverSite(harness);
   try {
-    await runScenarios(site);
+    await installSinglePod(site);
+    using load = new FailoverLoad(site);
+    await moveToReplicas(site, load);
+    await byDepth({ sample: killDuringBuild, full: runAllFaults })(site, load);
   } catch (error) {
     for (const line of [
       "get pods -A -o wide",
@@ -66,13 +70,14 @@ test("another replica finishes the deployment", { skip }, async (t) => {
   }
 });
 
-async function runScenarios(site) {
-  await installSinglePod(site);
-  using load = new FailoverLoad(site);
-  await moveToReplicas(site, load);
+function killDuringBuild(site, load) {
+  return killAtStages(site, load, 2, { build: STAGES.build });
+}
+
+async function runAllFaults(site, load) {
   await upgradeDuringBuild(site, load, 2);
   await run(site, "delete", "archive", "--yes");
-  await killAtEachStage(site, load, 3);
+  await killAtStages(site, load, 3, STAGES);
   await freezeDuringSwitch(site, load, 4);
   await loseNode(site, load, 5);
   await cancelDeletion(site);
@@ -144,8 +149,8 @@ async function upgradeDuringBuild(site, load, version) {
   await checkLoad(site, load, version - 1, ({ backend }) => backend === killed.address);
 }
 
-async function killAtEachStage(site, load, version) {
-  const pauses = Object.entries(STAGES).map(([stage, executions]) => [
+async function killAtStages(site, load, version, stages) {
+  const pauses = Object.entries(stages).map(([stage, executions]) => [
     stage,
     site.checkpoints.pause(stage, executions),
   ]);
