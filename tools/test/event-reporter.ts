@@ -1,4 +1,4 @@
-// A node:test reporter that writes one JSON line per finished test, for test-files.ts to read.
+// A node:test reporter that writes one JSON line per finished test, for test-process.ts to read.
 
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";

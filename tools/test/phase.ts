@@ -1,4 +1,4 @@
-import type { FinishedTest } from "./event-reporter.ts";
+import type { ProcessResult } from "./test-process.ts";
 
 /** The result of one phase of a test run. Everything that ran is counted, and a static check counts as one test. */
 export interface PhaseReport {
@@ -12,14 +12,14 @@ export interface PhaseReport {
   /** Lines that are shown even on success. */
   readonly notes?: string;
   /** The individual results, if the phase runs tests. */
-  readonly tests?: readonly FinishedTest[];
-  readonly times?: readonly ProcessTime[];
+  readonly processes?: readonly ProcessResult[];
 }
 
-export interface ProcessTime {
-  /** The name of the test file, or of the first of several. */
-  readonly what: string;
-  readonly seconds: number;
+export function printFailures(phase: string, failures: readonly string[]): void {
+  for (const failure of failures)
+    console.log(`
+FAILED ${phase}: ${failure.trimEnd()}
+`);
 }
 
 export function checkPassed(extent: string, notes?: string): PhaseReport {

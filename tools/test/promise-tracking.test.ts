@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { runNode } from "./run-command.ts";
-import { testArguments } from "./test-files.ts";
+import { testArguments } from "./test-process.ts";
 
 test("unit tests run without promise tracking, and an uncaught error still fails its test", async () => {
   using directory = new TemporaryDirectory();

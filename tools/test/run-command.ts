@@ -18,6 +18,7 @@ export interface CommandOutcome {
 }
 
 const running = new Set<ChildProcess>();
+let isStopping = false;
 
 /**
  * Runs the current Node binary with `args`. `hangs` is polled, and the child is killed before the timeout if it returns
@@ -65,7 +66,8 @@ export function runNode(
     child.on("close", (code) => {
       clearInterval(timer);
       running.delete(child);
-      resolve({ exitCode: code ?? undefined, output, timedOut });
+      // An interrupted child has no outcome, so that the caller neither records a failure nor starts the next child.
+      if (!isStopping) resolve({ exitCode: code ?? undefined, output, timedOut });
     });
   });
 }
@@ -73,7 +75,6 @@ export function runNode(
 /** Installs signal handlers that stop all running children and then exit with the conventional code for the signal. */
 export function stopChildrenOnSignal(): void {
   const codes = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
-  let isStopping = false;
   for (const [signal, code] of Object.entries(codes)) {
     process.on(signal, () => {
       // Ignore a second signal, which would otherwise end this process before its children.

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { runNode } from "./run-command.ts";
-import { runningTests, testArguments } from "./test-files.ts";
+import { runningTests, testArguments } from "./test-process.ts";
 
 test("a test that blocks its process is identified by name after the process is killed", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-blocked-"));

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { groupUnitFiles, phaseOf } from "./test-files.ts";
+import { phaseOf } from "./file-kinds.ts";
+import { groupUnitFiles } from "./test-files.ts";
 
 const filesOf = (workspace: string, count: number): string[] =>
   Array.from({ length: count }, (_, index) => `${workspace}/src/${index}.test.ts`);

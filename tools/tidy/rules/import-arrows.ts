@@ -30,7 +30,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   "fault-tests": ["server", "sdk", "client", "protocol", "testkit"],
   fuzz: ["server", "storage", "sdk", "engine", "protocol", "testkit"],
   interop: ["server", "sdk", "engine", "protocol", "testkit"],
-  tools: [],
+  tools: ["testkit"],
 };
 
 /** The workspace that all tests may import. */

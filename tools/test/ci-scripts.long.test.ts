@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { globSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { isRunning, needsLinux, until } from "@holdfast/testkit";
+
+import { SmallRepository, testFile } from "./testing/small-repository.ts";
+
+const skip = needsLinux("the CI scripts");
+const UNLESS_REPAIRED = 'if (!fs.existsSync(HOME + "/repaired"))';
+
+describe(".ci/run", { skip }, () => {
+  it("continues an interrupted full run of its commit, while other commits land", async (t) => {
+    const repository = new SmallRepository(t, {
+      "a.build.test.ts": testFile("a"),
+      "b.build.test.ts": testFile("b", `${UNLESS_REPAIRED} throw new Error("disk full");`),
+      "c.build.test.ts": testFile(
+        "c",
+        `${UNLESS_REPAIRED} { fs.writeFileSync(HOME + "/pid-" + process.pid, ""); await new Promise(() => setInterval(() => {}, 1000)); }`,
+      ),
+      "d.build.test.ts": testFile("d"),
+    });
+    const tree = repository.git("rev-parse", "HEAD^{tree}");
+    await using first = repository.start(".ci/run", "all");
+    const [, commit] = await first.says(/run: \.ci\/run all (\w+)\n/);
+    await first.says(/FAILED build: b\.build\.test\.ts: b\nError: disk full/);
+    const pidFile = await until(() => globSync("pid-*", { cwd: repository.home })[0]);
+    assert.match((await repository.start(".ci/run", "all").ended).stdout, /is in progress/);
+    first.signal("SIGTERM");
+    assert.equal((await first.ended).code, 143);
+    await until(() => !isRunning(Number(pidFile.slice("pid-".length))));
+    assert.deepEqual(
+      repository.records.map((run) => [run.tree, ...run.files, run.result, typeof run.seconds]),
+      [
+        [tree, "a.build.test.ts", "passed", "number"],
+        [tree, "b.build.test.ts", "failed", "number"],
+      ],
+    );
+
+    repository.commit({ "d.build.test.ts": testFile("new d", 'throw new Error("regression");') });
+    writeFileSync(join(repository.home, "repaired"), "");
+    const resumed = await repository.start(".ci/run", "all", commit).ended;
+    assert.equal(resumed.code, 0, resumed.stdout);
+    assert.match(resumed.stdout, /^FLAKY.* b\.build\.test\.ts: b$/m);
+    assert.match(resumed.stdout, /\n4 passed, 0 failed, 0 skipped\n$/);
+    assert.deepEqual(repository.started, ["a", "b", "c", "c", "d", "b"]);
+
+    const newer = await repository.start(".ci/run", "all").ended;
+    assert.equal(newer.code, 1);
+    assert.match(newer.stdout, /\n3 passed, 1 failed, 0 skipped\n$/);
+    assert.deepEqual(repository.started.slice(6), ["a", "b", "c", "new d"]);
+    assert.equal(repository.git("status", "--porcelain", "--ignored"), "");
+  });
+
+  it("fails on a skip that the test command alone accepts", async (t) => {
+    const repository = new SmallRepository(t, {
+      "packages/storage/a.build.test.ts": testFile("a"),
+      "packages/storage/b.build.test.ts": testFile("b", 't.skip("needs a tape drive");'),
+    });
+    const lenient = await repository.start("npm", "run", "test:long").ended;
+    assert.equal(lenient.code, 0);
+    assert.match(lenient.stdout, /^SKIPPED: b: needs a tape drive$/m);
+    for (const selection of ["storage", "all"]) {
+      const { code, stdout } = await repository.start(".ci/run", selection).ended;
+      assert.equal(code, 1);
+      assert.match(stdout, /The test was skipped: needs a tape drive/);
+    }
+  });
+
+  it("retries an installation, and then names the missing program and runs no test", async (t) => {
+    const repository = new SmallRepository(t, {
+      "packages/storage/a.build.test.ts": testFile("a"),
+      "tools/test/required-programs.ts": 'export const requiredPrograms = () => ["mysql"];',
+    });
+    const attempts = () => readFileSync(join(repository.home, "attempts"), "utf8").length;
+    repository.fakeProgram("sleep", "");
+    // Each attempt leaves a partial directory, and the fifth succeeds.
+    repository.fakeProgram("micromamba", 'mkdir -p "$4"; printf x >> ~/attempts; grep -q xxxxx ~/attempts');
+    const { code, stdout } = await repository.start(".ci/run", "storage").ended;
+    assert.match(stdout, /^Missing programs: mysql\./m);
+    assert.deepEqual([code, attempts(), repository.started], [1, 3, []]);
+
+    assert.equal((await repository.start(".ci/run", "storage").ended).code, 0);
+    assert.equal((await repository.start(".ci/install", "mysql").ended).code, 0);
+    assert.deepEqual([attempts(), repository.started], [5, ["a"]]);
+  });
+});

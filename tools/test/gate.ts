@@ -1,0 +1,60 @@
+// The long tests that every commit runs, at the depth "sample". CONTRIBUTING.md#the-gate states the time budget.
+
+/** The files start in this order, so the slowest of each phase come first. */
+export const GATE_FILES: readonly string[] = [
+  "packages/cli/src/init/supported-nodes.build.test.ts",
+  "tools/go/module.build.test.ts",
+  "packages/log-nats/src/nats.build.test.ts",
+  "tools/package/slipway/installed.build.test.ts",
+
+  // The gate's only Kubernetes cluster: the chart, builds as Jobs, a rollout under load and a killed leader.
+  "apps/slipway/demos/kubernetes/failover/failover.long.test.ts",
+  "packages/simulator/src/batch/theme-seeds.long.test.ts",
+  "packages/simulator/src/batch/seeds.long.test.ts",
+  "packages/simulator/src/changes/verdicts.long.test.ts",
+  "packages/simulator/src/model/model.long.test.ts",
+  "fault-tests/src/cluster.long.test.ts",
+  "packages/cli/src/parity.long.test.ts",
+  "packages/cli/src/cluster.partitions.long.test.ts",
+  "packages/log-mysql/src/mysql.long.test.ts",
+  "packages/log-postgres/src/postgres.long.test.ts",
+  "fault-tests/src/kills.long.test.ts",
+  "fault-tests/src/storage.long.test.ts",
+  "tools/package/tutorial.long.test.ts",
+  "tools/go/parity/programs.long.test.ts",
+  "packages/console/src/console.long.test.ts",
+  "apps/slipway/src/web/dashboard/dashboard.long.test.ts",
+  "apps/slipway/src/platform/kill.long.test.ts",
+  "apps/slipway/src/platform/upgrade/canary-upgrade.long.test.ts",
+  "apps/slipway/src/workflows/environment.long.test.ts",
+  "interop/src/typescript/conformance.long.test.ts",
+  "packages/cli/src/backup.long.test.ts",
+  "packages/server/src/admin/authorization.security.long.test.ts",
+  "packages/server/src/hosts/embedded/transactions.long.test.ts",
+  "packages/server/src/hosts/standalone/kafka.long.test.ts",
+  "packages/storage/src/log/crash.long.test.ts",
+  "packages/storage/src/store/store-upgrade.long.test.ts",
+  "packages/ai/src/server.long.test.ts",
+  "fuzz/src/corpus.long.test.ts",
+  "tools/compatibility/go-exports.long.test.ts",
+  "tools/test/ci-scripts.long.test.ts",
+];
+
+/** The areas that do not fit into the gate, and belong only to the full run. */
+export const FULL_RUN_AREAS: readonly string[] = [
+  "interop-go-python",
+  "interop-jvm-rust",
+  "log-repair",
+  "partial-replication",
+  "partition-faults",
+  "partition-faults-mysql",
+  "platforms",
+  "real-projects",
+  "slipway-build-jobs",
+  "slipway-builders",
+  "slipway-containers",
+  "slipway-demos",
+  "slipway-kubernetes",
+  "slipway-production",
+  "slipway-replicas",
+];

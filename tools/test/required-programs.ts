@@ -1,0 +1,90 @@
+// Lists the tests that use each program of `.ci/install`, so that a run installs only what it uses.
+
+import { areaOf } from "./areas.ts";
+import { isQuick } from "./file-kinds.ts";
+
+interface Users {
+  /** The areas whose long tests use the program. */
+  readonly areas?: readonly string[];
+  /** The path prefixes of other test files that use it. */
+  readonly paths?: readonly string[];
+}
+
+const SLIPWAY = "apps/slipway/src/";
+const STANDALONE = "packages/server/src/hosts/standalone/";
+const CONNECTORS = "apps/slipway/demos/connectors/";
+const KUBERNETES = ["slipway-kubernetes", "slipway-production", "slipway-build-jobs", "slipway-failover"];
+const EVERY_LOG_BACKEND = ["shared-log", "cluster-faults", "log-repair", "cli"];
+const TRANSACTIONS = ["server", "examples", "go-sdk", "compatibility"];
+const IMAGES = { areas: [...KUBERNETES, "slipway-builders", "slipway-containers"], paths: [CONNECTORS] };
+
+export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
+  buildah: IMAGES,
+  "buildah-current": { paths: [`${SLIPWAY}builders/dockerfile/dockerfiles.long.`] },
+  caddy: { paths: ["packages/cli/src/proxies."] },
+  cargo: { paths: ["interop/src/rust/"] },
+  chromium: { areas: ["console", "examples", "slipway"] },
+  cni: { areas: [...KUBERNETES, "slipway-containers"] },
+  containerd: { areas: KUBERNETES },
+  curl: { areas: ["cli", "console", "package", "examples", "go-sdk"] },
+  docker: { paths: [`${SLIPWAY}runtimes/containers/docker.long.`] },
+  faketime: { paths: ["fault-tests/src/limits.", "packages/cli/src/proxies."] },
+  gcc: { areas: ["go-sdk"], paths: ["interop/src/rust/"] },
+  go: {
+    areas: [...IMAGES.areas, "go-sdk", "compatibility", "examples", "interop-go-python", "slipway"],
+    paths: [CONNECTORS],
+  },
+  iproute2: {
+    areas: [...KUBERNETES, "cluster-faults", "slipway-containers"],
+    paths: ["apps/slipway/test-servers/", "bench/"],
+  },
+  java: {
+    areas: ["kafka", "interop-jvm-rust"],
+    paths: [`${STANDALONE}prometheus.long.`, "tools/package/package."],
+  },
+  kubernetes: { areas: KUBERNETES },
+  "kubernetes-tools": { paths: ["apps/slipway/demos/kubernetes/"] },
+  mariadb: {
+    areas: [...EVERY_LOG_BACKEND, ...TRANSACTIONS, "slipway", "slipway-production", "slipway-replicas"],
+    paths: [CONNECTORS],
+  },
+  mysql: { areas: ["shared-log", "cluster-faults", "partition-faults-mysql", "slipway-failover"] },
+  "nats-server": { areas: [...EVERY_LOG_BACKEND, "partition-faults"] },
+  nginx: { paths: ["packages/cli/src/proxies."] },
+  pgbouncer: { areas: ["shared-log", "server"], paths: [`${STANDALONE}shared-log-backend.`] },
+  podman: { areas: ["slipway-containers"], paths: [CONNECTORS] },
+  postgresql: {
+    areas: [
+      ...EVERY_LOG_BACKEND,
+      ...TRANSACTIONS,
+      "console",
+      "fault-tests",
+      "kafka",
+      "partial-replication",
+      "partition-faults",
+      "slipway-kubernetes",
+    ],
+  },
+  prometheus: { paths: [`${STANDALONE}prometheus.long.`] },
+  "ps-and-lsof": { paths: [`${SLIPWAY}processes/`] },
+  python: { paths: ["interop/src/python/", "tools/package/kubernetes.", `${SLIPWAY}builders/applications.`] },
+  qemu: { paths: ["tools/platforms/arm64.", "tools/platforms/slipway-arm64."] },
+  registry: IMAGES,
+  skopeo: { paths: [`${SLIPWAY}platform/images.long.`] },
+  staticcheck: { areas: ["go-sdk"] },
+  strace: { areas: ["fault-tests"] },
+  "systemd-nspawn": { paths: ["tools/package/operations."] },
+  versitygw: {
+    areas: [...KUBERNETES, "partition-faults", "partition-faults-mysql", "slipway", "slipway-replicas"],
+    paths: [CONNECTORS],
+  },
+  wine: { paths: ["tools/platforms/windows", "tools/platforms/slipway-windows."] },
+};
+
+export function requiredPrograms(files: readonly string[]): string[] {
+  const selectedAreas = new Set(files.filter((path) => !isQuick(path)).map((path) => areaOf(path)?.name));
+  const isUsed = ({ areas = [], paths = [] }: Users): boolean =>
+    areas.some((name) => selectedAreas.has(name)) ||
+    paths.some((prefix) => files.some((path) => path.startsWith(prefix)));
+  return Object.entries(PROGRAM_USERS).flatMap(([program, users]) => (isUsed(users) ? program : []));
+}

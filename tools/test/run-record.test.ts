@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { temporaryDirectory } from "@holdfast/testkit";
+
+import { RunRecord } from "./run-record.ts";
+
+const IDENTITY = { tree: "one", depth: "sample" };
+const passed = (...files) => ({ files, seconds: 1, passed: 1, skips: [], failures: [], tests: [] });
+
+test("a recorded result counts only for its tree and depth", (t) => {
+  const path = join(temporaryDirectory(t), "record");
+  new RunRecord(path, IDENTITY).append(passed("a", "b"));
+  const open = (change) => new RunRecord(path, { ...IDENTITY, ...change });
+  assert.deepEqual(open({}).remaining(["a", "b", "c"]), ["c"]);
+  assert.equal(open({}).passedRuns(["a", "b", "c"]).length, 1);
+  assert.deepEqual(open({ tree: "two" }).remaining(["a"]), ["a"]);
+  assert.deepEqual(open({ depth: "full" }).remaining(["a"]), ["a"]);
+});
+
+test("an incomplete last line of a record loses no other result", (t) => {
+  const path = join(temporaryDirectory(t), "record");
+  new RunRecord(path, IDENTITY).append(passed("ä"));
+  appendFileSync(path, '{"tree":"one","depth":"sample","result":"passed","files":["b"]');
+  new RunRecord(path, IDENTITY).append(passed("c"));
+  assert.deepEqual(new RunRecord(path, IDENTITY).remaining(["ä", "b", "c"]), ["b"]);
+});

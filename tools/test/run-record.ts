@@ -1,0 +1,78 @@
+// The results of a resumable run, as one JSON line per test process. A result counts only for the Git tree and the depth that it
+// was recorded with. A line is appended when its process ends, so an interruption loses only the processes that were running.
+
+import { appendFileSync, existsSync, readFileSync, truncateSync } from "node:fs";
+
+import type { Depth } from "@holdfast/testkit";
+
+import type { ProcessResult } from "./test-process.ts";
+
+export interface RunIdentity {
+  readonly tree: string;
+  readonly depth: Depth;
+}
+
+export interface RecordedRun extends RunIdentity, Omit<ProcessResult, "tests"> {
+  readonly result: "passed" | "failed";
+}
+
+export class RunRecord {
+  readonly #path: string;
+  readonly #identity: RunIdentity;
+  /** The runs that included each file, oldest first. */
+  readonly #runs = new Map<string, RecordedRun[]>();
+
+  constructor(path: string, identity: RunIdentity) {
+    this.#path = path;
+    this.#identity = identity;
+    if (!existsSync(path)) return;
+    const bytes = readFileSync(path);
+    // A crash or a full disk can leave an incomplete last line, which the next line must not continue.
+    const end = bytes.lastIndexOf("\n") + 1;
+    if (end < bytes.length) truncateSync(path, end);
+    for (const line of bytes.toString("utf8", 0, end).split("\n").filter(Boolean)) {
+      const run = JSON.parse(line) as RecordedRun;
+      if (run.tree === identity.tree && run.depth === identity.depth) this.#add(run);
+    }
+  }
+
+  append({ files, seconds, passed, skips, failures }: ProcessResult): void {
+    const run: RecordedRun = {
+      ...this.#identity,
+      result: failures.length === 0 ? "passed" : "failed",
+      seconds: Number(seconds.toFixed(1)),
+      files,
+      passed,
+      skips,
+      failures,
+    };
+    appendFileSync(this.#path, `${JSON.stringify(run)}\n`, { flush: true });
+    this.#add(run);
+  }
+
+  /** Returns the files that have not passed. Those that failed come last, so that a resumed run first makes progress. */
+  remaining(files: readonly string[]): string[] {
+    return [
+      ...files.filter((path) => !this.#runs.has(path)),
+      ...files.filter((path) => this.#runs.has(path) && this.#find(path, "passed") === undefined),
+    ];
+  }
+
+  passedRuns(files: readonly string[]): RecordedRun[] {
+    return [...new Set(files.flatMap((path) => this.#find(path, "passed") ?? []))];
+  }
+
+  /** Returns the failures of files that later passed without a change. */
+  unrepeatedFailures(files: readonly string[]): string[] {
+    const passed = files.filter((path) => this.#find(path, "passed") !== undefined);
+    return [...new Set(passed.flatMap((path) => this.#find(path, "failed")?.failures ?? []))];
+  }
+
+  #find(path: string, result: RecordedRun["result"]): RecordedRun | undefined {
+    return this.#runs.get(path)?.find((run) => run.result === result);
+  }
+
+  #add(run: RecordedRun): void {
+    for (const path of run.files) this.#runs.set(path, [...(this.#runs.get(path) ?? []), run]);
+  }
+}
