@@ -41,6 +41,9 @@ interface TestEvent {
   };
 }
 
+/** The last line of a complete report. It is missing if a test ended the process before the remaining tests ran. */
+export const END_LINE = "end\n";
+
 const COUNTER = /^(tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\d.]+$/;
 
 // Node loads a reporter by its default export.
@@ -48,6 +51,7 @@ const COUNTER = /^(tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   yield* reportEvents(events);
   yield* reportLoadErrors(process.argv.slice(1));
+  yield END_LINE;
 }
 
 /**

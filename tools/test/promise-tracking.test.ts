@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { runNode } from "./run-command.ts";
-import { testArguments } from "./test-process.ts";
+import { parseReport, testArguments } from "./test-process.ts";
 
 test("unit tests run without promise tracking, and an uncaught error still fails its test", async () => {
   using directory = new TemporaryDirectory();
@@ -21,10 +21,7 @@ test("unit tests run without promise tracking, and an uncaught error still fails
   );
   const { exitCode, output } = await runNode(testArguments([file], events, 180_000), 180_000);
   assert.equal(exitCode, 1, output);
-  const [rejects, throws, untracked] = readFileSync(events, "utf8")
-    .trim()
-    .split("\n")
-    .map((line) => JSON.parse(line));
+  const [rejects, throws, untracked] = parseReport(readFileSync(events, "utf8"));
   assert.deepEqual([rejects.kind, throws.kind, untracked.kind], ["fail", "fail", "pass"]);
   assert.match(rejects.error, /lost rejection/);
   assert.match(throws.error, /lost exception/);

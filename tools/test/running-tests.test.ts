@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { runNode } from "./run-command.ts";
-import { runningTests, testArguments } from "./test-process.ts";
+import { parseReport, runningTests, testArguments } from "./test-process.ts";
 
 test("a test that blocks its process is identified by name after the process is killed", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-blocked-"));
@@ -35,10 +35,7 @@ test("a file that throws after declaring a test is reported as failed", async (t
     'import { it } from "node:test"; it("passes", () => {}); throw new Error("bad fixture");',
   );
   await runNode(testArguments([file], events, 60_000), 60_000);
-  const [passed, failed, ...rest] = readFileSync(events, "utf8")
-    .trim()
-    .split("\n")
-    .map((line) => JSON.parse(line));
+  const [passed, failed, ...rest] = parseReport(readFileSync(events, "utf8"));
   assert.deepEqual([passed.kind, failed.kind, failed.file, rest], ["pass", "fail", file, []]);
   assert.match(failed.error, /bad fixture/);
 });

@@ -6,7 +6,7 @@ import { join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 
 import { ROOT } from "../source-files.ts";
-import type { FinishedTest, TestLine } from "./event-reporter.ts";
+import { END_LINE, type FinishedTest, type TestLine } from "./event-reporter.ts";
 import { isQuick, kindOf } from "./file-kinds.ts";
 import { isPermittedSkip } from "./permitted-skips.ts";
 import { type CommandOutcome, runNode } from "./run-command.ts";
@@ -46,6 +46,7 @@ export interface ProcessResult {
 type TestOutcome = CommandOutcome & {
   /** The tests that were still running when the process exited. */
   readonly running: readonly string[];
+  readonly isReportComplete: boolean;
 };
 
 type Summary = Omit<ProcessResult, "files" | "seconds">;
@@ -63,8 +64,11 @@ export async function runTestProcess(files: readonly string[], isStrict: boolean
       () => isUnit && hangs(events),
     );
     const seconds = (performance.now() - started) / 1_000;
+    // If the child died before its reporter opened the file, its exit code and output show why.
+    const report = existsSync(events) ? readFileSync(events, "utf8") : "";
+    const end = { ...outcome, running: runningTests(events), isReportComplete: report.endsWith(END_LINE) };
     return {
-      ...summarize(files, readEvents(events), { ...outcome, running: runningTests(events) }, isStrict),
+      ...summarize(files, parseReport(report), end, isStrict),
       files,
       seconds,
     };
@@ -108,13 +112,7 @@ function hangs(events: string): boolean {
   return Date.now() - file.mtimeMs > (runningTests(events).length === 0 ? OPEN_MS_MAX : BLOCKED_MS_MAX);
 }
 
-function readEvents(path: string): readonly TestLine[] {
-  let text = "";
-  try {
-    text = readFileSync(path, "utf8");
-  } catch {
-    // The child died before its reporter opened the file. Its exit code and output show why.
-  }
+export function parseReport(text: string): readonly TestLine[] {
   const lines: TestLine[] = [];
   for (const line of text.split("\n")) {
     // Skip an incomplete last line, which a killed child can leave behind.
@@ -146,7 +144,9 @@ function summarize(
     else failures.push(`${where}: ${line.name}\nThe test was skipped: ${line.skipReason}\n${SKIP_ADVICE}`);
   }
 
-  const silent = failures.length === 0 && (outcome.exitCode !== 0 || passed + skips.length === 0);
+  const silent =
+    failures.length === 0 &&
+    (outcome.exitCode !== 0 || !outcome.isReportComplete || passed + skips.length === 0);
   const killed = outcome.timedOut || outcome.exitCode === undefined;
   if (silent || killed) failures.push(describeBadEnd(files, lines, outcome));
   else if (failures.length > 0 && outcome.output !== "") failures.push(...attach(failures, outcome.output));
@@ -166,7 +166,7 @@ function describeBadEnd(files: readonly string[], lines: readonly TestLine[], ou
     ? "did not exit: a test is hanging, or a timer, socket or child process is still open"
     : outcome.exitCode === undefined
       ? "was terminated by a signal"
-      : `exited with code ${outcome.exitCode} although no test failed`;
+      : `exited with code ${outcome.exitCode} ${outcome.isReportComplete ? "although no test failed" : "before its tests had finished"}`;
   const running = outcome.running.map((name) => `still running: ${name}`);
   const last = lines.findLast((line) => line.kind !== "diagnostic");
   if (running.length === 0 && last !== undefined) running.push(`the last test was: ${last.name}`);
