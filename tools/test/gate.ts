@@ -58,3 +58,9 @@ export const FULL_RUN_AREAS: readonly string[] = [
   "slipway-production",
   "slipway-replicas",
 ];
+
+/**
+ * At the depth "sample", npm ignores later releases, so that a version range selects the same package in every run. Advance the
+ * date if a test needs a newer package.
+ */
+export const NPM_RELEASES_BEFORE = "2026-12-31";

@@ -10,7 +10,7 @@ import { OptionError, runCommand, testDepth } from "@holdfast/testkit";
 import { listSourceFiles, ROOT } from "../source-files.ts";
 import { areaOf, AREAS } from "./areas.ts";
 import { isQuick, phaseOf, type TestPhase } from "./file-kinds.ts";
-import { GATE_FILES } from "./gate.ts";
+import { GATE_FILES, NPM_RELEASES_BEFORE } from "./gate.ts";
 import { HELP, type Options, type Phase, readOptions } from "./options.ts";
 import { type PhaseReport, printFailures } from "./phase.ts";
 import { requiredPrograms } from "./required-programs.ts";
@@ -45,6 +45,7 @@ function selectFiles({ phases, only, areas, gate }: Options): string[] {
 /** Resolves with the exit code. */
 async function runPhases(options: Options): Promise<number> {
   process.env["HOLDFAST_TEST_DEPTH"] = options.gate ? "sample" : testDepth();
+  if (testDepth() === "sample") process.env["npm_config_before"] = NPM_RELEASES_BEFORE;
   const record =
     options.record === undefined
       ? undefined
@@ -62,8 +63,6 @@ async function runPhases(options: Options): Promise<number> {
   }
   const processes = reports.flatMap((report) => report.processes ?? []);
   if (options.results !== undefined) writeResults(options.results, processes);
-  for (const failure of record?.unrepeatedFailures(files) ?? [])
-    console.log(`FLAKY, because it failed earlier on this tree: ${failure.split("\n", 1)[0]}`);
   for (const result of processes) if (result.failures.length > 0) console.log(describeProcess(result));
 
   const total = (count: "passed" | "failed" | "skipped"): number =>
