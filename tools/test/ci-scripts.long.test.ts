@@ -41,9 +41,13 @@ describe(".ci/run", { skip }, () => {
     repository.commit({ "d.build.test.ts": testFile("new d", 'throw new Error("regression");') });
     writeFileSync(join(repository.home, "repaired"), "");
     const resumed = await repository.start(".ci/run", "all", commit).ended;
-    assert.equal(resumed.code, 0, resumed.stdout);
-    assert.match(resumed.stdout, /^FLAKY.* b\.build\.test\.ts: b$/m);
-    assert.match(resumed.stdout, /\n4 passed, 0 failed, 0 skipped\n$/);
+    assert.equal(resumed.code, 1, "a failure that does not repeat still counts");
+    assert.match(resumed.stdout, /Error: disk full[^]*\n4 passed, 1 failed, 0 skipped\n$/);
+    const [, record] = /^FLAKY.*delete its line from (.+), and/m.exec(resumed.stdout);
+    writeFileSync(record, readFileSync(record, "utf8").replace(/.*disk full.*\n/, ""));
+    const accepted = await repository.start(".ci/run", "all", commit).ended;
+    assert.equal(accepted.code, 0, accepted.stdout);
+    assert.match(accepted.stdout, /\n4 passed, 0 failed, 0 skipped\n$/);
     assert.deepEqual(repository.started, ["a", "b", "c", "c", "d", "b"]);
 
     const newer = await repository.start(".ci/run", "all").ended;
@@ -66,6 +70,17 @@ describe(".ci/run", { skip }, () => {
       assert.equal(code, 1);
       assert.match(stdout, /The test was skipped: needs a tape drive/);
     }
+  });
+
+  it("fails if a test ends its process before the remaining tests have run", async (t) => {
+    const exit = `test("exits", async () => {
+      const report = process.execArgv.at(-1).split("=")[1];
+      while (!fs.existsSync(report) || fs.statSync(report).size === 0) await new Promise(setImmediate);
+      process.exit(0);
+    });`;
+    const repository = new SmallRepository(t, { "packages/storage/a.build.test.ts": testFile("a") + exit });
+    const { stdout } = await repository.start(".ci/run", "storage").ended;
+    assert.match(stdout, /exited with code 0 before its tests had finished[^]*\n1 passed, 1 failed/);
   });
 
   it("retries an installation, and then names the missing program and runs no test", async (t) => {

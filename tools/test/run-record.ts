@@ -62,10 +62,15 @@ export class RunRecord {
     return [...new Set(files.flatMap((path) => this.#find(path, "passed") ?? []))];
   }
 
-  /** Returns the failures of files that later passed without a change. */
+  /** Returns the failures of files that later passed without a change. They still count, because a real fault may appear only once. */
   unrepeatedFailures(files: readonly string[]): string[] {
     const passed = files.filter((path) => this.#find(path, "passed") !== undefined);
-    return [...new Set(passed.flatMap((path) => this.#find(path, "failed")?.failures ?? []))];
+    const failures = new Set(passed.flatMap((path) => this.#find(path, "failed")?.failures ?? []));
+    const advice = `Fix the cause. If the machine caused the failure, delete its line from ${this.#path}, and continue the run.`;
+    return Array.from(
+      failures,
+      (failure) => `${failure.trimEnd()}\nFLAKY: this failed earlier, and then passed. ${advice}`,
+    );
   }
 
   #find(path: string, result: RecordedRun["result"]): RecordedRun | undefined {

@@ -57,7 +57,9 @@ export async function runTestFiles(
 
   const all = [...earlier, ...results];
   const skips = all.flatMap((result) => result.skips);
-  const failures = results.flatMap((result) => result.failures);
+  const flaky = record?.unrepeatedFailures(files) ?? [];
+  printFailures(phase, flaky);
+  const failures = [...results.flatMap((result) => result.failures), ...flaky];
   return {
     passed: all.reduce((sum, result) => sum + result.passed, 0),
     failed: failures.length,
