@@ -13,6 +13,7 @@ import { determinism } from "./rules/determinism.ts";
 import { emptyCatches } from "./rules/empty-catches.ts";
 import { fileComments } from "./rules/file-comments.ts";
 import { fileNames } from "./rules/file-names.ts";
+import { focusedTests } from "./rules/focused-tests.ts";
 import { folderLevels } from "./rules/folder-levels.ts";
 import { forms } from "./rules/forms.ts";
 import { declaredImports, importArrows } from "./rules/import-arrows.ts";
@@ -43,6 +44,7 @@ const rules: readonly Rule[] = [
   testFiles,
   contracts,
   sharedHooks,
+  focusedTests,
   determinism,
   fileNames,
   fileComments,

@@ -9,6 +9,7 @@ import { determinism } from "./rules/determinism.ts";
 import { emptyCatches } from "./rules/empty-catches.ts";
 import { fileComments } from "./rules/file-comments.ts";
 import { fileNames } from "./rules/file-names.ts";
+import { focusedTests } from "./rules/focused-tests.ts";
 import { folderLevels } from "./rules/folder-levels.ts";
 import { forms } from "./rules/forms.ts";
 import { declaredImports, importArrows } from "./rules/import-arrows.ts";
@@ -379,6 +380,14 @@ describe("shared-hooks", () => {
   it("rejects a top-level hook in files that share a process", () => {
     const text = 'describe("a", () => {\n  beforeEach(a);\n});\nafterEach(b);';
     rejects(sharedHooks, { "tools/a.test.ts": text, "tools/a.process.test.ts": text }, "tools/a.test.ts:4");
+  });
+});
+
+describe("focused-tests", () => {
+  it("rejects both ways to run only one test", () => {
+    const text =
+      'import { it } from "node:test";\nit.only("a");\nit("b", { only: true });\nit("c", () => run({ only: a.only }));';
+    rejects(focusedTests, { "tools/a.test.ts": text }, "tools/a.test.ts:2", "tools/a.test.ts:3");
   });
 });
 
