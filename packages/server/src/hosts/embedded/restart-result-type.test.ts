@@ -18,7 +18,10 @@ import { TestEngine } from "./test-engine.ts";
 import { restart } from "./testing/bank.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
-const NOT_A_TIME = { code: "request-invalid", message: /reads the clock.*must be a number.*--from 0/ };
+const NOT_A_TIME = {
+  code: "request-invalid",
+  message: /reads the clock.*must be a number.*--from 0.*all later steps/,
+};
 
 /** Runs `read` in a handler. `seen` collects the results and errors that later restarts receive. */
 async function started(t: TestContext, read: (ctx: Context) => Promise<unknown>, codec?: ValueCodec) {
@@ -103,6 +106,7 @@ for (const [name, codec] of Object.entries(CODECS)) {
     const encoded = (value: unknown): unknown =>
       JSON.parse(new TextDecoder().decode(codec.encode(value, "time", stepPlace)));
     await assert.rejects(edit("another"), NOT_A_TIME);
+    await assert.rejects(edit("another"), name === "encrypted" ? /a number, encrypted with/ : /a number\. /);
     assert.equal(statusOf(engine, await edit(encoded("another"))), "paused");
     await edit(encoded(5));
     assert.deepEqual(seen, [5]);

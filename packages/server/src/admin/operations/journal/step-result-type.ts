@@ -39,11 +39,16 @@ export function checkStepResultType(
   const encodedType = step.value === undefined ? "object" : jsonTypeOf(step.value);
   const type = jsonTypeOf(value);
   if (type === fixed.type || type === encodedType) return;
-  const rerun = action === "restart" ? `restart with --from ${index - 1}` : "resume the invocation";
+  const rerun =
+    action === "restart"
+      ? `restart with --from ${index - 1}, which repeats this command and all later steps`
+      : "resume the invocation to run the command again";
+  const encryption =
+    step.value !== undefined && isEncrypted(step.value) ? ", encrypted with the handler's codec" : "";
   throw new HoldfastError(
     "request-invalid",
     {
-      reason: `command ${index} ${fixed.purpose}, so its result must be a ${fixed.type}. ${fixed.fix}, or ${rerun} to run the command again`,
+      reason: `command ${index} ${fixed.purpose}, so its result must be a ${fixed.type}${encryption}. ${fixed.fix}, or ${rerun}`,
     },
     { hint: "Nothing was changed." },
   );
