@@ -27,6 +27,7 @@ export const GATE_FILES: readonly string[] = [
   "apps/slipway/src/platform/kill.long.test.ts",
   "apps/slipway/src/platform/upgrade/canary-upgrade.long.test.ts",
   "apps/slipway/src/workflows/environment.long.test.ts",
+  "apps/slipway/src/cli/program.long.test.ts",
   "interop/src/typescript/conformance.long.test.ts",
   "packages/cli/src/backup.long.test.ts",
   "packages/server/src/admin/authorization.security.long.test.ts",

@@ -26,6 +26,7 @@ const SLOW_TESTS_SHOWN = 10;
 
 await runCommand(HELP, async () => {
   const options = readOptions(process.argv.slice(2));
+  process.env["HOLDFAST_TEST_DEPTH"] = options.gate ? "sample" : testDepth();
   if (options.help) console.log(HELP);
   else if (options.list) console.log(AREAS.map(({ name }) => name).join("\n"));
   else if (options["list-programs"]) console.log(requiredPrograms(selectFiles(options)).join("\n"));
@@ -44,7 +45,6 @@ function selectFiles({ phases, only, areas, gate }: Options): string[] {
 
 /** Resolves with the exit code. */
 async function runPhases(options: Options): Promise<number> {
-  process.env["HOLDFAST_TEST_DEPTH"] = options.gate ? "sample" : testDepth();
   if (testDepth() === "sample") process.env["npm_config_before"] = NPM_RELEASES_BEFORE;
   const record =
     options.record === undefined

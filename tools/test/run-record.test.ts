@@ -27,3 +27,18 @@ test("an incomplete last line of a record loses no other result", (t) => {
   new RunRecord(path, IDENTITY).append(passed("c"));
   assert.deepEqual(new RunRecord(path, IDENTITY).remaining(["ä", "b", "c"]), ["b"]);
 });
+
+test("a later pass replaces a skip, but not a failure", (t) => {
+  const record = new RunRecord(join(temporaryDirectory(t), "record"), IDENTITY);
+  record.append({ ...passed("a"), failures: ["needs Go"], tests: [{ kind: "skip" }] });
+  record.append({
+    ...passed("b"),
+    failures: ["lost"],
+    skips: ["permitted"],
+    tests: [{ kind: "skip" }, { kind: "fail" }],
+  });
+  assert.deepEqual(record.remaining(["a", "b"]), ["a", "b"]);
+  record.append(passed("a", "b"));
+  assert.deepEqual(record.unrepeatedFailures(["a"]), []);
+  assert.match(record.unrepeatedFailures(["b"]).join(), /^lost\nFLAKY/);
+});

@@ -13,7 +13,8 @@ export interface RunIdentity {
 }
 
 export interface RecordedRun extends RunIdentity, Omit<ProcessResult, "tests"> {
-  readonly result: "passed" | "failed";
+  /** "skipped" means that the only failures are skips that are not permitted. */
+  readonly result: "passed" | "failed" | "skipped";
 }
 
 export class RunRecord {
@@ -30,16 +31,20 @@ export class RunRecord {
     // A crash or a full disk can leave an incomplete last line, which the next line must not continue.
     const end = bytes.lastIndexOf("\n") + 1;
     if (end < bytes.length) truncateSync(path, end);
-    for (const line of bytes.toString("utf8", 0, end).split("\n").filter(Boolean)) {
+    for (const line of bytes
+      .toString("utf8", 0, end)
+      .split("\n")
+      .filter((text) => text.trim() !== "")) {
       const run = JSON.parse(line) as RecordedRun;
       if (run.tree === identity.tree && run.depth === identity.depth) this.#add(run);
     }
   }
 
-  append({ files, seconds, passed, skips, failures }: ProcessResult): void {
+  append({ files, seconds, passed, skips, failures, tests }: ProcessResult): void {
+    const failedSkips = tests.filter(({ kind }) => kind === "skip").length - skips.length;
     const run: RecordedRun = {
       ...this.#identity,
-      result: failures.length === 0 ? "passed" : "failed",
+      result: failures.length === 0 ? "passed" : failures.length === failedSkips ? "skipped" : "failed",
       seconds: Number(seconds.toFixed(1)),
       files,
       passed,
