@@ -28,6 +28,13 @@ test("an incomplete last line of a record loses no other result", (t) => {
   assert.deepEqual(new RunRecord(path, IDENTITY).remaining(["ä", "b", "c"]), ["b"]);
 });
 
+test("a complete last line of a record counts without its newline", (t) => {
+  const path = join(temporaryDirectory(t), "record");
+  appendFileSync(path, JSON.stringify({ ...IDENTITY, result: "failed", files: ["a"], failures: ["lost"] }));
+  new RunRecord(path, IDENTITY).append(passed("a"));
+  assert.equal(new RunRecord(path, IDENTITY).unrepeatedFailures(["a"]).length, 1);
+});
+
 test("a later pass replaces a skip, but not a failure", (t) => {
   const record = new RunRecord(join(temporaryDirectory(t), "record"), IDENTITY);
   record.append({ ...passed("a"), failures: ["needs Go"], tests: [{ kind: "skip" }] });

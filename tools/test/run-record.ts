@@ -1,7 +1,7 @@
 // The results of a resumable run, as one JSON line per test process. A result counts only for the Git tree and the depth that it
 // was recorded with. A line is appended when its process ends, so an interruption loses only the processes that were running.
 
-import { appendFileSync, existsSync, readFileSync, truncateSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync } from "node:fs";
 
 import type { Depth } from "@holdfast/testkit";
 
@@ -27,17 +27,11 @@ export class RunRecord {
     this.#path = path;
     this.#identity = identity;
     if (!existsSync(path)) return;
-    const bytes = readFileSync(path);
-    // A crash or a full disk can leave an incomplete last line, which the next line must not continue.
-    const end = bytes.lastIndexOf("\n") + 1;
-    if (end < bytes.length) truncateSync(path, end);
-    for (const line of bytes
-      .toString("utf8", 0, end)
-      .split("\n")
-      .filter((text) => text.trim() !== "")) {
-      const run = JSON.parse(line) as RecordedRun;
-      if (run.tree === identity.tree && run.depth === identity.depth) this.#add(run);
-    }
+    const text = readFileSync(path, "utf8");
+    // A crash, a full disk or an editor can leave an unterminated last line, which the next line must not continue.
+    if (!text.endsWith("\n")) appendFileSync(path, "\n");
+    for (const run of text.split("\n").map(parseRun))
+      if (run?.tree === identity.tree && run.depth === identity.depth) this.#add(run);
   }
 
   append({ files, seconds, passed, skips, failures, tests }: ProcessResult): void {
@@ -84,5 +78,13 @@ export class RunRecord {
 
   #add(run: RecordedRun): void {
     for (const path of run.files) this.#runs.set(path, [...(this.#runs.get(path) ?? []), run]);
+  }
+}
+
+function parseRun(line: string): RecordedRun | undefined {
+  try {
+    return JSON.parse(line) as RecordedRun;
+  } catch {
+    return undefined; // The line is empty or incomplete, so its files run again.
   }
 }

@@ -144,9 +144,10 @@ function summarize(
     else failures.push(`${where}: ${line.name}\nThe test was skipped: ${line.skipReason}\n${SKIP_ADVICE}`);
   }
 
+  const endedBadly = outcome.exitCode !== 0 || !outcome.isReportComplete;
   const silent =
-    failures.length === 0 &&
-    (outcome.exitCode !== 0 || !outcome.isReportComplete || passed + skips.length === 0);
+    (endedBadly && lines.every(({ kind }) => kind !== "fail")) ||
+    passed + skips.length + failures.length === 0;
   const killed = outcome.timedOut || outcome.exitCode === undefined;
   if (silent || killed) failures.push(describeBadEnd(files, lines, outcome));
   else if (failures.length > 0 && outcome.output !== "") failures.push(...attach(failures, outcome.output));
