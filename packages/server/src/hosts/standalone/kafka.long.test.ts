@@ -432,8 +432,13 @@ describe("Kafka subscriptions", { skip: lacksKafka() }, () => {
 
   it("connects with TLS, SASL and client certificates, and never shows a credential", async (t) => {
     const { subscribe, inputs, send, get, output } = await open(t);
-    const topic = await broker.createTopic();
-    await broker.produce(topic, numbered([1]));
+    // All cluster names lead to one broker, and a handler can subscribe to a topic only once.
+    const connect = async (name, properties) => {
+      const topic = await broker.createTopic();
+      await broker.produce(topic, numbered([1]));
+      await send("POST", "/kafka-clusters", { name, properties });
+      return subscribe(`${name}/${topic}`, "cart/add");
+    };
     const tokens = createServer((request, response) => {
       const now = Math.floor(Date.now() / 1_000);
       const parts = [{ alg: "none" }, { sub: "shop", iat: now, exp: now + 3_600 }];
@@ -473,18 +478,14 @@ describe("Kafka subscriptions", { skip: lacksKafka() }, () => {
         "ssl.key.pem": client.key,
       },
     };
-    for (const [name, properties] of Object.entries(working)) {
-      await send("POST", "/kafka-clusters", { name, properties });
-      await subscribe(`${name}/${topic}`, "cart/add");
-    }
+    for (const [name, properties] of Object.entries(working)) await connect(name, properties);
     await inputs(4);
     for (const [name, properties, reason] of [
       ["password", { ...plain, "sasl.password": `${PASSWORD}!` }, /authentication failed/i],
       ["secret", { ...oauth, "sasl.oauthbearer.client.secret": `${PASSWORD}!` }, /status 401/],
       ["untrusted", { ...plain, "ssl.ca.pem": makeCertificate({ names: ["other"] }).cert }, /certificate/],
     ] as const) {
-      await send("POST", "/kafka-clusters", { name, properties });
-      const detail = await subscribe(`${name}/${topic}`, "cart/add");
+      const detail = await connect(name, properties);
       assert.match((await until(async () => (await detail()).lastError)).message, reason);
     }
     const { properties } = await get("/kafka-clusters/password");
