@@ -8,7 +8,7 @@ import type { Experiment } from "../experiment.ts";
 import { missingRequirements } from "../requirements.ts";
 import { failureReasons, isInconclusive, runExperiment, type Result } from "../run-experiment.ts";
 
-const TIMEOUT_MS = 900_000;
+const ATTEMPT_MS = 900_000;
 /** On a busy machine, a short run may end before its fault affects any work. Such a run is inconclusive and is retried. */
 const ATTEMPTS_MAX = 3;
 
@@ -20,7 +20,7 @@ export function testShortRun(experiment: Experiment, rounds: Partial<Record<Dept
   const { name, tries, needs } = experiment;
   test(
     `${name}: no acknowledged work is lost or duplicated (${tries})`,
-    { skip: missingRequirements(needs), timeout: TIMEOUT_MS },
+    { skip: missingRequirements(needs), timeout: ATTEMPTS_MAX * ATTEMPT_MS },
     async (t) => {
       const run = (chosen: number): Promise<Result> =>
         runExperiment(experiment, {
