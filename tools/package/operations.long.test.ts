@@ -45,7 +45,7 @@ const START_HANDLERS =
 const SECTIONS: Readonly<Record<string, (heading: string) => boolean>> = {
   "installation.md": (heading) => heading !== "Run a container" && heading !== "Run on Kubernetes",
   "upgrades.md": () => true,
-  "../reference/upgrade-notes.md": () => true,
+  "../../CHANGELOG.md": () => true,
   "deploying-handlers.md": (heading) => heading === "Deploy a new version",
   "monitoring.md": (heading) => heading === "Check the server from the command line",
   "troubleshooting.md": (heading) =>
