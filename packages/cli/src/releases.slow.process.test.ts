@@ -163,7 +163,7 @@ test("after a forced registration of the earlier address, a rollback to it moves
   const to = await blue.deploy("v1");
   const from = await new Address(t, "tolls").deploy("bad2");
   const stuck = await calls("tolls", "backing-off");
-  // These are the requests that version 0.1.0 sends for `deployments activate` and for a confirmed `services roll-back
+  // These are the requests that release 0.3 sends for `deployments activate` and for a confirmed `services roll-back
   // --to`.
   await blue.deploy("v1");
   const { going } = await admin().services.rollBack("tolls", { because: "broken", to, from });

@@ -1,7 +1,7 @@
 /**
  * Tests upgrading and downgrading a server. Each `packages/storage/src/fixtures/data-format-N-served` directory was left by
  * a server that was killed with work in flight. That server was the first version to write format N, and its handlers ran in
- * a separate process. Release `70532345` wrote `8-released`.
+ * a separate process. Release 0.4 wrote `8-released`.
  */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";

@@ -13,7 +13,7 @@ import { FakeApiServer } from "./fake-api-server.ts";
 
 const CHARTS = join(import.meta.dirname, "../../../../deploy/helm");
 const NAMES = ["holdfast", "slipway"];
-/** The default values of both charts at commit 70532345, and the objects that they rendered. */
+/** The default values of both charts in release 0.4, and the objects that they rendered. */
 const RELEASED = JSON.parse(readFileSync(join(import.meta.dirname, "fixtures/charts-70532345.json"), "utf8"));
 const skip = toolMissing("helm");
 

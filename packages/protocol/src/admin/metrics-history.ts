@@ -56,7 +56,7 @@ export type MetricSeries = {
 
 /**
  * A point in time at which a service's new calls were routed to a release, by a registration or a rollback. `name` is absent
- * if version 0.1.0 recorded the entry and the release is no longer known.
+ * if release 0.3 recorded the entry and the release is no longer known.
  */
 export type ReleaseMarker = {
   readonly at: number;

@@ -85,7 +85,7 @@ export type RollBack = {
   readonly notBegun: number;
   /**
    * The number of delayed calls that were sent after a newer release replaced `to`. They will start on `to`. Servers of
-   * version 0.1.0 omit this field.
+   * release 0.3 omit this field.
    */
   readonly delayed?: number;
   /** The in-flight invocations that are not moved, grouped by reason. */

@@ -157,7 +157,7 @@ it("a journal from an older SDK keeps its values, but a check cannot verify them
   }));
   const seen = {};
   assert.equal(await replays(body, old, seen), true);
-  // These are the values that release 3af7f183 generates for this seed.
+  // These are the values that release 0.3 generates for this seed.
   assert.deepEqual(seen.values, ["05fed810-a9da-4ebf-b16f-ceb490b5ef7f", 0.6793265443687186]);
   const { kind, cause } = await verdictOf(body, old);
   assert.deepEqual([kind, cause], ["cannot-tell", "other-values"]);

@@ -1,5 +1,5 @@
 /**
- * Tests bulk jobs, audit entries and history in the format of release 0.1.0. That release wrote the fixture, which contains
+ * Tests bulk jobs, audit entries and history in the format of release 0.3. That release wrote the fixture, which contains
  * a finished purge, and a cancellation of three orders and their callees that was interrupted after the first order. Never
  * edit the fixture.
  */
@@ -51,7 +51,7 @@ async function open(replaced: Readonly<Record<string, string>> = {}) {
   };
 }
 
-test("a bulk job from release 0.1.0 resumes at its stored position", async () => {
+test("a bulk job from release 0.3 resumes at its stored position", async () => {
   const { engine, errors, startJobs, cancelled } = await open();
   const jobs = startJobs();
   await until(() => jobs.get(CANCEL).finished, "the job has finished");
@@ -75,7 +75,7 @@ test("a bulk job with an unreadable document is reported, does not run, and is n
     }
 });
 
-test("audit entries from release 0.1.0 are listed", async () => {
+test("audit entries from release 0.3 are listed", async () => {
   const { items } = await (await open()).audit.list({}, { limit: 10 });
   assert.deepEqual(
     items.map(({ name, action, outcome }) => [name, action, outcome]),
@@ -101,7 +101,7 @@ test("an unreadable audit entry is listed as a placeholder with any filter, and 
   assert.equal(readDocument(engine.tables, key), undefined);
 });
 
-test("history from release 0.1.0 is read and extended", async () => {
+test("history from release 0.3 is read and extended", async () => {
   const { history } = await open();
   history.add(now, ["calls", "orders", "place"], 1, 30);
   history.flush();

@@ -1,6 +1,6 @@
 /**
  * Versioned JSON documents. A document is written as `{ "version": N, ...fields }`, and is upgraded and validated when it is read.
- * A document without `version` is version 1: release 0.1.0 wrote those, some of them as bare arrays.
+ * A document without `version` is version 1: releases up to 0.3 wrote those, some of them as bare arrays.
  *
  * To change a format, append an upgrade, change the shape, and keep the fixtures of the earlier versions.
  *

@@ -9,7 +9,7 @@ import { unpackGolden } from "./testing/golden.ts";
 
 const PATIENCE = { msMax: 300_000, pauseMs: 20 };
 
-test("canaries that were in flight at commit 70532345 finish after the upgrade", async () => {
+test("canaries that were in flight in release 0.4 finish after the upgrade", async () => {
   await using data = new TestData();
   await unpackGolden(data.directory, "canary-golden");
   const [, shop, , replaced, blog] = data.deployments();

@@ -1,4 +1,4 @@
-/** Describes the state that Slipway stored in its engine at commit 8fc2ad8, and provides handlers that read it. */
+/** Describes the state that Slipway stored in its engine in release 0.1, and provides handlers that read it. */
 
 import { object, shared, type SharedContext } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";

@@ -1,7 +1,7 @@
 import type { DeploymentStepTable } from "../../database/tables.ts";
 import { readIfExists } from "../../secrets/private-files.ts";
 
-/** A line of `ledger.jsonl`, in which Slipway recorded a deployment's steps at commit 8fc2ad8. */
+/** A line of `ledger.jsonl`, in which Slipway recorded a deployment's steps in release 0.1. */
 export interface LegacyStepLine {
   /** Milliseconds since the Unix epoch. */
   readonly at: number;

@@ -1,5 +1,5 @@
 /**
- * Upgrades data that Slipway stored at commit 8fc2ad8. That version kept its whole model in the engine's objects. The
+ * Upgrades data that Slipway stored in release 0.1. That version kept its whole model in the engine's objects. The
  * current version keeps it in the database.
  *
  * Crash argument: the old data is never modified, and all rows are written in one transaction. An upgrade that is

@@ -401,7 +401,7 @@ describe("files that an application creates in its working directory", () => {
   });
 });
 
-it("files that an application wrote under commit 8fc2ad8 are carried over", async (t) => {
+it("files that an application wrote in release 0.1 are carried over", async (t) => {
   const { start, has, directory, folders } = open(t);
   write(join(directory, "regions/fra/v1/app"), { ...SOURCE, "notes.db": "customers" });
   await start("v1");

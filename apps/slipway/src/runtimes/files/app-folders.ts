@@ -299,7 +299,7 @@ export class AppDirManager {
   }
 
   /**
-   * Migrates the old layout. Until commit 8fc2ad8, instances ran in `regions/<region>/<deployment>/app`. Files created in
+   * Migrates the old layout. In release 0.1, instances ran in `regions/<region>/<deployment>/app`. Files created in
    * the first region are carried over. Files created in other regions stay where they are.
    */
   async #adoptOldFolder(version: DeploymentDir): Promise<void> {

@@ -215,7 +215,7 @@ test("a PagerDuty test alert is resolved even if the first resolve fails or the 
   assert.deepEqual([pager.openAlerts.size, pager.notified, harness.threads()], [0, ["info", "info"], []]);
 });
 
-test("the queue of release 0.1.0 is delivered once, even after a start without receivers", async (t) => {
+test("the queue of release 0.3 is delivered once, even after a start without receivers", async (t) => {
   const text = fixture("queue-version-1.json");
   const mock = await MockReceiver.start(t);
   const harness = new AlertsHarness(t);
@@ -233,7 +233,7 @@ test("the queue of release 0.1.0 is delivered once, even after a start without r
   );
 });
 
-test("an incident that release 0.1.0 announced is resolved, but not announced again", async (t) => {
+test("an incident that release 0.3 announced is resolved, but not announced again", async (t) => {
   const mock = await MockReceiver.start(t);
   const harness = await new AlertsHarness(t).start(`webhook=${mock.url}`);
   harness.open.set("old", alertOf("old"));

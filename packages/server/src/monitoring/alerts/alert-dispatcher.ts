@@ -136,7 +136,7 @@ export class Alerts {
   }
 
   /**
-   * Migrates the alert queue stored by release 0.1.0 to the `incidents.webhook` receiver, or to all receivers if that
+   * Migrates the alert queue stored by release 0.3 to the `incidents.webhook` receiver, or to all receivers if that
    * setting was removed.
    */
   #takeOverLegacyQueue(): void {
@@ -153,7 +153,7 @@ export class Alerts {
   }
 
   /**
-   * Release 0.1.0 already announced the incidents that began before the first update. Tracks them so that they are resolved,
+   * Release 0.3 already announced the incidents that began before the first update. Tracks them so that they are resolved,
    * but not announced again.
    */
   #trackLegacyIncidents(events: readonly Alert[], open: readonly Alert[]): void {

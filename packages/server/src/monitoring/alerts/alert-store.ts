@@ -33,11 +33,11 @@ export type AlertThread = {
 };
 
 /**
- * The state that is migrated from release 0.1.0. That release had one receiver, stored only its queue, and did not record
+ * The state that is migrated from release 0.3. That release had one receiver, stored only its queue, and did not record
  * which alerts it had delivered.
  */
 export type LegacyAlertState = {
-  /** Alerts queued by release 0.1.0 that no receiver has taken over yet. */
+  /** Alerts queued by release 0.3 that no receiver has taken over yet. */
   readonly queue: Alert[];
   /** False until the incidents that were open at the upgrade have threads. */
   readonly isMigrated: boolean;
@@ -117,7 +117,7 @@ export class AlertStore {
 
   readLegacy(): LegacyAlertState {
     const text = readDocument(this.#engine.tables, LEGACY_ALERTS_KEY);
-    // Release 0.1.0 deleted the document when its queue was empty.
+    // Release 0.3 deleted the document when its queue was empty.
     const state = legacyAlertsDocument.tryRead(LEGACY_ALERTS_KEY, text ?? "[]");
     if (!(state instanceof HoldfastError)) return state;
     this.unreadable.set(LEGACY_ALERTS_KEY, state);

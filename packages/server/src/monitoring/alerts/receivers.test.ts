@@ -121,7 +121,7 @@ test("an invalid receiver prevents startup, and the error contains no secret", (
   }
 });
 
-test("every value of incidents.webhook that release 0.1.0 accepted still starts the server, and keeps its URL", () => {
+test("every value of incidents.webhook that release 0.3 accepted still starts the server, and keeps its URL", () => {
   const cases: Array<[text: string, url: string, warning?: RegExp]> = [
     ["https://a.test/100%,x?to=a,b", "https://a.test/100%,x?to=a,b"],
     [" https://a.test/long\n\t/path ", "https://a.test/long/path"],

@@ -82,7 +82,7 @@ export function readHttpUrl(where: string, text: string): URL {
 }
 
 /**
- * Parses `incidents.webhook`. Release 0.1.0 accepted any HTTP URL in this setting, so a problem in a value without options
+ * Parses `incidents.webhook`. Release 0.3 accepted any HTTP URL in this setting, so a problem in a value without options
  * is only a warning.
  */
 function readWebhook(text: string, warn: (text: string) => void): AlertReceiver {

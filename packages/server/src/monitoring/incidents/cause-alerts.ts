@@ -31,7 +31,7 @@ export function takeNewAlertCauses(
   now: number,
 ): IncidentCause[] {
   const { announcedCauses: announced, pendingCause: pending, causeAlerts: sent, seenAt } = entry;
-  // Release 0.1.0 did not store causes.
+  // Release 0.3 did not store causes.
   if (announced === undefined) {
     markCausesAlerted(entry, causes);
     return [];

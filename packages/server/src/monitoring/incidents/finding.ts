@@ -62,7 +62,7 @@ export type Finding = Omit<
   readonly firstFailureAt?: number;
   /** The grace period, in ms. The incident has the severity "note" until it has been observed for this long. */
   readonly graceMs?: number;
-  /** If set, no alert is sent. Only incidents stored by release 0.1.0 have this flag. */
+  /** If set, no alert is sent. Only incidents stored by release 0.3 have this flag. */
   readonly isUnsent?: true;
   /**
    * The IDs of the affected invocations that were read, or of the affected schedules. They are used to recognize a problem

@@ -97,7 +97,7 @@ test("an acknowledged incident needs attention again when its severity rises or 
   assert.throws(() => ledger.prepareAcknowledgement("inc_x", {}, 0), { code: "incident-not-found" });
 });
 
-test("incidents that release 0.1.0 stored are read, and an unreadable one is reported and left unchanged", async (t) => {
+test("incidents that release 0.3 stored are read, and an unreadable one is reported and left unchanged", async (t) => {
   const stored = JSON.parse(readFileSync(new URL("fixtures/ledger-1.json", import.meta.url), "utf8"));
   const newer = '{"version":2}';
   const harness = await WatchHarness.start(t, SERVICES);

@@ -1,5 +1,5 @@
 /**
- * Creates `canary-golden.tar.gz`, the data directory of a Slipway at commit 70532345 that was killed during two canary rollouts.
+ * Creates `canary-golden.tar.gz`, the data directory of a Slipway of release 0.4 that was killed during two canary rollouts.
  * In "shop", #2 is a canary. In "blog", the canary #2 has yielded to the canary #3. Both running rollouts are paused.
  *
  *     git worktree add ../old 70532345 && (cd ../old && npm ci)

@@ -1,5 +1,5 @@
 /**
- * Creates `golden.tar.gz`, the data directory of a Slipway at commit 8fc2ad8 that was killed with work in flight.
+ * Creates `golden.tar.gz`, the data directory of a Slipway of release 0.1 that was killed with work in flight.
  *
  *     git worktree add ../old 8fc2ad8 && (cd ../old && npm ci)
  *     node apps/slipway/src/platform/upgrade/testing/make-golden.ts ../old

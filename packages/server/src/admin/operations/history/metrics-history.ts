@@ -317,7 +317,7 @@ function totalsOf({ accepted, ended, attempts, steps, durations }: HandlerMeter)
 // The times at which services changed their release, for the charts.
 
 /**
- * The key of a document in which Holdfast 0.1.0 stored sampled release times. It is no longer written, but is still read
+ * The key of a document in which release 0.3 stored sampled release times. It is no longer written, but is still read
  * because its times are more accurate than reconstructed ones.
  */
 const SAMPLED_KEY = "history/releases";

@@ -154,8 +154,8 @@ export class RollbackMoveSelector {
     const rejection = checkCanRunOnDeployment(this.#engine.tables, this.#to, row);
     if (rejection?.ok === false) return { kind: "stops", cause: "handler-gone", reason: rejection.message };
     if (verdict.replays === true && row.status !== "suspended") this.#active.add(row.id);
-    // SDK 0.1.0 cannot give a full verdict, so move an active invocation if its journal replays. Otherwise every failing
-    // invocation would stay on the broken code.
+    // The SDK of release 0.3 cannot give a full verdict, so move an active invocation if its journal replays. Otherwise
+    // every failing invocation would stay on the broken code.
     const isActive = verdict.replays === true && this.#active.has(row.id);
     return this.#isUnchecked || isActive ? undefined : finding;
   }

@@ -9,10 +9,10 @@ import { AdminHarness } from "../../testing/admin-harness.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import { rollbackDocument, RollbackExecutor } from "./rollback-executor.ts";
 
-/** An order written by release 0.1.0. It must never change. */
+/** An order written by release 0.3. It must never change. */
 const VERSION_1 = readFileSync(new URL("fixtures/order-1.txt", import.meta.url), "utf8");
 
-test("an order from release 0.1.0 is read in full, and survives a round trip in the current version", () => {
+test("an order from release 0.3 is read in full, and survives a round trip in the current version", () => {
   const order = rollbackDocument.read("roll-back/1", VERSION_1);
   assert.deepEqual(order, { ...JSON.parse(VERSION_1), services: ["billing", "mail"], newestReleases: {} });
   assert.equal(JSON.parse(rollbackDocument.write(order)).version, 2);
