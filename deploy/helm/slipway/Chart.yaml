@@ -2,6 +2,6 @@ apiVersion: v2
 name: slipway
 description: Slipway, its edge replicas and their permissions
 type: application
-version: 0.3.0
-appVersion: "0.1.0"
+version: 0.6.0
+appVersion: "0.6.0"
 kubeVersion: ">=1.30.0-0"

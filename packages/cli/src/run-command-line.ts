@@ -1,4 +1,6 @@
 /** Runs the command line: finds the command, parses its options, runs it, and reports errors. */
+import { HOLDFAST_VERSION } from "@holdfast/protocol";
+
 import type { CliCommandInfo } from "./command-table.ts";
 import type { CliCommand, CliCommandContext, ConnectionOptionValues } from "./command.ts";
 import { ExitCode } from "./exit-code.ts";
@@ -96,10 +98,9 @@ async function showHelp(argv: readonly string[], out: CliOutput): Promise<void> 
   const { path } = findCliCommand(argv);
   const entry = path.at(-1);
   if (entry === undefined) {
-    const { programVersion } = await import("./program-version.ts");
     const { cliCommandTable } = await import("./command-table.ts");
-    out.result({ version: programVersion, commands: summaries(cliCommandTable) }, () => {
-      for (const line of formatCliOverviewHelp(programVersion, out.paint)) out.print(line);
+    out.result({ version: HOLDFAST_VERSION, commands: summaries(cliCommandTable) }, () => {
+      for (const line of formatCliOverviewHelp(HOLDFAST_VERSION, out.paint)) out.print(line);
     });
     return;
   }

@@ -591,3 +591,4 @@ export {
 } from "./renamed-handlers.ts";
 
 export { concatBytes, isSameBytes, toHex } from "./bytes.ts";
+export { BUILD_ID, HOLDFAST_VERSION } from "./release.ts";

@@ -170,7 +170,7 @@ export type EndpointManifest = {
   readonly wires: ReadonlyArray<"in-process" | "native" | "request-response" | "restate">;
   /** Set by the engine if a "request-response" endpoint supports HTTP/2. */
   readonly http?: "2";
-  /** E.g. "holdfast-sdk-typescript/0.1.0". */
+  /** E.g. "holdfast-sdk-typescript/0.6.0". */
   readonly sdk: string;
   /** E.g. "node/24.21.0". */
   readonly runtime: string;

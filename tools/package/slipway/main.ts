@@ -48,7 +48,7 @@ try {
   addHoldfast(join(stage, "node_modules"));
   await addSlipway(stage);
   const packed = pack(stage);
-  const tarball = join(destination, `slipway-${manifestOf(SLIPWAY).version}.tgz`);
+  const tarball = join(destination, `slipway-${manifestOf(ROOT).version}.tgz`);
   cpSync(packed, tarball);
   console.log(`${tarball}: ${(statSync(tarball).size / BYTES_PER_MB).toFixed(1)} MB`);
 } finally {
@@ -95,7 +95,8 @@ async function addSlipway(stage: string): Promise<void> {
 }
 
 function packageManifest(): object {
-  const { version, description, license, dependencies } = manifestOf(SLIPWAY);
+  const { version } = manifestOf(ROOT);
+  const { description, license, dependencies } = manifestOf(SLIPWAY);
   const published = Object.entries(dependencies).filter(([name]) => !name.startsWith("@holdfast/"));
   return {
     name: "slipway",
@@ -105,7 +106,7 @@ function packageManifest(): object {
     private: true,
     type: "module",
     bin: { slipway: BIN },
-    dependencies: { ...Object.fromEntries(published), holdfast: manifestOf(ROOT).version },
+    dependencies: { ...Object.fromEntries(published), holdfast: version },
     bundleDependencies: ["holdfast"],
     // The pinned Node, for machines whose Node is too old. npm installs only the package for the current platform.
     optionalDependencies: manifestOf(join(ROOT, "tools")).optionalDependencies,

@@ -116,7 +116,6 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["cli-error.ts", "CLI errors with hints"],
     ["exit-code.ts", "Exit codes"],
     ["process-environment.ts", "The process interface that commands use"],
-    ["program-version.ts", "The program version"],
   ],
   "apps/slipway": [
     ["cli", "The commands; `foreground-server.ts` runs Slipway in a terminal"],

@@ -11,7 +11,8 @@ const IS_CLONE = import.meta.filename.endsWith(".ts");
 const PACKAGE = join(import.meta.dirname, "../..");
 
 export function slipwayVersion(): string {
-  return (JSON.parse(readFileSync(join(PACKAGE, "package.json"), "utf8")) as { version: string }).version;
+  const manifest = join(PACKAGE, IS_CLONE ? "../../package.json" : "package.json");
+  return (JSON.parse(readFileSync(manifest, "utf8")) as { version: string }).version;
 }
 
 export const SAMPLE_APP_DIR: string = join(PACKAGE, "sample-app");

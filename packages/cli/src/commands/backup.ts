@@ -3,7 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { PassThrough } from "node:stream";
 
-import { formatBytes, escapeLine } from "@holdfast/protocol";
+import { HOLDFAST_VERSION, formatBytes, escapeLine } from "@holdfast/protocol";
 import { DirectoryLockedError } from "@holdfast/server";
 import {
   openBackupBucket,
@@ -28,7 +28,6 @@ import {
 import { ExitCode } from "../exit-code.ts";
 import type { CliOutput } from "../output/output.ts";
 import type { CliEnv } from "../process-environment.ts";
-import { programVersion } from "../program-version.ts";
 import { toBackupError } from "../server/backup-failure.ts";
 import { connectClient } from "../shared/connect-client.ts";
 
@@ -145,7 +144,7 @@ async function openSource(
       hint: "Pass the directory that the server uses as --data. It contains a directory named log. If the server uses a shared log, omit --data to back up the running cluster.",
     });
   try {
-    return await backUpOffline(directory, programVersion);
+    return await backUpOffline(directory, HOLDFAST_VERSION);
   } catch (error) {
     if (error instanceof DirectoryDamagedError)
       throw new CliError("data-damaged", error.message, {

@@ -1,5 +1,6 @@
+import { HOLDFAST_VERSION } from "@holdfast/protocol";
+
 import { connectFlags, defineCommand, type CliCommand } from "../command.ts";
-import { programVersion } from "../program-version.ts";
 
 export const version: CliCommand = defineCommand({
   isLocal: true,
@@ -13,7 +14,7 @@ export const version: CliCommand = defineCommand({
   ],
   async run({ options, out, environment }) {
     const own = {
-      version: programVersion,
+      version: HOLDFAST_VERSION,
       runtime: `node/${process.versions.node}`,
       platform: `${process.platform}-${process.arch}`,
     };

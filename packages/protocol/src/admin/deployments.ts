@@ -14,7 +14,7 @@ export type DeploymentInfo = {
   readonly wire: TransportKind;
   /** The name of the release that the deployment serves, if it has one. */
   readonly release?: string;
-  /** E.g. "holdfast-sdk-typescript/0.1.0". */
+  /** E.g. "holdfast-sdk-typescript/0.6.0". */
   readonly sdk: string;
   /** E.g. "node/24.21.0". */
   readonly runtime: string;

@@ -1,11 +1,13 @@
-import { type EndpointManifest, type Interceptor, NEGOTIATED_MANIFEST_FIELDS } from "@holdfast/protocol";
+import {
+  HOLDFAST_VERSION,
+  type EndpointManifest,
+  type Interceptor,
+  NEGOTIATED_MANIFEST_FIELDS,
+} from "@holdfast/protocol";
 
 import { checkFailureHandlers } from "../definition/failure-options.ts";
 import { manifestsWithFormerNames } from "../definition/former-names.ts";
 import { serviceManifest, type ServiceSpec } from "../definition/runtime-definition.ts";
-
-/** The SDK name and version reported in manifests. A test checks that the version matches package.json. */
-export const SDK_NAME = "holdfast-sdk-typescript/0.1.0";
 
 /** Returns the manifest of an endpoint that serves these definitions. */
 export function endpointManifest(
@@ -15,7 +17,7 @@ export function endpointManifest(
 ): EndpointManifest {
   return {
     wires,
-    sdk: SDK_NAME,
+    sdk: `holdfast-sdk-typescript/${HOLDFAST_VERSION}`,
     runtime: runtimeName(),
     signalsToNewest: true,
     tellsAwaited: true,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { SDK_NAME } from "../endpoint/manifest.ts";
+import { endpointManifest } from "../endpoint/manifest.ts";
 import * as portable from "../index.ts";
 import * as node from "./index.ts";
 
@@ -24,8 +24,8 @@ test("the Node entry point exports everything in the portable one, plus the Node
 });
 
 test("the SDK name in the manifest contains the package version", () => {
-  const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as {
+  const manifest = JSON.parse(readFileSync(new URL("../../../../package.json", import.meta.url), "utf8")) as {
     version: string;
   };
-  assert.equal(SDK_NAME, `holdfast-sdk-typescript/${manifest.version}`);
+  assert.equal(endpointManifest([], ["native"]).sdk, `holdfast-sdk-typescript/${manifest.version}`);
 });

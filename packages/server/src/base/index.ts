@@ -32,7 +32,6 @@ export {
   STATE_VERSION_MAX,
   type ParsedStateChange,
 } from "./bodies/state-edit-parser.ts";
-export { BUILD_ID } from "./build-id.ts";
 export type { ByteSocket } from "./byte-socket.ts";
 export { type Clock, systemClock, EPOCH_MS_MAX, toIso } from "./clock.ts";
 export { configError } from "./config-error.ts";

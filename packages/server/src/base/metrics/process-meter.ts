@@ -2,7 +2,8 @@
 
 import { getHeapStatistics } from "node:v8";
 
-import packageJson from "../../../package.json" with { type: "json" };
+import { HOLDFAST_VERSION } from "@holdfast/protocol";
+
 import { DELAY_BUCKETS_MS, Histogram } from "./histogram.ts";
 import { toSample, type MetricSample } from "./metric-families.ts";
 
@@ -28,7 +29,7 @@ export class EventLoopLagMeter {
     const { user, system } = process.cpuUsage();
     const { used_heap_size: heapUsed, heap_size_limit: heapLimit } = getHeapStatistics();
     return [
-      toSample("holdfast_info", 1, packageJson.version, process.versions.node),
+      toSample("holdfast_info", 1, HOLDFAST_VERSION, process.versions.node),
       toSample("holdfast_start_time_seconds", performance.timeOrigin / 1_000),
       toSample("holdfast_cpu_seconds_total", (user + system) / 1_000_000),
       toSample("holdfast_memory_bytes", process.memoryUsage.rss()),

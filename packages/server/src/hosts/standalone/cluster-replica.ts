@@ -4,10 +4,15 @@
  */
 
 import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
-import { describeError, HoldfastError, type ClusterInfo } from "@holdfast/protocol";
+import {
+  BUILD_ID,
+  HOLDFAST_VERSION,
+  describeError,
+  HoldfastError,
+  type ClusterInfo,
+} from "@holdfast/protocol";
 import { type SharedLogStore, SharedLog } from "@holdfast/storage/shared";
 
-import packageJson from "../../../package.json" with { type: "json" };
 import {
   createEngineBackup,
   type ClusterAdmin,
@@ -15,7 +20,6 @@ import {
   throttleChunks,
 } from "../../admin/index.ts";
 import {
-  BUILD_ID,
   diskSpace,
   type MetricSample,
   toSample,
@@ -209,7 +213,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
     opened.defer(() => this.member.close(() => this.#closing.abort()));
     const stopReporting = startFollowerReports({
       node,
-      version: packageJson.version,
+      version: HOLDFAST_VERSION,
       watch: this.watch,
       client,
       own: () => this.#report(),
@@ -403,7 +407,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
   info(): ClusterInfo {
     const { epoch, position, since } = this.member.state;
     const { name, host, port } = this.#parts.node;
-    const { version } = packageJson;
+    const version = HOLDFAST_VERSION;
     const address = `${host}:${port}`;
     const own = {
       name,

@@ -1,6 +1,7 @@
 /** Writes the log lines for server lifecycle events, operator actions and failed attempts. */
 
 import {
+  HOLDFAST_VERSION,
   auditActionText,
   errorCatalogue,
   formatDuration,
@@ -8,7 +9,6 @@ import {
   maskMessageValues,
 } from "@holdfast/protocol";
 
-import packageJson from "../../../package.json" with { type: "json" };
 import { type OperatorLogEntry, serverProblemKey } from "../../admin/index.ts";
 import {
   UNSUPPRESSED_LOG_GROUP,
@@ -31,7 +31,7 @@ export function logServerStarted(
   },
 ): void {
   const { wasCrash, records, continued, ingressUrl, adminUrl } = details;
-  const { version } = packageJson;
+  const version = HOLDFAST_VERSION;
   const ms = Math.round(details.ms);
   const found =
     records + continued === 0

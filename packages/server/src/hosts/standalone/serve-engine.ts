@@ -2,10 +2,15 @@
 
 import { addAbortListener } from "node:events";
 
-import { HOUR, redactUrlsInText, type ConfigEntryInfo, type VersionInfo } from "@holdfast/protocol";
+import {
+  HOLDFAST_VERSION,
+  HOUR,
+  redactUrlsInText,
+  type ConfigEntryInfo,
+  type VersionInfo,
+} from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
-import packageJson from "../../../package.json" with { type: "json" };
 import {
   type AdminSettings,
   createAdminApi,
@@ -355,7 +360,7 @@ export function versionInfo(
   restateVersionMax: number = RESTATE_PROTOCOL_DEFAULT,
 ): VersionInfo {
   return {
-    version: packageJson.version,
+    version: HOLDFAST_VERSION,
     runtime: `node/${process.versions.node}`,
     nativeWire: [1],
     restateProtocol: restateProtocolVersions(restateVersionMax),

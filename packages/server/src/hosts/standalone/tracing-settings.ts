@@ -2,7 +2,8 @@
 
 import { validateHeaderName, validateHeaderValue } from "node:http";
 
-import packageJson from "../../../package.json" with { type: "json" };
+import { HOLDFAST_VERSION } from "@holdfast/protocol";
+
 import type { Clock } from "../../base/index.ts";
 import { OtlpGrpcSender, OtlpHttpSender, SpanExporter, type SpanSender } from "../../runtime/index.ts";
 import { invalidSetting, type Config } from "./config.ts";
@@ -19,7 +20,7 @@ export function createSpanExporter(
   const endpoint = values["tracing.endpoint"];
   if (endpoint === "") return undefined;
   const sender = createSender(endpoint, headersOf(values["tracing.headers"]));
-  const service = { name: values["tracing.serviceName"], version: packageJson.version };
+  const service = { name: values["tracing.serviceName"], version: HOLDFAST_VERSION };
   return new SpanExporter({ clock, service, sender, onWarning });
 }
 

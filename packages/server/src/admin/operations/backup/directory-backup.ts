@@ -3,6 +3,7 @@
  * functions.
  */
 
+import { HOLDFAST_VERSION } from "@holdfast/protocol";
 import {
   backUpOffline,
   restoreBackup as restore,
@@ -10,7 +11,6 @@ import {
   type PackedBackup,
 } from "@holdfast/storage/backup";
 
-import packageJson from "../../../../package.json" with { type: "json" };
 import { singleUseBackup } from "./engine-backup.ts";
 
 /**
@@ -18,7 +18,7 @@ import { singleUseBackup } from "./engine-backup.ts";
  * Throws `DirectoryLockedError` if an engine has it open, and `DirectoryDamagedError` if its log or checkpoint is damaged.
  */
 export async function backUpDirectory(dir: string): Promise<PackedBackup> {
-  return singleUseBackup(await backUpOffline(dir, packageJson.version));
+  return singleUseBackup(await backUpOffline(dir, HOLDFAST_VERSION));
 }
 
 /**

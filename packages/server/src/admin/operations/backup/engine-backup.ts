@@ -5,11 +5,9 @@
 
 import { existsSync, readFileSync } from "node:fs";
 
-import { errorMessage, HoldfastError } from "@holdfast/protocol";
+import { HOLDFAST_VERSION, errorMessage, HoldfastError } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 import { type BackupFile, packBackup, type PackedBackup } from "@holdfast/storage/backup";
-
-import packageJson from "../../../../package.json" with { type: "json" };
 
 export type BackupOptions = {
   /** The path of the engine's key, if the key is part of the data directory. */
@@ -39,7 +37,7 @@ export async function createEngineBackup(
     ...key,
     { name: "checkpoint.db", bytes, contents: throttleChunks(copy.contents, rateMax), sha256: copy.sha256 },
   ];
-  const manifest = { version: packageJson.version, time, position, installation };
+  const manifest = { version: HOLDFAST_VERSION, time, position, installation };
   return { ...packBackup(manifest, files, copy.close), position };
 }
 

@@ -8,10 +8,9 @@
 
 import { randomUUID } from "node:crypto";
 
-import { errorMessage, HoldfastError, MINUTE } from "@holdfast/protocol";
+import { HOLDFAST_VERSION, errorMessage, HoldfastError, MINUTE } from "@holdfast/protocol";
 import { packBackup, backupEntryName, type BackupFile, type PackedBackup } from "@holdfast/storage/backup";
 
-import packageJson from "../../../../package.json" with { type: "json" };
 import type { Clock } from "../../../base/index.ts";
 import type { RpcChannel, Rpc } from "../../../runtime/index.ts";
 import {
@@ -107,7 +106,7 @@ export class PartitionBackups {
       const position = Math.max(...copies.map(({ appliedPosition }) => appliedPosition));
       renewLater();
       return packBackup(
-        { version: packageJson.version, time, position, layout, installation },
+        { version: HOLDFAST_VERSION, time, position, layout, installation },
         [...identityKeyBackupFiles(keyPath), ...stores],
         end,
       );
