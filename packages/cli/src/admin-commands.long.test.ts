@@ -115,7 +115,10 @@ test("send prints the id, and attach waits for the outcome", async () => {
 test("deployments: list, describe by a prefix, register again, remove", async () => {
   const [deployment] = await json("deployments", "list");
   assert.equal(deployment.url, handlers.url);
-  assert.match(await text("deployments", "list"), /^ID +STATUS +ACTIVE +CREATED +URL +SERVICES\ndp_1/);
+  assert.match(
+    await text("deployments", "list"),
+    /^ID +STATUS +ACTIVE +CREATED +URL +SERVICES +SDK\ndp_1.* typescript\/\d/,
+  );
   assert.equal((await json("deployments", "describe", deployment.id.slice(0, 12))).id, deployment.id);
   assert.match(await text("deployments", "describe", deployment.id), /\nSDK +holdfast-sdk-typescript/);
   assert.match(
@@ -496,6 +499,11 @@ test("health, limits, config and version describe the server", async () => {
   assert.match(settings, /\nretention\.journal +1d +default /);
   const version = await json("version", "--server");
   assert.equal(version.server.version, version.version);
+  assert.deepEqual(version.deployedSdks, [`holdfast-sdk-typescript/${version.version}`]);
+  assert.match(
+    await text("version", "--server"),
+    /^server .* build \w+, storage format \d+\)\nhandlers holdfast-sdk/m,
+  );
 });
 
 test("a reader that closes the pipe is not an error", async () => {

@@ -65,6 +65,7 @@ export const list: CliCommand = defineCommand({
         ({ services }) => services.map((each) => `${each.name} r${each.revision}`).join(", "),
         "shrinks",
       ],
+      ["SDK", ({ sdk }) => sdk.replace(/^holdfast-sdk-/, "")],
     ];
     out.result(deployments, () => {
       out.list(deployments, columns, none);

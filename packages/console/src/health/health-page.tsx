@@ -88,12 +88,16 @@ function summarize({ status, problems, incidents }: HealthInfo): string {
 
 function versionDetails({
   version,
+  build,
+  storageFormat,
   runtime,
   restateProtocol,
   ingressUrl,
 }: VersionInfo): readonly DetailRow[] {
   return [
     ["Holdfast", version],
+    ["Build", build],
+    ["Storage format", storageFormat?.toString()],
     ["Runtime", runtime],
     ["Restate protocol versions", restateProtocol.join(", ")],
     ["Ingress URL", ingressUrl === "" ? "none (embedded engine)" : ingressUrl],

@@ -7,6 +7,10 @@ import type { LimitRuleInfo } from "./limit-rules.ts";
 export type VersionInfo = {
   readonly version: string;
   readonly commit?: string;
+  /** A hash of the server's sources, or "source" if it runs directly from them. Absent before 0.6.0. */
+  readonly build?: string;
+  /** The storage format that the server writes. Absent before 0.6.0. */
+  readonly storageFormat?: number;
   readonly runtime: string;
   /** The supported versions of the native protocol, the Restate protocol and the admin API. */
   readonly nativeWire: readonly number[];

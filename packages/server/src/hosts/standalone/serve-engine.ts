@@ -2,7 +2,9 @@
 
 import { addAbortListener } from "node:events";
 
+import { STORE_VERSION } from "@holdfast/engine/versions";
 import {
+  BUILD_ID,
   HOLDFAST_VERSION,
   HOUR,
   redactUrlsInText,
@@ -361,6 +363,8 @@ export function versionInfo(
 ): VersionInfo {
   return {
     version: HOLDFAST_VERSION,
+    build: BUILD_ID,
+    storageFormat: STORE_VERSION,
     runtime: `node/${process.versions.node}`,
     nativeWire: [1],
     restateProtocol: restateProtocolVersions(restateVersionMax),
