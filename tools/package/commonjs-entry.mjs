@@ -1,4 +1,4 @@
-// Generates the CommonJS entry points. Node and bundlers do not use them: package.json gives those the ES modules.
+// Generates the CommonJS entry points and their types. Node and bundlers do not use them: package.json gives those the ES modules.
 
 export const LOADER_FILE = "require-module.cjs";
 
@@ -14,5 +14,17 @@ export function commonJsEntry(entry) {
   if (error.code !== "ERR_REQUIRE_ESM" && error.name !== "SyntaxError") throw error;
   module.exports = require("./${LOADER_FILE}")("./${entry}.js");
 }
+`;
+}
+
+/**
+ * Returns the declarations of a CommonJS entry point. They refer to those of the ES module, because a second copy would make
+ * the classes of `import` and `require` incompatible.
+ *
+ * @param {string} name The name of a declaration file in the same directory, without its extension.
+ */
+export function commonJsDeclarations(name) {
+  return `// @ts-ignore: "module": "node16" assumes that Node cannot require an ES module, but every supported version can.
+export * from "./${name}.js";
 `;
 }

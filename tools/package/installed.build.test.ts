@@ -106,6 +106,14 @@ test("an order is shipped", async () => {
 `;
 
 const FILES = {
+  "commonjs.cts": `import { TerminalError } from "holdfast";
+import type { TerminalError as Imported } from "holdfast" with { "resolution-mode": "import" };
+import "holdfast/register";
+
+export const error: Imported = new TerminalError("rejected");
+// @ts-expect-error: the import does not have the type any.
+new TerminalError("rejected").missing;
+`,
   "package.json": JSON.stringify({ type: "module", private: true }),
   "services.ts": SERVICES,
   "program.ts": PROGRAM,
@@ -282,7 +290,10 @@ await Holdfast.open({ dir: "kafka-data", services: [], kafka }).catch((error) =>
             allowImportingTsExtensions: true,
           };
           const project = join(folder, "tsconfig.json");
-          writeFileSync(project, JSON.stringify({ compilerOptions, files: ["everything.ts"] }));
+          writeFileSync(
+            project,
+            JSON.stringify({ compilerOptions, files: ["everything.ts", "commonjs.cts"] }),
+          );
           await run(process.execPath, binary(`${compiler}/bin/tsc`), "--pretty", "false", "-p", project);
         });
       }

@@ -7,16 +7,16 @@
 //   node tools/package/library.mjs dashboard  only Slipway's dashboard
 
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { dirname, join, relative, sep } from "node:path";
+import { basename, dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 
 import { fingerprint, INPUTS_FILE } from "../../packages/cli/bin/current-build.mjs";
 import { defineBuildId } from "./build-id.mjs";
-import { commonJsEntry, LOADER_FILE } from "./commonjs-entry.mjs";
+import { commonJsDeclarations, commonJsEntry, LOADER_FILE } from "./commonjs-entry.mjs";
 import { COMPILER_FILE, minifiedCompiler } from "./compiler.mjs";
 import { bundlePage, CONSOLE, DASHBOARD, embedConsole } from "./console.mjs";
-import { declarationsOf } from "./declarations.mjs";
+import { declarationPath, declarationsOf } from "./declarations.mjs";
 import { embedGoSources } from "./embed-go-sources.mjs";
 import { embedThreads } from "./embed-threads.mjs";
 import { LIBRARY, PORTABLE, PROGRAMS } from "./entry-points.mjs";
@@ -109,6 +109,12 @@ async function makeWithin(making, build) {
   for (const [path, text] of declarationsOf(root, typed, join(making, "declarations"))) {
     files.set(`types/${path}`, Buffer.from(text));
   }
+  files.set("types/register.d.ts", Buffer.from("export {};\n"));
+  for (const path of [...Object.values(typed).map(declarationPath), "register.d.ts"])
+    files.set(
+      `types/${path.replace(/ts$/, "cts")}`,
+      Buffer.from(commonJsDeclarations(basename(path, ".d.ts"))),
+    );
 
   const list = join(dist, INPUTS_FILE);
   rmSync(list, { force: true });
@@ -206,7 +212,7 @@ function toAscii(code) {
 }
 
 /**
- * Adds a version check and a CommonJS variant to each entry point for Node.
+ * Adds a version check to the library's entry points for Node, and a CommonJS variant to every entry point.
  *
  * @param {Map<string, Uint8Array>} files
  */
@@ -218,6 +224,8 @@ function completeEntryPoints(files) {
     files.set(`node/${entry}.check.js`, Buffer.from(versionCheck(entry)));
     files.set(`node/${entry}.cjs`, Buffer.from(commonJsEntry(entry)));
   }
+  for (const path of ["node/register", "portable/ai-transport"])
+    files.set(`${path}.cjs`, Buffer.from(`module.exports = require("./${basename(path)}.js");\n`));
 }
 
 /** @param {ReadonlyMap<string, Uint8Array>} files */

@@ -103,7 +103,6 @@ function packageManifest(): object {
     version,
     description,
     license,
-    private: true,
     type: "module",
     bin: { slipway: BIN },
     dependencies: { ...Object.fromEntries(published), holdfast: version },
