@@ -1,6 +1,6 @@
 /** Builds the help from the command table and the commands. */
 
-import { capitalize } from "@holdfast/protocol";
+import { capitalize, RELEASE_ADDRESSES } from "@holdfast/protocol";
 import { displayWidth } from "@holdfast/ui/text";
 
 import { commandGroups, type CliCommandInfo } from "./command-table.ts";
@@ -23,6 +23,8 @@ export function formatCliOverviewHelp(version: string, paint: Colorizer): string
     "",
     "Run holdfast <command> --help for examples. See docs/reference/cli.md for the full reference.",
   );
+  if (RELEASE_ADDRESSES.docs !== undefined)
+    lines.push(`The pages in docs/ are at ${RELEASE_ADDRESSES.docs}/`);
   return lines;
 }
 

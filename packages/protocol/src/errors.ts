@@ -10,6 +10,7 @@ import {
   type ErrorSource,
 } from "./error-catalogue.ts";
 import { stringifyFiniteJson } from "./finite-json.ts";
+import { RELEASE_ADDRESSES } from "./release-addresses.ts";
 
 /** The details of one error. They fill the `{name}` placeholders in its message. */
 export type ErrorDetailFields = Readonly<Record<string, unknown>>;
@@ -22,7 +23,7 @@ export type ErrorBody = {
   readonly error: string;
   readonly message: string;
   readonly hint: string;
-  /** Where the error is documented, relative to the repository: `docs/errors.md#<code>`. */
+  /** Where the error is documented: `docs/errors.md#<code>`, or a URL if the release was built with `--docs`. */
   readonly docs: string;
   readonly details?: ErrorDetailFields;
   /** If `source` is `invocation`, the metadata that the handler attached to its failure. */
@@ -98,7 +99,7 @@ export function isErrorCode(code: string): code is ErrorCode {
 }
 
 export function errorDocsLink(code: ErrorCode): string {
-  return `docs/errors.md#${code}`;
+  return `${RELEASE_ADDRESSES.docs ?? "docs"}/errors.md#${code}`;
 }
 
 function fillTemplate(template: string, details: ErrorDetailFields): string {

@@ -592,3 +592,4 @@ export {
 
 export { concatBytes, isSameBytes, toHex } from "./bytes.ts";
 export { BUILD_ID, HOLDFAST_VERSION } from "./release.ts";
+export { RELEASE_ADDRESSES } from "./release-addresses.ts";

@@ -3,17 +3,20 @@ import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 
+import { RELEASE_ADDRESSES } from "@holdfast/protocol";
+
 import { usageError } from "../cli-error.ts";
 import { defineCommand, type CliCommand } from "../command.ts";
 import { typeScriptVersionWarning, inspectProject, type UserPackage } from "../init/inspect-project.ts";
 import {
   installPackages,
+  planHoldfastInstall,
   planInitPackageInstalls,
   nodeUpgradeHint,
   nodeBinPackage,
 } from "../init/install-packages.ts";
 import { changeDirectoryStep, printNextSteps } from "../init/next-steps.ts";
-import { packageInstallCommand, findPackageManager, packageScriptCommand } from "../init/package-commands.ts";
+import { findPackageManager, packageScriptCommand } from "../init/package-commands.ts";
 import { readPackageJson } from "../init/package-json.ts";
 import { ancestorDirectories } from "../init/project-directory.ts";
 import { planScaffold } from "../init/scaffold-plan.ts";
@@ -23,8 +26,9 @@ export const init: CliCommand = defineCommand({
   description:
     "Adds a workflow, a test, and scripts to run them to a new or existing project. The command follows the project's package manager, " +
     "module system, tsconfig and test runner, and does not overwrite files or scripts. It installs typescript and @types/node if " +
-    "they are needed, and a newer Node if yours cannot run the server. With --go, it creates a Go project with a copy of the Go module " +
-    "instead, and needs neither Node nor a network. Run it again after an upgrade to update that copy.",
+    "they are needed, and a newer Node if yours cannot run the server. With --go, it creates a Go project " +
+    "instead, and needs neither Node nor a network. Unless this release's Go module is published, the project gets a copy of it. " +
+    "Run the command again after an upgrade to update that copy.",
   args: [{ name: "directory", help: "project directory; default: the current directory", optional: true }],
   options: {
     "no-install": { type: "boolean", help: "do not install packages" },
@@ -60,7 +64,9 @@ export const init: CliCommand = defineCommand({
     const nodeVersion = "bun" in versions || "deno" in versions ? undefined : versions.node;
     const installed: string[] = [];
     const missing: string[] = [];
-    for (const installation of planInitPackageInstalls(project, manager, { platform, arch, nodeVersion })) {
+    const holdfast = planHoldfastInstall(project, manager, RELEASE_ADDRESSES.npmRegistry);
+    const others = planInitPackageInstalls(project, manager, { platform, arch, nodeVersion });
+    for (const installation of [...others, ...holdfast.installations]) {
       const { packages, command } = installation;
       if (!options["no-install"]) out.progress(`Installing ${packages.join(", ")}`);
       const isInstalled =
@@ -72,14 +78,7 @@ export const init: CliCommand = defineCommand({
     const warning = typeScriptVersionWarning(project);
     const next = [
       ...changeDirectoryStep(environment.directory, directory),
-      ...(canImportHoldfast(directory)
-        ? []
-        : [
-            [
-              packageInstallCommand(manager, ["…"]),
-              "use the file or Git URL from which you got Holdfast",
-            ] as const,
-          ]),
+      ...(canImportHoldfast(directory) ? [] : holdfast.manualSteps),
       ...missing.map(
         (command) =>
           [command, options["no-install"] ? "" : "this installation failed; run it to see why"] as const,

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { planInitPackageInstalls, nodeUpgradeHint } from "./install-packages.ts";
+import { HOLDFAST_VERSION } from "@holdfast/protocol";
+
+import { planHoldfastInstall, planInitPackageInstalls, nodeUpgradeHint } from "./install-packages.ts";
 import { dependencyNames } from "./package-json.ts";
 
 const commands = (machine, project = {}, name = "npm") =>
@@ -51,4 +53,16 @@ test("the user must install Node if the package manager would install it on othe
 test("a compiler that is a peer dependency is not replaced", () => {
   const dependencies = new Set(dependencyNames({ peerDependencies: { typescript: "^5" } }));
   assert.deepEqual(commands({}, { isEmpty: false, compiler: {}, dependencies }), []);
+});
+
+test("Holdfast is installed only from the registry of its release, and only if the project lacks it", () => {
+  const registry = "https://npm.example";
+  const plan = (name, address, declared = []) =>
+    planHoldfastInstall({ dependencies: new Set(declared) }, { name, rootOptions: [] }, address);
+  assert.equal(
+    plan("pnpm", registry).installations[0].command,
+    `pnpm add --save-exact holdfast@${HOLDFAST_VERSION} --registry=${registry}`,
+  );
+  for (const each of [plan("npm", undefined), plan("yarn", registry), plan("npm", registry, ["holdfast"])])
+    assert.deepEqual([each.installations, each.manualSteps.length], [[], 1]);
 });

@@ -1,8 +1,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 
+import { HOLDFAST_VERSION } from "@holdfast/protocol";
+
 import type { CliEnv } from "../process-environment.ts";
 import type { UserPackage } from "./inspect-project.ts";
+import type { NextStep } from "./next-steps.ts";
 import { packageInstallCommand, type PackageManager } from "./package-commands.ts";
 
 /** Must match the value in bin/holdfast.mjs. */
@@ -31,6 +34,29 @@ export function planInitPackageInstalls(
   const node =
     isSupportedNode(host.nodeVersion ?? "") || !canAddNode(manager, host) ? [] : [nodeBinPackage(host)];
   return [...add("dev", missingTypes(project)), ...add("optional", node)];
+}
+
+/**
+ * Returns the installation of Holdfast itself, or the step that the user must take instead. A declared version is kept. The
+ * command names the release's registry, because the default registry may have an unrelated package with the same name.
+ */
+export function planHoldfastInstall(
+  { dependencies }: UserPackage,
+  manager: PackageManager,
+  registry: string | undefined,
+): { readonly installations: readonly InitInstallCommand[]; readonly manualSteps: readonly NextStep[] } {
+  const manual = (...step: NextStep) => ({ installations: [], manualSteps: [step] });
+  if (dependencies.has("holdfast")) return manual(`${manager.name} install`, "");
+  if (registry === undefined)
+    return manual(
+      packageInstallCommand(manager, ["…"]),
+      "use the file or Git URL from which you got Holdfast",
+    );
+  const packages = [`holdfast@${HOLDFAST_VERSION}`];
+  const command = packageInstallCommand(manager, packages, "exact");
+  // Yarn has no --registry option since version 2.
+  if (manager.name === "yarn") return manual(command, `first configure Yarn to use the registry ${registry}`);
+  return { installations: [{ packages, command: `${command} --registry=${registry}` }], manualSteps: [] };
 }
 
 /** Returns an instruction if the user must install a newer Node, because `init` cannot add one. */

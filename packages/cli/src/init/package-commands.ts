@@ -47,7 +47,7 @@ export function npmWorkspaceRoot(directory: string): string | undefined {
 export function packageInstallCommand(
   { name, rootOptions }: PackageManager,
   packages: readonly string[],
-  kind?: "dev" | "optional",
+  kind?: "dev" | "optional" | "exact",
 ): string {
   const { add, flag } = MANAGERS[name];
   return [name, add, ...(kind === undefined ? [] : [flag + kind]), ...rootOptions, ...packages].join(" ");

@@ -16,10 +16,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"slices"
+	"strings"
 )
 
-const sdkPath = "holdfast"
+// sdkPath is the path of this module, which depends on where it is published.
+var sdkPath = strings.TrimSuffix(reflect.TypeFor[Finding]().PkgPath(), "/internal/vet")
 
 // ErrNoHandlers prevents a mistaken pattern from passing the check.
 var ErrNoHandlers = errors.New("no matching package depends on holdfast. Pass the import paths of the packages that contain the handlers")

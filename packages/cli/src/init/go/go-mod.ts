@@ -1,5 +1,8 @@
-/** Reads and extends a go.mod file, without the go command. */
-import { basename } from "node:path";
+/** Reads and extends a go.mod file, without the go command. A go.work file has the same syntax. */
+import { basename, isAbsolute } from "node:path";
+
+import { CliError } from "../../cli-error.ts";
+import { ExitCode } from "../../exit-code.ts";
 
 export const MODULE_NAME = "holdfast";
 
@@ -7,7 +10,10 @@ export type GoMod = {
   readonly module: string | undefined;
   /** The minimum Go version, such as "1.24" or "1.24.2". */
   readonly go: string | undefined;
-  readonly requiresHoldfast: boolean;
+  /** The paths of the required modules. */
+  readonly requires: ReadonlySet<string>;
+  /** The module directories that a go.work file lists. */
+  readonly uses: readonly string[];
   /** The directory or module that replaces the Holdfast module. */
   readonly replacement: string | undefined;
 };
@@ -19,11 +25,14 @@ export function parseGoMod(text: string): GoMod {
   const all = directives(text);
   const find = (verb: string, name?: string): readonly string[] | undefined =>
     all.find(([first, second]) => first === verb && (name === undefined || second === name));
+  const namesOf = (verb: string): string[] =>
+    all.flatMap(([first, name = ""]) => (first === verb ? name : []));
   const replace = find("replace", MODULE_NAME);
   return {
     module: find("module")?.[1],
     go: find("go")?.[1],
-    requiresHoldfast: find("require", MODULE_NAME) !== undefined,
+    requires: new Set(namesOf("require")),
+    uses: namesOf("use"),
     replacement: replace?.[replace.indexOf("=>") + 1],
   };
 }
@@ -57,13 +66,18 @@ export function newGoMod(directory: string, goVersion: string): string {
   return `module example.com/${name}\n\ngo ${goVersion}\n`;
 }
 
-/** Returns the text to append to a go.mod file so that it uses the copy at `copyPath`. Empty if it already does. */
-export function missingDirectives(text: string, copyPath: string): string {
-  const { requiresHoldfast, replacement } = parseGoMod(text);
-  const lines = [
-    ...(requiresHoldfast ? [] : ["", `require ${MODULE_NAME} v0.0.0`]),
-    ...(replacement === undefined ? ["", `replace ${MODULE_NAME} => ${copyPath}`] : []),
-  ];
+export function quotePath(path: string): string {
+  return /^[\w./=-]+$/.test(path) ? path : JSON.stringify(path);
+}
+
+/** Distinguishes a directory from a module path, as a replace directive does. */
+export function isDirectoryPath(path: string): boolean {
+  return /^\.\.?[\\/]/.test(path) || isAbsolute(path);
+}
+
+/** Returns the text that appends the directives to a go.mod file, with its line endings. */
+export function formatDirectives(text: string, added: readonly string[]): string {
+  const lines = added.flatMap((directive) => ["", directive]);
   if (lines.length === 0) return "";
   return [...(text.endsWith("\n") ? [] : [""]), ...lines, ""].join(text.includes("\r\n") ? "\r\n" : "\n");
 }
@@ -75,4 +89,8 @@ export function isOlderGo(version: string, minimum: string): boolean {
     return major * 1_000 + minor;
   };
   return rank(version) < rank(minimum);
+}
+
+export function goModuleConflict(message: string, hint: string): CliError {
+  return new CliError("go-module-conflict", message, { exitCode: ExitCode.conflict, hint });
 }

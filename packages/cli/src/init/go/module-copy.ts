@@ -10,6 +10,7 @@ import { CliError } from "../../cli-error.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { readFileIfExists, TEMPORARY_SUFFIX, replaceProjectFile } from "../project-directory.ts";
 import type { FileContents } from "./checkout-sources.ts";
+import { goModuleConflict } from "./go-mod.ts";
 
 /** Has the format of `sha256sum`. */
 const CHECKSUMS_FILE = "holdfast.sum";
@@ -30,10 +31,10 @@ export function syncModuleCopy(directory: string, files: FileContents, force: bo
   const actual = checksumsOfFiles(directory);
   const different = [...actual].filter(([path, sum]) => sum !== desired.get(path)).map(([path]) => path);
   if (recorded === undefined && different.length > 0) {
-    throw new CliError("go-module-conflict", `${directory} contains files that holdfast init did not write`, {
-      exitCode: ExitCode.conflict,
-      hint: "Move that directory, or name a new one in the replace directive of go.mod.",
-    });
+    throw goModuleConflict(
+      `${directory} contains files that holdfast init did not write`,
+      "Move that directory, or name a new one in the replace directive of go.mod.",
+    );
   }
   const outdated = different.filter((path) => desired.has(path) || recorded?.has(path) === true);
   const edited = outdated.filter((path) => actual.get(path) !== recorded?.get(path));
@@ -54,6 +55,10 @@ export function syncModuleCopy(directory: string, files: FileContents, force: bo
     replaceProjectFile(checksumsFile, checksums);
   if (recorded === undefined) return { status: "created", discarded: [] };
   return { status: obsolete.length + changed.length > 0 ? "updated" : "current", discarded: edited };
+}
+
+export function isModuleCopy(directory: string): boolean {
+  return existsSync(join(directory, CHECKSUMS_FILE));
 }
 
 /** Ignores the style of line endings, because Git may convert them. */

@@ -1,7 +1,13 @@
-type ReadmeValues = { readonly sample: string; readonly copyPath: string; readonly goVersion: string };
+import type { GoModuleDependency } from "./module-dependency.ts";
+
+type ReadmeValues = {
+  readonly sample: string;
+  readonly module: GoModuleDependency["module"];
+  readonly goVersion: string;
+};
 
 /** The README of the sample in sdks/go/integration/starter. */
-export function readmeTemplate({ sample, copyPath, goVersion }: ReadmeValues): string {
+export function readmeTemplate({ sample, module, goVersion }: ReadmeValues): string {
   return `# A durable deployment workflow
 
 The workflow in \`deploy.go\` builds an image, waits for approval, and releases the image. Holdfast records each step, so the
@@ -46,7 +52,14 @@ Each test starts a real server with a clock that the test advances. On another m
 
 ## Upgrade
 
-\`go.mod\` points to a copy of the \`holdfast\` module in \`${copyPath}\`. Commit that directory. After you upgrade the
-executable, run \`holdfast init --go\` again to update the copy. To read the API documentation, run \`go doc -all holdfast\`.
+${upgradeInstructions(module)}
 `;
+}
+
+function upgradeInstructions({ status, path }: GoModuleDependency["module"]): string {
+  if (status === "published")
+    return `After you upgrade the executable, run \`go get ${path}@vVERSION\` with the same version. To read the API
+documentation, run \`go doc -all ${path}\`.`;
+  return `\`go.mod\` points to a copy of the \`holdfast\` module in \`${path}\`. Commit that directory. After you upgrade the
+executable, run \`holdfast init --go\` again to update the copy. To read the API documentation, run \`go doc -all holdfast\`.`;
 }

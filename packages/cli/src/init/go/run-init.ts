@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 
-import { escapeLine } from "@holdfast/protocol";
+import { escapeLine, HOLDFAST_VERSION, RELEASE_ADDRESSES } from "@holdfast/protocol";
 
 import type { CliOutput } from "../../output/output.ts";
 import type { CliEnv } from "../../process-environment.ts";
@@ -10,28 +10,41 @@ import { cliSpawnCommand } from "../../shared/cli-spawn-command.ts";
 import { changeDirectoryStep, printNextSteps } from "../next-steps.ts";
 import { isOlderGo } from "./go-mod.ts";
 import { loadGoSources } from "./go-sources.ts";
+import { readGoWorkspace } from "./go-workspace.ts";
 import { writeGoProject } from "./write-project.ts";
 
 export function runGoInit(directory: string, force: boolean, out: CliOutput, environment: CliEnv): void {
   const { file, args } = cliSpawnCommand();
   const executable = args.at(-1) ?? file;
-  const project = writeGoProject({ directory, sources: loadGoSources(), executable, force });
+  const { goModule } = RELEASE_ADDRESSES;
+  const project = writeGoProject({
+    directory,
+    workspace: readGoWorkspace(directory, environment.variables["GOWORK"]),
+    published: goModule === undefined ? undefined : { path: goModule, version: `v${HOLDFAST_VERSION}` },
+    sources: loadGoSources(),
+    executable,
+    force,
+  });
   const { written, module, sample, setup } = project;
   const commands = { setup, test: "go test ./...", dev: sample && `holdfast dev ${sample}` };
-  const warning = goVersionWarning(project.goVersion, environment.variables);
+  const warning =
+    [goVersionWarning(project.goVersion, environment.variables), project.warning].join(" ").trim() ||
+    undefined;
   out.result({ directory, written, module, sample, commands, warning }, () => {
     const path = escapeLine(module.path);
     if (written.length > 0) out.print(`Wrote ${written.join(", ")}.`);
-    if (module.status === "created")
+    if (module.status === "published")
+      out.print(`The Go module of this release is ${path} ${module.version}.`);
+    else if (module.status === "created")
       out.print(`Copied the Go module to ${path}. Commit it with your project.`);
     else if (module.status === "updated") out.print(`Updated the Go module in ${path}.`);
     else out.print(`The Go module in ${path} is up to date.`);
     if (module.discarded.length > 0)
       out.print(`Discarded the local edits in ${escapeLine(module.discarded.join(", "))}.`);
-    if (warning !== undefined) out.print(warning);
+    if (warning !== undefined) out.print(escapeLine(warning));
     printNextSteps(out, [
       ...changeDirectoryStep(environment.directory, directory),
-      ...setup.map((command) => [command, ""] as const),
+      ...setup.map((command) => [escapeLine(command), ""] as const),
       [commands.test, "run the tests against a real server"],
       ...(commands.dev === undefined
         ? []

@@ -8,12 +8,20 @@ import { temporaryDirectory } from "@holdfast/testkit";
 import { runInProcess } from "../../testing/run-in-process.ts";
 import { parseGoMod } from "./go-mod.ts";
 import { loadGoSources } from "./go-sources.ts";
+import { readGoWorkspace } from "./go-workspace.ts";
+import { withModulePath } from "./module-path.ts";
 import { writeGoProject } from "./write-project.ts";
 
 const COPY = "third_party/holdfast";
 const GO_MOD = "module holdfast\n\ngo 1.24\n";
 const OLD = { "go.mod": GO_MOD, "a.go": "old\n", "internal/removed.go": "removed\n" };
 const NEW = { "go.mod": GO_MOD, "a.go": "new\n", "added.go": "added\n" };
+const PUBLISHED = { path: "example.com/Team/holdfast", version: "v0.6.0" };
+const WORKSPACE = {
+  "go.work": 'go 1.24\r\nuse (\r\n\t./api/ // first\r\n\t"./my worker"\r\n)\r\n',
+  "api/go.mod": "module api\ngo 1.24\n",
+  "my worker/go.mod": "module worker\ngo 1.24\n",
+};
 
 function project(t, files = {}) {
   const directory = temporaryDirectory(t);
@@ -36,7 +44,11 @@ function project(t, files = {}) {
     readdirSync(directory, { recursive: true, withFileTypes: true }).map((entry) =>
       entry.isFile() ? [entry.name, readFileSync(join(entry.parentPath, entry.name), "utf8")] : entry.name,
     );
-  return { directory, write, read, init, snapshot };
+  const initMember = (name, module = OLD, options = {}) => {
+    const member = join(directory, name);
+    return init(module, { directory: member, workspace: readGoWorkspace(member), ...options });
+  };
+  return { directory, write, read, init, initMember, snapshot };
 }
 
 test("a new Go project gets the sample and the module, and a second run changes nothing", (t) => {
@@ -134,6 +146,61 @@ for (const [name, files, path = ""] of [
     });
     assert.deepEqual(snapshot(), before);
   });
+
+test("the modules of a workspace share one copy, which either module upgrades", (t) => {
+  const { initMember, read } = project(t, WORKSPACE);
+  initMember("my worker");
+  assert.deepEqual(initMember("api", OLD, { published: PUBLISHED }).setup, []);
+  assert.match(read("api/go.mod"), /^replace holdfast => "\.\.\/my worker\/third_party\/holdfast"$/m);
+  initMember("api", NEW);
+  assert.deepEqual([read(`my worker/${COPY}/a.go`), read(`api/${COPY}/a.go`)], ["new\n", undefined]);
+  assert.deepEqual(initMember("new", NEW).setup, ["go work use ."]);
+});
+
+test("a module in another repository gets its own copy, and the command that selects it in go.work", (t) => {
+  const { initMember, read, write } = project(t, { ...WORKSPACE, "api/.git": "", "vendor/modules.txt": "" });
+  initMember("my worker");
+  assert.deepEqual(initMember("api").setup, [
+    `go work edit -replace holdfast=./api/${COPY}`,
+    "go work vendor",
+  ]);
+  write("go.work", `${read("go.work")}replace holdfast => ./api/${COPY}\n`);
+  assert.equal(initMember("api").warning, undefined);
+  assert.match(initMember("my worker", NEW).warning, /go\.work selects .*api.* not updated/);
+});
+
+test("GOWORK disables or selects the workspace", (t) => {
+  const { directory } = project(t, { ...WORKSPACE, "other.work": "use ./other\n" });
+  assert.equal(readGoWorkspace(directory, "off"), undefined);
+  assert.deepEqual(readGoWorkspace(directory, join(directory, "other.work")).modules, [
+    join(directory, "other"),
+  ]);
+});
+
+test("a published module becomes an ordinary dependency", (t) => {
+  const { init, read, snapshot } = project(t);
+  const sources = { module: OLD, sample: { "main.go": 'import hf "holdfast"\n' } };
+  assert.deepEqual(init(OLD, { sources, published: PUBLISHED }).setup, [`go get ${PUBLISHED.path}@v0.6.0`]);
+  assert.match(read("go.mod"), /\ngo 1\.24\n\nrequire example\.com\/Team\/holdfast v0\.6\.0\n$/);
+  assert.deepEqual([read("main.go"), read(`${COPY}/a.go`)], [`import hf "${PUBLISHED.path}"\n`, undefined]);
+  const before = snapshot();
+  const upgrade = init(NEW, { published: { ...PUBLISHED, version: "v0.7.0" } });
+  assert.deepEqual(upgrade.setup, [`go get ${PUBLISHED.path}@v0.7.0`]);
+  assert.deepEqual(snapshot(), before);
+});
+
+test("a release with a published module upgrades an existing copy", (t) => {
+  const { init, read } = project(t);
+  init();
+  assert.deepEqual(init(NEW, { published: PUBLISHED }).written, []);
+  assert.equal(read(`${COPY}/a.go`), "new\n");
+});
+
+test("only imports get the published path", () => {
+  const source = (path) =>
+    `import (\n\thf "${path}"\n\t"${path}/hftest"\n\t"holdfaster"\n)\n\nconst token = "holdfast/1"\n`;
+  assert.equal(withModulePath(source("holdfast"), PUBLISHED.path), source(PUBLISHED.path));
+});
 
 test("the module that users receive has a license, and no tests, nested modules or dependencies", () => {
   const { module, sample } = loadGoSources();

@@ -1,9 +1,7 @@
 /** Adds the Go module and a sample to a new or existing Go project. It needs neither a network nor the go command. */
 import { existsSync, readFileSync } from "node:fs";
-import { isAbsolute, join, posix, resolve } from "node:path";
+import { join, posix } from "node:path";
 
-import { CliError } from "../../cli-error.ts";
-import { ExitCode } from "../../exit-code.ts";
 import {
   ancestorDirectories,
   listEntries,
@@ -13,28 +11,35 @@ import {
   writeProjectFile,
 } from "../project-directory.ts";
 import type { FileContents, GoSources } from "./checkout-sources.ts";
-import { isOlderGo, missingDirectives, MODULE_NAME, newGoMod, parseGoMod } from "./go-mod.ts";
-import { syncModuleCopy, type ModuleCopyResult } from "./module-copy.ts";
+import {
+  formatDirectives,
+  goModuleConflict,
+  isOlderGo,
+  MODULE_NAME,
+  newGoMod,
+  parseGoMod,
+} from "./go-mod.ts";
+import {
+  COPY_PARENT,
+  provideGoModule,
+  type GoModuleDependency,
+  type GoModuleOptions,
+} from "./module-dependency.ts";
+import { withModulePath } from "./module-path.ts";
 import { readmeTemplate } from "./readme-template.ts";
 
-const COPY_PARENT = "third_party";
-const DEFAULT_COPY_PATH = `./${COPY_PARENT}/${MODULE_NAME}`;
 /** `hftest` starts the program that this file names if `holdfast` is not on PATH. */
 const EXECUTABLE_FILE = ".holdfast/executable";
 
-export type GoProjectOptions = {
-  readonly directory: string;
+export type GoProjectOptions = GoModuleOptions & {
   readonly sources: GoSources;
   /** The path of the running `holdfast` program. */
   readonly executable: string;
-  /** Discards local edits in the copy of the module. */
-  readonly force: boolean;
 };
 
-export type GoProjectResult = {
+export type GoProjectResult = Pick<GoModuleDependency, "module" | "warning"> & {
   /** The project-relative paths of the files that were created or extended, except for the copy of the module. */
   readonly written: readonly string[];
-  readonly module: ModuleCopyResult & { readonly path: string };
   /** The package of the sample, such as "." or "./cmd/workflows". Undefined if the project already used the module. */
   readonly sample: string | undefined;
   /** The oldest Go version that can build the module. */
@@ -44,27 +49,29 @@ export type GoProjectResult = {
 };
 
 /** go.mod is written last. Until then the project does not use the module, so a second run completes an interrupted one. */
-export function writeGoProject({ directory, sources, executable, force }: GoProjectOptions): GoProjectResult {
+export function writeGoProject(options: GoProjectOptions): GoProjectResult {
+  const { directory, sources, executable } = options;
   const goVersion = parseGoMod(sources.module["go.mod"] ?? "").go ?? "";
   const existing = readFileIfExists(join(directory, "go.mod"));
   if (existing === undefined) assertOutsideModule(directory);
   const text = existing ?? newGoMod(directory, goVersion);
   const goMod = parseGoMod(text);
-  const copyPath = goMod.replacement ?? DEFAULT_COPY_PATH;
   if (goMod.module === MODULE_NAME)
-    throw conflict(`The module in ${directory} is itself named "${MODULE_NAME}"`, "Rename it in go.mod.");
-  if (!/^\.\.?[\\/]/.test(copyPath) && !isAbsolute(copyPath))
-    throw conflict(
-      `go.mod replaces ${MODULE_NAME} with ${copyPath}, which is not a directory`,
-      "To use a local copy, remove that replace directive.",
+    throw goModuleConflict(
+      `The module in ${directory} is itself named "${MODULE_NAME}"`,
+      "Rename it in go.mod.",
     );
 
-  const isFirstRun = !goMod.requiresHoldfast && goMod.replacement === undefined;
-  const sample = isFirstRun ? samplePackage(directory, sources.sample) : undefined;
-  const copy = syncModuleCopy(resolve(directory, copyPath), sources.module, force);
+  const dependency = provideGoModule(goMod, sources.module, options);
+  const { module, warning } = dependency;
+  const importPath = module.status === "published" ? module.path : MODULE_NAME;
+  const sampleFiles = Object.fromEntries(
+    Object.entries(sources.sample).map(([name, source]) => [name, withModulePath(source, importPath)]),
+  );
+  const sample = dependency.isNew ? samplePackage(directory, sampleFiles) : undefined;
   const written: string[] = [];
   if (sample !== undefined) {
-    const files = { ...sources.sample, "README.md": readmeTemplate({ sample, copyPath, goVersion }) };
+    const files = { ...sampleFiles, "README.md": readmeTemplate({ sample, module, goVersion }) };
     for (const [name, contents] of Object.entries(files)) {
       const path = posix.join(sample, name);
       if (existsSync(join(directory, path))) continue;
@@ -79,21 +86,37 @@ export function writeGoProject({ directory, sources, executable, force }: GoProj
   };
   append(".gitignore", missingLines(readFileIfExists(join(directory, ".gitignore")) ?? "", [".holdfast/"]));
   replaceProjectFile(join(directory, EXECUTABLE_FILE), `${executable}\n`);
-  append("go.mod", (existing === undefined ? text : "") + missingDirectives(text, copyPath));
+  append("go.mod", (existing === undefined ? text : "") + formatDirectives(text, dependency.directives));
 
-  const hasChanged = copy.status !== "current" || written.includes("go.mod");
+  const hasChanged = module.status !== "current" || written.includes("go.mod");
   const setup = [
     ...(isOlderGo(goMod.go ?? "1.16", goVersion) ? [`go mod edit -go=${goVersion}`] : []),
-    ...(hasChanged && existsSync(join(directory, "vendor/modules.txt")) ? ["go mod vendor"] : []),
+    ...workspaceCommands(options, goVersion),
+    ...dependency.setup,
+    ...(hasChanged ? vendorCommands(options) : []),
   ];
-  return { written, module: { path: copyPath, ...copy }, sample, goVersion, setup };
+  return { written, module, sample, goVersion, setup, warning };
+}
+
+/** `go work use` adds the module to the workspace, and raises the workspace's Go version. */
+function workspaceCommands({ directory, workspace }: GoModuleOptions, goVersion: string): readonly string[] {
+  if (workspace === undefined) return [];
+  const isReady = workspace.modules.includes(directory) && !isOlderGo(workspace.go ?? "1.18", goVersion);
+  return isReady ? [] : ["go work use ."];
+}
+
+function vendorCommands({ directory, workspace }: GoModuleOptions): readonly string[] {
+  const isVendored = (path: string): boolean => existsSync(join(path, "vendor/modules.txt"));
+  if (workspace === undefined) return isVendored(directory) ? ["go mod vendor"] : [];
+  if (isVendored(workspace.directory)) return ["go work vendor"];
+  return isVendored(directory) ? ["GOWORK=off go mod vendor"] : [];
 }
 
 /** A new go.mod would remove the directory's packages from the enclosing module. */
 function assertOutsideModule(directory: string): void {
   const root = ancestorDirectories(directory).find((each) => existsSync(join(each, "go.mod")));
   if (root !== undefined)
-    throw conflict(
+    throw goModuleConflict(
       `${directory} is inside the Go module in ${root}`,
       "To add Holdfast to that module, run the command in its root directory. To create a separate module, run go mod init first.",
     );
@@ -112,8 +135,4 @@ function samplePackage(directory: string, sample: FileContents): string {
     const path = [".", "./cmd/workflows"][attempt] ?? `./cmd/workflows${attempt}`;
     if (isFree(path)) return path;
   }
-}
-
-function conflict(message: string, hint: string): CliError {
-  return new CliError("go-module-conflict", message, { exitCode: ExitCode.conflict, hint });
 }
