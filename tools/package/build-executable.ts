@@ -1,4 +1,4 @@
-// Builds the executable by injecting the bundled program into a copy of the running Node binary.
+// Builds the executable for this machine from the running Node binary, and caches it.
 
 import { createHash } from "node:crypto";
 import {
@@ -10,7 +10,6 @@ import {
   renameSync,
   rmSync,
   statSync,
-  writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 
@@ -18,9 +17,9 @@ import { build } from "esbuild";
 
 import { ROOT } from "../source-files.ts";
 import { bundleProgram } from "./bundle.ts";
-import { COMPILER_FILE, minifiedCompiler } from "./compiler.mjs";
+import { minifiedCompiler } from "./compiler.mjs";
+import { writeExecutable } from "./inject-program.ts";
 import { runQuietly } from "./run-quietly.ts";
-import { stripElf } from "./strip-elf.ts";
 
 const SYSTEM = process.platform;
 export const EXECUTABLE_NAME: string = SYSTEM === "win32" ? "holdfast.exe" : "holdfast";
@@ -29,14 +28,9 @@ const CACHE = join(ROOT, "node_modules", ".cache", "holdfast-package");
 /** How long older builds stay in the cache, because another process may be about to copy one. */
 const KEPT_MS = 600_000;
 
-/** The name of the resource that Node looks for in its own binary, and the fuse that enables the lookup. Node defines both. */
-const BLOB_NAME = "NODE_SEA_BLOB";
-const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
-const EXECUTABLE_MODE = 0o755;
-
 /** Builds the executable and returns its path. Reuses the cached build if nothing has changed. */
 export async function buildExecutable(): Promise<string> {
-  const program = await bundleProgram();
+  const { program } = await bundleProgram();
   const path = join(CACHE, `${hashOf(program)}-${EXECUTABLE_NAME}`);
   if (existsSync(path)) return path;
 
@@ -44,8 +38,9 @@ export async function buildExecutable(): Promise<string> {
   const folder = mkdtempSync(join(CACHE, "build-"));
   try {
     const executable = join(folder, EXECUTABLE_NAME);
-    writeNode(executable);
-    inject(executable, writeBlob(folder, program, await minifiedCompiler(build, ROOT)));
+    const compiler = await minifiedCompiler(build, ROOT);
+    const node = process.execPath;
+    writeExecutable(executable, { program, compiler, system: SYSTEM, targetNode: node, hostNode: node });
     runQuietly(executable, ["version"]);
     renameSync(executable, path);
   } finally {
@@ -65,44 +60,6 @@ function hashOf(program: string): string {
     .map(({ name }) => name);
   for (const name of sources.toSorted()) hash.update(readFileSync(join(import.meta.dirname, name)));
   return hash.digest("hex").slice(0, 16);
-}
-
-function writeNode(path: string): void {
-  const node = readFileSync(process.execPath);
-  if (!node.includes(FUSE)) {
-    throw new Error(
-      `Cannot build on ${process.execPath}: this Node build does not support single executable applications`,
-    );
-  }
-  writeFileSync(path, stripElf(node), { mode: EXECUTABLE_MODE });
-  if (SYSTEM === "darwin") runQuietly("codesign", ["--remove-signature", path]);
-}
-
-/** Has Node generate the single-executable blob for the program. */
-function writeBlob(folder: string, program: string, compiler: string): string {
-  // Stack traces show this bare file name, and services-load-error.ts depends on it.
-  const settings = {
-    main: "holdfast.cjs",
-    output: "holdfast.blob",
-    disableExperimentalSEAWarning: true,
-    useCodeCache: true,
-    assets: { [COMPILER_FILE]: COMPILER_FILE },
-    // This warning is about the user's package.json. cli-spawn-command.ts disables it in development too.
-    execArgv: ["--disable-warning=MODULE_TYPELESS_PACKAGE_JSON"],
-  };
-  writeFileSync(join(folder, settings.main), program);
-  writeFileSync(join(folder, COMPILER_FILE), compiler);
-  writeFileSync(join(folder, "sea.json"), JSON.stringify(settings));
-  runQuietly(process.execPath, ["--experimental-sea-config", "sea.json"], folder);
-  return join(folder, settings.output);
-}
-
-function inject(executable: string, blob: string): void {
-  const postject = join(ROOT, "node_modules/postject/dist/cli.js");
-  const segment = SYSTEM === "darwin" ? ["--macho-segment-name", "NODE_SEA"] : [];
-  runQuietly(process.execPath, [postject, executable, BLOB_NAME, blob, "--sentinel-fuse", FUSE, ...segment]);
-  // macOS does not run binaries with an invalid signature.
-  if (SYSTEM === "darwin") runQuietly("codesign", ["--sign", "-", executable]);
 }
 
 function forgetOthers(current: string): void {

@@ -7,6 +7,7 @@ import { build, type BuildOptions, type Message, type Plugin } from "esbuild";
 
 import { ROOT } from "../source-files.ts";
 import { defineBuildId } from "./build-id.mjs";
+import { COMPILER_SOURCE } from "./compiler.mjs";
 import { bundlePage, CONSOLE, embedConsole } from "./console.mjs";
 import { embedGoSources } from "./embed-go-sources.mjs";
 import { embedThreads } from "./embed-threads.mjs";
@@ -25,8 +26,8 @@ const LOCATION_AWARE_FILES: ReadonlySet<string> = new Set([
 
 const OPTIONS: BuildOptions = { absWorkingDir: ROOT, target: "node24" };
 
-export async function bundleProgram(): Promise<string> {
-  const inputs = new Set<string>();
+export async function bundleProgram(): Promise<{ readonly program: string; readonly licenses: string }> {
+  const inputs = new Set([COMPILER_SOURCE]);
   const { metafile, outputFiles, warnings } = await build({
     ...OPTIONS,
     entryPoints: [MAIN],
@@ -44,7 +45,7 @@ export async function bundleProgram(): Promise<string> {
       bodyInFunction(join(ROOT, MAIN)),
       selfContainedKafka(),
       embedThreads(build, OPTIONS, inputs),
-      embedConsole(await bundlePage(build, ROOT, CONSOLE)),
+      embedConsole(await bundlePage(build, ROOT, CONSOLE, inputs)),
       embedGoSources(build, ROOT),
     ],
   });
@@ -54,7 +55,10 @@ export async function bundleProgram(): Promise<string> {
     throw new Error(`Cannot bundle ${MAIN}:\n${problems.join("\n")}`);
   }
   const licenses = licensesOf(ROOT, [...inputs, ...Object.keys(metafile.inputs)]);
-  return `${output.text}/* ${LICENSES_FILE}\n\n${licenses.replaceAll("*/", "* /")}*/\n`;
+  return {
+    program: `${output.text}/* ${LICENSES_FILE}\n\n${licenses.replaceAll("*/", "* /")}*/\n`,
+    licenses,
+  };
 }
 
 /** Wraps the entry point in a function, because CommonJS has no top-level `await`. */

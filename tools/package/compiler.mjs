@@ -6,6 +6,8 @@ import { join } from "node:path";
 
 /** The compiler's file name in the executable's assets, and with .gz in dist/node. packages/cli/src/loader/typescript.ts loads it. */
 export const COMPILER_FILE = "typescript.cjs";
+/** The compiler's path from the root, for `licensesOf`. */
+export const COMPILER_SOURCE = "packages/cli/node_modules/typescript/lib/typescript.js";
 
 /**
  * @param {typeof import("esbuild").build} build

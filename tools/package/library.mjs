@@ -14,7 +14,7 @@ import { gzipSync } from "node:zlib";
 import { fingerprint, INPUTS_FILE } from "../../packages/cli/bin/current-build.mjs";
 import { defineBuildId } from "./build-id.mjs";
 import { commonJsDeclarations, commonJsEntry, LOADER_FILE } from "./commonjs-entry.mjs";
-import { COMPILER_FILE, minifiedCompiler } from "./compiler.mjs";
+import { COMPILER_FILE, COMPILER_SOURCE, minifiedCompiler } from "./compiler.mjs";
 import { bundlePage, CONSOLE, DASHBOARD, embedConsole } from "./console.mjs";
 import { declarationPath, declarationsOf } from "./declarations.mjs";
 import { embedGoSources } from "./embed-go-sources.mjs";
@@ -194,7 +194,7 @@ async function compile(build) {
     inputs.add(`${HERE}/${name}`);
   }
   completeEntryPoints(files);
-  files.set(`node/${LICENSES_FILE}`, Buffer.from(licensesOf(root, inputs)));
+  files.set(`node/${LICENSES_FILE}`, Buffer.from(licensesOf(root, [...inputs, COMPILER_SOURCE])));
   return { files, inputs };
 }
 
