@@ -2,7 +2,8 @@
 #   docker build --file apps/slipway/Dockerfile --tag registry.example/team/slipway .
 
 # This base image includes git, which Slipway needs to accept `git push`.
-FROM node:24-bookworm
+ARG BASE_IMAGE=node:24-bookworm
+FROM $BASE_IMAGE
 # Build Jobs run buildah without root. It maps an image's users to subordinate IDs with two helper programs, which get one
 # capability each. Slipway's own pods cannot use these capabilities, because they disallow privilege escalation.
 RUN set -e; \
@@ -18,7 +19,7 @@ RUN set -e; \
     setcap cap_set$id=ep "$(command -v new${id}map)"; \
   done
 WORKDIR /opt/slipway
-COPY package.json ./
+COPY package.json LICENSE ./
 COPY node_modules node_modules
 COPY dist dist
 COPY packages packages

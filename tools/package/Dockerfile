@@ -1,6 +1,7 @@
 # Images for the executable that `npm run package` builds in dist/. docs/operations/packaging.md explains how to build and run them.
 
-FROM debian:12-slim AS program
+ARG BASE_IMAGE=debian:12-slim
+FROM $BASE_IMAGE AS program
 COPY holdfast /usr/local/bin/holdfast
 EXPOSE 8080 9070
 # Before the server first responds, it may migrate a large store to a new format. A restart during that time starts the migration over.

@@ -6,7 +6,7 @@ import { join } from "node:path";
 export const LICENSES_FILE = "THIRD-PARTY-LICENSES.txt";
 
 const PACKAGE_FOLDER = /^(?:.*\/)?node_modules\/(?:@[^/]+\/)?[^/]+(?=\/)/;
-const LICENSE_NAME = /^(licen[cs]e|copying|notice)\b/i;
+const LICENSE_NAME = /^(licen[cs]e|copying|notice|ThirdPartyNoticeText)\b/i;
 
 /**
  * Returns one section for each package that `inputs` belong to. A package without a license file gets only a heading.

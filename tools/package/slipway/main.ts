@@ -27,6 +27,8 @@ type Manifest = {
   readonly version: string;
   readonly description: string;
   readonly license: string;
+  readonly homepage?: string;
+  readonly repository?: unknown;
   readonly dependencies: Readonly<Record<string, string>>;
   readonly optionalDependencies?: Readonly<Record<string, string>>;
   readonly peerDependencies?: unknown;
@@ -86,7 +88,7 @@ async function addSlipway(stage: string): Promise<void> {
     target: "node20",
   });
   cpSync(join(ROOT, "dist", DASHBOARD.file), join(stage, "dashboard.json"));
-  cpSync(join(ROOT, "LICENSE"), join(stage, "LICENSE"));
+  for (const name of ["CHANGELOG.md", "LICENSE"]) cpSync(join(ROOT, name), join(stage, name));
   for (const path of listSourceFiles()) {
     const [, copied] =
       /^apps\/slipway\/(sample-app\/.+)$/.exec(path) ?? /^(docs\/slipway\/.+\.md)$/.exec(path) ?? [];
@@ -95,7 +97,7 @@ async function addSlipway(stage: string): Promise<void> {
 }
 
 function packageManifest(): object {
-  const { version } = manifestOf(ROOT);
+  const { version, homepage, repository } = manifestOf(ROOT);
   const { description, license, dependencies } = manifestOf(SLIPWAY);
   const published = Object.entries(dependencies).filter(([name]) => !name.startsWith("@holdfast/"));
   return {
@@ -103,8 +105,12 @@ function packageManifest(): object {
     version,
     description,
     license,
+    homepage,
+    repository,
     type: "module",
     bin: { slipway: BIN },
+    // The package is only a program, so it has no main entry point.
+    exports: { "./package.json": "./package.json", "./bin/*": "./bin/*" },
     dependencies: { ...Object.fromEntries(published), holdfast: version },
     bundleDependencies: ["holdfast"],
     // The pinned Node, for machines whose Node is too old. npm installs only the package for the current platform.
@@ -113,10 +119,10 @@ function packageManifest(): object {
   };
 }
 
-/** Runs `npm pack` in a directory and returns the path of the tarball. */
+/** Runs `npm pack` in a directory and returns the path of the tarball. A script builds the code, so scripts must be enabled. */
 function pack(folder: string): string {
   const output = mkdtempSync(join(work, "packed-"));
-  runQuietly("npm", ["pack", "--pack-destination", output], folder);
+  runQuietly("npm", ["pack", "--ignore-scripts=false", "--pack-destination", output], folder);
   return join(output, readdirSync(output)[0] ?? "");
 }
 

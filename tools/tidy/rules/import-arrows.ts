@@ -51,6 +51,8 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
 /** Files that the listed workspaces may import by path. */
 const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
   "packages/cli/bin/current-build.mjs": ["tools"],
+  "packages/cli/src/init/go/checkout-sources.ts": ["tools"],
+  "packages/cli/src/init/go/module-path.ts": ["tools"],
   "tools/package/embed-threads.mjs": ["packages/cli"],
   "tools/package/entry-points.mjs": ["packages/cli"],
   "tools/package/older-node.mjs": ["packages/cli"],
