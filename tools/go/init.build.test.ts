@@ -58,6 +58,16 @@ describe("a Go project from the executable", OPTIONS, () => {
     await assertTestsPass(directory, goOnly());
   });
 
+  it("is added to two modules of a workspace", async () => {
+    const directory = folder.make("workspace");
+    const environment = { ...goOnly(), GOWORK: undefined };
+    writeFileSync(join(directory, "go.work"), "go 1.21\n");
+    for (const module of [join(directory, "api"), join(directory, "worker")])
+      for (const command of (await init(module)).commands.setup)
+        await runProgram("go", command.split(" ").slice(1), { directory: module, environment });
+    await runProgram("go", ["vet", "./api/...", "./worker/..."], { directory, environment });
+  });
+
   it("runs the requests in its README, and continues a workflow with changed code", async () => {
     const directory = folder.file("developed");
     await init(directory);

@@ -14,6 +14,7 @@ import {
 
 import { ROOT } from "../../source-files.ts";
 
+type Command = Pick<ChildOptions, "command" | "args" | "environment">;
 export type ProcessOptions = Pick<ChildOptions, "directory" | "environment">;
 
 export abstract class Emulator implements AsyncDisposable {
@@ -26,16 +27,19 @@ export abstract class Emulator implements AsyncDisposable {
   /** Returns the emulated platform's spelling of an absolute path of the host. */
   abstract path(path: string): string;
 
-  protected abstract nodeCommand(): Pick<ChildOptions, "command" | "args" | "environment">;
+  protected abstract nodeCommand(): Command;
 
   /** Starts Node. The output goes to a file, because Node under Wine cannot write to a Unix pipe. Wait for it with `printed`. */
   start(args: readonly string[], options: ProcessOptions = {}): Child {
-    const node = this.nodeCommand();
+    return this.startCommand(this.nodeCommand(), args, options);
+  }
+
+  protected startCommand(program: Command, args: readonly string[], options: ProcessOptions): Child {
     const child = new Child({
       ...options,
-      command: node.command,
-      args: [...node.args, ...args],
-      environment: { ...withoutNpmVariables(), ...node.environment, ...options.environment },
+      command: program.command,
+      args: [...program.args, ...args],
+      environment: { ...withoutNpmVariables(), ...program.environment, ...options.environment },
       logFile: this.home.file(`output-${this.#children.length}.log`),
     });
     this.#children.push(child);

@@ -4,9 +4,9 @@ import { cpSync, existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 
-import { atExit } from "@holdfast/testkit";
+import { atExit, type Child } from "@holdfast/testkit";
 
-import { downloadNode, Emulator, hostNpm } from "./emulator.ts";
+import { downloadNode, Emulator, hostNpm, type ProcessOptions } from "./emulator.ts";
 
 const PROGRAMS = join(homedir(), ".cache/holdfast/wine/usr/lib/wine");
 
@@ -52,6 +52,11 @@ export class Wine extends Emulator {
 
   path(path: string): string {
     return windowsPath(path);
+  }
+
+  /** Starts a Windows program other than Node. */
+  startProgram(path: string, args: readonly string[], options: ProcessOptions): Child {
+    return this.startCommand({ ...this.nodeCommand(), args: [path] }, args, options);
   }
 
   protected nodeCommand() {

@@ -1,13 +1,13 @@
 /** Builds the images of the production test: Slipway's own image, two versions of an HTTP service, and a gRPC service. */
 
-import { execFile, execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { execFile } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { promisify } from "node:util";
 
 import type { RegistryServer } from "../../test-servers/registry-server.ts";
 import type { DemoHarness } from "../demo-harness.ts";
-import { addBuildTools } from "./build-tools.ts";
+import { writeNodeImage } from "./build-tools.ts";
 import { makeShop, setShopVersion } from "./cluster-setup.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
@@ -62,22 +62,6 @@ export async function pushApplications(harness: DemoHarness, pusher: ImagePusher
   for (const version of ["1", "2"]) await pusher.push(`shop:${version}`, setShopVersion(harness, version));
   await pusher.push("stock:1", stock);
   return join(stock, "program");
-}
-
-/** Writes the build context of a substitute for Docker's `node` image, from this process's Node binary. */
-function writeNodeImage(folder: string): string {
-  for (const program of [process.execPath, "/bin/sh", "/bin/chmod"]) {
-    cpSync(
-      realpathSync(program),
-      join(folder, "bin", program === process.execPath ? "node" : basename(program)),
-    );
-    for (const library of execFileSync("ldd", [program], { encoding: "utf8" }).match(/\/\S+/g) ?? [])
-      cpSync(realpathSync(library), join(folder, library));
-  }
-  addBuildTools(folder);
-  mkdirSync(join(folder, "usr/local/bin"), { recursive: true });
-  writeFileSync(join(folder, "Dockerfile"), "FROM scratch\nCOPY . /\nENV PATH=/usr/local/bin:/bin");
-  return folder;
 }
 
 async function writeGrpcImage(folder: string): Promise<void> {
