@@ -62,6 +62,7 @@ export const AREAS: readonly Area[] = [
     name: "package",
     paths: ["tools/package/", "tools/supply-chain.", "deploy/", "package.json", "package-lock.json"],
   },
+  { name: "release", paths: ["tools/release/"] },
   { name: "platforms", paths: ["tools/platforms/", "tools/bootstrap.", ".gitattributes"] },
   {
     name: "real-projects",

@@ -51,6 +51,7 @@ export const FULL_RUN_AREAS: readonly string[] = [
   "partition-faults-mysql",
   "platforms",
   "real-projects",
+  "release",
   "slipway-build-jobs",
   "slipway-builders",
   "slipway-containers",

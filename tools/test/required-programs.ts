@@ -16,7 +16,10 @@ const CONNECTORS = "apps/slipway/demos/connectors/";
 const KUBERNETES = ["slipway-kubernetes", "slipway-production", "slipway-build-jobs", "slipway-failover"];
 const EVERY_LOG_BACKEND = ["shared-log", "cluster-faults", "log-repair", "cli"];
 const TRANSACTIONS = ["server", "examples", "go-sdk", "compatibility"];
-const IMAGES = { areas: [...KUBERNETES, "slipway-builders", "slipway-containers"], paths: [CONNECTORS] };
+const IMAGES = {
+  areas: [...KUBERNETES, "release", "slipway-builders", "slipway-containers"],
+  paths: [CONNECTORS],
+};
 
 export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   buildah: IMAGES,
@@ -26,7 +29,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   chromium: { areas: ["compatibility", "console", "examples", "slipway"] },
   cni: { areas: [...KUBERNETES, "slipway-containers"] },
   containerd: { areas: KUBERNETES },
-  curl: { areas: ["compatibility", "cli", "console", "package", "examples", "go-sdk"] },
+  curl: { areas: ["compatibility", "cli", "console", "package", "examples", "go-sdk", "release"] },
   docker: { paths: [`${SLIPWAY}runtimes/containers/docker.long.`] },
   faketime: { paths: ["fault-tests/src/limits.", "packages/cli/src/proxies."] },
   gcc: { areas: ["go-sdk", "compatibility"], paths: ["interop/src/rust/"] },
@@ -43,9 +46,16 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
     paths: [`${STANDALONE}prometheus.long.`, "tools/package/package."],
   },
   kubernetes: { areas: KUBERNETES },
-  "kubernetes-tools": { paths: ["apps/slipway/demos/kubernetes/"] },
+  "kubernetes-tools": { areas: ["release"], paths: ["apps/slipway/demos/kubernetes/"] },
   mariadb: {
-    areas: [...EVERY_LOG_BACKEND, ...TRANSACTIONS, "slipway", "slipway-production", "slipway-replicas"],
+    areas: [
+      ...EVERY_LOG_BACKEND,
+      ...TRANSACTIONS,
+      "release",
+      "slipway",
+      "slipway-production",
+      "slipway-replicas",
+    ],
     paths: [CONNECTORS],
   },
   mysql: { areas: ["shared-log", "cluster-faults", "partition-faults-mysql", "slipway-failover"] },
@@ -68,9 +78,10 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   prometheus: { paths: [`${STANDALONE}prometheus.long.`] },
   "ps-and-lsof": { paths: [`${SLIPWAY}processes/`] },
   python: { paths: ["interop/src/python/", "tools/package/kubernetes.", `${SLIPWAY}builders/applications.`] },
-  qemu: { paths: ["tools/platforms/arm64.", "tools/platforms/slipway-arm64."] },
+  qemu: { areas: ["release"], paths: ["tools/platforms/arm64.", "tools/platforms/slipway-arm64."] },
   registry: IMAGES,
-  skopeo: { paths: [`${SLIPWAY}platform/images.long.`] },
+  "release-tools": { areas: ["release"] },
+  skopeo: { areas: ["release"], paths: [`${SLIPWAY}platform/images.long.`] },
   staticcheck: { areas: ["go-sdk"] },
   strace: { areas: ["fault-tests"] },
   "systemd-nspawn": { paths: ["tools/package/operations."] },
@@ -78,7 +89,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
     areas: [...KUBERNETES, "partition-faults", "partition-faults-mysql", "slipway", "slipway-replicas"],
     paths: [CONNECTORS],
   },
-  wine: { paths: ["tools/platforms/windows", "tools/platforms/slipway-windows."] },
+  wine: { areas: ["release"], paths: ["tools/platforms/windows", "tools/platforms/slipway-windows."] },
 };
 
 export function requiredPrograms(files: readonly string[]): string[] {

@@ -50,6 +50,8 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
 
 /** Files that the listed workspaces may import by path. */
 const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
+  "apps/slipway/demos/kubernetes/build-tools.ts": ["tools"],
+  "apps/slipway/test-servers/registry-server.ts": ["tools"],
   "packages/cli/bin/current-build.mjs": ["tools"],
   "packages/cli/src/init/go/checkout-sources.ts": ["tools"],
   "packages/cli/src/init/go/module-path.ts": ["tools"],
