@@ -15,10 +15,11 @@ import {
   nodeUpgradeHint,
   nodeBinPackage,
 } from "../init/install-packages.ts";
-import { changeDirectoryStep, printNextSteps } from "../init/next-steps.ts";
+import { changeDirectoryStep, joinWarnings, printNextSteps } from "../init/next-steps.ts";
 import { findPackageManager, packageScriptCommand } from "../init/package-commands.ts";
 import { readPackageJson } from "../init/package-json.ts";
 import { ancestorDirectories } from "../init/project-directory.ts";
+import { recordRegistry } from "../init/project-registry.ts";
 import { planScaffold } from "../init/scaffold-plan.ts";
 import { writeScaffold } from "../init/write-scaffold.ts";
 
@@ -51,7 +52,9 @@ export const init: CliCommand = defineCommand({
     const manager = findPackageManager(directory, environment.variables["npm_config_user_agent"]);
     const sample = planScaffold(project);
     const { services } = sample;
-    const { written, scripts } = writeScaffold(project, sample);
+    const registry = recordRegistry(project, manager, RELEASE_ADDRESSES.npmRegistry);
+    const { written: scaffold, scripts } = writeScaffold(project, sample);
+    const written = [...registry.written, ...scaffold];
     formatSources(
       project,
       [services, sample.test.path].filter((path) => written.includes(path)),
@@ -75,7 +78,7 @@ export const init: CliCommand = defineCommand({
       else missing.push(command);
     }
     out.endProgress();
-    const warning = typeScriptVersionWarning(project);
+    const warning = joinWarnings(typeScriptVersionWarning(project), registry.warning);
     const next = [
       ...changeDirectoryStep(environment.directory, directory),
       ...(canImportHoldfast(directory) ? [] : holdfast.manualSteps),

@@ -55,7 +55,7 @@ export function planHoldfastInstall(
   const packages = [`holdfast@${HOLDFAST_VERSION}`];
   const command = packageInstallCommand(manager, packages, "exact");
   // Yarn has no --registry option since version 2.
-  if (manager.name === "yarn") return manual(command, `first configure Yarn to use the registry ${registry}`);
+  if (manager.name === "yarn") return manual(command, "");
   return { installations: [{ packages, command: `${command} --registry=${registry}` }], manualSteps: [] };
 }
 

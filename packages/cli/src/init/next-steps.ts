@@ -12,6 +12,10 @@ export function changeDirectoryStep(from: string, to: string): readonly NextStep
   return path === "" ? [] : [[`cd ${escapeLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]];
 }
 
+export function joinWarnings(...warnings: readonly (string | undefined)[]): string | undefined {
+  return warnings.filter((warning) => warning !== undefined).join(" ") || undefined;
+}
+
 export function printNextSteps(out: CliOutput, steps: readonly NextStep[]): void {
   const width = Math.max(
     14,

@@ -7,7 +7,7 @@ import { escapeLine, HOLDFAST_VERSION, RELEASE_ADDRESSES } from "@holdfast/proto
 import type { CliOutput } from "../../output/output.ts";
 import type { CliEnv } from "../../process-environment.ts";
 import { cliSpawnCommand } from "../../shared/cli-spawn-command.ts";
-import { changeDirectoryStep, printNextSteps } from "../next-steps.ts";
+import { changeDirectoryStep, joinWarnings, printNextSteps } from "../next-steps.ts";
 import { isOlderGo } from "./go-mod.ts";
 import { loadGoSources } from "./go-sources.ts";
 import { readGoWorkspace } from "./go-workspace.ts";
@@ -27,9 +27,7 @@ export function runGoInit(directory: string, force: boolean, out: CliOutput, env
   });
   const { written, module, sample, setup } = project;
   const commands = { setup, test: "go test ./...", dev: sample && `holdfast dev ${sample}` };
-  const warning =
-    [goVersionWarning(project.goVersion, environment.variables), project.warning].join(" ").trim() ||
-    undefined;
+  const warning = joinWarnings(goVersionWarning(project.goVersion, environment.variables), project.warning);
   out.result({ directory, written, module, sample, commands, warning }, () => {
     const path = escapeLine(module.path);
     if (written.length > 0) out.print(`Wrote ${written.join(", ")}.`);
@@ -37,7 +35,8 @@ export function runGoInit(directory: string, force: boolean, out: CliOutput, env
       out.print(`The Go module of this release is ${path} ${module.version}.`);
     else if (module.status === "created")
       out.print(`Copied the Go module to ${path}. Commit it with your project.`);
-    else if (module.status === "updated") out.print(`Updated the Go module in ${path}.`);
+    else if (module.status === "updated")
+      out.print(`Changed the Go module in ${path} to version ${HOLDFAST_VERSION}.`);
     else out.print(`The Go module in ${path} is up to date.`);
     if (module.discarded.length > 0)
       out.print(`Discarded the local edits in ${escapeLine(module.discarded.join(", "))}.`);

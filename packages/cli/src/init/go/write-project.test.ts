@@ -198,7 +198,7 @@ test("a release with a published module upgrades an existing copy", (t) => {
 
 test("only imports get the published path", () => {
   const source = (path) =>
-    `import (\n\thf "${path}"\n\t"${path}/hftest"\n\t"holdfaster"\n)\n\nconst token = "holdfast/1"\n`;
+    `import (\n\thf "${path}" // (SDK)\n\t"${path}/hftest"\n\t"holdfaster"\n)\n\nconst token = "holdfast/1"\n`;
   assert.equal(withModulePath(source("holdfast"), PUBLISHED.path), source(PUBLISHED.path));
 });
 
