@@ -1,4 +1,5 @@
 import { killProcess, type Exit } from "./child.ts";
+import { fetchWhenWritable } from "./fetch-when-writable.ts";
 import { HoldfastProcess, type HoldfastOptions } from "./holdfast-process.ts";
 
 export type EngineOptions = HoldfastOptions & {
@@ -73,7 +74,11 @@ export class EngineProcess implements AsyncDisposable {
   async register(url: string): Promise<void> {
     const headers = { "content-type": "application/json" };
     const body = JSON.stringify({ url });
-    const response = await fetch(`${this.adminUrl}/deployments`, { method: "POST", headers, body });
+    const response = await fetchWhenWritable(`${this.adminUrl}/deployments`, {
+      method: "POST",
+      headers,
+      body,
+    });
     const text = await response.text();
     if (!response.ok) throw new Error(`cannot register ${url}: ${response.status} ${text}`);
   }
