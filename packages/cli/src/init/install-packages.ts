@@ -55,7 +55,7 @@ export function planHoldfastInstall(
   const packages = [`holdfast@${HOLDFAST_VERSION}`];
   const command = packageInstallCommand(manager, packages, "exact");
   // Yarn has no --registry option since version 2.
-  if (manager.name === "yarn") return manual(command, "");
+  if (manager.name === "yarn") return manual(command, "# only after you have set the registry");
   return { installations: [{ packages, command: `${command} --registry=${registry}` }], manualSteps: [] };
 }
 

@@ -13,13 +13,18 @@ const REGISTRY = "https://npm.example";
 
 for (const [name, files, outcome, manager = "npm"] of [
   ["a new project", {}, "written"],
+  [
+    "a new project that has installed Holdfast",
+    { "package.json": '{"dependencies":{"holdfast":"0.6.0"}}' },
+    "written",
+  ],
   ["a new Yarn project", {}, "requested", "yarn"],
   ["a project with code", { "main.js": "" }, "requested"],
   ["a workspace", { "pnpm-workspace.yaml": "" }, "requested", "pnpm"],
   ["a project with other settings", { ".npmrc": `@team:registry=${REGISTRY}\n` }, "requested"],
   ["a project that has the setting", { ".npmrc": `\uFEFFregistry = ${REGISTRY}/\r\n` }, "unchanged"],
   [
-    "a project that depends on Holdfast",
+    "a project that uses a tarball",
     { "package.json": '{"dependencies":{"holdfast":"file:a.tgz"}}' },
     "unchanged",
   ],

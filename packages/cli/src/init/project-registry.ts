@@ -7,11 +7,13 @@ import { readFileIfExists, writeProjectFile } from "./project-directory.ts";
 
 /** The setting applies to all packages, so an existing project gets a warning instead. */
 export function recordRegistry(
-  { directory, dependencies, isEmpty }: UserPackage,
+  { directory, manifest, isEmpty }: UserPackage,
   manager: PackageManager,
   registry: string | undefined,
 ): { readonly written: readonly string[]; readonly warning?: string } {
-  if (registry === undefined || dependencies.has("holdfast")) return { written: [] };
+  const { dependencies, devDependencies } = manifest as Partial<Record<string, { holdfast?: string }>>;
+  const isFromPathOrUrl = /[:/]/.test(dependencies?.holdfast ?? devDependencies?.holdfast ?? "");
+  if (registry === undefined || isFromPathOrUrl) return { written: [] };
   const workspace = npmWorkspaceRoot(directory);
   const file = join(workspace ?? directory, ".npmrc");
   const settings = readFileIfExists(file);
