@@ -2,7 +2,8 @@ import { until } from "./until.ts";
 
 /**
  * Repeats a request while the server rejects it because its shared log is slow, as on a busy disk. Such a request starts no
- * work. Every other response is returned, including other rejections with the code `not-ready`.
+ * work. Every other response is returned, including other rejections with the code `not-ready`. Only the message of the server's
+ * processor.ts distinguishes them.
  */
 export function fetchWhenWritable(url: string, request: RequestInit): Promise<Response> {
   const attempt = async (): Promise<Response | false> => {
