@@ -107,9 +107,10 @@ describe("through Vitess", { skip }, () => {
     await assert.rejects(open("failover"), { name: "LogUnavailableError" });
     await pair.restartReplica(false);
     await pair.promote();
+    // Vitess writes when it connects, and a replica never acknowledges a commit that its initial copy contains.
+    await pair.rebuildReplica();
     rmSync(socket);
     symlinkSync(pair.primary.socket, socket);
-    await pair.rebuildReplica();
     assert.equal(await until(() => outcome), "ok");
     await assert.rejects(idle.range(), /primary in Vitess has changed/);
     assert.deepEqual(await idle.range(), { first: 1, last: 2 });
