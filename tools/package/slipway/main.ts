@@ -110,7 +110,7 @@ function packageManifest(): object {
     type: "module",
     bin: { slipway: BIN },
     // The package is only a program, so it has no main entry point.
-    exports: { "./package.json": "./package.json", "./bin/*": "./bin/*" },
+    exports: { "./*": "./*" },
     dependencies: { ...Object.fromEntries(published), holdfast: version },
     bundleDependencies: ["holdfast"],
     // The pinned Node, for machines whose Node is too old. npm installs only the package for the current platform.
