@@ -109,7 +109,11 @@ function vendorCommands({ directory, workspace }: GoModuleOptions): readonly str
   const isVendored = (path: string): boolean => existsSync(join(path, "vendor/modules.txt"));
   if (workspace === undefined) return isVendored(directory) ? ["go mod vendor"] : [];
   if (isVendored(workspace.directory)) return ["go work vendor"];
-  return isVendored(directory) ? ["GOWORK=off go mod vendor"] : [];
+  if (!isVendored(directory)) return [];
+  // The first form works in both cmd and PowerShell.
+  return [
+    process.platform === "win32" ? 'cmd /c "set GOWORK=off&& go mod vendor"' : "GOWORK=off go mod vendor",
+  ];
 }
 
 /** A new go.mod would remove the directory's packages from the enclosing module. */
