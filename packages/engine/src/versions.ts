@@ -4,16 +4,16 @@
  * Increment this whenever the state machine's result for some record changes. Also increment `STORE_VERSION` and
  * `SHARED_LOG_VERSION`, so that older programs reject the data before they modify it.
  */
-export const STATE_MACHINE_VERSION = 8;
+export const STATE_MACHINE_VERSION = 9;
 /**
  * The first thing that a program checks in a data directory. It also changes with the tables, and with the encoding of rows
  * or records. `docs/internals/decisions/checkpoint-store.md` describes each format.
  */
-export const STORE_VERSION = 9;
+export const STORE_VERSION = 10;
 /** The newest encoding of a log record. See `codec/record-codec.ts`. */
 export const RECORD_FORMAT_VERSION = 6;
 /** Each entry of a shared log has this number. A server does not apply entries with a higher one. */
-export const SHARED_LOG_VERSION = 5;
+export const SHARED_LOG_VERSION = 6;
 
 /** The first edition with each behavior. Stored logs depend on the numbers, but not on the names. */
 const BEHAVIORS = {

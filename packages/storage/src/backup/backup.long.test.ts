@@ -76,6 +76,8 @@ for (const fixture of [
   "8-busy",
   "9",
   "9-busy",
+  "10",
+  "10-busy",
 ]) {
   test(`a stopped directory of format ${fixture} is backed up and restored with its log`, async (t) => {
     const before = await inspectDataDirectory(directoryOf(t, fixture));
@@ -216,7 +218,7 @@ for (const [what, damage] of Object.entries({
     writeFileSync(join(directory, "checkpoint.db"), "x".repeat(8192)),
 }))
   test(`a directory that ${what} is not backed up`, async (t) => {
-    const directory = directoryOf(t, "9");
+    const directory = directoryOf(t, "10");
     await damage(directory);
     await assert.rejects(backUpOffline(directory, "1"), { name: "DirectoryDamagedError" });
   });

@@ -43,7 +43,7 @@ export const STORE_FORMAT_SPEC: StoreFormat = {
 };
 
 /** Older formats whose tables match the current format. Upgrading such a store only changes its format number. */
-export const SAME_SCHEMA_FORMATS: readonly StoreFormat[] = [5, 6, 7, 8].map((version) => ({
+export const SAME_SCHEMA_FORMATS: readonly StoreFormat[] = [5, 6, 7, 8, 9].map((version) => ({
   ...STORE_FORMAT_SPEC,
   version,
 }));
