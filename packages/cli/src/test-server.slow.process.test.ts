@@ -1,4 +1,4 @@
-/** Tests `holdfast test-server` as a separate process, with handlers that it reaches over the native transport. */
+/** Tests `holdfast test-server` as a separate process, with handlers that it reaches over HTTP. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 
 import { connect } from "@holdfast/client";
 import { MANIFEST_MEDIA_TYPE } from "@holdfast/protocol";
-import { handler, serve, service } from "@holdfast/sdk";
+import { fetchHandler, handler, serve, service, toNodeHandler } from "@holdfast/sdk";
 import { loadConfig, settings, startServer } from "@holdfast/server";
 import { VirtualClock } from "@holdfast/server/internals";
 import { temporaryDirectory, until } from "@holdfast/testkit";
@@ -90,6 +90,29 @@ test("an advance fires sleeps, step retries, delayed sends, schedules and deadli
     ["sent", 70 * MINUTE],
     ["scheduled", 2 * HOUR],
   ]);
+});
+
+test("an advance fires the short step retries of a fetchHandler", async (t) => {
+  const { client, advance } = await start(t, ["test-server"]);
+  const app = service("app", {
+    retries: async (ctx, delays) => {
+      const flaky = ({ attempt }) => {
+        if (attempt <= 2) throw new Error("not yet");
+      };
+      const steps = delays.map((initial) => ctx.run("flaky", flaky, { retry: { initial, factor: 1 } }));
+      await Promise.race([Promise.all(steps), ctx.sleep("1h")]);
+      return (await ctx.date.now()) - START;
+    },
+  });
+  const endpoint = createServer(toNodeHandler(fetchHandler([app], { log: () => {} }))).listen(0, "127.0.0.1");
+  t.after(() => endpoint.close());
+  await once(endpoint, "listening");
+  await client.admin.deployments.register({ url: `http://127.0.0.1:${endpoint.address().port}` });
+  const runs = [];
+  for (const delays of [[0], [50], [0, 30, 4_000], [6_000]])
+    runs.push(await client.send(app.retries, delays));
+  assert.equal((await advance(MINUTE)).error, undefined);
+  assert.deepEqual(await Promise.all(runs.map((run) => run.attach())), [0, 100, 8_000, 12_000]);
 });
 
 test("retention follows the clock, which stops before it removes a result that the test keeps", async (t) => {

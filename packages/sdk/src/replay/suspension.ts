@@ -141,7 +141,10 @@ function decideOnRequest({ awaited, active, environment, isDraining }: AttemptWa
   const hasProposal = awaited.some(({ step }) => (step as StepRunner | undefined)?.state === "proposed");
   if (first === undefined || hasProposal) return { kind: "suspend" };
   const backOffMs = first.retryAt - backoffTime(environment);
-  if (!environment.acknowledges && !isDraining && backOffMs < environment.suspendSleepMs) return STAY;
+  // A stopped clock advances only after the attempt has ended.
+  const isSoon =
+    environment.isClockStopped === true ? backOffMs <= 0 : backOffMs < environment.suspendSleepMs;
+  if (!environment.acknowledges && !isDraining && isSoon) return STAY;
   const others = awaited.filter(({ step }) => step === undefined);
   return { kind: "end", error: retryLater(first, backOffMs), others, shouldLog: false };
 }
