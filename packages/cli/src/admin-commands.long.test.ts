@@ -315,7 +315,7 @@ test("a restart avoids duplicate work and shows in advance what it will repeat",
   await untilStatus(id, "suspended");
   await json("invocations", "kill", id);
   const one = await run("invocations", "restart", id, "--dry-run");
-  assert.match(one.stderr, /^Repeated:\n {2}1 {2}Run lie down\n/);
+  assert.match(one.stderr, /^STEP .*\nlie down .* run it again/);
 });
 
 test("failed workflows restart from the failed step or with an edited result, and can be compared", async () => {

@@ -181,6 +181,9 @@ it("plans the restart of an edited input regardless of the notation of its numbe
       (await run("invocations", "restart", id, "--from", "failed", "--patch", patch, "--dry-run")).stderr;
     assert.match(await plan('{"price":5}'), /state `price` receives the edited input/);
     assert.match(await plan('{"weight":5}'), /restart-unsafe/);
-    assert.match(await plan('{"price":19.900,"weight":2.500,"card":"new"}'), /Kept:\s+2 +Run ship/);
+    assert.match(
+      await plan('{"price":19.900,"weight":2.500,"card":"new"}'),
+      /^ship +succeeded +keep its result$/m,
+    );
   }
 });

@@ -98,7 +98,7 @@ test("a group's questions are counted, and one command answers them all", NEEDS_
   );
   const { code, stderr } = await run(...words, "--yes");
   assert.equal(code, 1);
-  assert.match(stderr, /2 times, first at command 2 of inv_/);
+  assert.match(stderr, /^mail +2 +succeeded +need your choice$/m);
   const [job] = await invocations.bulkActions();
   assert.match((await run("jobs", "describe", job.id)).stderr, /--keep mail [^]*--rerun text /);
   const misspelled = await run(...words, "--yes", "--rerun", "mial", "--others", "keep");
@@ -122,7 +122,7 @@ test("restarts that stop at the lock are reported, and --reread-state restarts e
 
   const second = await run(...words);
   assert.equal(second.code, 1);
-  assert.match(second.stderr, /4 times[^]*--yes --reread-state$/m);
+  assert.match(second.stderr, /choices: 4 invocations[^]*--yes --reread-state$/m);
 
   const third = await json(...words, "--reread-state");
   assert.deepEqual([third.done, third.failedCount, third.waitingForLock], [4, 0, undefined]);

@@ -7,8 +7,11 @@ export type {
   RestartPlan,
   RestartQuestion,
   RestartQuestionCount,
+  RestartRow,
+  RestartRowQuestion,
   RestartStep,
   RestartStepCount,
+  RestartTable,
 } from "./admin/actions.ts";
 export type {
   DeploymentInfo,
@@ -234,3 +237,17 @@ export {
   readRestartQuestions,
   type RestartAnswer,
 } from "./restart-questions.ts";
+export {
+  describeRestartActions,
+  isRestartRowOpen,
+  readRestartTable,
+  RESTART_CHOICE_LISTS,
+  RESTART_OUTCOME_LABELS,
+  restartRowCount,
+  restartRowKey,
+  restartRowQuestions,
+  RestartTableBuilder,
+  restartTableOf,
+  type RestartRowAction,
+  type RestartRowOutcome,
+} from "./restart-table.ts";

@@ -15,7 +15,11 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
     keep: "It was regular work, and is not repeated.",
     rerun: "It handled the error, and runs if the handler reaches it again.",
   },
-  reversed: { keep: "No earlier step was reversed." },
+  "after-undo": {
+    keep: "It is still valid, and is not repeated.",
+    rerun: "It is no longer valid, and is repeated.",
+  },
+  reversed: { keep: "No step was reversed, except those that are marked as undone or repeated." },
   "undo-unknown": { keep: "The step is still in effect.", rerun: "The step was undone, and runs again." },
   "at-most-once": { keep: "It stays failed.", rerun: "It runs again, although it may have taken effect." },
   "old-value": { keep: "The old value stands.", rerun: "It runs again with the new value." },

@@ -21,7 +21,7 @@ import { connectClient } from "../shared/connect-client.ts";
 import { printIncompatibleGroups } from "../shared/replay-check-view.ts";
 import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
-const CHOICES = new Set(["keep", "rerun", "repeat-step", "others", "reread-state"]);
+const CHOICES = new Set(["keep", "rerun", "repeat-step", "undone", "others", "reread-state"]);
 
 const choiceOptions = Object.fromEntries(
   Object.entries(actionCliFlags("restart"))
@@ -73,7 +73,7 @@ export const rollBack: CliCommand = defineCommand({
     const choices: RestartChoices = await parseActionFlags("restart", { args, options, environment });
     if (Object.keys(choices).length > 0 && !options["restart-failed"])
       throw usageError(
-        "--keep, --rerun, --repeat-step, --others and --reread-state require --restart-failed",
+        "--keep, --rerun, --repeat-step, --undone, --others and --reread-state require --restart-failed",
       );
     const client = connectClient({ ...options, because: because || undefined }, environment);
     const { services } = client.admin;

@@ -4,14 +4,14 @@ import {
   callActionFields,
   callActionInfo,
   capitalize,
-  groupRestartQuestions,
+  readRestartTable,
+  RESTART_CHOICE_LISTS,
   readRestartQuestions,
   escapeLine,
   type BulkRequest,
   type InvocationAction,
   type InvocationActionRequest,
   type InvocationActionResponse,
-  type RestartStep,
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
@@ -21,9 +21,10 @@ import { ExitCode } from "../exit-code.ts";
 import { formatTimeWithRelative } from "../output/format-time.ts";
 import type { CliOutput } from "../output/output.ts";
 import { readCount } from "../shared/option-parsers.ts";
-import { printBulkReport, runBulkActions, showRestartSteps, type BulkReport } from "./bulk-run.ts";
+import { printBulkReport, runBulkActions, type BulkReport } from "./bulk-run.ts";
 import { callFilterFlags } from "./filter-options.ts";
-import { restartQuestionLines, type EnteredCliCommand } from "./restart-questions.ts";
+import { formatRestartPlan, restartTableLines } from "./restart-plan.ts";
+import { answerCommandLines, type EnteredCliCommand } from "./restart-questions.ts";
 import { readCallSelection, type InvocationSelection } from "./selection.ts";
 import { printInvocations } from "./summary-table.ts";
 
@@ -86,14 +87,14 @@ export async function runCliCallAction(
 
 /** Reports a restart that has open questions. Rethrows any other error. */
 function showQuestions({ command, out }: Action, error: unknown): ExitCode {
-  const questions = readRestartQuestions(error);
-  if (questions.length === 0 || out.isJson) throw error;
+  const table = readRestartTable(error);
+  if (table === undefined || out.isJson) throw error;
   const { hint: _, ...failure } = toErrorReport(error);
-  const { invocationId, questionCount } = failure.details ?? {};
-  const view = { command, id: String(invocationId), hasMore: Number(questionCount) > questions.length };
   out.error([
     ...errorReportLines(failure, out.paintNote),
-    ...restartQuestionLines(groupRestartQuestions(questions), view),
+    "",
+    ...restartTableLines(table),
+    ...answerCommandLines(readRestartQuestions(error), command),
   ]);
   return failure.exitCode;
 }
@@ -115,12 +116,10 @@ async function runSingle(action: Action, id: string, options: SelectionValues): 
     action.name === "restart" && (isDryRun || confirms)
       ? await invocations.restart(id, { ...requestFields(action, "one"), dryRun: true })
       : undefined;
-  const warnings = planned === undefined ? [] : formatRestartPlan(planned, isDryRun, isFromFailure(action));
+  const warnings = planned === undefined ? [] : formatRestartPlan(planned, isDryRun);
   for (const warning of warnings) out.note(escapeLine(warning));
   // A bulk request cannot carry an input or command numbers, so with those fields the dry run uses the single-invocation plan.
-  const isSingle = ["input", "result", "keep", "rerun", "repeatSteps"].some(
-    (field) => field in action.fields,
-  );
+  const isSingle = ["input", "result", ...RESTART_CHOICE_LISTS].some((field) => field in action.fields);
   if (isDryRun && planned !== undefined && isSingle) {
     out.result(planned, () => out.print(resultText(action, planned)));
     return ExitCode.ok;
@@ -243,7 +242,6 @@ async function runFiltered(action: Action, job: Job, options: SelectionValues): 
     if (plan.done === 0 && needsChoices(plan)) return showPlan(action, job, plan);
     if (out.isInteractive) {
       await showMatches(action, job);
-      showRestartSteps(plan, out);
       printBulkReport(plan, out, action.command);
     }
     if (!(await out.confirm(confirmationText(action, plan.done)))) return reportDeclined(out);
@@ -285,9 +283,9 @@ async function showPlan(action: Action, job: Job, previewed?: BulkReport): Promi
   if (plan.matched === 0 && !out.isJson) return reportNoMatch(action, job);
   if (!out.isJson) await showMatches(action, job);
   out.result(plan, () => {
-    if (job.isPlanShown !== true) showRestartSteps(plan, out);
+    const { table: _, ...withoutTable } = plan;
     out.print(`${plan.done} would be ${pastTense(action)}.`);
-    printBulkReport(plan, out, action.command);
+    printBulkReport(job.isPlanShown === true ? withoutTable : plan, out, action.command);
   });
   return needsChoices(plan) ? ExitCode.failed : ExitCode.ok;
 }
@@ -324,58 +322,4 @@ function reportNoMatch(action: Action, { hasDefaultStatuses = false }: Job): Exi
 function reportDeclined(out: CliOutput): ExitCode {
   out.note("No changes were made.");
   return ExitCode.failed;
-}
-
-const STEPS_SHOWN = 10;
-
-/**
- * Returns the lines of a restart plan. Outside a dry run, returns nothing unless the restart would repeat work that
- * succeeded, or needs a warning.
- */
-export function formatRestartPlan(
-  { reason, plan }: InvocationActionResponse,
-  isDryRun: boolean,
-  isFromFailure = false,
-): readonly string[] {
-  if (plan === undefined) return [];
-  const { kept, keptCount, again, againCount, changes = [] } = plan;
-  const warnings = [...kept, ...again.filter(({ sameKey }) => sameKey)]
-    .flatMap(warningText)
-    .slice(0, STEPS_SHOWN);
-  if (!isDryRun && !again.some(({ succeeded }) => succeeded)) return warnings;
-  return [
-    ...(reason === undefined
-      ? []
-      : [`Restarts${plan.fromCommand === 0 && keptCount === 0 ? " from the beginning" : ""}: ${reason}`]),
-    ...(changes.length === 0 ? [] : ["Input:"]),
-    ...changes.map(({ path, before = "(none)", after = "(none)" }) => `  ${path}  ${before} → ${after}`),
-    ...stepLines("Kept:", kept, keptCount),
-    ...stepLines("Repeated:", again, againCount),
-    ...warnings,
-    ...(isFromFailure && kept.some(({ choiceName, succeeded }) => succeeded && choiceName !== undefined)
-      ? ["To repeat a kept step, add --repeat-step with its number or name."]
-      : []),
-  ];
-}
-
-/** Warns about a step that keeps its result or its idempotency key although its effect may have been reversed. */
-function warningText({ commandIndex, name, undo }: RestartStep): readonly string[] {
-  if (undo === undefined) return [];
-  const step = `step ${commandIndex}${name === undefined ? "" : ` (${name})`}`;
-  return [
-    undo === "succeeded"
-      ? `Warning: ${step} was undone, but the restart does not repeat its effect.`
-      : `Warning: the undo of ${step} failed or has an unknown outcome. If the step was reversed, even manually, the restart does not repeat its effect.`,
-  ];
-}
-
-function stepLines(title: string, steps: readonly RestartStep[], count: number): readonly string[] {
-  if (count === 0) return [];
-  const lines = steps
-    .slice(0, STEPS_SHOWN)
-    .map(
-      ({ commandIndex, type, name, detail, failure, sameKey }) =>
-        `  ${commandIndex}  ${detail ?? `${type} ${name ?? ""}`}${sameKey === true ? "  with the same idempotency key" : ""}${failure === undefined ? "" : `  failed: ${failure}`}`,
-    );
-  return [title, ...lines, ...(count > lines.length ? [`  … and ${count - lines.length} more`] : [])];
 }

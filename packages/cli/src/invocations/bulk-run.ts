@@ -4,6 +4,8 @@ import {
   countNoun,
   groupRestartQuestions,
   escapeLine,
+  RestartTableBuilder,
+  restartTableOf,
   type BulkProgress,
   type BulkRequest,
 } from "@holdfast/protocol";
@@ -12,7 +14,8 @@ import { CliError } from "../cli-error.ts";
 import { toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { CliOutput } from "../output/output.ts";
-import { restartQuestionLines, type EnteredCliCommand } from "./restart-questions.ts";
+import { restartTableLines } from "./restart-plan.ts";
+import { answerCommandLines, type EnteredCliCommand } from "./restart-questions.ts";
 
 /** The combined result of several bulk actions or their dry runs. */
 export type BulkReport = Omit<BulkProgress, "id" | "startedAt">;
@@ -36,6 +39,9 @@ export async function runBulkActions(
   const reasons = done.flatMap((progress) => progress.reasons ?? []);
   const steps = done.flatMap((progress) => progress.steps ?? []);
   const questions = groupRestartQuestions(done.flatMap((progress) => progress.questions ?? []));
+  const tables = done.flatMap((progress) => restartTableOf(progress) ?? []);
+  const merged = new RestartTableBuilder();
+  for (const table of tables) merged.addTable(table);
   const waitingForLock = sum((progress) => progress.waitingForLock ?? 0);
   const skippedCallees = sum((progress) => progress.skippedCallees ?? 0);
   const stopped = done.find((progress) => progress.stopped !== undefined)?.stopped;
@@ -51,7 +57,10 @@ export async function runBulkActions(
     ...(restarted.length === 0 ? {} : { restarted }),
     ...(reasons.length === 0 ? {} : { reasons }),
     ...(steps.length === 0 ? {} : { steps }),
-    ...(questions.length === 0 ? {} : { questions }),
+    ...(tables.length === 0 ? {} : { table: merged.build() }),
+    ...(questions.length === 0
+      ? {}
+      : { questions, needsChoiceCount: sum((progress) => progress.needsChoiceCount ?? 0) }),
     ...(waitingForLock === 0 ? {} : { waitingForLock }),
     ...(skippedCallees === 0 ? {} : { skippedCallees }),
     finished: true,
@@ -81,23 +90,10 @@ async function untilFinished(client: Client, out: CliOutput, started: BulkProgre
   return last;
 }
 
-/** Prints the steps that the restarts in a dry run would keep or repeat. */
-export function showRestartSteps({ steps = [] }: BulkReport, out: CliOutput): void {
-  if (steps.length === 0) return;
-  out.print();
-  out.list(steps, [
-    ["STEP", ({ name }) => name, "shrinks"],
-    ["KEPT", ({ kept }) => kept, "right"],
-    ["REPEATED", ({ again }) => again, "right"],
-    ["SAME KEY", ({ sameKey }) => sameKey, "right"],
-  ]);
-  out.print();
-}
-
-/** Prints where restarts begin, which invocations were skipped or failed and why, and the questions that `command` left open. */
+/** Prints where restarts begin, which invocations were skipped or failed and why, and the plan with its open questions. */
 export function printBulkReport(report: BulkReport, out: CliOutput, command?: EnteredCliCommand): void {
   const { action, dryRun, reasons = [], leftOutCount, leftOut, failedCount, failed, stopped } = report;
-  const { questions, waitingForLock, skippedCallees } = report;
+  const { questions, needsChoiceCount = 0, waitingForLock, skippedCallees } = report;
   printNotes(
     reasons.map(({ reason, count }) => `${count}  ${reason}`),
     out,
@@ -105,19 +101,25 @@ export function printBulkReport(report: BulkReport, out: CliOutput, command?: En
   if (stopped !== undefined) out.note(`Stopped early: ${escapeLine(stopped)}`);
   if (leftOutCount > 0) {
     out.note(
-      action === "move"
-        ? `${leftOutCount} already on the target deployment:`
-        : `${leftOutCount} skipped because they were cancelled or would repeat work (--repeat allows repeated work):`,
+      action === "move" ? `${leftOutCount} already on the target deployment:` : `${leftOutCount} skipped:`,
     );
     printNotes(
       leftOut.map(({ id, reason }) => `${id}  ${reason}`),
       out,
     );
+    if (action === "restart")
+      out.note("To include work that needs no repair, add --include-skipped. To repeat work, add --repeat.");
   }
-  if (failedCount > 0) {
-    out.note(dryRun ? `${failedCount} would be rejected:` : `${failedCount} failed:`);
+  if (needsChoiceCount > 0)
+    out.note(`Waiting for your choices: ${countNoun(needsChoiceCount, "invocation")}.`);
+  // Without a command to repeat, the operator needs the IDs.
+  const rejectedCount = failedCount - (command === undefined ? 0 : needsChoiceCount);
+  if (rejectedCount > 0) {
+    out.note(dryRun ? `${rejectedCount} would be rejected:` : `${rejectedCount} failed:`);
     printNotes(
-      failed.map(({ id, message, code }) => `${id}  ${message}  (${code})`),
+      failed
+        .filter(({ needsChoice }) => command === undefined || needsChoice !== true)
+        .map(({ id, message, code }) => `${id}  ${message}  (${code})`),
       out,
     );
   }
@@ -131,8 +133,10 @@ export function printBulkReport(report: BulkReport, out: CliOutput, command?: En
       "To find those that stopped, run: holdfast invocations failures. If their kept results do not depend on the changed state, restart them with --from failed --reread-state.",
     );
   }
-  if (questions !== undefined)
-    for (const line of restartQuestionLines(questions, { command })) out.note(line);
+  const table = restartTableOf(report);
+  const lines = table === undefined ? [] : ["", ...restartTableLines(table)];
+  if (questions === undefined) for (const line of lines) out.print(line);
+  else for (const line of [...lines, ...answerCommandLines(questions, command)]) out.note(line);
 }
 
 function printNotes(lines: readonly string[], out: CliOutput): void {

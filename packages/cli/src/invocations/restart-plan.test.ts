@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { formatRestartPlan } from "./apply-action.ts";
+import { formatRestartPlan, restartTableLines } from "./restart-plan.ts";
 
 const pay = { commandIndex: 1, type: "Run", name: "pay", succeeded: true };
 
@@ -10,19 +10,30 @@ function warningsFor(kept, again = []) {
   return formatRestartPlan({ plan }, false).filter((line) => line.startsWith("Warning"));
 }
 
+const row = { name: "pay", outcome: "done", actions: { keep: 1 }, changes: [], questions: [] };
+
 test("a plan that keeps later steps does not start from the beginning, and says how to repeat one", () => {
-  const plan = {
-    fromCommand: 0,
-    kept: [{ ...pay, choiceName: "pay" }],
-    keptCount: 1,
-    again: [],
-    againCount: 0,
-  };
-  assert.deepEqual(formatRestartPlan({ reason: "a step failed", plan }, true, true), [
-    "Restarts: a step failed",
-    "Kept:",
-    "  1  Run pay",
-    "To repeat a kept step, add --repeat-step with its number or name.",
+  const table = { rows: [{ ...row, changes: ["repeatSteps"] }] };
+  const plan = { fromCommand: 0, kept: [pay], keptCount: 1, again: [], againCount: 0, table };
+  const text = formatRestartPlan({ reason: "a step failed", plan }, true).join("\n");
+  assert.match(text, /^Restarts: a step failed\nSTEP.*\npay +succeeded +keep its result\n\n.*--repeat-step/);
+});
+
+test("an open question follows its row, with the meaning of each answer", () => {
+  const question = { kind: "after-failure", reason: "it followed the failure", answers: ["keep", "rerun"] };
+  const rows = [
+    { ...row, outcome: "failed", failure: "declined", actions: { repeat: 3 } },
+    { ...row, name: "notify", questions: [{ ...question, isOpen: true }] },
+    { ...row, name: "log", questions: [{ ...question, isOpen: false }] },
+  ];
+  assert.deepEqual(restartTableLines({ rows }), [
+    "STEP    COUNT  WHAT HAPPENED     THE RESTART WILL",
+    "pay     3      failed: declined  run it again",
+    "notify  1      succeeded         need your choice",
+    "  ? It followed the failure.",
+    "    --keep notify   It was regular work, and is not repeated.",
+    "    --rerun notify  It handled the error, and runs if the handler reaches it again.",
+    "log     1      succeeded         keep its result",
   ]);
 });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { restartQuestionLines } from "./restart-questions.ts";
+import { answerCommandLines } from "./restart-questions.ts";
 
 const question = (name, more = {}) => ({
   invocationId: "inv_1",
@@ -16,19 +16,15 @@ const question = (name, more = {}) => ({
 
 function commandsFor(questions, options = {}, args = ["inv_1"]) {
   const command = { name: "invocations restart", args, options };
-  return restartQuestionLines(questions, { command })
+  return answerCommandLines(questions, command)
     .filter((line) => line.startsWith("  holdfast"))
     .map((line) => line.slice("  holdfast invocations restart ".length));
 }
 
-test("a question shows what each answer means, and a command for each answer", () => {
+test("a question has a command for each answer", () => {
   const options = { from: "failed", yes: true, repeat: false, keep: [], patch: undefined };
   const command = { name: "invocations restart", args: ["inv_1"], options };
-  assert.deepEqual(restartQuestionLines([question("notify")], { command, id: "inv_1" }), [
-    "",
-    "Step `notify` followed the failure (command 2)",
-    "  --keep notify   It was regular work, and is not repeated.",
-    "  --rerun notify  It handled the error, and runs if the handler reaches it again.",
+  assert.deepEqual(answerCommandLines([question("notify")], command), [
     "",
     "Add one option for each question to the command.",
     "With the first option:",
@@ -69,9 +65,9 @@ test("a command hides the password of an address, and protects an argument that 
   assert.match(command, / --keep a -- -shop$/);
 });
 
-test("a long list is truncated, and names the option that answers the rest", () => {
+test("a long list names the option that answers the rest", () => {
   const many = Array.from({ length: 30 }, (_, index) => question(`pay ${index}`));
-  const text = restartQuestionLines(many, {}).join("\n");
+  const text = answerCommandLines(many, { name: "invocations restart", args: [], options: {} }).join("\n");
   assert.doesNotMatch(text, /pay 10/);
   assert.match(text, /--others keep or --others rerun/);
 });

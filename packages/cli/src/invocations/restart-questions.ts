@@ -1,67 +1,35 @@
-/** Shows the open questions of restarts, with the options and commands that answer them. */
+/** Builds the options and commands that answer the open questions of restarts. */
 import {
-  describeRestartAnswer,
-  capitalize,
-  countNoun,
+  groupRestartQuestions,
   shellQuote,
   redactUrlsInText,
   type RestartAnswer,
   type RestartQuestion,
-  type RestartQuestionCount,
 } from "@holdfast/protocol";
 
 import type { ParsedCommandLine } from "../command.ts";
 import { parseStepNameArgument, formatStepArgument } from "./action-options.ts";
 
-const SHOWN_MAX = 10;
+/** A command with more answers would be too long to review. */
+const ANSWERS_MAX = 10;
+const OTHERS_HINT =
+  "--others keep or --others rerun answers the remaining questions, except those about state, inputs and UUIDs. It never repeats work because it followed an undone step.";
 
 /** The command that the operator entered. `name` is its path, such as "invocations restart". */
 export type EnteredCliCommand = ParsedCommandLine & { readonly name: string };
 
-export type RestartQuestionsPrintOptions = {
-  /** If absent, only the options are shown. */
-  readonly command?: EnteredCliCommand | undefined;
-  /** The invocation, if only one is restarted. */
-  readonly id?: string;
-  /** True if the server has more questions than it listed. */
-  readonly hasMore?: boolean;
-};
-
-export function restartQuestionLines(
-  questions: readonly RestartQuestionCount[],
-  { command, id, hasMore = false }: RestartQuestionsPrintOptions,
+/** Returns the instructions that follow the table. `command` is absent if repeating it would restart invocations twice. */
+export function answerCommandLines(
+  questions: readonly RestartQuestion[],
+  command?: EnteredCliCommand,
 ): string[] {
-  const visible = questions.slice(0, SHOWN_MAX);
-  const lines = visible.flatMap((question) => {
-    const { name, kind, reason, answers } = question;
-    const options = answers.map((answer) => answerOption(answer, name));
-    const width = Math.max(...options.map(({ length }) => length));
-    return [
-      "",
-      `${capitalize(reason)} (${locationText(question, id)})`,
-      ...answers.map(
-        (answer, at) => `  ${options[at]?.padEnd(width)}  ${describeRestartAnswer(kind, answer)}`,
-      ),
-    ];
-  });
-  if (hasMore || questions.length > visible.length)
-    lines.push(
-      "",
-      "There are more questions, and --json lists up to 100. --others keep or --others rerun answers all remaining questions, except those about state, inputs and UUIDs.",
-    );
-  if (command === undefined)
-    return [...lines, "", "Restart the rejected invocations by ID, with one option for each question."];
-  return [
-    ...lines,
-    "",
-    "Add one option for each question to the command.",
-    ...commandLines(command, visible),
-  ];
-}
-
-function locationText({ invocationId, commandIndex, count }: RestartQuestionCount, id?: string): string {
-  const command = `command ${commandIndex}${invocationId === id ? "" : ` of ${invocationId}`}`;
-  return count === 1 ? command : `${countNoun(count, "time")}, first at ${command}`;
+  const groups = groupRestartQuestions(questions);
+  const instruction =
+    command === undefined
+      ? "Restart the rejected invocations by ID, with one option for each question."
+      : "Add one option for each question to the command.";
+  if (groups.length > ANSWERS_MAX) return ["", instruction, OTHERS_HINT];
+  return ["", instruction, ...(command === undefined ? [] : commandLines(command, groups))];
 }
 
 /** Returns one command with the first answer to every question, and one with the last. */
@@ -98,7 +66,7 @@ function answeredCommand(
   return ["holdfast", path, ...rest].join(" ");
 }
 
-function answerOption(answer: RestartAnswer, name: string): string {
+export function answerOption(answer: RestartAnswer, name: string): string {
   return answer === "reread-state" ? "--reread-state" : optionText(answer, formatStepArgument(name));
 }
 

@@ -30,7 +30,7 @@ export type InvocationActionResponse = {
 /** An operator's answers to the questions of a restart. */
 export type RestartChoices = Pick<
   InvocationActionRequest<"restart">,
-  "keep" | "rerun" | "repeatSteps" | "others" | "rereadState"
+  "keep" | "rerun" | "repeatSteps" | "undone" | "others" | "rereadState"
 >;
 
 /** A step for which the journal does not show what is safe. `restart-unsafe` lists the first 100 in `details.questions`. */
@@ -43,6 +43,7 @@ export type RestartQuestion = {
   /** docs/reference/restarts.md explains what each answer means for each kind. */
   readonly kind:
     | "after-failure"
+    | "after-undo"
     | "reversed"
     | "undo-unknown"
     | "at-most-once"
@@ -56,12 +57,64 @@ export type RestartQuestion = {
     | "undone";
   /** A clause that names the step. */
   readonly reason: string;
-  /** `others` does not answer a question of the kind "state-changed", "state-write", "changed-input" or "same-uuid". */
+  /**
+   * `others` does not answer a question of the kind "state-changed", "state-write", "changed-input" or "same-uuid". It answers
+   * "after-undo" only with "keep".
+   */
   readonly answers: ReadonlyArray<"keep" | "rerun" | "reread-state">;
 };
 
 /** Questions with the same name and kind. The other fields are those of the first such question. */
 export type RestartQuestionCount = RestartQuestion & { readonly count: number };
+
+/** What happened to each step, and what a restart will do with it. `restart-unsafe` has it in `details.table`. */
+export type RestartTable = {
+  /** The steps of each handler in order, followed by the questions that concern no single step. */
+  readonly rows: readonly RestartRow[];
+  /** Clauses that name what the restart may get wrong. Limited to the first 10. */
+  readonly warnings: readonly string[];
+  /** True if `rereadState` can make a difference. */
+  readonly readsState: boolean;
+  /** True if there are more than 100 rows with questions, 100 other successful rows, or 100 remaining rows. */
+  readonly isTruncated: boolean;
+};
+
+/** The steps with the same name and outcome, or the subject of a question, such as a state entry. */
+export type RestartRow = {
+  readonly name: string;
+  /** "service/handler". Absent unless the row's steps belong to one handler. */
+  readonly handler?: string;
+  /** Selects the row in `keep`, `rerun`, `repeatSteps` and `undone`. Absent for a wait. */
+  readonly selector?: string;
+  /** Set if steps with the same name have separate rows. This number then selects the row. */
+  readonly commandIndex?: number;
+  /** The sort keys: the number of calls between the restarted invocation and the step, and the highest command number. */
+  readonly depth: number;
+  readonly position: number;
+  /** Absent if the row is not a step. */
+  readonly outcome?: "done" | "failed" | "unknown" | "undone" | "undo-failed" | "undo-unknown" | "unfinished";
+  /** The failure message of the first step. */
+  readonly failure?: string;
+  /**
+   * The number of steps for each action, which is provisional while a question is open. `retry` uses the old idempotency key,
+   * and `repeat` a new one. `resume` continues a callee or a wait. `if-reached` applies to work that followed the failure.
+   */
+  readonly actions: Readonly<
+    Partial<
+      Record<"keep" | "keep-failure" | "retry" | "repeat" | "resume" | "replace" | "if-reached", number>
+    >
+  >;
+  /** The lists of the request that would change the action for the steps that are not in question. */
+  readonly changes: ReadonlyArray<"keep" | "rerun" | "repeatSteps" | "undone">;
+  /** The open and the answered questions. */
+  readonly questions: readonly RestartRowQuestion[];
+};
+
+export type RestartRowQuestion = Pick<RestartQuestion, "kind" | "reason" | "answers"> & {
+  readonly isOpen: boolean;
+  /** Set if the question opens only with `rereadState`. Answer it only together with that option. */
+  readonly needsReread?: true;
+};
 
 /** The steps that a restart would keep and those that it would run again. Each list is limited to the first 100. */
 export type RestartPlan = {
@@ -71,6 +124,8 @@ export type RestartPlan = {
   readonly kept: readonly RestartStep[];
   readonly againCount: number;
   readonly again: readonly RestartStep[];
+  /** Also covers the failed callees. Absent in the responses of older servers. */
+  readonly table?: RestartTable;
   /** The changes that an edit makes to the input, limited to the first 20. */
   readonly changes?: readonly RestartInputChange[];
 };
@@ -143,7 +198,14 @@ export type BulkProgress = {
   readonly done: number;
   readonly failedCount: number;
   /** The first hundred failures. */
-  readonly failed: ReadonlyArray<{ readonly id: string; readonly code: string; readonly message: string }>;
+  readonly failed: ReadonlyArray<{
+    readonly id: string;
+    readonly code: string;
+    readonly message: string;
+    readonly needsChoice?: boolean;
+  }>;
+  /** For a restart, how many of the failures are invocations with open questions. They have `needsChoice` in `failed`. */
+  readonly needsChoiceCount?: number;
   /**
    * The number of matching invocations that were skipped to avoid repeating work. For a move, the number that were already
    * on the target deployment.
@@ -158,6 +220,8 @@ export type BulkProgress = {
   readonly reasons?: ReadonlyArray<{ readonly reason: string; readonly count: number }>;
   /** For a restart with `dryRun`, how often each step would be kept or run again. Limited to the first 100 step names. */
   readonly steps?: readonly RestartStepCount[];
+  /** For a restart with `dryRun` or with open questions, the combined plan of the invocations that are ready or have questions. */
+  readonly table?: RestartTable;
   /** For a restart, the open questions of the rejected invocations. Limited to the first 100 groups. */
   readonly questions?: readonly RestartQuestionCount[];
   /** The number of restarts that had to wait for a lock, and that fail with `restart-unsafe` if their state changes meanwhile. */

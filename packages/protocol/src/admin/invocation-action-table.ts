@@ -217,6 +217,11 @@ const INVOCATION_ACTIONS = {
         option: "repeat-step",
         help: "successful steps that run again, by name or command number",
       },
+      undone: {
+        kind: "steps",
+        option: "undone",
+        help: "steps that error handling or an operator has reversed, which run again with new idempotency keys",
+      },
       others: { kind: "stepChoice", option: "others", help: "keep or rerun all remaining steps in question" },
       rereadState: {
         kind: "flag",

@@ -53,7 +53,7 @@ for (const cancellation of ["once", "strict"]) {
     };
     const { before, again, log } = await prepare(t, body, { cancellation });
     assert.deepEqual(before, ["reserve", "switch stubborn", "undo", "next"]);
-    await again();
+    await again({ others: "keep" });
     assert.deepEqual(
       log.filter((line) => !line.startsWith("start")),
       ["reserve", "switch bad", "switch slow"],

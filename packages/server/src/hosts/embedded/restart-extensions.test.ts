@@ -163,7 +163,10 @@ describe("a restart from the failed step", () => {
       log.append("order");
       await pay();
     });
-    await assert.rejects(site.restart(), { code: "restart-unsafe", message: /see its own later changes/ });
+    await assert.rejects(site.restart({ ...FROM_FAILED, others: "keep" }), {
+      code: "restart-unsafe",
+      message: /see its own later changes/,
+    });
   });
 
   it("keeps later updates if a write or a clear followed an undone step", async () => {
@@ -195,7 +198,7 @@ describe("a restart from the failed step", () => {
       await call;
       return call.invocationId;
     });
-    assert.match(await site.restart(), /^inv_/);
+    assert.match(await site.restart({ ...FROM_FAILED, others: "keep" }), /^inv_/);
   });
 
   it("asks about an edit of an input that was appended", async () => {

@@ -36,6 +36,7 @@ class Site {
   async failAndRunAgain(
     engine: TestEngine,
     rerun,
+    keep,
   ): Promise<{ readonly reason: string; readonly again: string[] }> {
     const first = await engine.send(this.flow, "k");
     await assert.rejects(first.attach());
@@ -44,6 +45,7 @@ class Site {
     const { newInvocationId = "", reason = "" } = await first.act("restart", {
       fromCommand: "failed",
       repeatSteps: rerun,
+      keep,
     });
     await engine.handle(newInvocationId).attach();
     return { reason, again: this.done };
@@ -94,6 +96,7 @@ describe("restarting from the failed step", () => {
     },
     {
       name: "begins before what was undone",
+      keep: ["note"],
       broken: ["charge"],
       body: async (_ctx, step) => {
         await step("look");
@@ -102,7 +105,7 @@ describe("restarting from the failed step", () => {
         return step("charge");
       },
       again: ["reserve", "charge"],
-      reason: /^step `charge` failed, and step `reserve` was undone. Warning: step `note` is kept/,
+      reason: /^step `charge` failed, and step `reserve` was undone$/,
     },
     {
       name: "does again what the handler has undone by hand, on request",
@@ -157,12 +160,12 @@ describe("restarting from the failed step", () => {
       reason: /^step `last` failed$/,
     },
   ];
-  for (const { name, broken, body, again: expected, reason, rerun } of cases) {
+  for (const { name, broken, body, again: expected, reason, keep, rerun } of cases) {
     it(name, async () => {
       const site = new Site(body);
       for (const step of broken) site.broken.add(step);
       await using engine = await createTestEngine({ services: [site.flow] });
-      const result = await site.failAndRunAgain(engine, rerun);
+      const result = await site.failAndRunAgain(engine, rerun, keep);
       assert.deepEqual(result.again, expected);
       assert.match(result.reason, reason);
     });

@@ -8,7 +8,14 @@ import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { Bank, FROM_FAILED, questionsOf, restart, restartFailures } from "./testing/bank.ts";
+import {
+  Bank,
+  FROM_FAILED,
+  questionsOf,
+  restart,
+  restartKeepingLaterWork,
+  restartFailures,
+} from "./testing/bank.ts";
 import { Gate, request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const ALL = ["a", "b", "c", "d"];
@@ -334,7 +341,7 @@ const QUESTIONS = {
   },
   "after-failure: payments/charge": ({ ctx, pay, payments }) =>
     pay("b").catch((error) => ctx.send(payments.charge, "refund").then(() => Promise.reject(error))),
-  "after-failure: refund": async ({ pay, note }) => {
+  "after-undo: refund": async ({ pay, note }) => {
     await pay("a", { undo });
     await note("refund");
     throw new TerminalError("the check failed");
@@ -372,6 +379,15 @@ const QUESTIONS = {
 
 const sorted = (accounts) => accounts.toSorted().join("");
 
+/** The further questions that the same response lists. */
+const OTHER_QUESTIONS = {
+  "after-failure: notify": ["reversed: earlier steps"],
+  "changed-input: payments/order": ["charge c", "charge d", "payments/order"].map(
+    (name) => `after-undo: ${name}`,
+  ),
+  "old-signal: received signals": ["after-undo: awakeable"],
+};
+
 describe("a restart from the failed step", () => {
   for (const [
     name,
@@ -387,7 +403,7 @@ describe("a restart from the failed step", () => {
         const action = { action: "restart", fromCommand: from, ...choices };
         let id = await start();
         const first = [...bank.charged];
-        for (let round = 0; round < inVain; round++) id = await restart(engine, id, action);
+        for (let round = 0; round < inVain; round++) id = await restartKeepingLaterWork(engine, id, action);
         await assert.rejects(engine.handle(id).attach());
         // Only charges that are refunded after each failure have been repeated so far.
         const refunded = bank.charged.splice(first.length);
@@ -397,7 +413,7 @@ describe("a restart from the failed step", () => {
         );
         bank.clearFailures();
         bank.asked.length = 0;
-        await engine.handle(await restart(engine, id, action)).attach();
+        await engine.handle(await restartKeepingLaterWork(engine, id, action)).attach();
         assert.deepEqual([sorted(bank.asked), sorted(bank.charged)], [asked, charged]);
       });
     }
@@ -410,9 +426,8 @@ describe("a restart from the failed step", () => {
       bank.refused.add("b");
       const id = await start();
       const fromCommand = question === "cannot-keep: charge" ? "all-failed" : "failed";
-      assert.deepEqual(await questionsOf(restart(engine, id, { action: "restart", fromCommand })), [
-        question,
-      ]);
+      const questions = await questionsOf(restart(engine, id, { action: "restart", fromCommand }));
+      assert.deepEqual(questions.toSorted(), [question, ...(OTHER_QUESTIONS[question] ?? [])].toSorted());
       assert.equal(latestRestartId(rowOf(engine, id)), undefined);
     });
   }

@@ -22,7 +22,7 @@ const SITUATIONS = [
   "lost request",
   "cancellation",
   ...["report", "refund", "write"].map((action) => `a ${action} in a catch block`),
-  ...["after-failure", "undo-unknown", "at-most-once", "state-changed", "state-write"].map(
+  ...["after-failure", "after-undo", "undo-unknown", "at-most-once", "state-changed", "state-write"].map(
     (kind) => `the question ${kind}`,
   ),
   ...["done", "no-effect", "undone"].map((outcome) => `the recorded outcome ${outcome}`),

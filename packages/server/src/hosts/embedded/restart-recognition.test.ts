@@ -6,7 +6,7 @@ import { event, object, service } from "@holdfast/sdk";
 
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
-import { Bank, FROM_FAILED, questionsOf, restart } from "./testing/bank.ts";
+import { Bank, FROM_FAILED, questionsOf, restartKeepingLaterWork } from "./testing/bank.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const cart = object("cart", { add: async (ctx) => ctx.state.set("item", 1) });
@@ -61,16 +61,16 @@ const CALLS_WITH_IDS = {
 for (const [name, middle] of Object.entries(CALLS_WITH_IDS)) {
   test(`a restart keeps ${name}`, async (t) => {
     const { engine, id, paid } = await failed(t, middle);
-    await restart(engine, id);
+    await restartKeepingLaterWork(engine, id);
     assert.deepEqual(paid(), ["bob", "x", "y"]);
   });
 
   test(`a second restart keeps ${name}, although the first one did not reach them`, async (t) => {
     const { bank, engine, id, paid } = await failed(t, middle);
     bank.refused.add("hold");
-    await restart(engine, id);
+    await restartKeepingLaterWork(engine, id);
     bank.clearFailures();
-    await restart(engine, id);
+    await restartKeepingLaterWork(engine, id);
     assert.deepEqual(paid(), ["bob", "x", "y"]);
   });
 }
@@ -80,7 +80,10 @@ test("a restart asks about concurrent events whose payload contains the invocati
   const { engine, id } = await failed(t, (ctx) =>
     inBranches(ctx, (who) => ctx.emit(checked, { who, reference: ctx.invocationId })),
   );
-  assert.deepEqual([...new Set(await questionsOf(restart(engine, id)))], ["changed-input: event checked"]);
+  assert.deepEqual(
+    [...new Set(await questionsOf(restartKeepingLaterWork(engine, id)))],
+    ["changed-input: event checked"],
+  );
 });
 
 async function redeploy(engine, id) {
@@ -102,21 +105,24 @@ async function redeploy(engine, id) {
 test("a restart on another deployment asks about calls that only their input identifies", async (t) => {
   const { engine, id, paid } = await failed(t, (ctx, pay) => inBranches(ctx, (who) => pay({ who })));
   await redeploy(engine, id);
-  assert.deepEqual([...new Set(await questionsOf(restart(engine, id)))], ["changed-input: payments/pay"]);
+  assert.deepEqual(
+    [...new Set(await questionsOf(restartKeepingLaterWork(engine, id)))],
+    ["changed-input: payments/pay"],
+  );
   assert.deepEqual(paid(), ["x", "y"]);
 });
 
 test("a second restart on another deployment asks about the calls that the first one did not reach", async (t) => {
   const { bank, engine, id } = await failed(t, (ctx, pay) => inBranches(ctx, (who) => pay({ who })));
   bank.refused.add("hold");
-  await restart(engine, id);
+  await restartKeepingLaterWork(engine, id);
   await redeploy(engine, id);
-  assert.deepEqual(await questionsOf(restart(engine, id)), ["changed-input: earlier calls"]);
+  assert.deepEqual(await questionsOf(restartKeepingLaterWork(engine, id)), ["changed-input: earlier calls"]);
 });
 
 test("a restart asks before it keeps a call to an object whose key is the invocation's ID", async (t) => {
   const { engine, id } = await failed(t, (ctx) => ctx.call(cart.add, ctx.invocationId));
-  assert.deepEqual(await questionsOf(restart(engine, id)), ["cannot-keep: cart/add"]);
+  assert.deepEqual(await questionsOf(restartKeepingLaterWork(engine, id)), ["cannot-keep: cart/add"]);
 });
 
 test("a restart warns if a repeatable step keeps a result that followed an undone step", async (t) => {
@@ -124,7 +130,10 @@ test("a restart warns if a repeatable step keeps a result that followed an undon
     const payers = await ctx.run("list payers", () => ["x", "y"], { repeatable: true });
     for (const who of payers) await pay({ who });
   });
-  const { reason } = await runCallAction(engine.engine, rowOf(engine, id), FROM_FAILED);
+  const { reason } = await runCallAction(engine.engine, rowOf(engine, id), {
+    ...FROM_FAILED,
+    others: "keep",
+  });
   assert.match(reason, /step `list payers` is kept, although it followed a step that runs again/);
 });
 
@@ -141,5 +150,5 @@ test("a restart pauses at a renamed step, also after a rejected awakeable", asyn
     rejectOne,
   );
   name = "charge card";
-  assert.deepEqual([statusOf(engine, await restart(engine, id)), paid()], ["paused", ["x"]]);
+  assert.deepEqual([statusOf(engine, await restartKeepingLaterWork(engine, id)), paid()], ["paused", ["x"]]);
 });

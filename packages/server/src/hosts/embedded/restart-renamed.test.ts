@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
-import { Bank, FROM_FAILED, restart } from "./testing/bank.ts";
+import { Bank, FROM_FAILED, restartKeepingLaterWork } from "./testing/bank.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 /** Runs `middle` between an undone step and a failed one. `release.isNew` becomes true afterward. */
@@ -30,7 +30,7 @@ async function failed(t, middle) {
 
 test("a restart pauses instead of repeating a kept step that a release has renamed", async (t) => {
   const { bank, engine, id } = await failed(t, ({ pay, isNew }) => pay(isNew ? "charge card" : "charge"));
-  assert.equal(statusOf(engine, await restart(engine, id)), "paused");
+  assert.equal(statusOf(engine, await restartKeepingLaterWork(engine, id)), "paused");
   assert.deepEqual(bank.charged, ["ada"]);
 });
 
@@ -40,10 +40,10 @@ test("an operator can confirm that a new step is different work", async (t) => {
     await pay("charge"),
   ];
   const { bank, engine, id } = await failed(t, middle);
-  const paused = await restart(engine, id);
+  const paused = await restartKeepingLaterWork(engine, id);
   await request(engine, { kind: "cancel", id: paused });
   await engine.advance("1m");
-  const next = await restart(engine, paused, { ...FROM_FAILED, keep: ["charge"] });
+  const next = await restartKeepingLaterWork(engine, paused, { ...FROM_FAILED, keep: ["charge"] });
   assert.deepEqual([rowOf(engine, next).result?.kind, bank.charged], ["value", ["ada", "bob"]]);
 });
 
@@ -52,5 +52,8 @@ test("a restart pauses at a step that is named after a new result, also after a 
     await ctx.run("optional", () => Promise.reject(new TerminalError("no"))).catch(() => {});
     await pay(`charge-${hold}`);
   });
-  assert.deepEqual([statusOf(engine, await restart(engine, id)), bank.charged], ["paused", ["ada"]]);
+  assert.deepEqual(
+    [statusOf(engine, await restartKeepingLaterWork(engine, id)), bank.charged],
+    ["paused", ["ada"]],
+  );
 });

@@ -171,7 +171,7 @@ for (const lazyState of [false, true]) {
       site.bank.refused.add("cy");
       await site.restart({ ...REREAD, keep: ["state balance"] });
       site.bank.clearFailures();
-      await site.restart();
+      await site.restart({ ...FROM_FAILED, others: "keep" });
       assert.equal(await site.get(), 111);
     });
 

@@ -5,7 +5,7 @@
  */
 
 import type { DocumentChange } from "@holdfast/engine";
-import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
+import { RestartTableBuilder, HoldfastError, type BulkProgress } from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
 import { auditEntryWrite, type EngineAccess } from "../../../runtime/index.ts";
@@ -13,6 +13,7 @@ import { bulkActionLogEntry, auditToLogEntry, type OperatorLogEntry } from "../a
 import type { OperatorInfo } from "../access/operator-auth.ts";
 import type { AuditLog } from "../audit/audit-log.ts";
 import { describeBulkOptions } from "../audit/audit-text.ts";
+import { narrowRestartAnswers, stepsNamedInRestart } from "../restart/operator-choices.ts";
 import { isShutdown } from "../restart/sliced-restart.ts";
 import {
   formatInvocationFilter,
@@ -39,12 +40,7 @@ import {
   BULK_RESULTS_MAX,
   RestartStepTally,
 } from "./bulk-progress.ts";
-import {
-  newestRestart,
-  stepsNamedInRestart,
-  rejectUnmatchedStepNames,
-  type BulkSliceOptions,
-} from "./bulk-slice.ts";
+import { newestRestart, rejectUnmatchedStepNames, type BulkSliceOptions } from "./bulk-slice.ts";
 import { loadCallGraph } from "./call-graph.ts";
 import { PartitionedBulkJob } from "./partitioned-job.ts";
 
@@ -249,6 +245,7 @@ export class BulkJobManager {
     progress.failed = [];
     progress.failedCount = 0;
     delete progress.questions;
+    delete progress.needsChoiceCount;
     progress.leftOut = [];
     progress.leftOutCount = 0;
     const leftovers = partialBulkPlanDeletions(tables, progress.id);
@@ -257,7 +254,12 @@ export class BulkJobManager {
     const found = await executor.find();
     const reasons = new Map<string, number>();
     const tally = order.dryRun ? new RestartStepTally() : undefined;
-    const previews = { reasons, tally, unmatched: new Set(stepsNamedInRestart(order.request)) };
+    const previews = {
+      reasons,
+      tally,
+      table: new RestartTableBuilder(),
+      unmatched: new Set(stepsNamedInRestart(order.request)),
+    };
     let planned = 0;
     const ids = new Set(found.keys());
     const options = {
@@ -280,6 +282,13 @@ export class BulkJobManager {
         return order.request.action === "restart" ? this.#engine.pause("urgent") : undefined;
       },
     });
+    const table = previews.table.build();
+    const narrowed = narrowRestartAnswers(order.request, table);
+    if (narrowed !== undefined) {
+      job.order = { ...order, request: { ...order.request, ...narrowed } };
+      return this.#stepsOf(job, executor);
+    }
+    if (table.rows.length > 0 && (order.dryRun || "questions" in progress)) progress.table = table;
     if (reasons.size > 0) progress.reasons = topBulkReasons(reasons);
     if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
     progress.leftOutCount += plan.leftOut.length;

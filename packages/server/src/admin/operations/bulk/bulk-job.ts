@@ -48,7 +48,8 @@ export type BulkJobProgress = Omit<Mutable<BulkProgress>, "failed" | "restarted"
 };
 
 export type BulkJob = {
-  readonly order: BulkJobSpec;
+  /** Planning can make the answers of a restart more specific. See `narrowRestartAnswers`. */
+  order: BulkJobSpec;
   /** The time of the request, on the engine's clock. The action applies to the invocations that existed then. */
   readonly orderedAt: number;
   /** The job's audit log entry, as of the request. */
@@ -115,11 +116,20 @@ const PROGRESS = object<BulkJobProgress>({
   matched: number,
   done: number,
   failedCount: number,
-  failed: array(object({ id: string, code: string, message: string })),
+  failed: array(
+    object<BulkProgress["failed"][number]>({
+      id: string,
+      code: string,
+      message: string,
+      needsChoice: optional(boolean),
+    }),
+  ),
+  needsChoiceCount: optional(number),
   leftOutCount: number,
   leftOut: array(object({ id: string, reason: string })),
   reasons: optional(array(object({ reason: string, count: number }))),
   steps: optional(array(opaque())),
+  table: optional(opaque()),
   questions: optional(array(opaque())),
   waitingForLock: optional(number),
   skippedCallees: optional(number),

@@ -6,6 +6,7 @@ import {
   readRestartQuestions,
   type RestartPlan,
   type RestartStepCount,
+  type RestartTableBuilder,
 } from "@holdfast/protocol";
 
 import { LIST_TEXT_LENGTH_MAX, truncateForList } from "../../../base/index.ts";
@@ -18,6 +19,7 @@ export const BULK_RESULTS_MAX = 100;
 export type BulkPreviewTotals = {
   readonly reasons: Map<string, number>;
   readonly tally: RestartStepTally | undefined;
+  readonly table: RestartTableBuilder;
   /** The names in `keep` and `rerun` that have not matched a step. */
   readonly unmatched: Set<string | number>;
 };
@@ -26,9 +28,11 @@ export type BulkPreviewTotals = {
 export function tallyBulkPreview(
   job: BulkJob,
   id: string,
-  { error, skipped, plan, reason, matchedSteps = [] }: BulkItemResult,
-  { reasons, tally, unmatched }: BulkPreviewTotals,
+  { error, skipped, plan, table: own, reason, matchedSteps = [] }: BulkItemResult,
+  { reasons, tally, table, unmatched }: BulkPreviewTotals,
 ): boolean {
+  for (const name of matchedSteps) unmatched.delete(name);
+  if (own !== undefined) table.addTable(own);
   if (error !== undefined) {
     recordFailure(job, id, errorOf(error));
     return true;
@@ -39,7 +43,6 @@ export function tallyBulkPreview(
     recordSkipped(job, id, skipped);
     return true;
   }
-  for (const name of matchedSteps) unmatched.delete(name);
   if (plan !== undefined) tally?.add(plan);
   if (reason !== undefined) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
   return false;
@@ -62,6 +65,8 @@ export function tallyBulkResults(
     if (error !== undefined && isServersFault(error)) faults.push(error);
     else if (error !== undefined) {
       recordFailure(job, id, error);
+      // The table lacks the questions that arise after planning. Without it, clients show `questions`.
+      if (readRestartQuestions(error).length > 0) delete job.progress.table;
       if (reached > 0) job.refusedTops.push(id);
       job.hasNewLines ||= reached > 0;
     } else if (skipped === undefined) job.progress.done += 1 + reached;
@@ -105,9 +110,11 @@ function recordFailure(job: BulkJob, id: string, error: HoldfastError): void {
   if (isServersFault(error)) throw error;
   const { progress } = job;
   progress.failedCount += 1;
+  const needsChoice = readRestartQuestions(error).length > 0;
+  if (needsChoice) progress.needsChoiceCount = (progress.needsChoiceCount ?? 0) + 1;
   recordQuestions(job, error);
   if (progress.failed.length >= BULK_RESULTS_MAX) return;
-  progress.failed.push({ id, code: error.code, message: error.message });
+  progress.failed.push({ id, code: error.code, message: error.message, ...(needsChoice && { needsChoice }) });
   job.hasNewLines = true;
 }
 

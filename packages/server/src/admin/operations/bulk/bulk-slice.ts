@@ -9,9 +9,11 @@ import { type Invocation, type Tables, latestRestartId } from "@holdfast/engine"
 import {
   HoldfastError,
   readRestartQuestions,
+  readRestartTable,
   type AuditEntry,
   type RestartPlan,
   type RestartQuestion,
+  type RestartTable,
 } from "@holdfast/protocol";
 import { compareByListOrder } from "@holdfast/storage";
 
@@ -23,12 +25,8 @@ import { addMoveVerdicts } from "../actions/move-verdicts.ts";
 import { auditLinkDocument, readInvocationAuditLink } from "../audit/invocation-audit-links.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
 import { matchingCalls, type InvocationMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
-import {
-  previewRestart,
-  performRestart,
-  previewRestartLeniently,
-  type RestartOptions,
-} from "../restart/perform-restart.ts";
+import { filterRestartChoices, stepsNamedInRestart } from "../restart/operator-choices.ts";
+import { checkRestart, performRestart, type RestartOptions } from "../restart/perform-restart.ts";
 import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import { currentExclusionReason } from "./bulk-plan.ts";
 import type { SendsCache } from "./call-graph.ts";
@@ -73,6 +71,8 @@ export type BulkItemResult = {
   readonly hasGoneOn?: boolean;
   readonly reason?: string | undefined;
   readonly plan?: RestartPlan | undefined;
+  /** For the preview of a restart that is ready or has open questions. */
+  readonly table?: RestartTable | undefined;
   /** For a preview, the names in `keep` and `rerun` that apply to the invocation. */
   readonly matchedSteps?: ReadonlyArray<string | number>;
   readonly newInvocationId?: string | undefined;
@@ -139,10 +139,8 @@ export async function runBulkSlice(
       return [id, { ...before, ...result }];
     } catch (error) {
       // A restart also needs the partitions of its callees.
-      if (error instanceof HoldfastError && !isPartitionOutage(error)) {
-        const { code, message } = error;
-        return [id, { ...before, error: { code, message, questions: readRestartQuestions(error) } }];
-      }
+      if (error instanceof HoldfastError && !isPartitionOutage(error))
+        return [id, { ...before, ...rejectionResult(error) }];
       errors.push(error);
       return [id, {}];
     }
@@ -161,7 +159,12 @@ export async function runBulkSlice(
   return results;
 }
 
-/** Throws if the action would be rejected. */
+function rejectionResult(error: HoldfastError): BulkItemResult {
+  const { code, message } = error;
+  return { error: { code, message, questions: readRestartQuestions(error) } };
+}
+
+/** Throws if the action would be rejected, regardless of the operator's choices. */
 async function previewStep(
   engine: EngineAccess,
   id: string,
@@ -173,9 +176,15 @@ async function previewStep(
     const { reason } = previewInvocationAction(engine, row, { ...request, action });
     return { reason, skipped: whySkipped(engine, row, request) };
   }
-  const own = await withOwnChoices(engine, id, request);
-  const { reason, plan } = await previewRestart(engine, id, own);
-  return { reason, plan, matchedSteps: stepsNamedInRestart(own) };
+  const { choices, respond } = await checkRestart(engine, id, request);
+  const matchedSteps = stepsNamedInRestart(request).filter((name) => !choices.unused.has(name));
+  try {
+    const { reason, plan } = respond();
+    return { reason, plan, table: plan?.table ?? choices.table.build(), matchedSteps };
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    return { ...rejectionResult(error), table: readRestartTable(error), matchedSteps };
+  }
 }
 
 async function perform(
@@ -245,30 +254,15 @@ function rowOf({ tables }: EngineAccess, id: string): Readonly<Invocation> {
   return row;
 }
 
-export function stepsNamedInRestart({
-  keep = [],
-  rerun = [],
-  repeatSteps = [],
-}: ActionRequest): ReadonlyArray<string | number> {
-  return [...keep, ...rerun, ...repeatSteps];
-}
-
-/** Removes the names that match nothing in this invocation or its callees. Throws if the restart would be rejected. */
+/** Removes the names that match nothing in this invocation or its callees. */
 async function withOwnChoices(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
 ): Promise<ActionRequest> {
   if (stepsNamedInRestart(request).length === 0) return request;
-  const { unused } = await previewRestartLeniently(engine, id, { ...request, dryRun: false });
-  const { keep = [], rerun = [], repeatSteps = [] } = request;
-  const isUsed = (step: string | number): boolean => !unused.has(step);
-  return {
-    ...request,
-    keep: keep.filter(isUsed),
-    rerun: rerun.filter(isUsed),
-    repeatSteps: repeatSteps.filter(isUsed),
-  };
+  const { choices } = await checkRestart(engine, id, { ...request, dryRun: false });
+  return { ...request, ...filterRestartChoices(request, (name) => !choices.unused.has(name)) };
 }
 
 /** Throws if there is an unmatched name, because a misspelled name would leave its step to the default or to `others`. */
@@ -278,7 +272,7 @@ export function rejectUnmatchedStepNames([name]: ReadonlySet<string | number>): 
     "restart-point-invalid",
     {},
     {
-      message: `Nothing was restarted, because a choice names ${truncateForList(JSON.stringify(name))}, but no invocation that is ready to restart has such a step or question. To repeat a successful step, use --repeat-step`,
+      message: `Nothing was restarted, because a choice names ${truncateForList(JSON.stringify(name))}, but none of the invocations has such a step or question`,
     },
   );
 }

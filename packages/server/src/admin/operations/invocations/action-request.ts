@@ -134,9 +134,9 @@ export function parseCallAction(action: InvocationAction, body: unknown): Action
   if (one in read && other in read)
     throw invalidRequest(`specify "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
   if ("input" in request && "patch" in request) throw invalidRequest('specify "input" or "patch", not both');
-  const { keep, rerun = [], repeatSteps = [] } = request as ActionRequest;
+  const { keep, rerun = [], repeatSteps = [], undone = [] } = request as ActionRequest;
   const kept = new Set(keep);
-  const both = [...rerun, ...repeatSteps].find((step) => kept.has(step));
+  const both = [...rerun, ...repeatSteps, ...undone].find((step) => kept.has(step));
   if (both !== undefined)
     throw invalidRequest(
       `specify step ${truncateForList(JSON.stringify(both))} in "keep" or "rerun", not both`,

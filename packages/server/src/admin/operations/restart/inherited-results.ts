@@ -39,6 +39,7 @@ import {
   type RestartCutoff,
 } from "./collect-inherited.ts";
 import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
+import { addPlanRows } from "./plan-rows.ts";
 import { signalsToDrop } from "./restart-point.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
@@ -47,6 +48,9 @@ import {
   decideRestartSteps,
   CALL_DEPTH_MAX,
   inheritsResults,
+  keepsAfterUndo,
+  rejectRepeatedKey,
+  undoneStepBefore,
   type RestartQuestionArgs,
   type RestartPlanContext,
   type RestartStepFate,
@@ -78,7 +82,9 @@ export function* planRestartInheritance(
   const keptLater = new Set<Step>();
   for (const step of work.slice(cut.before)) {
     yield step.callee === undefined ? 1 : 3 * ROW_READ_COST;
-    const decision = reissuedDecision(decisions, step, matching);
+    const decision = repeatsContinuedCall(tables, decisions, step)
+      ? "repeat"
+      : reissuedDecision(decisions, step, matching);
     if (decision === undefined) continue;
     fates.set(step, decision);
     const { command } = step;
@@ -89,6 +95,11 @@ export function* planRestartInheritance(
       calls.push({ ...fingerprintsOf(command, row), takesAnyInput: isOrdered(step), ...call });
   }
   askAboutUnreached(decisions);
+  yield* addPlanRows(decisions, (step) => {
+    if (step.index >= cut.before)
+      return keepOrRerunStepName(step) === undefined ? "repeat" : (fates.get(step) ?? "repeat");
+    return fates.get(step) ?? (step.doneAt < Infinity ? "keep" : "retry");
+  });
   const mixedUp = edit?.whyMixedUp(work, (step) => fates.get(step) !== "repeat");
   if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
   // A step may have started although its command had not reached the journal when the handler was stopped.
@@ -116,6 +127,18 @@ export function* planRestartInheritance(
     ...(written.state && { state: written.state }),
   };
   return { inherited, keptLater };
+}
+
+/** A call without a result is also kept if its callee is in flight or has succeeded since. Asks if it followed an undone step. */
+function repeatsContinuedCall(tables: Tables, decisions: RestartPlanContext, step: Step): boolean {
+  const undone = undoneStepBefore(decisions, step);
+  if (undone === undefined || step.callee === undefined || decisions.fates.get(step) !== "retry")
+    return false;
+  const row = tables.invocations.get(step.callee);
+  if (row === undefined || callFailureOf(newestSuccessor(tables, row)) !== undefined) return false;
+  if (keepsAfterUndo(decisions, step, undone)) return false;
+  rejectRepeatedKey(tables, step);
+  return true;
 }
 
 /** An earlier restart may have inherited calls that it did not reach. Only their hashes remain, so they have no names. */
@@ -171,7 +194,8 @@ function reissuedDecision(
   // Without a failed step, the journal does not show where the error handling began.
   const mayHandleError =
     decisions.cause.kind === "threw" && !decisions.choices.takesAll && mayOverrideEffect(step);
-  if (decision === "keep" && mayHandleError && isStepDone(step) && step.issuedAt > horizon) {
+  const isConfirmed = undoneStepBefore(decisions, step) !== undefined;
+  if (decision === "keep" && mayHandleError && !isConfirmed && isStepDone(step) && step.issuedAt > horizon) {
     const reason = `${stepLabel(step)} may have followed the handler's own error`;
     if (askOperator(decisions, step, "after-failure", reason) === "rerun") return "repeat";
   }
@@ -245,7 +269,7 @@ function* inheritedCall(
   throwIfRestartRemoved(tables, callee);
   if (depth >= CALL_DEPTH_MAX)
     throw new UnsafeRestart(`its calls are nested more than ${CALL_DEPTH_MAX} levels deep`);
-  const options = { choices, edit, depth: depth + 1 };
+  const options = { choices, edit, depth: depth + 1, undoneInCaller: undoneStepBefore(decisions, step) };
   const inner = yield* decideRestartSteps(tables, yield* analyzeJournal(tables, callee), options);
   // A new callee has new awakeable IDs, and an empty queue of signals.
   const hasAwakeable = inner.history.work.some(

@@ -1,5 +1,13 @@
-/** Applies an operator's answers to the plan of a restart, and collects the questions that remain open. */
-import type { RestartChoices, RestartQuestion } from "@holdfast/protocol";
+/** Applies an operator's answers to the plan of a restart, and collects its table and the questions that remain open. */
+import {
+  RESTART_CHOICE_LISTS,
+  RestartTableBuilder,
+  type RestartChoices,
+  type RestartQuestion,
+  type RestartRow,
+  type RestartRowQuestion,
+  type RestartTable,
+} from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
 import { UnsafeRestart } from "../journal/command-history.ts";
@@ -14,71 +22,167 @@ const NEED_NAME: ReadonlySet<RestartQuestion["kind"]> = new Set([
 ]);
 
 type Answer = "keep" | "rerun";
-export type RestartQuestionCommand = Pick<RestartQuestion, "invocationId" | "commandIndex" | "name">;
+type StepName = string | number;
+
+/** `row` is absent if the subject is not a step, such as a state entry. */
+export type RestartQuestionCommand = Pick<RestartQuestion, "invocationId" | "commandIndex" | "name"> & {
+  readonly row?: RestartRow;
+};
+
+/** What planning has found, in a form that another partition can receive. */
+export type RestartReview = {
+  readonly table: RestartTable;
+  readonly questions: readonly RestartQuestion[];
+  readonly questionCount: number;
+  readonly unused: readonly StepName[];
+};
 
 export class RestartAnswers {
-  /** The first open questions. */
-  readonly questions: RestartQuestion[] = [];
+  readonly table = new RestartTableBuilder();
+  /** True if a recorded step, call or wait runs again. */
+  runsRecordedWork = false;
   questionCount = 0;
-  readonly #answers = new Map<string | number, Answer>();
   /** The names and numbers that have matched no subject so far. */
-  readonly unused: Set<string | number>;
-  readonly #repeated: ReadonlySet<string | number>;
-  readonly #recorded = new Set<string>();
+  readonly unused: Set<StepName>;
   readonly given: RestartChoices;
   /** True if every failed step runs again, and the work after a failure is regular work. */
   readonly takesAll: boolean;
   /** The invocation to which command numbers refer. */
-  readonly #rootId: string;
+  readonly rootId: string;
+  readonly #answers = new Map<StepName, Answer>();
+  readonly #repeated: ReadonlySet<StepName>;
+  readonly #undone: ReadonlySet<StepName>;
+  readonly #asked = new Set<string>();
+  readonly #open = new Set<string>();
+  readonly #listed = new Map<string, RestartQuestion>();
+  readonly #assumedRerun: RestartQuestion["kind"] | undefined;
 
-  constructor(given: RestartChoices, takesAll: boolean, rootId = "") {
-    [this.given, this.takesAll, this.#rootId] = [given, takesAll, rootId];
+  /** Planning continues after an open question as if the answer were "keep", unless its kind is `assumedRerun`. */
+  constructor(given: RestartChoices, takesAll: boolean, rootId = "", assumedRerun?: RestartQuestion["kind"]) {
+    [this.given, this.takesAll, this.rootId, this.#assumedRerun] = [given, takesAll, rootId, assumedRerun];
     for (const answer of ["keep", "rerun"] as const)
       for (const step of given[answer] ?? []) this.#answers.set(step, answer);
-    this.#repeated = new Set(given.repeatSteps);
-    this.unused = new Set([...this.#answers.keys(), ...this.#repeated]);
+    [this.#repeated, this.#undone] = [new Set(given.repeatSteps), new Set(given.undone)];
+    this.unused = new Set(stepsNamedInRestart(given));
+  }
+
+  /** The first open questions. */
+  get questions(): readonly RestartQuestion[] {
+    return [...this.#listed.values()];
+  }
+
+  /** Returns the subject's names, the most specific one first. A subject other than a step shares its number with a step. */
+  #namesOf({ invocationId, commandIndex, name, row }: RestartQuestionCommand): readonly StepName[] {
+    const index = invocationId === this.rootId ? commandIndex : -1;
+    return row?.selector === undefined ? [name, index] : [index, row.selector, name];
   }
 
   /**
-   * Returns the choice that names the subject. A command number takes precedence over a name. A name can be the answer to a question
-   * about another step, so it does not apply if it gives the answer `unasked`.
+   * Returns the choice that names the subject. A name can be the answer to a question about another step, so it does not apply
+   * if it gives the answer `unasked`.
    */
-  named({ invocationId, commandIndex, name }: RestartQuestionCommand, unasked?: Answer): Answer | undefined {
-    const answerOf = (step: string | number): Answer | undefined => {
-      const given = this.#answers.get(step);
-      const answer = this.#repeated.has(step)
-        ? "rerun"
-        : step === name && given === unasked
-          ? undefined
-          : given;
-      if (answer !== undefined) this.unused.delete(step);
-      return answer;
-    };
-    const [byIndex, byName] = [answerOf(invocationId === this.#rootId ? commandIndex : -1), answerOf(name)];
-    return byIndex ?? byName;
+  named(subject: RestartQuestionCommand, unasked?: Answer): Answer | undefined {
+    let first: Answer | undefined;
+    for (const name of this.#namesOf(subject)) {
+      const given = this.#answers.get(name);
+      const applied = typeof name === "string" && given === unasked ? undefined : given;
+      const answer = this.#repeated.has(name) ? "rerun" : applied;
+      if (answer !== undefined) this.unused.delete(name);
+      first ??= answer;
+    }
+    return first;
   }
 
-  /** Returns the operator's answer. Without one, records the question and returns the first answer, so planning can continue. */
+  isUndone(subject: RestartQuestionCommand): boolean {
+    const names = this.#namesOf(subject).filter((name) => this.#undone.has(name));
+    for (const name of names) this.unused.delete(name);
+    return names.length > 0;
+  }
+
+  /** Returns the operator's answer. Without one, records the question and assumes an answer, so planning can continue. */
   ask(
     subject: RestartQuestionCommand,
     kind: RestartQuestion["kind"],
     reason: string,
     answers: RestartQuestion["answers"],
   ): Answer {
-    const needsName = NEED_NAME.has(kind);
-    const answer = this.named(subject) ?? (needsName ? undefined : this.given.others);
-    if (answer !== undefined && answers.includes(answer)) return answer;
-    const id = `${subject.invocationId} ${subject.commandIndex} ${subject.name}`;
-    if (!this.#recorded.has(id) && this.questionCount++ < QUESTIONS_MAX)
-      this.questions.push({ ...subject, kind, reason: truncateForList(reason), answers });
-    this.#recorded.add(id);
-    return answers.includes("keep") ? "keep" : "rerun";
+    const { others } = this.given;
+    // Work that followed an undone step is still in effect, so only its name can repeat it.
+    const needsName = NEED_NAME.has(kind) || (kind === "after-undo" && others === "rerun");
+    const answer = this.named(subject) ?? (needsName ? undefined : others);
+    const isOpen = answer === undefined || !answers.includes(answer);
+    this.addToTable(subject, { kind, reason, answers, isOpen });
+    if (!isOpen) return answer;
+    const { row: _, ...command } = subject;
+    this.#addOpen({ ...command, kind, reason: truncateForList(reason), answers });
+    const assumesRerun = kind === this.#assumedRerun && answers.includes("rerun");
+    return assumesRerun || !answers.includes("keep") ? "rerun" : "keep";
+  }
+
+  addToTable(subject: RestartQuestionCommand, question: RestartRowQuestion): void {
+    const { name, commandIndex: position } = subject;
+    const row = subject.row ?? { name, selector: name, depth: 0, position, actions: {}, changes: [] };
+    this.#asked.add(idOf(subject));
+    this.table.addRow({ ...row, questions: [{ ...question, reason: truncateForList(question.reason) }] });
+  }
+
+  hasAsked(subject: RestartQuestionCommand): boolean {
+    return this.#asked.has(idOf(subject));
+  }
+
+  /** A subject has one answer, so only its most specific question is listed. */
+  #addOpen(question: RestartQuestion): void {
+    const id = idOf(question);
+    const listed = this.#listed.get(id);
+    const isListed = this.#open.has(id)
+      ? listed?.kind === "after-undo" || question.answers.length < (listed?.answers.length ?? 0)
+      : this.questionCount++ < QUESTIONS_MAX;
+    this.#open.add(id);
+    if (isListed) this.#listed.set(id, question);
+  }
+
+  /** Adds the questions of a plan that has assumed other answers. */
+  addFollowUps(other: RestartAnswers): void {
+    // Without rereading, "keep" has another meaning for a state entry, so such a question is not open yet.
+    const needsReread = other.given.rereadState !== this.given.rereadState;
+    for (const row of other.table.build().rows) {
+      const questions = row.questions.map((question) =>
+        needsReread && question.kind === "state-write"
+          ? { ...question, isOpen: false, needsReread }
+          : question,
+      );
+      if (questions.length > 0) this.table.addRow({ ...row, actions: {}, changes: [], questions });
+    }
+    for (const question of other.questions) {
+      const isNew = !this.#open.has(idOf(question)) && !(needsReread && question.kind === "state-write");
+      if (isNew) this.#addOpen(question);
+    }
+    this.retainUnused([...other.unused]);
+  }
+
+  /** Adds the plan of a callee in another partition. */
+  addCallee({ table, questions, questionCount }: RestartReview): void {
+    this.table.addTable({ ...table, warnings: [] }, 1);
+    for (const question of questions) this.#addOpen(question);
+    this.questionCount += questionCount - questions.length;
+  }
+
+  /** Counts all names as used, except `names`. */
+  retainUnused(names: readonly StepName[]): void {
+    const retained = new Set(names);
+    for (const name of this.unused) if (!retained.has(name)) this.unused.delete(name);
+  }
+
+  get review(): RestartReview {
+    const { questions, questionCount } = this;
+    return { table: this.table.build(), questions, questionCount, unused: [...this.unused] };
   }
 
   /** Describes the open questions, if there are any. */
   get summary(): string | undefined {
+    const [first] = this.#listed.values();
     const others = this.questionCount === 1 ? "" : ` (the first of ${this.questionCount} questions)`;
-    return this.questions[0] && this.questions[0].reason + others;
+    return first && first.reason + others;
   }
 
   requireAnswers(): void {
@@ -86,16 +190,55 @@ export class RestartAnswers {
   }
 }
 
+function idOf({ invocationId, commandIndex, name }: RestartQuestionCommand): string {
+  return `${invocationId} ${commandIndex} ${name}`;
+}
+
+export function stepsNamedInRestart(choices: RestartChoices): readonly StepName[] {
+  return RESTART_CHOICE_LISTS.flatMap((list) => choices[list] ?? []);
+}
+
+/** Returns the lists of a request with only the names that pass the test. */
+export function filterRestartChoices(
+  choices: RestartChoices,
+  test: (name: StepName) => boolean,
+): RestartChoices {
+  const lists = RESTART_CHOICE_LISTS.filter((list) => choices[list] !== undefined);
+  return Object.fromEntries(lists.map((list) => [list, choices[list]?.filter(test)]));
+}
+
 /** Returns the answers that apply to callees. Command numbers refer only to the restarted invocation. */
 export function restartChoicesForCallees(choices: RestartChoices): RestartChoices {
-  const { keep = [], rerun = [], repeatSteps = [], others, rereadState } = choices;
-  const names = (steps: ReadonlyArray<string | number>): string[] =>
-    steps.filter((step) => typeof step === "string");
+  const { others, rereadState } = choices;
   return {
-    keep: names(keep),
-    rerun: names(rerun),
-    repeatSteps: names(repeatSteps),
+    ...filterRestartChoices(choices, (name) => typeof name === "string"),
     ...(others && { others }),
     ...(rereadState && { rereadState }),
   };
+}
+
+/**
+ * A step can be in question after an undo in one place, and have failed in another. The answer must not also keep or repeat
+ * that failure. Returns answers that select only the rows in question, or undefined if no name is ambiguous.
+ */
+export function narrowRestartAnswers(
+  { keep = [], rerun = [] }: RestartChoices,
+  { rows }: RestartTable,
+): RestartChoices | undefined {
+  const selectors = new Map<StepName, readonly string[]>();
+  for (const [name, namesakes] of Map.groupBy(rows, (row) => row.name)) {
+    const asked = namesakes.filter(({ questions }) => questions.length > 0);
+    const isAmbiguous =
+      asked.some(({ questions }) => questions.some(({ kind }) => kind === "after-undo")) &&
+      asked.every(({ selector }) => selector !== name) &&
+      namesakes.some(({ questions, failure }) => questions.length === 0 && failure !== undefined);
+    if (isAmbiguous)
+      selectors.set(
+        name,
+        asked.flatMap(({ selector }) => selector ?? []),
+      );
+  }
+  if (![...keep, ...rerun].some((name) => selectors.has(name))) return undefined;
+  const narrow = (name: StepName): readonly StepName[] => selectors.get(name) ?? [name];
+  return { keep: keep.flatMap(narrow), rerun: rerun.flatMap(narrow) };
 }

@@ -23,13 +23,18 @@ import { rejectionToError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { unauditedEngine } from "../audit/audited-engine.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import { type JournalAnalysis, newestSuccessor, restartOriginal } from "../journal/command-history.ts";
+import {
+  type JournalAnalysis,
+  newestSuccessor,
+  restartOriginal,
+  UnsafeRestart,
+} from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
 import { keepOrRerunStepName } from "../journal/journal-step.ts";
 import { JournalPageBuilder } from "../journal/journal-view.ts";
-import { RestartAnswers, restartChoicesForCallees } from "./operator-choices.ts";
+import { restartChoicesForCallees, RestartAnswers } from "./operator-choices.ts";
 import { keptPromiseResultWarning } from "./plan-warnings.ts";
-import { prepareRestart } from "./prepare-restart.ts";
+import { acceptedRestartTree, prepareRestart, type PreparedRestart } from "./prepare-restart.ts";
 import {
   RESTART_CALLEE_RPC,
   restartCallees,
@@ -103,17 +108,17 @@ async function startRestart(
     const reason = whyExcluded && (await whyExcluded(id));
     if (reason !== undefined) return { id, action: "restart", outcome: "unchanged", reason };
     const preparing = planWithRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
-    const tree = preparing instanceof Promise ? await preparing : preparing;
-    if ("outcome" in tree) return tree;
-    const { remote, choices } = tree;
+    const prepared = preparing instanceof Promise ? await preparing : preparing;
+    if ("outcome" in prepared) return prepared;
+    const [remote, { choices }] = [remoteCalleesOf(prepared), prepared];
     // The outermost caller checks the whole tree, so that a rejection changes nothing.
-    if (options.callers === undefined && !hasRestartedCallees) {
-      if (remote.length > 0)
-        await restartCallees(engine, remote, forCallees(id, request, true), choices.unused);
-      rejectUnused(id, choices.unused);
-    }
+    const checksTree = options.callers === undefined && !hasRestartedCallees;
+    if (checksTree && remote.length > 0)
+      await restartCallees(engine, remote, forCallees(id, choices, true), choices);
+    const tree = acceptedRestartTree(prepared);
+    if (checksTree) rejectUnused(id, choices.unused);
     if (remote.length > 0 && !hasRestartedCallees) {
-      await restartCallees(engine, remote, forCallees(id, request, false, options.callers));
+      await restartCallees(engine, remote, forCallees(id, choices, false, options.callers));
       hasRestartedCallees = true;
       continue;
     }
@@ -140,28 +145,36 @@ async function startRestart(
   );
 }
 
+function remoteCalleesOf({ plan }: PreparedRestart): readonly string[] {
+  return plan instanceof UnsafeRestart ? [] : plan.remote;
+}
+
 function forCallees(
   id: string,
-  request: ActionRequest,
+  { given, takesAll }: RestartAnswers,
   isCheck: boolean,
   callers: readonly string[] = [],
 ): Omit<CalleeRestartRequest, "id"> {
   return {
-    fromCommand: request.fromCommand === "all-failed" ? "all-failed" : "failed",
-    choices: restartChoicesForCallees(request),
+    fromCommand: takesAll ? "all-failed" : "failed",
+    choices: restartChoicesForCallees(given),
     callers: [...callers, id],
     isCheck,
   };
 }
 
 export function serveCalleeRestarts(engine: EngineAccess): void {
-  engine.partitions?.serve(RESTART_CALLEE_RPC, async ({ id, fromCommand, choices, callers, isCheck }) => {
-    const request = { action: "restart", fromCommand, ...choices } as const;
-    await awaitStopPropagation(engine, id);
-    if (isCheck) return [...(await previewRestartLeniently(engine, id, request, callers)).unused].map(String);
-    await performRestart(engine, id, request, { callers });
-    return undefined;
-  });
+  engine.partitions?.serve(
+    RESTART_CALLEE_RPC,
+    async ({ id, fromCommand, choices, callers, isCheck, wantsReview }) => {
+      const request = { action: "restart", fromCommand, ...choices } as const;
+      await awaitStopPropagation(engine, id);
+      if (!isCheck) return void (await performRestart(engine, id, request, { callers }));
+      const { choices: checked, respond } = await checkRestart(engine, id, request, callers);
+      if (wantsReview !== true || checked.questionCount === 0) respond();
+      return wantsReview === true ? checked.review : [...checked.unused].map(String);
+    },
+  );
 }
 
 async function awaitStopPropagation(engine: EngineAccess, id: string): Promise<void> {
@@ -201,41 +214,46 @@ export async function previewRestart(
   id: string,
   request: ActionRequest,
 ): Promise<InvocationActionResponse> {
-  const { response, unused } = await previewRestartLeniently(engine, id, request);
-  if (response.newInvocationId === undefined) rejectUnused(id, unused);
+  const { choices, respond } = await checkRestart(engine, id, request);
+  const response = respond();
+  if (response.newInvocationId === undefined) rejectUnused(id, choices.unused);
   return response;
 }
 
-/** Like `previewRestart`, but returns the names in `keep` and `rerun` that match nothing instead of rejecting them. */
-export async function previewRestartLeniently(
+type RestartCheck = {
+  readonly choices: RestartAnswers;
+  /** Returns the expected result. Throws if the restart is unsafe or has open questions, but ignores unmatched names. */
+  readonly respond: () => InvocationActionResponse;
+};
+
+/** Plans a restart in all partitions without changing anything. */
+export async function checkRestart(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
   callers?: readonly string[],
-): Promise<{ readonly response: InvocationActionResponse; readonly unused: ReadonlySet<string | number> }> {
-  const { response, remote, unused } = await planWithRemoteCallees(engine, function* (planner) {
-    const tree = yield* prepareRestart(planner, id, request);
-    if ("outcome" in tree)
-      return { response: tree, remote: [], unused: new RestartAnswers(request, false).unused };
-    const { root, changes, remote, choices } = tree;
-    const plan =
-      request.dryRun === true
-        ? { ...(yield* describeRestartPlan(root)), ...(changes && { changes }) }
-        : undefined;
-    const outcome =
-      plan === undefined
-        ? ({ outcome: "done" } as const)
-        : ({ outcome: "unchanged", dryRun: true, plan } as const);
-    const response: InvocationActionResponse = {
-      id,
-      action: "restart",
-      ...outcome,
-      ...reasonOf(explanationOf(root)),
+): Promise<RestartCheck> {
+  const { prepared, lists } = await planWithRemoteCallees(engine, function* (planner) {
+    const result = yield* prepareRestart(planner, id, request);
+    const root = "outcome" in result || result.plan instanceof UnsafeRestart ? undefined : result.plan.root;
+    return {
+      prepared: result,
+      lists: root && request.dryRun === true ? yield* describeRestartPlan(root) : undefined,
     };
-    return { response, remote, unused: choices.unused };
   });
-  await restartCallees(engine, remote, forCallees(id, request, true, callers), unused);
-  return { response, unused };
+  if ("outcome" in prepared) return { choices: new RestartAnswers(request, false), respond: () => prepared };
+  const { choices, changes } = prepared;
+  await restartCallees(engine, remoteCalleesOf(prepared), forCallees(id, choices, true, callers), choices);
+  const respond = (): InvocationActionResponse => {
+    const { root } = acceptedRestartTree(prepared);
+    const response = { id, action: "restart", outcome: "done", ...reasonOf(explanationOf(root)) } as const;
+    if (lists === undefined) return response;
+    const warning = keptPromiseResultWarning(root.history, root.record);
+    if (warning !== undefined) choices.table.addWarning(truncateForList(warning));
+    const plan = { ...lists, table: choices.table.build(), ...(changes && { changes }) };
+    return { ...response, outcome: "unchanged", dryRun: true, plan };
+  };
+  return { choices, respond };
 }
 
 /** A misspelled name must not leave its step to `others`. */
@@ -248,9 +266,8 @@ function rejectUnused(invocationId: string, [name]: ReadonlySet<string | number>
 }
 
 function explanationOf(restart: RestartSpec): string | undefined {
-  const parts = [restart.reason, keptPromiseResultWarning(restart.history, restart.record)].filter(
-    (part) => part !== undefined,
-  );
+  const warning = keptPromiseResultWarning(restart.history, restart.record);
+  const parts = [restart.reason, warning && `Warning: ${warning}`].filter((part) => part !== undefined);
   return parts.length === 0 ? undefined : parts.map((part) => truncateForList(part)).join(". ");
 }
 

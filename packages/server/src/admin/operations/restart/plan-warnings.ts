@@ -2,20 +2,31 @@
 import type { RestartInheritance, RestartRecord } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
+import { truncateForList } from "../../../base/index.ts";
 import { callFailureOf, type JournalAnalysis } from "../journal/command-history.ts";
 import { hasStepSucceeded, mayOverrideEffect, stepLabel, type Step } from "../journal/journal-step.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
-import type { RestartPlanContext } from "./step-decisions.ts";
+import { undoneStepBefore, type RestartPlanContext } from "./step-decisions.ts";
 
-export function restartPlanWarnings(
-  { history: { work }, cause, fates, horizon }: RestartPlanContext,
+/** Adds the warnings to the table. Returns them for the response's `reason`, where they also name the option to use. */
+export function addRestartPlanWarnings(
+  decisions: RestartPlanContext,
   { read, rereads, expected }: RestartStatePlan,
   { state }: RestartInheritance,
   keptLater: ReadonlySet<Step>,
 ): readonly string[] {
+  const {
+    history: { work },
+    cause,
+    fates,
+    horizon,
+    choices,
+    depth,
+  } = decisions;
   const stale = [...keptLater].find(
     (step) =>
-      (mayOverrideEffect(step) || step.role === "repeatable") &&
+      ((mayOverrideEffect(step) && undoneStepBefore(decisions, step) === undefined) ||
+        step.role === "repeatable") &&
       step.issuedAt > horizon &&
       step.index < cause.end,
   );
@@ -28,17 +39,24 @@ export function restartPlanWarnings(
     .findLast((step) => hasStepSucceeded(step) && "completionId" in step.command);
   const isExpired =
     cause.kind === "threw" && last?.command.type === MessageType.Sleep && last.issuedAt < horizon;
-  return [
-    isExpired
-      ? `the last sleep or timeout remains expired. To wait again, use --from ${last.index - 1}`
+  const isAllKept = depth === 0 && !choices.runsRecordedWork && [...fates.values()].includes("keep");
+  const aboutKept = [
+    stale && `${stepLabel(stale)} is kept, although it followed a step that runs again`,
+    isAllKept
+      ? `no recorded step runs again${cause.kind === "threw" ? ", so the handler may fail in the same way" : ""}`
       : undefined,
-    stale &&
-      `${stepLabel(stale)} is kept, although it followed a step that runs again. To repeat it, use --repeat-step`,
+  ].filter((warning) => warning !== undefined);
+  const others = [
+    isExpired
+      ? `the last sleep or timeout remains expired. To wait again, restart from command ${last.index - 1}`
+      : undefined,
     unknown &&
       `${stepLabel(unknown)} may have taken effect with the old state, and keeps its idempotency key`,
     write &&
       `if state \`${write.entry}\` has changed, the value that the handler reads includes the original's write`,
   ].filter((warning) => warning !== undefined);
+  for (const warning of [...others, ...aboutKept]) choices.table.addWarning(truncateForList(warning));
+  return [...others, ...aboutKept.map((warning) => `${warning}. To repeat a step, use --repeat-step`)];
 }
 
 /**
@@ -57,13 +75,13 @@ export function keptPromiseResultWarning(
   if (later.some(({ failure }) => failure !== undefined)) return undefined;
   const consequence = "If that caused the failure, the restart fails again";
   if (promise.doneAt < Infinity)
-    return `Warning: ${stepLabel(promise)} keeps its outcome. ${consequence}: use a new workflow key`;
+    return `${stepLabel(promise)} keeps its outcome. ${consequence}: use a new workflow key`;
   const isKeptTimeout = (step: Step): boolean =>
     step.command.type === MessageType.Sleep &&
     hasStepSucceeded(step) &&
     step.doneAt > promise.at &&
     step.index <= record.fromCommand;
   return steps.some(isKeptTimeout)
-    ? `Warning: the wait for ${stepLabel(promise)} remains expired. ${consequence}: restart without --from`
+    ? `the wait for ${stepLabel(promise)} remains expired. ${consequence}: restart from the beginning`
     : undefined;
 }

@@ -20,6 +20,7 @@ import {
   UnsafeRestart,
 } from "../journal/command-history.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
+import { planWithAllQuestions } from "./collect-questions.ts";
 import { RestartInputEdit } from "./input-edit.ts";
 import { RestartAnswers } from "./operator-choices.ts";
 import { outdatedRestartOf, throwIfInputEditLost } from "./outdated-restart.ts";
@@ -35,23 +36,26 @@ import { CALL_DEPTH_MAX } from "./step-decisions.ts";
 
 const HOW_TO_ANSWER =
   "Nothing was changed. Answer each question with --keep STEP or --rerun STEP, or all of them with --others keep|rerun. " +
+  "If error handling has reversed a step, add --undone STEP. " +
   "If a step after the failure was a fallback for the failed step, --keep the failed step. " +
   "Alternatively, holdfast invocations restart <id> --from <n> keeps the journal up to that command and repeats the rest.";
 const HOW_TO_REREAD =
   "Nothing was changed. If the kept results do not depend on the changed state, restart with --from failed --reread-state. " +
   "Otherwise, choose a command before the read with --from N.";
 
-type Prepared = RestartTree & {
+export type PreparedRestart = {
+  /** Use `acceptedRestartTree`, which also checks for open questions. */
+  readonly plan: RestartTree | UnsafeRestart;
   readonly changes: readonly RestartInputChange[] | undefined;
   readonly choices: RestartAnswers;
 };
 
-/** Returns the plan, or the response if there is nothing to do. Throws if the restart is rejected. */
+/** Returns the plan, or the response if there is nothing to do. Throws if no choice can make the restart possible. */
 export function* prepareRestart(
   engine: RestartEngineAccess,
   id: string,
   request: ActionRequest,
-): PausableWork<Prepared | InvocationActionResponse> {
+): PausableWork<PreparedRestart | InvocationActionResponse> {
   const { tables } = engine;
   const found = tables.invocations.get(id);
   if (found === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
@@ -69,23 +73,24 @@ export function* prepareRestart(
       field: "rereadState",
     });
   const choices = new RestartAnswers(request, request.fromCommand === "all-failed", row.id);
-  try {
-    const tree = yield* planRestart(engine, row, request, { deployment, edit, choices });
-    return { ...tree, changes: edit?.changes, choices };
-  } catch (error) {
-    if (!(error instanceof UnsafeRestart)) throw error;
-    throw unsafeRestart(row.id, choices, error);
-  }
+  const planned = yield* planWithAllQuestions(
+    (answers) => planRestart(engine, row, request, { deployment, edit, choices: answers }),
+    choices,
+  );
+  return { ...planned, changes: edit?.changes };
 }
 
-/** Open questions take precedence, because their answers can remove the reason for a rejection. */
-function unsafeRestart(invocationId: string, choices: RestartAnswers, error: UnsafeRestart): HoldfastError {
-  const { questions, questionCount, summary: reason } = choices;
-  if (reason === undefined)
-    return new HoldfastError("restart-unsafe", { invocationId, reason: error.message });
-  return new HoldfastError(
+/** Throws if the restart is rejected. Open questions take precedence, because their answers can remove another reason. */
+export function acceptedRestartTree({ plan, choices }: PreparedRestart): RestartTree {
+  const { rootId: invocationId, questions, questionCount, summary: reason } = choices;
+  if (reason === undefined) {
+    if (plan instanceof UnsafeRestart)
+      throw new HoldfastError("restart-unsafe", { invocationId, reason: plan.message });
+    return plan;
+  }
+  throw new HoldfastError(
     "restart-unsafe",
-    { invocationId, reason, questions, questionCount },
+    { invocationId, reason, questions, questionCount, table: choices.table.build() },
     {
       message: `Restarting "${invocationId}" needs a choice: ${reason}`,
       hint: questions[0]?.kind === "state-changed" ? HOW_TO_REREAD : HOW_TO_ANSWER,

@@ -8,6 +8,7 @@ import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 import { rejectionToError } from "../../../ingress/index.ts";
 import { RemoteTableOverlay, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
 import { runYielding } from "../journal/cooperative-work.ts";
+import type { RestartAnswers, RestartReview } from "./operator-choices.ts";
 import type { RestartEngineAccess } from "./restart-records.ts";
 import { CALL_DEPTH_MAX } from "./step-decisions.ts";
 
@@ -76,22 +77,24 @@ export type CalleeRestartRequest = {
   readonly callers: readonly string[];
   /** If true, only checks that the restart would be accepted. */
   readonly isCheck: boolean;
+  /** If true, a check returns its open questions instead of throwing. Older servers neither set nor read this field. */
+  readonly wantsReview?: boolean;
 };
 
-/** A check returns the names in `choices` that match nothing. */
-export const RESTART_CALLEE_RPC: Rpc<CalleeRestartRequest, readonly string[] | undefined> = {
+/** A check returns a review, or else the names in `choices` that match nothing. */
+export const RESTART_CALLEE_RPC: Rpc<CalleeRestartRequest, RestartReview | readonly string[] | undefined> = {
   name: "restart-callee",
 };
 
 /**
  * Repeating this is safe, because a restart from the failed step does nothing if an earlier one is in flight or has succeeded.
- * A check removes the names that match in a callee from `unused`.
+ * A check adds the callees' rows, questions and matched names to `choices`.
  */
 export async function restartCallees(
   engine: EngineAccess,
   ids: readonly string[],
   request: Omit<CalleeRestartRequest, "id">,
-  unused = new Set<string | number>(),
+  choices?: RestartAnswers,
 ): Promise<void> {
   const { callers, isCheck } = request;
   const restart = async (id: string): Promise<void> => {
@@ -102,14 +105,16 @@ export async function restartCallees(
       );
     const owner = engine.tables.partitions.remoteOwnerOf(id) ?? 0;
     try {
-      const rest = await engine.partitions?.call(
+      const checked = await engine.partitions?.call(
         owner,
         RESTART_CALLEE_RPC,
-        { ...request, id },
+        { ...request, id, wantsReview: true },
         { timeoutMs: CALLEE_MS },
       );
-      for (const name of unused)
-        if (typeof name === "string" && rest?.includes(name) === false) unused.delete(name);
+      if (choices === undefined || checked === undefined) return;
+      if ("table" in checked) choices.addCallee(checked);
+      const numbers = [...choices.unused].filter((name) => typeof name === "number");
+      choices.retainUnused([...numbers, ...("table" in checked ? checked.unused : checked)]);
     } catch (error) {
       if (!(error instanceof HoldfastError) || callers.length > 1) throw error;
       const message = `${callers[0]} was not restarted, because its callee ${id} could not be: ${error.message}`;

@@ -41,7 +41,8 @@ import { planRestartInheritance, NOTHING_INHERITED, inheritUnknownSteps } from "
 import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartStateUsage } from "./journaled-state-accesses.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
-import { restartPlanWarnings } from "./plan-warnings.ts";
+import { addPlanRows } from "./plan-rows.ts";
+import { addRestartPlanWarnings } from "./plan-warnings.ts";
 import { firstStepContainingId, idsChangedByRestart, planRestartPoint } from "./restart-point.ts";
 import { restartStateToValidate, planRestartState } from "./state-plan.ts";
 import {
@@ -51,6 +52,7 @@ import {
   type RestartQuestionArgs,
   type RestartPlanContext,
   type RestartPlanOptions,
+  type RestartStepFate,
 } from "./step-decisions.ts";
 
 export type RestartSpec = {
@@ -184,7 +186,7 @@ export function* planRestartFromCommand(
   const outdated = edit && (yield* findCooperatively(kept, ROW_READ_COST, (step) => edit.isPassedOnBy(step)));
   if (outdated !== undefined)
     throw rejection(
-      `command ${outdated.index} passes a value that the edit changes. Use --from ${outdated.index - 1} or lower`,
+      `command ${outdated.index} passes a value that the edit changes. Restart from command ${outdated.index - 1} or lower`,
     );
   let inherited: RestartInheritance | undefined;
   try {
@@ -193,7 +195,9 @@ export function* planRestartFromCommand(
   } catch (error) {
     throw error instanceof UnsafeRestart ? rejection(error.message) : error;
   }
-  askAboutUndone({ choices, history }, result === undefined ? kept : kept.slice(0, fromCommand));
+  const context = { choices, history, depth: 0 };
+  yield* addPlanRows(context, (step) => fateFromCommand(step, options));
+  askAboutUndone(context, result === undefined ? kept : kept.slice(0, fromCommand));
   const state =
     fromCommand === 0 ? undefined : yield* restartStateToValidate(tables, history, fromCommand + 1, choices);
   if (state !== undefined) inherited = { ...(inherited ?? NOTHING_INHERITED), state };
@@ -214,10 +218,16 @@ export function* planRestartFromCommand(
   return { ...(yield* checked(tables, history, { ...record, carryOver })), calls };
 }
 
+function fateFromCommand(step: Step, { fromCommand, result }: CommandOptions): RestartStepFate | "replace" {
+  if (step.index === fromCommand && result !== undefined) return "replace";
+  if (step.index <= fromCommand) return step.doneAt < Infinity ? "keep" : "retry";
+  return step.outcome === "unknown" && !hasStepSucceeded(step) ? "retry" : "repeat";
+}
+
 function askAboutUndone(context: RestartQuestionArgs, kept: readonly Step[]): void {
   for (const step of kept) {
     if (!hasStepSucceeded(step) || (step.outcome !== "undone" && !step.isUndoUnknown)) continue;
-    const reason = `${stepLabel(step)} ${step.isUndoUnknown ? "may have been" : "was"} undone, and the restart would keep its result. To run it again, use --from ${step.index - 1}`;
+    const reason = `${stepLabel(step)} ${step.isUndoUnknown ? "may have been" : "was"} undone, and the restart would keep its result. To run it again, restart from command ${step.index - 1}`;
     askOperator(context, step, "undone", reason, ["keep"]);
   }
 }
@@ -277,7 +287,7 @@ export function* planRestartFromFailure(
     needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
     calls,
     keptLater,
-    reason: [reason, ...restartPlanWarnings(decisions, state, inherited, keptLater)].join(". Warning: "),
+    reason: [reason, ...addRestartPlanWarnings(decisions, state, inherited, keptLater)].join(". Warning: "),
   };
 }
 
@@ -285,7 +295,7 @@ export function* planRestartFromFailure(
 function askAboutUuids(decisions: RestartPlanContext): void {
   for (const [step, decision] of decisions.fates) {
     if (decision !== "repeat" || step.role === undefined || step.outcome === "done") continue;
-    const reason = `${stepLabel(step)} would run again with the same UUIDs. If it uses one as an idempotency key, restart without --from`;
+    const reason = `${stepLabel(step)} would run again with the same UUIDs. If it uses one as an idempotency key, restart from the beginning`;
     askOperator(decisions, step, "same-uuid", reason, ["rerun"]);
   }
 }

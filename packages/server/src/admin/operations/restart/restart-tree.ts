@@ -82,7 +82,8 @@ export class RestartTreePlanner {
   *planCallees(own: RestartSpec): PausableWork<RestartTree> {
     this.#size = weightedJournalLength(own.row);
     const root = own.calls.length === 0 ? own : yield* this.#withCallees(own, 0);
-    this.#choices.requireAnswers();
+    // A slice cannot ask. A request first adds the questions of the callees in other partitions.
+    if (this.#preceding !== undefined) this.#choices.requireAnswers();
     const isLarge = this.#isLarge && (own.calls.length > 0 || !isRestartFromBeginning(own.record));
     return { root, callees: isLarge ? [] : this.#callees, isLarge, remote: [...this.#remote] };
   }

@@ -54,6 +54,10 @@ function entryName(name: string): string {
   return name === "" ? "the set of state keys" : `state \`${name}\``;
 }
 
+function changedReason(name: string): string {
+  return `${entryName(name)} has changed, and the kept work may depend on its old value`;
+}
+
 /** `mayWait` is true if another invocation may get the lock first. */
 export function* planRestartState(
   tables: Tables,
@@ -63,8 +67,11 @@ export function* planRestartState(
   const { history, cause, choices, canKeep } = decisions;
   const recorded = withUnknownEntries(yield* journaledState(tables, history), cause.end);
   const { uses, expected, changed } = recorded;
+  choices.table.readsState ||= expected.size > 0;
   const isRereadAllowed = choices.given.rereadState === true;
-  const stale = isRereadAllowed ? new Set<string>() : staleEntries(history, recorded, choices);
+  const stale = isRereadAllowed
+    ? new Set<string>()
+    : staleEntries(history, recorded, choices, ["reread-state", "keep"]);
   const mayChange = (name: string): boolean => (mayWait || changed.has(name)) && !stale.has(name);
   const rereads = isRereadAllowed && [...expected.keys()].some(mayChange);
   const lastKept = expected.size === 0 ? 0 : yield* lastKeptWork(tables, decisions, recorded);
@@ -119,12 +126,15 @@ function staleEntries(
   history: JournalAnalysis,
   recorded: RestartStateUsage,
   choices: RestartAnswers,
+  answers: ReadonlyArray<"keep" | "reread-state">,
 ): ReadonlySet<string> {
-  return new Set(
-    [...recorded.expected.keys()].filter(
-      (name) => choices.named(subjectOf(history, recorded, name)) === "keep",
-    ),
+  const stale = [...recorded.expected.keys()].filter(
+    (name) => choices.named(subjectOf(history, recorded, name)) === "keep",
   );
+  // The answered questions stay in the table.
+  for (const name of stale.filter((each) => recorded.changed.has(each)))
+    choices.ask(subjectOf(history, recorded, name), "state-changed", changedReason(name), answers);
+  return new Set(stale);
 }
 
 function* lastKeptWork(
@@ -154,7 +164,7 @@ export function* restartStateToValidate(
   choices: RestartAnswers,
 ): PausableWork<RestartStateBasis | undefined> {
   const recorded = yield* journaledState(tables, history);
-  const stale = staleEntries(history, recorded, choices);
+  const stale = staleEntries(history, recorded, choices, ["keep"]);
   const names = [...recorded.uses]
     .filter(([name, each]) => !stale.has(name) && (each.find(isStateRead)?.index ?? Infinity) < before)
     .map(([name]) => name);
@@ -171,9 +181,11 @@ function validated(
 ): RestartStateBasis | undefined {
   // A shared handler holds no lock and writes nothing, so its reads can be outdated at any time.
   if (names.length === 0 || history.row.target.kind === "shared") return undefined;
-  for (const name of answers.length === 0 ? [] : names.filter((each) => recorded.changed.has(each))) {
-    const reason = `${entryName(name)} has changed, and the kept work may depend on its old value`;
-    choices.ask(subjectOf(history, recorded, name), "state-changed", reason, answers);
+  for (const name of names.filter((each) => recorded.changed.has(each))) {
+    const reason = changedReason(name);
+    const [subject, kind] = [subjectOf(history, recorded, name), "state-changed"] as const;
+    if (answers.length > 0) choices.ask(subject, kind, reason, answers);
+    else choices.addToTable(subject, { kind, reason, answers: ["reread-state", "keep"], isOpen: false });
   }
   return {
     expected: names.flatMap((name) => recorded.expected.get(name) ?? []),

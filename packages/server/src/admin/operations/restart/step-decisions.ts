@@ -1,5 +1,11 @@
 /** Decides what a restart from the failed step does with each command, according to docs/reference/restarts.md. */
-import { ROW_READ_COST, type RestartInheritance, type Tables, type PausableWork } from "@holdfast/engine";
+import {
+  latestRestartId,
+  ROW_READ_COST,
+  type RestartInheritance,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
 import { CLOCK_STEP_NAME, commandIdentity, MessageType, type RestartQuestion } from "@holdfast/protocol";
 
 import {
@@ -10,6 +16,7 @@ import {
   UnsafeRestart,
   type JournalAnalysis,
 } from "../journal/command-history.ts";
+import { filterCooperatively } from "../journal/cooperative-work.ts";
 import {
   keepOrRerunStepName,
   stepHasSideEffect,
@@ -23,6 +30,7 @@ import {
 import { findRestartFailureCause, type CallFailureCause } from "./failure-cause.ts";
 import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
+import { applyDeclaredUndo, stepSubject } from "./plan-rows.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
 export const CALL_DEPTH_MAX = 100;
@@ -37,6 +45,8 @@ export type RestartPlanOptions = {
   readonly edit?: RestartInputEdit | undefined;
   readonly deployment?: string | undefined;
   readonly depth: number;
+  /** For a callee, the undone step of a caller that its call followed. */
+  readonly undoneInCaller?: Step | undefined;
 };
 
 export type RestartPlanContext = RestartPlanOptions & {
@@ -48,32 +58,34 @@ export type RestartPlanContext = RestartPlanOptions & {
   readonly again: ReadonlySet<Step>;
   /** The position of the first such result. The commands that the handler issued before it will be issued again. */
   readonly horizon: number;
+  /** The undone step whose result the handler received first, among those that run again. */
+  readonly firstUndone: Step | undefined;
   /** True if the SDK can keep commands beyond the copied journal. */
   readonly canKeep: boolean;
   /** True if the restart runs on another deployment than the original did. */
   readonly isRedeployed: boolean;
 };
 
-export type RestartQuestionArgs = Pick<RestartPlanContext, "choices" | "history">;
+export type RestartQuestionArgs = Pick<RestartPlanContext, "choices" | "history" | "depth">;
 
 export function askOperator(
-  { choices, history }: RestartQuestionArgs,
+  context: RestartQuestionArgs,
   step: Step,
   kind: RestartQuestion["kind"],
   reason: string,
   answers: RestartQuestion["answers"] = ["keep", "rerun"],
 ): "keep" | "rerun" {
   const name = keepOrRerunStepName(step) ?? stepLabel(step);
-  return choices.ask({ invocationId: history.row.id, commandIndex: step.index, name }, kind, reason, answers);
+  return context.choices.ask(stepSubject(context, step, name), kind, reason, answers);
 }
 
 /** Returns the operator's answer for a command, unless it only follows from `others`. */
-function answerFor({ choices, history }: RestartQuestionArgs, step: Step): "keep" | "rerun" | undefined {
+function answerFor(context: RestartQuestionArgs, step: Step): "keep" | "rerun" | undefined {
   const name = keepOrRerunStepName(step);
   if (name === undefined) return undefined;
   const isVoid = step.outcome === "undone" || step.outcome === "no-effect";
   const unasked = isStepDone(step) ? (isVoid ? "keep" : "rerun") : undefined;
-  return choices.named({ invocationId: history.row.id, commandIndex: step.index, name }, unasked);
+  return context.choices.named(stepSubject(context, step, name), unasked);
 }
 
 export function* decideRestartSteps(
@@ -84,12 +96,17 @@ export function* decideRestartSteps(
   const { row, work } = history;
   const deployment = options.deployment ?? tables.service(row.target.service)?.deployment ?? "";
   const canKeep = tables.deployments.get(deployment)?.manifest.takesKeptCommands === true;
-  const context = { choices: options.choices, history };
+  const context = { ...options, history };
+  const candidates = options.choices.given.undone?.length ? work : [];
+  const declared = new Set(
+    yield* filterCooperatively(candidates, 1, (step) => applyDeclaredUndo(context, step)),
+  );
   const cause = yield* findRestartFailureCause(history, options.choices.takesAll, (step) =>
     answerFor(context, step),
   );
   const lastAction = work.slice(0, cause.end).findLast(mayOverrideEffect)?.index ?? 0;
   const fates = new Map<Step, RestartStepFate>();
+  let firstUndone: Step | undefined;
   for (const step of work) {
     yield 1;
     if (!stepHasSideEffect(step) && keepOrRerunStepName(step) === undefined) continue;
@@ -97,11 +114,18 @@ export function* decideRestartSteps(
     // The handler may have thrown because of what these steps returned.
     const isSuspect = step.role === "repeatable" && cause.kind === "threw" && step.index > lastAction;
     if (decision === "keep" && isSuspect && answerFor(context, step) !== "keep") decision = "retry";
+    const undone = undoneStepBefore({ undoneInCaller: options.undoneInCaller, firstUndone }, step);
+    if (decision === "keep" && undone !== undefined && isUnconfirmedWork(context, step))
+      decision = keepsAfterUndo({ ...context, cause }, step, undone) ? "keep" : "repeat";
+    // An operator who declares a step undone has the table, and changes the later rows there.
+    const isUndone =
+      decision === "repeat" && (step.outcome === "undone" || step.isUndoUnknown) && !declared.has(step);
+    if (isUndone && step.doneAt < (firstUndone?.doneAt ?? Infinity)) firstUndone = step;
     if (decision === "repeat" && step.callee !== undefined) rejectRepeatedKey(tables, step);
     fates.set(step, decision);
     if (step.ticket !== undefined && decision === "repeat") fates.set(step.ticket, decision);
   }
-  askAboutReversal(context, cause, fates);
+  yield* askAboutReversal(tables, context, cause, fates);
   const again = new Set<Step>();
   let horizon = cause.since;
   for (const [step, decision] of fates) {
@@ -113,7 +137,35 @@ export function* decideRestartSteps(
     horizon = Math.min(horizon, step.doneAt);
   }
   const isRedeployed = (row.deployment ?? deployment) !== deployment;
-  return { ...options, history, cause, fates, again, horizon, canKeep, isRedeployed };
+  return { ...options, history, cause, fates, again, horizon, firstUndone, canKeep, isRedeployed };
+}
+
+/** Returns an undone step on whose effect or result the command may depend. */
+export function undoneStepBefore(
+  { firstUndone, undoneInCaller }: Pick<RestartPlanContext, "firstUndone" | "undoneInCaller">,
+  step: Step,
+): Step | undefined {
+  return step.issuedAt > (firstUndone?.doneAt ?? Infinity) ? firstUndone : undoneInCaller;
+}
+
+/** Returns true for successful work that is in effect, unless another question already decides whether it is kept. */
+function isUnconfirmedWork(context: RestartQuestionArgs, step: Step): boolean {
+  const name = keepOrRerunStepName(step);
+  if (name === undefined || !isStepDone(step) || step.outcome === "undone") return false;
+  const isWork = mayOverrideEffect(step) || step.command.type === MessageType.AppendList;
+  return isWork && !context.choices.hasAsked(stepSubject(context, step, name));
+}
+
+export function keepsAfterUndo(
+  context: RestartQuestionArgs & Pick<RestartPlanContext, "cause">,
+  step: Step,
+  undone: Step,
+): boolean {
+  const reason = `${stepLabel(step)} followed ${stepLabel(undone)}, which ${undone.isUndoUnknown ? "may have been" : "was"} undone`;
+  // Without a failed step, the journal does not show where the error handling began.
+  const caveat =
+    context.cause.kind === "threw" ? ". If it handled the handler's own error, do not keep it" : "";
+  return askOperator(context, step, "after-undo", reason + caveat) === "keep";
 }
 
 function decideStep(context: RestartQuestionArgs, cause: CallFailureCause, step: Step): RestartStepFate {
@@ -153,16 +205,17 @@ export function askToRerunAtMostOnceStep(
   step: Step,
   answers?: RestartQuestion["answers"],
 ): "keep" | "rerun" {
-  const reason = `${stepLabel(step)} must run at most once, and may have taken effect. If you know its outcome, use invocations record-outcome`;
+  const reason = `${stepLabel(step)} must run at most once, and may have taken effect`;
   return askOperator(context, step, "at-most-once", reason, answers);
 }
 
 /** Error handling may have reversed kept work. The operator must say that it has not, or which steps it has reversed. */
-function askAboutReversal(
+function* askAboutReversal(
+  tables: Tables,
   { choices, history: { row } }: RestartQuestionArgs,
   cause: CallFailureCause,
   fates: RestartPlanContext["fates"],
-): void {
+): PausableWork<void> {
   const steps = [...fates].filter(
     ([step]) => mayOverrideEffect(step) && (isStepDone(step) || step.outcome === "unknown"),
   );
@@ -175,26 +228,41 @@ function askAboutReversal(
       step.outcome !== "undone",
   )?.[0];
   const subject = { invocationId: row.id, commandIndex: kept?.index ?? 0, name: "earlier steps" };
-  const isAnswered =
-    choices.named(subject) === "keep" ||
-    row.extras?.outcomes?.some(({ outcome }) => outcome === "undone") === true;
-  const what =
-    handling === undefined ? row.extras?.failureHandler && "the failure handler" : stepLabel(handling);
-  if (kept === undefined || what === undefined || isAnswered) return;
-  const reason = `${what} may have reversed ${stepLabel(kept)} or another step that the restart relies on. If so, run: holdfast invocations record-outcome ${row.id} STEP undone`;
-  choices.ask(subject, "reversed", reason, ["keep"]);
+  // The confirmation is accepted even if it is not needed.
+  choices.named(subject);
+  if (kept === undefined || row.extras?.outcomes?.some(({ outcome }) => outcome === "undone") === true)
+    return;
+  const suspects = [
+    handling && stepLabel(handling),
+    yield* failureHandlerAction(tables, row.extras?.failureHandler),
+  ];
+  const what = suspects.filter((suspect) => suspect !== undefined).join(" or ");
+  if (what !== "") choices.ask(subject, "reversed", `${what} may have reversed an earlier step`, ["keep"]);
+}
+
+/** Names the work of a failure handler that may reverse a step. Returns undefined if its complete journal has no such work. */
+function* failureHandlerAction(tables: Tables, id: string | undefined): PausableWork<string | undefined> {
+  if (id === undefined) return undefined;
+  yield ROW_READ_COST;
+  const row = tables.invocations.get(id);
+  if (row?.status !== "completed" || row.journalLength === 0 || latestRestartId(row) !== undefined)
+    return "the failure handler";
+  const action = (yield* analyzeJournal(tables, row)).work.find(mayOverrideEffect);
+  if (action !== undefined) return `${stepLabel(action)} in the failure handler`;
+  // A handler that was killed may have started a step that is not in its journal.
+  return row.result?.kind === "value" ? undefined : "the failure handler";
 }
 
 function describeEnding({ kind, reason }: CallFailureCause): string {
   return kind === "failed" ? reason : kind === "cancelled" ? "the cancellation" : "its own error";
 }
 
-function rejectRepeatedKey(tables: Tables, step: Step): void {
+export function rejectRepeatedKey(tables: Tables, step: Step): void {
   const callee = tables.invocations.get(step.callee ?? "");
   if (callee === undefined || !isDeduplicatedByKey(callee)) return;
   if (newestSuccessor(tables, callee).result?.kind === "value")
     throw new UnsafeRestart(
-      `${stepLabel(step)} cannot run again, because its key refers to ${callee.id}. Restart that invocation without --from`,
+      `${stepLabel(step)} cannot run again, because its key refers to ${callee.id}. Restart that invocation from the beginning`,
     );
 }
 

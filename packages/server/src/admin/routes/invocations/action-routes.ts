@@ -117,7 +117,7 @@ export async function startBulkJob(exchange: AdminRequest): Promise<AdminRespons
       'command numbers can differ between invocations, so specify the step by name in "result.step"';
     throw invalidRequest(reason, { field: "result.command" });
   }
-  for (const field of ["keep", "rerun", "repeatSteps"] as const) {
+  for (const field of ["keep", "rerun", "repeatSteps", "undone"] as const) {
     if (request[field]?.some((step) => typeof step === "number") === true)
       throw invalidRequest(
         `command numbers can differ between invocations, so specify the steps by name in "${field}"`,

@@ -101,3 +101,20 @@ export async function questionsOf(restarting: Promise<unknown>): Promise<string[
   if (questions.length === 0) throw error;
   return questions.map(({ kind, name }) => `${kind}: ${name}`);
 }
+
+/** Like `restart`, but confirms that the work after an undone step is still valid. Answers no other question. */
+export async function restartKeepingLaterWork(
+  engine: TestEngine,
+  id: string,
+  request = FROM_FAILED,
+): Promise<string> {
+  try {
+    return await restart(engine, id, request);
+  } catch (error) {
+    const names = readRestartQuestions(error).flatMap(({ kind, name }) =>
+      kind === "after-undo" ? name : [],
+    );
+    if (names.length === 0) throw error;
+    return restart(engine, id, { ...request, keep: [...(request.keep ?? []), ...names] });
+  }
+}

@@ -121,6 +121,12 @@ export class Operator {
       !saga.isAmbiguous && saga.unresolved.size === 0 && !(await this.#hasChangedState(saga));
     let preview = await this.#preview(saga, answers);
     if (mustNotAsk) covered.add("a restart that must not ask");
+    const hasUndo = saga.nodes.some((node) => node.kind === "charge" && node.undo);
+    const isAboutUndo =
+      hasUndo && preview.questions.length > 0 && preview.questions.every(({ kind }) => kind === "after-undo");
+    // No step of a saga depends on the effect of another one.
+    if (mustNotAsk && isAboutUndo)
+      preview = await this.#preview(saga, { ...answers, keep: preview.questions.map(({ name }) => name) });
     if (mustNotAsk && preview.plan === undefined)
       violations.push(`saga ${saga.index} must restart without a question: ${preview.message}`);
     if (random.chance(0.25) && !saga.hasDerivedResult) answers.rereadState = true;
@@ -193,6 +199,7 @@ export class Operator {
         if (node.kind === "refund" && bank.receiptOf(node.first.id) === undefined)
           answers.repeatSteps.push(this.#world.nameOf(node.first.id));
         return true;
+      case "after-undo":
       case "reversed":
         // The answer about a refund has already named the step that it reversed.
         answers.keep.push(name);

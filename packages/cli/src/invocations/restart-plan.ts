@@ -1,0 +1,116 @@
+/** Prints the plan of a restart as one table, with each open question below its row. */
+import {
+  capitalize,
+  describeRestartActions,
+  describeRestartAnswer,
+  escapeLine,
+  isRestartRowOpen,
+  RESTART_OUTCOME_LABELS,
+  restartRowCount,
+  restartRowQuestions,
+  type InvocationActionResponse,
+  type RestartRow,
+  type RestartStep,
+  type RestartTable,
+} from "@holdfast/protocol";
+
+import { formatCliTable } from "../output/table.ts";
+import { answerOption } from "./restart-questions.ts";
+
+const WARNINGS_MAX = 10;
+const TABLE_WIDTH = 120;
+
+export function restartTableLines({ rows, isTruncated }: RestartTable): string[] {
+  if (rows.length === 0) return [];
+  const hasHandlers = new Set(rows.flatMap(({ handler }) => handler ?? [])).size > 1;
+  const hasCounts = rows.some((row) => restartRowCount(row) > 1);
+  const columns = [
+    { title: "STEP", cellOf: nameText },
+    ...(hasHandlers ? [{ title: "HANDLER", cellOf: ({ handler = "" }: RestartRow) => handler }] : []),
+    ...(hasCounts
+      ? [{ title: "COUNT", cellOf: (row: RestartRow) => String(restartRowCount(row) || "") }]
+      : []),
+    { title: "WHAT HAPPENED", cellOf: outcomeText, shrinks: true },
+    { title: "THE RESTART WILL", cellOf: actionText },
+  ];
+  const cells = rows.map((row) => columns.map(({ cellOf }) => cellOf(row)));
+  const [header = "", ...lines] = formatCliTable(columns, cells, { width: TABLE_WIDTH });
+  return [
+    header,
+    ...rows.flatMap((row, at) => [lines[at] ?? "", ...questionLines(row)]),
+    ...(isTruncated ? ["… and more steps"] : []),
+    ...(rows.some(({ changes }) => changes.length > 0)
+      ? [
+          "",
+          "To change a row: --repeat-step STEP repeats a kept step, --undone STEP marks it as reversed, and --keep STEP keeps a failure.",
+        ]
+      : []),
+  ];
+}
+
+function nameText({ name, commandIndex }: RestartRow): string {
+  return commandIndex === undefined ? name : `${name} (command ${commandIndex})`;
+}
+
+function outcomeText({ outcome, failure }: RestartRow): string {
+  return outcome === undefined
+    ? ""
+    : RESTART_OUTCOME_LABELS[outcome] + (failure === undefined ? "" : `: ${failure}`);
+}
+
+function actionText(row: RestartRow): string {
+  if (isRestartRowOpen(row)) return "need your choice";
+  return describeRestartActions(row) || "follow your answer";
+}
+
+function questionLines(row: RestartRow): string[] {
+  return restartRowQuestions(row).flatMap(({ kind, reason, answers, isOpen, needsReread }) => {
+    if (!isOpen && needsReread !== true) return [];
+    const options = answers.map(
+      (answer) => (needsReread ? "--reread-state " : "") + answerOption(answer, row.name),
+    );
+    const width = Math.max(...options.map(({ length }) => length));
+    return [
+      `  ? ${capitalize(escapeLine(reason))}.`,
+      ...answers.map(
+        (answer, at) => `    ${options[at]?.padEnd(width)}  ${describeRestartAnswer(kind, answer)}`,
+      ),
+    ];
+  });
+}
+
+/**
+ * Returns the lines of a restart plan. Outside a dry run, returns nothing unless the restart would repeat work that
+ * succeeded, or needs a warning.
+ */
+export function formatRestartPlan(
+  { reason, plan }: InvocationActionResponse,
+  isDryRun: boolean,
+): readonly string[] {
+  if (plan === undefined) return [];
+  const { kept, keptCount, again, table, changes = [] } = plan;
+  const warnings = [...kept, ...again.filter(({ sameKey }) => sameKey)]
+    .flatMap(warningText)
+    .slice(0, WARNINGS_MAX);
+  if (!isDryRun && !again.some(({ succeeded }) => succeeded)) return warnings;
+  return [
+    ...(reason === undefined
+      ? []
+      : [`Restarts${plan.fromCommand === 0 && keptCount === 0 ? " from the beginning" : ""}: ${reason}`]),
+    ...(changes.length === 0 ? [] : ["Input:"]),
+    ...changes.map(({ path, before = "(none)", after = "(none)" }) => `  ${path}  ${before} → ${after}`),
+    ...(table === undefined ? [] : restartTableLines(table)),
+    ...warnings,
+  ];
+}
+
+/** Warns about a step that keeps its result or its idempotency key although its effect may have been reversed. */
+function warningText({ commandIndex, name, undo }: RestartStep): readonly string[] {
+  if (undo === undefined) return [];
+  const step = `step ${commandIndex}${name === undefined ? "" : ` (${name})`}`;
+  return [
+    undo === "succeeded"
+      ? `Warning: ${step} was undone, but the restart does not repeat its effect.`
+      : `Warning: the undo of ${step} failed or has an unknown outcome. If the step was reversed, even manually, the restart does not repeat its effect.`,
+  ];
+}

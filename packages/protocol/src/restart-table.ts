@@ -1,0 +1,144 @@
+/** Merges and describes the tables of restart plans, for the server, the CLI and the console. */
+import type { RestartQuestion, RestartRow, RestartRowQuestion, RestartTable } from "./admin/actions.ts";
+
+/** The lists of a request that name steps. */
+export const RESTART_CHOICE_LISTS = ["keep", "rerun", "repeatSteps", "undone"] as const;
+
+export type RestartRowAction = keyof RestartRow["actions"];
+export type RestartRowOutcome = NonNullable<RestartRow["outcome"]>;
+
+/** Applies separately to questions, successful steps and other steps, so that a long loop hides no question or failure. */
+const ROWS_MAX = 100;
+const WARNINGS_MAX = 10;
+
+/** Identifies a row in all previews of a restart. */
+export function restartRowKey({ name, outcome, selector, commandIndex }: RestartRow): string {
+  return JSON.stringify([name, outcome, selector === undefined, commandIndex]);
+}
+
+export class RestartTableBuilder {
+  readsState = false;
+  #isTruncated = false;
+  readonly #rows = new Map<string, RestartRow>();
+  readonly #counts = { question: 0, done: 0, other: 0 };
+  readonly #warnings = new Set<string>();
+
+  addRow(row: RestartRow): void {
+    const key = restartRowKey(row);
+    const known = this.#rows.get(key);
+    const group = row.questions.length > 0 ? "question" : row.outcome === "done" ? "done" : "other";
+    if (known !== undefined) this.#rows.set(key, mergeRows(known, row));
+    else if (this.#counts[group]++ < ROWS_MAX) this.#rows.set(key, row);
+    else this.#isTruncated = true;
+  }
+
+  addWarning(warning: string): void {
+    if (this.#warnings.size < WARNINGS_MAX) this.#warnings.add(warning);
+  }
+
+  /** Adds the table of another invocation, whose command numbers do not apply here. `depth` is its depth in the call tree. */
+  addTable({ rows, warnings, readsState, isTruncated }: RestartTable, depth = 0): void {
+    for (const { commandIndex: _, ...row } of rows) this.addRow({ ...row, depth: row.depth + depth });
+    for (const warning of warnings) this.addWarning(warning);
+    this.readsState ||= readsState;
+    this.#isTruncated ||= isTruncated;
+  }
+
+  build(): RestartTable {
+    const all = [...this.#rows.values()].sort((a, b) => a.depth - b.depth || a.position - b.position);
+    const steps = all.filter(({ outcome }) => outcome !== undefined);
+    const handlers = [...new Set(steps.map(({ handler }) => handler))];
+    steps.sort((a, b) => handlers.indexOf(a.handler) - handlers.indexOf(b.handler));
+    return {
+      rows: [...steps, ...all.filter(({ outcome }) => outcome === undefined)],
+      warnings: [...this.#warnings],
+      readsState: this.readsState,
+      isTruncated: this.#isTruncated,
+    };
+  }
+}
+
+function mergeRows({ handler, ...first }: RestartRow, second: RestartRow): RestartRow {
+  const actions = { ...first.actions };
+  for (const [action, count] of actionCounts(second)) actions[action] = (actions[action] ?? 0) + count;
+  const questions = new Map(first.questions.map((question) => [question.kind, question]));
+  for (const question of second.questions) {
+    const known = questions.get(question.kind);
+    if (known === undefined || (question.isOpen && !known.isOpen)) questions.set(question.kind, question);
+  }
+  return {
+    ...first,
+    ...(handler !== undefined && handler === second.handler && { handler }),
+    position: Math.max(first.position, second.position),
+    actions,
+    changes: [...new Set([...first.changes, ...second.changes])],
+    questions: [...questions.values()],
+  };
+}
+
+/** Returns the table, or a row for each question if there is none. An older server sends only the questions. */
+export function restartTableOf(source: {
+  readonly table?: RestartTable | undefined;
+  readonly questions?: readonly RestartQuestion[] | undefined;
+}): RestartTable | undefined {
+  const { table, questions = [] } = source;
+  if (table !== undefined || questions.length === 0) return table;
+  const builder = new RestartTableBuilder();
+  for (const { name, commandIndex: position, kind, reason, answers } of questions) {
+    const row = { name, selector: name, depth: 0, position, actions: {}, changes: [] };
+    builder.addRow({ ...row, questions: [{ kind, reason, answers, isOpen: true }] });
+  }
+  return builder.build();
+}
+
+/** Returns the table of a restart that was rejected because of open questions. Returns undefined for any other error. */
+export function readRestartTable(error: unknown): RestartTable | undefined {
+  const { code, details = {} } = (error ?? {}) as { code?: unknown; details?: object };
+  return code === "restart-unsafe" ? restartTableOf(details) : undefined;
+}
+
+export function isRestartRowOpen({ questions }: RestartRow): boolean {
+  return questions.some(({ isOpen }) => isOpen);
+}
+
+/** Returns the questions to show. A step has one answer, so a question that allows only one answer replaces the others. */
+export function restartRowQuestions({ outcome, questions }: RestartRow): readonly RestartRowQuestion[] {
+  const forced = questions.filter(({ answers }) => answers.length === 1);
+  return outcome === undefined || forced.length === 0 ? questions : forced;
+}
+
+function actionCounts({ actions }: RestartRow): Array<[RestartRowAction, number]> {
+  return Object.entries(actions) as Array<[RestartRowAction, number]>;
+}
+
+export function restartRowCount(row: RestartRow): number {
+  return actionCounts(row).reduce((total, [, count]) => total + count, 0);
+}
+
+export const RESTART_OUTCOME_LABELS: Readonly<Record<RestartRowOutcome, string>> = {
+  done: "succeeded",
+  failed: "failed",
+  unknown: "outcome unknown",
+  undone: "undone",
+  "undo-failed": "undo failed",
+  "undo-unknown": "possibly undone",
+  unfinished: "did not finish",
+};
+
+const ACTION_LABELS: Readonly<Record<RestartRowAction, string>> = {
+  keep: "keep its result",
+  "keep-failure": "keep its failure",
+  retry: "run it again with the same key",
+  repeat: "run it again",
+  replace: "use the edited result",
+  resume: "continue it",
+  "if-reached": "run it only if it is reached again",
+};
+
+/** Completes the sentence "The restart will". */
+export function describeRestartActions(row: RestartRow): string {
+  const counts = actionCounts(row);
+  return counts
+    .map(([action, count]) => ACTION_LABELS[action] + (counts.length > 1 ? ` (${count})` : ""))
+    .join(", ");
+}

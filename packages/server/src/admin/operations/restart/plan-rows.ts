@@ -1,0 +1,123 @@
+/** Describes steps as rows of a plan's table. */
+import type { PausableWork } from "@holdfast/engine";
+import {
+  MessageType,
+  type RestartRow,
+  type RestartRowAction,
+  type RestartRowOutcome,
+} from "@holdfast/protocol";
+
+import { truncateForList } from "../../../base/index.ts";
+import type { JournalAnalysis } from "../journal/command-history.ts";
+import { isStepDone, keepOrRerunStepName, mayOverrideEffect, type Step } from "../journal/journal-step.ts";
+import type { RestartQuestionCommand } from "./operator-choices.ts";
+import type { RestartPlanContext, RestartQuestionArgs, RestartStepFate } from "./step-decisions.ts";
+
+/** Up to this many steps with the same name get separate rows. */
+const NAMESAKES_MAX = 10;
+
+/** The outcomes in the journal of the steps that a request declares undone. A row must not change its selector. */
+const recordedOutcomes = new WeakMap<Step, RestartRowOutcome>();
+const nameCounts = new WeakMap<JournalAnalysis, ReadonlyMap<string | undefined, number>>();
+
+function outcomeOf(step: Step): RestartRowOutcome {
+  const recorded = recordedOutcomes.get(step);
+  if (recorded !== undefined) return recorded;
+  if (step.isUndoUnknown) return "undo-unknown";
+  if (step.undoFailed) return "undo-failed";
+  if (step.outcome !== undefined) return step.outcome === "no-effect" ? "failed" : step.outcome;
+  return isStepDone(step) ? "done" : step.failure === undefined ? "unfinished" : "failed";
+}
+
+function waitName({ command }: Step): string | undefined {
+  if (command.type === MessageType.Sleep) return command.name ?? "sleep";
+  if (command.type === MessageType.GetPromise) return `wait for promise ${command.key}`;
+  if (command.type === MessageType.CompletePromise) return `complete promise ${command.key}`;
+  if (command.type === MessageType.RequestEvent) return `wait for event ${command.event}`;
+  if (command.type === MessageType.AttachInvocation) return "wait for an invocation";
+  return command.type === MessageType.Reschedule ? "reschedule" : undefined;
+}
+
+function hasOwnRow(history: JournalAnalysis, name: string): boolean {
+  if (!nameCounts.has(history)) {
+    const counts = new Map<string | undefined, number>();
+    for (const each of history.work.map(keepOrRerunStepName)) counts.set(each, (counts.get(each) ?? 0) + 1);
+    nameCounts.set(history, counts);
+  }
+  const count = nameCounts.get(history)?.get(name) ?? 0;
+  return count > 1 && count <= NAMESAKES_MAX;
+}
+
+export function stepSubject(
+  { history, choices, depth }: RestartQuestionArgs,
+  step: Step,
+  name: string,
+): Required<RestartQuestionCommand> {
+  const { id, target } = history.row;
+  const outcome = outcomeOf(step);
+  const row = {
+    name,
+    handler: `${target.service}/${target.handler}`,
+    selector: `${name}:${outcome}`,
+    ...(id === choices.rootId && hasOwnRow(history, name) && { commandIndex: step.index }),
+    depth,
+    position: step.index,
+    outcome,
+    ...(step.failure && !isStepDone(step) && { failure: truncateForList(step.failure.message) }),
+    actions: {},
+    changes: [],
+    questions: [],
+  };
+  return { invocationId: id, commandIndex: step.index, name, row };
+}
+
+function canBeUndone(step: Step): boolean {
+  const isInEffect = step.outcome === undefined ? isStepDone(step) : step.outcome !== "no-effect";
+  return isInEffect && mayOverrideEffect(step) && step.outcome !== "undone";
+}
+
+/** Applies the request's `undone` to a step of the analysis, which belongs to one plan. Returns true if it names the step. */
+export function applyDeclaredUndo(context: RestartQuestionArgs, step: Step): boolean {
+  const name = keepOrRerunStepName(step);
+  if (name === undefined || !context.choices.isUndone(stepSubject(context, step, name))) return false;
+  if (!canBeUndone(step)) return false;
+  recordedOutcomes.set(step, outcomeOf(step));
+  [step.outcome, step.isUndoUnknown, step.undoFailed] = ["undone", false, false];
+  return true;
+}
+
+/** Returns the lists of a request that would change what happens to a step without a question. */
+function changesOf(step: Step, action: RestartRowAction): RestartRow["changes"] {
+  const undone = canBeUndone(step) ? (["undone"] as const) : [];
+  if (action === "keep") return ["repeatSteps", ...undone];
+  if (action === "keep-failure") return ["rerun", ...undone];
+  return step.failure === undefined || action === "if-reached" ? undone : ["keep", ...undone];
+}
+
+/** Adds a row for each step, call and wait. `cause` is set for a restart from the failed step, whose rows can be changed. */
+export function* addPlanRows(
+  context: RestartQuestionArgs & Partial<Pick<RestartPlanContext, "cause">>,
+  fateOf: (step: Step) => RestartStepFate | "replace",
+): PausableWork<void> {
+  const { history, choices, cause } = context;
+  for (const step of history.work) {
+    yield 1;
+    const choiceName = keepOrRerunStepName(step);
+    const name = choiceName ?? waitName(step);
+    if (name === undefined || step.failure?.isTicketUsed === true) continue;
+    const subject = stepSubject(context, step, choiceName ?? truncateForList(name));
+    let action: RestartRowAction = fateOf(step);
+    if (action === "keep") action = step.failure === undefined || isStepDone(step) ? "keep" : "keep-failure";
+    else if (cause !== undefined && step.index >= cause.end && !cause.failed.has(step)) action = "if-reached";
+    else if (action === "retry" && step.role === undefined) action = "resume";
+    if (action !== "keep" && action !== "keep-failure" && action !== "if-reached")
+      choices.runsRecordedWork = true;
+    const { selector: _, ...fixed } = subject.row;
+    const canChange = cause !== undefined && choiceName !== undefined && !choices.hasAsked(subject);
+    choices.table.addRow({
+      ...(choiceName === undefined ? fixed : subject.row),
+      actions: { [action]: 1 },
+      changes: canChange ? changesOf(step, action) : [],
+    });
+  }
+}
