@@ -104,6 +104,9 @@ const BEHAVIORS = {
   unhandledFailureMarkers: 8,
   /** An invocation counts as unstarted until an attempt reaches a handler. */
   unreachedAttempts: 8,
+
+  /** The failure of a call whose callee continues records that its outcome is unknown. */
+  detachedCallOutcome: 9,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

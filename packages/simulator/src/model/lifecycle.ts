@@ -559,7 +559,11 @@ export function release(
   { subject, source, number }: Call,
   reason: CancelReason = "caller",
 ): void {
-  const result = cancelled(reason);
+  const metadata = [
+    ["holdfast.cancel-reason", reason],
+    ["holdfast.outcome", "unknown"],
+  ] as const;
+  const result: Result = { kind: "failure", failure: { code: 409, message: "cancelled", metadata } };
   const to = remoteOwnerOf(state, source);
   const caller = state.invocations.get(source);
   state.affected.add(source).add(subject);

@@ -54,6 +54,7 @@ export function journalLimitsDuringCleanup(settings: ApplySettings): JournalLimi
 
 function beginsCleanup(command: ProtocolMessage | undefined): boolean {
   if (command?.type === MessageType.Run) return isUndoStep(command);
+  if (command?.type === MessageType.Call) return command.undoes !== undefined;
   return (
     command?.type === MessageType.EndCalls ||
     (command?.type === MessageType.CancelCalls && command.call === 0)

@@ -1,5 +1,5 @@
 /** Ends a cancelled call without waiting for its callee. The call fails as cancelled, and the callee loses its waiter. */
-import { CANCEL_REASON_KEY, type CancelReason, type Result } from "@holdfast/protocol";
+import { CANCEL_REASON_KEY, STEP_OUTCOME_KEY, type CancelReason, type Result } from "@holdfast/protocol";
 
 import type { Task } from "../../deferred-task-rows.ts";
 import { isWaiterStillOpen } from "../calls/call-cancellation-modes.ts";
@@ -13,13 +13,25 @@ export function cancelledResult(reason: CancelReason): Result {
   return { kind: "failure", failure: { code: 409, message: "cancelled", ...metadata } };
 }
 
+/** Unlike a callee that was cancelled before it started, a detached one can still succeed. A caller with an undo reports that. */
+function detachedResult(reason: CancelReason): Result {
+  const metadata = [
+    [CANCEL_REASON_KEY, reason],
+    [STEP_OUTCOME_KEY, "unknown"],
+  ] as const;
+  return { kind: "failure", failure: { code: 409, message: "cancelled", metadata } };
+}
+
 /** Releases the call `number` of `source` to `subject`. One of the two invocations can be in another partition. */
 export function detachCancelledCall(
   context: ApplyContext,
   { subject, source, number }: Omit<Task, "kind">,
   reason: CancelReason = "caller",
 ): void {
-  deliverResult(context, { kind: "call", subject: source, source: subject, number }, cancelledResult(reason));
+  const result = context.tables.hasBehavior("detachedCallOutcome")
+    ? detachedResult(reason)
+    : cancelledResult(reason);
+  deliverResult(context, { kind: "call", subject: source, source: subject, number }, result);
   const leave: Task = { kind: "leave", subject, source, number };
   if (!sendTaskToOwner(context, leave, {})) runWaiterRemoval(context.tables, leave);
 }

@@ -125,6 +125,8 @@ export function findInheritedCall(
 ): { readonly call: InheritedCall; readonly callee: string | undefined } | undefined {
   const { inherited } = caller;
   if (inherited === undefined || inherited.calls.length === 0) return undefined;
+  // A compensating call is new work, even if it resembles a kept call that the restart has not reached.
+  if (command.undoes !== undefined) return undefined;
   const { calls } = inherited;
   const { target, input } = restartCallIdentity(command);
   const neutral = calls.some((each) => "neutral" in each)
