@@ -30,6 +30,15 @@ describe("an order", () => {
     assert.deepEqual(told, ["reserve yacht", "void label-2", "release yacht"]);
   });
 
+  test("a cancelled order is refunded", async () => {
+    await using engine = await createTestEngine({ services: [order, payments] });
+    const run = await engine.send(order, { id: "4", item: "lamp", cents: 4_200 });
+    await engine.advance("1d");
+    await run.cancel();
+    await assert.rejects(run.attach(), { cancelReason: "request" });
+    assert.deepEqual(told, ["reserve lamp", "charge 4200", "refund 4200", "void label-4", "release lamp"]);
+  });
+
   test("an order that is not delivered within two weeks ends without a date", async () => {
     await using engine = await createTestEngine({ services: [order, payments] });
     const outcome = (await engine.send(order, { id: "3", item: "lamp", cents: 1 })).attach();

@@ -1,5 +1,5 @@
-// An order over three systems that know nothing of each other. Each step says how it is taken back; whatever goes wrong
-// later, what was done before is undone in reverse.
+// An order that spans three independent systems. Each step and call names its undo. After a failure or a cancellation, the
+// completed work is undone in reverse order.
 
 import { handler, service, TerminalError, workflow } from "@holdfast/sdk";
 import { z } from "zod";
@@ -15,9 +15,11 @@ const payments = service("payments", {
       if (order.cents > 100_000)
         throw new TerminalError("card declined", { code: "card-declined", status: 402 });
       told.push(`charge ${order.cents}`);
-      return { receipt: idempotencyKey };
+      return { receipt: idempotencyKey, cents: order.cents };
     }),
   ),
+  refund: (ctx, charge: { receipt: string; cents: number }) =>
+    ctx.run("refund", () => void told.push(`refund ${charge.cents}`)),
 });
 
 const order = workflow(
@@ -36,7 +38,7 @@ const order = workflow(
     const label = await ctx.run("label", () => `label-${o.id}`, {
       undo: (made) => told.push(`void ${made}`),
     });
-    await ctx.call(payments.charge, o);
+    await ctx.call(payments.charge, o, { undo: (charge, call) => call(payments.refund, charge) });
     ctx.state.set("label", label);
 
     const delivered = await ctx.promise("delivered").get({ timeout: "14d" });

@@ -16,11 +16,13 @@ export const bank = {
     receipt: `${id}/${idempotencyKey}`,
     at: new Date(),
   }),
+  refund: async (_receipt: string): Promise<void> => {},
 };
 
 export const stock = {
   reserve: async (_item: string, _reservation: string): Promise<void> => {},
   release: async (_reservation: string): Promise<void> => {},
+  ship: async (_order: string): Promise<void> => {},
 };
 
 export const smtp = {

@@ -27,7 +27,7 @@ import { bank, certificates, compiler, ledger, mirrors, s3, smtp, stock, warehou
 import { checkout } from "./replay.ts";
 import { labels } from "./schemas.ts";
 import { counter } from "./state.ts";
-import { files, orders, payments } from "./steps.ts";
+import { files, orders, payments, refunds } from "./steps.ts";
 import { downloads } from "./stopping.ts";
 import { build, readBuild, room } from "./streams.ts";
 import { books } from "./tenants.ts";
@@ -141,7 +141,8 @@ test("the reservation is released when the order fails", async (t) => {
     reserve: async (_item, reservation) => void reserved.add(reservation),
     release: async (reservation) => void reserved.delete(reservation),
   });
-  await engine.call(orders.place, order);
+  await engine.send(orders.place, order);
+  await engine.advance("1h");
   assert.equal(reserved.size, 1);
   replace(t, bank, { charge: () => Promise.reject(new Error("no bank")) });
   const outcome = assert.rejects(
@@ -153,6 +154,22 @@ test("the reservation is released when the order fails", async (t) => {
   await engine.advance("10s");
   await outcome;
   assert.equal(reserved.size, 1);
+});
+
+test("a cancelled order is refunded or shipped, but not both", async (t) => {
+  await using engine = await open([orders, payments, refunds]);
+  const [refund, ship] = [t.mock.method(bank, "refund"), t.mock.method(stock, "ship")];
+  const counts = () => [refund.mock.callCount(), ship.mock.callCount()];
+  const early = await engine.send(orders.place, order);
+  await engine.advance("10m");
+  await early.cancel();
+  await engine.advance("1h");
+  assert.deepEqual(counts(), [1, 0]);
+  const late = await engine.send(orders.place, order);
+  ship.mock.mockImplementation(async () => void (await late.cancel()));
+  await engine.advance("1h");
+  await assert.rejects(late.attach(), { cancelReason: "request" });
+  assert.deepEqual(counts(), [1, 1]);
 });
 
 test("concurrent steps", async (t) => {

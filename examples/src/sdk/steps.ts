@@ -12,17 +12,22 @@ export const payments = service("payments", {
     }),
 });
 
+export const refunds = service("refunds", {
+  issue: (ctx, receipt: string) => ctx.run("refund", () => bank.refund(receipt)),
+});
+
 export const orders = service(
   "orders",
   { cancellation: "strict", undoIfUnknown: true },
   {
     place: async (ctx, order: Order) => {
-      // The undo always has this ID. A restart creates a new one, because this step is undone too.
-      const reservation = await ctx.run("create ID", () => crypto.randomUUID(), { undo() {} });
-      await ctx.run("reserve", () => stock.reserve(order.item, reservation), {
-        undo: () => stock.release(reservation),
+      await ctx.run("reserve", ({ idempotencyKey }) => stock.reserve(order.item, idempotencyKey), {
+        undo: (_, { stepKey }) => stock.release(stepKey),
       });
-      return ctx.call(payments.charge, order); // if this call fails, the reservation is released
+      await ctx.call(payments.charge, order, { undo: ({ receipt }, call) => call(refunds.issue, receipt) });
+      await ctx.sleep("30m", "cancellation period");
+      ctx.discardUndos(); // the point of no return
+      await ctx.cleanup((c) => c.run("ship", () => stock.ship(order.id)));
     },
   },
 );

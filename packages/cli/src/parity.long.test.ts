@@ -44,7 +44,8 @@ async function runScenarios(t: TestContext, caller: Caller): Promise<void> {
 
 test("the application uses every member of the context and every option", () => {
   assert.deepEqual(unusedMembers(), [
-    // This member exists only as a type.
+    // These members exist only for the compiler.
+    "CompensatingCall.~compensatingCall",
     "SendHandle.~output",
     // This option sets an HTTP header, and the embedded engine sends no HTTP response.
     "HandlerSpec.responseType",

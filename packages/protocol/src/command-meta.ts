@@ -20,9 +20,11 @@ export type CommandMeta = {
   readonly afterResult?: number;
   /** The command is a step without an undo function. Older SDKs do not set this. Never part of the replay comparison. */
   readonly hasNoUndo?: true;
+  /** The command is a call that names a compensating call. Never part of the replay comparison. */
+  readonly hasUndo?: true;
   /**
-   * For a step that the SDK runs for an `undo` option, the completion id of the step that it reverses. Older SDKs do not set
-   * this. Never part of the replay comparison.
+   * For a command that the SDK issues for an `undo` option, the completion id of the step or call that it reverses. Older SDKs do
+   * not set this. Never part of the replay comparison.
    */
   readonly undoes?: number;
   /** Set on every step, except by older SDKs. Read it with `stepRole`. Never part of the replay comparison. */
@@ -47,7 +49,7 @@ export type CommandMeta = {
    * does not end its callees when it fails. Never part of the replay comparison.
    */
   readonly cancellation?: CancellationMode;
-  /** The command was issued through `ctx.cleanup`, so no cancellation affects it. Never part of the replay comparison. */
+  /** The command belongs to `ctx.cleanup` or is a compensating call, so no cancellation affects it. Never part of the replay comparison. */
   readonly isCleanup?: true;
   /**
    * The command matches an `InheritedCommand`, so it has no new effect. The SDK proposes the kept result of a step. The engine records

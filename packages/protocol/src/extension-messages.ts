@@ -116,7 +116,7 @@ export type CancelCallsCommand = CommandMeta & {
 
 /**
  * Cancels all pending calls of a handler that has failed, including those that its cleanup left behind. Completes with void
- * once the handler need not wait for any callee. Only undo steps and the output follow it. Requires `endsCalls` in Start.
+ * once the handler need not wait for any callee. Only undos and the output follow it. Requires `endsCalls` in Start.
  */
 export type CancelAllCallsCommand = CommandMeta & {
   readonly type: typeof ExtensionMessageType.EndCalls;

@@ -242,6 +242,10 @@ export type ProposeSchemaNoteMessage = {
   readonly result: Result;
 };
 
+/** The step's completion id follows. The note has the value that an aborted execution returned, and the step's key in `schema`. */
+export const LATE_RESULT_NOTE_PREFIX = "late result of step ";
+/** The number of the `ctx.discardUndos` call follows. `schema` has the invocation id, a space, and the last completion id used. */
+export const UNDO_DISCARD_NOTE_PREFIX = "undo discard ";
 export const STEP_START_NOTE_PREFIX = "start of step ";
 
 /** Returns the subject of the note that records the start of a step that waits until its command is durable. */

@@ -31,6 +31,7 @@ const CANCELLATION_FIELD = 110;
 const CLEANUP_FIELD = 111;
 const ROLE_FIELD = 112;
 const KEPT_FIELD = 113;
+const HAS_UNDO_FIELD = 114;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultProtoFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -124,6 +125,7 @@ export function writeCommandMeta(writer: ProtobufWriter, meta: CommandMeta): voi
   if (meta.isCleanup === true) writer.bool(CLEANUP_FIELD, true);
   if (meta.role !== undefined) writer.presentUint32(ROLE_FIELD, STEP_ROLES.indexOf(meta.role));
   if (meta.isKept === true) writer.bool(KEPT_FIELD, true);
+  if (meta.hasUndo === true) writer.bool(HAS_UNDO_FIELD, true);
 }
 
 /** Reads the field that `reader.next()` returned into `meta`, or skips it. An empty name is treated as absent. */
@@ -162,6 +164,9 @@ export function readCommandMeta(reader: ProtobufReader, field: number, meta: Mut
       return;
     case KEPT_FIELD:
       if (reader.bool()) meta.isKept = true;
+      return;
+    case HAS_UNDO_FIELD:
+      if (reader.bool()) meta.hasUndo = true;
       return;
     case UNDOES_FIELD:
       meta.undoes = reader.uint32();

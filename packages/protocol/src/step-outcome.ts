@@ -7,14 +7,17 @@ export const MANUAL_STEP_OUTCOMES = ["no-effect", "done", "undone"] as const;
 export type ManualStepOutcome = (typeof MANUAL_STEP_OUTCOMES)[number];
 export type FailedStepOutcome = Extract<StepEffectOutcome, "no-effect" | "unknown">;
 
-/** The key of a failed step's metadata that contains its `FailedStepOutcome`. */
+/**
+ * The key of a failed step's metadata that contains its `FailedStepOutcome`. The failure of a call has "unknown" if the callee
+ * continues or has discarded undos.
+ */
 export const STEP_OUTCOME_KEY = "holdfast.outcome";
 /**
  * The key of a failed step's metadata that is present if the step must be undone: it may have timed out, it lost a race, or its
  * outcome is unknown and it has `undoIfUnknown`. Older SDKs read the same key, so they replay the same undo steps.
  */
 export const STEP_NEEDS_UNDO_KEY = "holdfast.may-have-happened";
-/** The key of a failed invocation's metadata that names a step whose outcome is unknown, and whose undo did not run. */
+/** The key of a failed invocation's metadata that names a step whose outcome is unknown, and whose undo did not run or could not decide. */
 export const SKIPPED_UNDO_KEY = "holdfast.skipped-undo";
 /** The error code after which a transaction takes a new ticket. */
 export const TICKET_USED_CODE = "transaction-ticket-used";
@@ -50,7 +53,7 @@ export function isTransactionTicketUsed(failure: Failure): boolean {
     : failure.message === TICKET_USED_MESSAGE;
 }
 
-/** Returns the names of the steps that may have taken effect, and were not undone because they lack `undoIfUnknown`. */
+/** Returns the names of the steps that may have taken effect, and were not undone. */
 export function readSkippedUndos({ metadata = [] }: Pick<Failure, "metadata">): string[] {
   return metadata.filter(([key]) => key === SKIPPED_UNDO_KEY).map(([, name]) => name);
 }

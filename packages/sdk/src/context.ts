@@ -115,7 +115,7 @@ export interface Context {
    */
   call<Ref extends AnyHandlerRef>(
     handler: Ref,
-    ...args: [...HandlerArgsOf<Ref>, options?: CallOptions]
+    ...args: [...HandlerArgsOf<Ref>, options?: UndoableCallOptions<HandlerOutputOf<Ref>>]
   ): CallPromise<HandlerOutputOf<Ref>>;
 
   /**
@@ -156,6 +156,13 @@ export interface Context {
     this: Self,
     work: (context: Self) => Output | PromiseLike<Output>,
   ): Promise<Output>;
+  /**
+   * Marks a point of no return: the steps and calls that have started are not undone, however the invocation ends. Later ones are.
+   *
+   * @throws CancelledError if a strict handler has been cancelled. The undos then still run.
+   * @example ctx.discardUndos(); await ctx.cleanup((c) => c.run("ship", ship));
+   */
+  discardUndos(): void;
   /**
    * Returns the result of the first step, call, sleep or wait to complete. Unlike with `Promise.race`, the losers consume no
    * signal or event. A `.then()` on an item converts its result, and is not part of the race.
@@ -363,8 +370,8 @@ export interface RunOptions<Output> {
   readonly stopTimeout?: Duration;
   /**
    * A function that compensates for the step. When the invocation fails or is cancelled, the undo functions of all started
-   * steps run in reverse order, each as its own step. The function receives the step's result, or `undefined` if the step
-   * was interrupted.
+   * steps run in reverse order, each as its own step. The function receives the step's result, even if it arrived after the
+   * step was aborted, or else `undefined`. A normal return means that no effect is left. See `OutcomeUnknownError`.
    */
   readonly undo?: Undo<Output> | UndoOptions<Output>;
   /**
@@ -384,7 +391,13 @@ export interface RunOptions<Output> {
 }
 
 /** A function that compensates for a step. */
-export type Undo<Output> = (result: NoInfer<Output> | undefined, step: StepContext) => unknown;
+export type Undo<Output> = (result: NoInfer<Output> | undefined, step: UndoContext) => unknown;
+
+/** The second argument of an undo function. Its `idempotencyKey` is that of the undo. */
+export interface UndoContext extends StepContext {
+  /** The idempotency key of the step being undone. Use it to find the step's effect if there is no result. */
+  readonly stepKey: string;
+}
 
 /** An undo function with its own options. */
 export interface UndoOptions<Output> extends Pick<RunOptions<Output>, "retry" | "timeout" | "stopTimeout"> {
@@ -403,11 +416,35 @@ export interface RetryOptions {
   readonly max?: Duration;
 }
 
-/** Options of `ctx.call`. */
+/** Options of every call that a handler makes, including a compensating call. */
 export interface CallOptions extends FlowControl, QueueOptions {
   /** Calls with the same handler, key and idempotency key share one invocation, so later calls get the outcome of the first. */
   readonly idempotencyKey?: string;
   readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** Options of `ctx.call`. */
+export interface UndoableCallOptions<Output> extends CallOptions {
+  /**
+   * Names the call that reverses this one. It is made if the callee succeeds, and this invocation fails or is cancelled.
+   *
+   * @example await ctx.call(payments.charge, order, { undo: (receipt, call) => call(payments.refund, receipt) });
+   */
+  readonly undo?: CallUndo<Output>;
+}
+
+/** Returns the compensating call for a result. `call` takes the arguments of `ctx.call`. The function runs again on replay. */
+export type CallUndo<Output> = (
+  result: Output,
+  call: <Ref extends AnyHandlerRef>(
+    handler: Ref,
+    ...args: [...HandlerArgsOf<Ref>, options?: CallOptions]
+  ) => CompensatingCall,
+) => CompensatingCall;
+
+/** The description of a call that has not been made. */
+export interface CompensatingCall {
+  readonly "~compensatingCall": true;
 }
 
 /** Options of `ctx.send`. */

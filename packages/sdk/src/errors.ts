@@ -36,7 +36,7 @@ export class TerminalError extends MarkedError {
   readonly data: unknown;
   /** Set if the error is a cancellation. Distinguishes a request, a deadline, and the cancellation of a caller or a callee. */
   declare readonly cancelReason?: CancelReason;
-  /** For the failure of a callee, the names of up to 100 steps that it aborted or could not start. */
+  /** For the failure of a callee, the names of up to 100 steps that it aborted, and operations that it could not start. */
   declare readonly abandonedSteps?: readonly string[];
 
   constructor(message: string, options?: TerminalErrorOptions) {
@@ -76,6 +76,21 @@ export class CancelledError extends TerminalError {
 /** Thrown when a step has used up its `retry.attempts`. `cause` is the last error. */
 export class StepExhaustedError extends TerminalError {
   override readonly name: string = "StepExhausted";
+}
+
+export const OUTCOME_UNKNOWN_CODE = "step-outcome-unknown";
+
+/**
+ * Throw it from an undo function that cannot tell whether its step took effect, and has changed nothing. The step's outcome stays
+ * unknown: the failure and an incident name the step, and a restart reuses its key. Thrown from a step, it fails that step with an
+ * unknown outcome.
+ */
+export class OutcomeUnknownError extends TerminalError {
+  override readonly name: string = "OutcomeUnknown";
+
+  constructor(message = "the outcome is unknown", options?: Omit<TerminalErrorOptions, "code">) {
+    super(message, { ...options, code: OUTCOME_UNKNOWN_CODE });
+  }
 }
 
 /** Thrown when a step exceeds its `timeout`. This counts as one failed execution. */
@@ -134,6 +149,7 @@ const stored = {
   TerminalError,
   CancelledError,
   StepExhausted: StepExhaustedError,
+  OutcomeUnknown: OutcomeUnknownError,
   TimeoutError,
   RetryableError,
   PauseError,
@@ -197,6 +213,26 @@ export function findInCauses<Target>(error: unknown, target: Target | undefined)
   }
   return undefined;
 }
+
+/** Returns true if the error is, wraps or aggregates the cancellation of the invocation itself. */
+export function isCausedByCancellation(error: unknown): boolean {
+  const errors = new Set([error]);
+  try {
+    for (const each of errors) {
+      if (each instanceof CancelledError && OWN_CANCEL_REASONS.has(each.cancelReason)) return true;
+      if (!isError(each) || errors.size > ERROR_TREE_SIZE_MAX) continue;
+      errors.add(each.cause);
+      if (each instanceof AggregateError) for (const inner of each.errors) errors.add(inner);
+    }
+  } catch {
+    // A user-defined getter or Proxy threw.
+  }
+  return false;
+}
+
+/** A CancelledError that the handler has created has no reason. */
+const OWN_CANCEL_REASONS = new Set<CancelReason | undefined>([undefined, "request", "timeout", "caller"]);
+const ERROR_TREE_SIZE_MAX = 1_000;
 
 /** The properties that the SDK reads from a thrown value, in addition to its own properties. */
 const READ_PROPERTIES = ["name", "message", "cause", "status", "code", "data", "retryAfter"];

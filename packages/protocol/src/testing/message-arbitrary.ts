@@ -76,6 +76,7 @@ const meta: fc.Arbitrary<CommandMeta> = fc.record(
     afterResult: id,
     cancellation: fc.constantFrom("once" as const, "strict" as const),
     isCleanup: fc.constant(true as const),
+    hasUndo: fc.constant(true as const),
     hasNoUndo: fc.constant(true as const),
     undoes: id,
     role: fc.constantFrom(...STEP_ROLES),

@@ -19,7 +19,6 @@ import {
 
 import type {
   Awakeable,
-  CallOptions,
   CallPromise,
   Context,
   DurableDate,
@@ -37,7 +36,6 @@ import type {
 import { remainingWaitMs } from "../definition/durations.ts";
 import { requireBoolean } from "../definition/execution-options.ts";
 import {
-  CALL_OPTION_KEYS,
   SEND_OPTION_KEYS,
   WAIT_FOR_OPTION_KEYS,
   STEP_OPTION_KEYS,
@@ -47,7 +45,7 @@ import type { RuntimeHandler } from "../definition/runtime-definition.ts";
 import { UsageError } from "../errors.ts";
 import { sessionForCleanup } from "../replay/cleanup-session.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
-import type { DurableOp, ResultDecoder } from "../replay/durable-operations.ts";
+import type { DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { logUnknownCtxOption, warnOfSharedIdempotencyKey } from "../replay/option-warnings.ts";
 import { readVoidResult, optionalScopeField } from "../replay/session-codec.ts";
@@ -59,6 +57,7 @@ import type { EmitOptions, StreamOptions, StreamWriter, WaitForOptions } from ".
 import { splitCallArgs, requireFlowControl } from "./call-arguments.ts";
 import { triggeringEvents } from "./event-input.ts";
 import { emitHandlerEvent, EventWaitDispatcher } from "./events.ts";
+import { startHandlerCall } from "./handler-call.ts";
 import { keepLegacyDurations } from "./legacy-durations.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { raceDurableOperations } from "./race.ts";
@@ -255,53 +254,7 @@ export class HandlerContext implements Context {
   }
 
   call<Ref extends AnyHandlerRef>(handler: Ref, ...args: readonly unknown[]): CallPromise<Ref["~output"]> {
-    const session = enter(this, "ctx.call");
-    const {
-      service,
-      handler: name,
-      key,
-      flow,
-      parameter,
-      options,
-    } = splitCallArgs<CallOptions>(session, handler, args);
-    const headers = toHeaderPairs(options?.headers);
-    const idempotencyKey = parseIdempotencyKey(options?.idempotencyKey, "idempotencyKey");
-    warnOfSharedIdempotencyKey(session, options?.idempotencyKey, "ctx.call");
-    logUnknownCtxOption(session, options, CALL_OPTION_KEYS, "ctx.call");
-    const idId = session.nextCompletionId(this.call);
-    const build = (completionId: number) =>
-      ({
-        type: MessageType.Call,
-        service,
-        handler: name,
-        key,
-        parameter,
-        headers,
-        ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
-        ...flow,
-        invocationIdCompletionId: idId,
-        completionId,
-      }) as const;
-    // Start waiting for the callee's id before issuing the call. The id notification always arrives first, even on replay,
-    // so the id is known when the output is read.
-    let invocationId: string | undefined;
-    const readId: ResultDecoder<unknown> = (result) => {
-      if (result.kind === "invocation-id") invocationId = result.id;
-      return readVoidResult(result);
-    };
-    const idAwaited = { kind: "completion", id: idId } as const;
-    const calleeId = session.expect("call id", `${service}/${name}`, idAwaited, readId);
-    const read: ResultDecoder<unknown> = (result) => {
-      const location = { kind: "output", service, handler: name, key, ...optionalScopeField(flow) } as const;
-      return session.values.reader(invocationId === undefined ? location : { ...location, invocationId })(
-        result,
-      );
-    };
-    const call = session.request("call", `${service}/${name}`, build, read, this.call);
-    calleeId.call = call;
-    return Object.defineProperty(call.promise, "invocationId", {
-      value: calleeId.promise,
-    }) as unknown as CallPromise<Ref["~output"]>;
+    return startHandlerCall(enter(this, "ctx.call"), handler, args, this.call);
   }
 
   send<Ref extends AnyHandlerRef>(
@@ -422,6 +375,10 @@ export class HandlerContext implements Context {
     const root = this.#root;
     root.#cleanup ??= new HandlerContext(sessionForCleanup(root.#session), this.#handler, this.#input, root);
     return strict.cleanup(async () => await work(root.#cleanup as never));
+  }
+
+  discardUndos(): void {
+    enter(this, "ctx.discardUndos").discardUndos(this.discardUndos);
   }
 
   race(items: unknown, options?: RaceOptions): Promise<never> {

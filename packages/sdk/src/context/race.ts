@@ -33,7 +33,7 @@ export function raceDurableOperations(
   logUnknownCtxOption(session, options, RACE_OPTION_KEYS, "ctx.race");
   const values = Symbol.iterator in Object(input) ? [...(input as Iterable<unknown>)] : [];
   for (const value of values) if (value instanceof Promise) suppressUnhandledRejection(value);
-  if (session.isStopped) return session.refused("sleep", "").promise;
+  if (session.isStopped) return session.refused("sleep", "", undefined).promise;
   if (values.length === 0)
     throw new UsageError(
       'ctx.race requires at least one operation: ctx.race([ctx.signal("stop"), ctx.sleep("1h")]).',
@@ -115,10 +115,12 @@ function earliest({ namedSignals }: HandlerSession, contestants: readonly Contes
 }
 
 /** A call is cancelled even if it has a result, because a replay may know of the result earlier than the first run did. */
-function cancel(session: HandlerSession, { kind, awaits, step }: DurableOp, entry: StackCutoffFn): void {
+function cancel(session: HandlerSession, operation: DurableOp, entry: StackCutoffFn): void {
+  const { kind, awaits, step } = operation;
   (step as StepRunner | undefined)?.cancel(
     new CancelledError("Cancelled, because another operation won the race", "race"),
   );
-  if (kind === "call" && awaits.kind === "completion")
-    session.issue({ type: MessageType.CancelCalls, call: awaits.id }, entry);
+  if (kind !== "call" || awaits.kind !== "completion") return;
+  if (session.issue({ type: MessageType.CancelCalls, call: awaits.id }, entry) !== undefined)
+    operation.isCancelledLoser = true;
 }

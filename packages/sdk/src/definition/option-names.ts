@@ -1,11 +1,11 @@
 import { FLOW_CONTROL_OPTION_KEYS, type OptionNames } from "@holdfast/protocol";
 
 import type {
-  CallOptions,
   RaceOptions,
   RetryOptions,
   RunOptions,
   SendOptions,
+  UndoableCallOptions,
   UndoOptions,
 } from "../context.ts";
 import type { EmitOptions, ListRead, StreamOptions, WaitForOptions } from "../stream-types.ts";
@@ -65,8 +65,9 @@ export const STEP_OPTION_KEYS: OptionNames<RunOptions<unknown>> = {
   output: true,
 };
 
-export const CALL_OPTION_KEYS: OptionNames<CallOptions> = {
+export const CALL_OPTION_KEYS: OptionNames<UndoableCallOptions<unknown>> = {
   ...FLOW_CONTROL_OPTION_KEYS,
+  undo: true,
   idempotencyKey: true,
   headers: true,
 };

@@ -177,7 +177,11 @@ export function journalMismatchFinding(
 
 /** Returns true for the commands that the SDK issues after a handler has finished: the output and the undo steps. */
 export function isOutputOrUndoCommand(command: Command): boolean {
-  return command.type === MessageType.Output || (command.type === MessageType.Run && isUndoStep(command));
+  return (
+    command.type === MessageType.Output ||
+    command.undoes !== undefined ||
+    (command.type === MessageType.Run && isUndoStep(command))
+  );
 }
 
 /**

@@ -1,5 +1,15 @@
-/** Names steps in the failure of an invocation: those that were aborted or kept from starting, and those that were not undone. */
-import { ABANDONED_STEP_KEY, truncateText, SKIPPED_UNDO_KEY, type Failure } from "@holdfast/protocol";
+/** Names work in the failure of an invocation: aborted steps, rejected operations, and steps that were not undone. */
+import {
+  ABANDONED_STEP_KEY,
+  MessageType,
+  truncateText,
+  SKIPPED_UNDO_KEY,
+  type Command,
+  type Failure,
+} from "@holdfast/protocol";
+
+import type { DurableOpKind } from "./durable-operations.ts";
+import { commandVerb } from "./journal-mismatch.ts";
 
 const NAMES_MAX = 100;
 const NAMES_IN_MESSAGE_MAX = 5;
@@ -12,6 +22,22 @@ export interface AbandonedStep {
   /** Set if a result arrived after all. */
   readonly outcome?: unknown;
   readonly proposal?: unknown;
+}
+
+/** Names a command that strict cancellation has rejected, e.g. "call locks/release". Every SDK uses the same names. */
+export function rejectedCommandName(command: Command): string {
+  if (command.type === MessageType.SendSignal)
+    return command.signalName === undefined ? "cancel" : `sendSignal ${command.signalName}`;
+  const verb = commandVerb(command);
+  if ("handler" in command) return `${verb} ${command.service}/${command.handler}`;
+  const subject = "event" in command ? command.event : "key" in command ? command.key : command.name;
+  return subject === undefined ? verb : `${verb} ${subject}`;
+}
+
+/** Like `rejectedCommandName`, for a wait without a command. The wait for a callee's id is a part of its call. */
+export function rejectedWaitName(kind: DurableOpKind, name: string): string | undefined {
+  if (kind === "call id") return undefined;
+  return kind === "awakeable" ? kind : `${kind} ${name}`;
 }
 
 /** With `extendsMessage`, the message also names possible cleanup, because most logs show nothing but the message. */
@@ -34,7 +60,7 @@ export function withAbandonedSteps(
   };
 }
 
-/** Names the steps that may have taken effect, and whose undo functions did not run. */
+/** Names the steps that may have taken effect, and whose undo functions did not run or could not decide. */
 export function withSkippedUndos(failure: Failure, skipped: readonly string[]): Failure {
   if (skipped.length === 0) return failure;
   const names = stepNames(skipped.map((name) => ({ name })));

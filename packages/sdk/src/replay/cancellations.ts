@@ -12,6 +12,7 @@
  * and a recorded output therefore take precedence over the commands that the code issues at those positions.
  */
 import {
+  CANCEL_REASON_KEY,
   type CancelReason,
   type Command,
   getCompletionIds,
@@ -24,9 +25,10 @@ import {
   MessageType,
   type NotificationResult,
   type OutputCommand,
+  readCancelReason,
 } from "@holdfast/protocol";
 
-import { CancelledError, type TerminalError } from "../errors.ts";
+import { CancelledError, isCausedByCancellation, type TerminalError } from "../errors.ts";
 import { runAsAbortListener, safeAbortController, watchAbortSignalUse } from "./abort-listeners.ts";
 import type { CommandTracker } from "./command-tracker.ts";
 import type { DurableOp } from "./durable-operations.ts";
@@ -40,7 +42,7 @@ import { DeliverOnceCancellation } from "./once-cancellation.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
 import type { PendingSteps } from "./pending-steps.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
-import { undoStepNames, type UndoableStep } from "./undo.ts";
+import { IDS_PER_UNDO, UNDO_IDS_FROM, undoStepNames, type UndoableStep } from "./undo.ts";
 
 interface Queued {
   readonly reason: CancelReason;
@@ -56,13 +58,6 @@ interface Queued {
   /** The completion ids of the results that follow this cancellation in the journal. */
   readonly laterResults: Set<number>;
 }
-
-/**
- * The first completion id that is derived for undo steps. It is above any regular completion id. Each undo gets a range of
- * ids, because undoing a transaction takes several steps.
- */
-const UNDO_IDS_FROM = 1_000_000_000;
-const IDS_PER_UNDO = 10;
 
 /** Created on the first cancellation or the first use of `ctx.cancelSignal`, because most attempts have neither. */
 export class AttemptCancellationState {
@@ -81,7 +76,7 @@ export class AttemptCancellationState {
   readonly #commands: CommandTracker;
   readonly #operations: DurableOperationTable;
   readonly #steps: PendingSteps;
-  readonly #undoables: readonly UndoableStep[];
+  readonly #undos: { readonly steps: readonly UndoableStep[] };
   readonly #queued: Queued[] = [];
   /** The receipt of the last cancellation that interrupted the handler. */
   #receipt: DeliverOnceCancellation | undefined = undefined;
@@ -99,12 +94,12 @@ export class AttemptCancellationState {
     commands: CommandTracker,
     operations: DurableOperationTable,
     steps: PendingSteps,
-    undoables: readonly UndoableStep[],
+    undos: { readonly steps: readonly UndoableStep[] },
   ) {
     this.#commands = commands;
     this.#operations = operations;
     this.#steps = steps;
-    this.#undoables = undoables;
+    this.#undos = undos;
     steps.cancelledLater = (reason) => {
       if (steps.isClosed) this.#abortSignal(reason);
     };
@@ -291,10 +286,16 @@ export class AttemptCancellationState {
     if (code === JOURNAL_MISMATCH_CODE && isCleaningUp) return undefined;
     // A step's undo function is known only once the code has reached the step. An undo must never be skipped or run out of
     // order.
-    const step = unreached.find(({ type, hasNoUndo }) => type === MessageType.Run && hasNoUndo !== true);
+    const step = unreached.find(({ type, hasNoUndo, hasUndo }) =>
+      type === MessageType.Run ? hasNoUndo !== true : hasUndo === true,
+    );
     if (step === undefined) return "final";
+    const what =
+      "handler" in step
+        ? `the call to ${step.service}/${step.handler}`
+        : `step ${JSON.stringify(step.name ?? "")}`;
     const note =
-      `The invocation was cancelled, but the replay failed before step ${JSON.stringify(step.name ?? "")}, which may have to be undone. ` +
+      `The invocation was cancelled, but the replay failed before ${what}, which may have to be undone. ` +
       `Fix the handler, or kill the invocation to skip its undo steps: holdfast invocations kill ${start.invocationId}`;
     return { note };
   }
@@ -385,17 +386,19 @@ export class AttemptCancellationState {
   }
 
   /**
-   * Returns true if the command is an undo step. Older SDKs recorded no role, so the whole name is compared. A handler may
-   * have given one of its own steps a name that starts with the undo prefix.
+   * Returns true if the command is an undo step or a compensating call. Older SDKs recorded no role, so the whole name is
+   * compared. A handler may have given one of its own steps a name that starts with the undo prefix.
    */
   #isUndo(command: Command): boolean {
     const { type, undoes, name = "" } = command;
     if (type === MessageType.EndCalls) return true;
-    if (this.strict !== undefined) return undoes !== undefined;
+    // The send that compensates the loser of a race belongs to a success.
+    if (type === MessageType.OneWayCall) return false;
+    if (this.strict !== undefined || type === MessageType.Call) return undoes !== undefined;
     return (
       type === MessageType.Run &&
       isUndoStep(command) &&
-      this.#undoables.some((undoable) => undoStepNames(undoable).includes(name))
+      this.#undos.steps.some((undoable) => undoStepNames(undoable).includes(name))
     );
   }
 
@@ -427,11 +430,14 @@ export function cancelledOutcome(
 
 /**
  * Returns a storable failure for a cancelled invocation. An error whose data cannot be stored would otherwise pause the
- * invocation.
+ * invocation. An error that wraps the cancellation gets its reason, because a failure without one counts as a failed cleanup.
  */
 export function cancellationToFailure(error: TerminalError, reason: CancelReason | undefined): Failure {
   try {
-    return toFailure(error);
+    const failure = toFailure(error);
+    if (reason === undefined || readCancelReason(failure) !== undefined || !isCausedByCancellation(error))
+      return failure;
+    return { ...failure, metadata: [...(failure.metadata ?? []), [CANCEL_REASON_KEY, reason]] };
   } catch (unstorable) {
     return toFailure(cancelledOutcome(handlerAttemptError(unstorable, undefined), reason));
   }

@@ -6,6 +6,7 @@
 /** The members of a session whose behavior depends on `isInCleanup`. */
 const SCOPED: ReadonlySet<PropertyKey> = new Set([
   "cancelInvocation",
+  "discardUndos",
   "expect",
   "isStopped",
   "issue",

@@ -119,6 +119,12 @@ export class DurableOp<Value = unknown> {
   isCancelled = false;
   /** For the operation that waits for a callee's invocation id, the operation that waits for the call's result. */
   call: DurableOp | undefined = undefined;
+  /** For a call and for its callee's id, the recorded result. An undo needs it even if the operation was rejected or withdrawn. */
+  callResult: NotificationResult | undefined = undefined;
+  /** True for a call that `cancelLosers` has cancelled. */
+  isCancelledLoser = false;
+  /** False if the operation never started, so that no notification will arrive for it. */
+  isRegistered = false;
   isCleanup = false;
   /** See `StrictCancellation.throttle`. */
   throttle: (() => Promise<void> | undefined) | undefined = undefined;

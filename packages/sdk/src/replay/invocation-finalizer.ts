@@ -2,7 +2,7 @@
  * Ends an invocation once its handler has returned or thrown. A failure waits for the cleanup, then for the callees, and then
  * runs the undo steps. See docs/reference/stopping.md.
  */
-import { MessageType, type Command, type Result } from "@holdfast/protocol";
+import { MessageType, type Result } from "@holdfast/protocol";
 
 import {
   asTerminalError,
@@ -17,24 +17,24 @@ import { schemaIssuesText, type StandardSchema } from "../standard-schema.ts";
 import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
 import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import { cancelledOutcome, cancellationToFailure, type AttemptCancellationState } from "./cancellations.ts";
-import type { CommandTracker, IssuedCommand } from "./command-tracker.ts";
+import type { CommandTracker } from "./command-tracker.ts";
+import { undoRaceLosers, type CompensationHost } from "./compensating-calls.ts";
 import { warnOfSwallowedCancellation } from "./development-warnings.ts";
 import { describeOperation, DurableOp, type DurableOpKind } from "./durable-operations.ts";
 import {
+  addOutcomeToFailure,
   toFailure,
   handlerAttemptError,
   logFailureAfterCancel,
   logWarning,
   errorString,
   withFailedUndos,
-  type LogContext,
 } from "./error-conversion.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
 import type { PendingSteps } from "./pending-steps.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
-import type { StepRunner } from "./step-runner.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
-import { undoAllSteps, type UndoStepRunner, type UndoableStep } from "./undo.ts";
+import type { UndoStack } from "./undo-stack.ts";
 
 // Finds an operation that a handler started but never awaited.
 
@@ -80,7 +80,8 @@ export interface SdkFinalizerOptions {
 }
 
 /** The members of `Session` that an ending uses. */
-interface Host extends LogContext {
+interface Host extends CompensationHost {
+  readonly undos: UndoStack;
   readonly notes: ValidationNoteTracker;
   readonly cancellations: AttemptCancellationState;
   readonly strict: StrictCancellation | undefined;
@@ -90,9 +91,6 @@ interface Host extends LogContext {
   /** Checks that can reject the handler's result before it is first recorded. */
   readonly successChecks: ReadonlyArray<() => Promise<void>> | undefined;
   beforeOutput: (() => Promise<void>) | undefined;
-  issue(command: IssuedCommand): Command | undefined;
-  register(operation: DurableOp): void;
-  runUndo(undoes: StepRunner, ...step: Parameters<UndoStepRunner>): Promise<unknown>;
   whenQuiet(): Promise<void>;
   inTurn(work: Promise<void>): Promise<void>;
   complete(): void;
@@ -107,8 +105,6 @@ type Outcome =
   | { readonly kind: "threw"; readonly error: unknown };
 
 export class SdkInvocationFinalizer {
-  /** Steps with an undo function, in the order in which they started. */
-  readonly undoables: Array<UndoableStep<StepRunner>> = [];
   /** True once the handler has ended. Its remaining branches can then issue no commands, except for strict cleanup. */
   hasBegun = false;
   /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
@@ -248,7 +244,7 @@ export class SdkInvocationFinalizer {
     if (findUnawaited(this.#operations.unsettled()) !== undefined) await host.whenQuiet();
     throwIfUnawaited(findUnawaited(this.#operations.unsettled()));
     this.#withdrawWaits();
-    for (const { step } of this.undoables)
+    for (const { step } of host.undos.steps)
       if (step.hasLostRace)
         logWarning(
           host,
@@ -259,6 +255,8 @@ export class SdkInvocationFinalizer {
     const bytes = values.encode(checked, "result of the handler", values.output());
     if (host.successChecks !== undefined && this.#commands.remaining === 0)
       for (const check of host.successChecks) await check();
+    const { raceLosers } = host.undos;
+    if (raceLosers.length > 0) await undoRaceLosers(host, raceLosers);
     if (this.#cancelled?.isEnding !== true) this.#output({ kind: "value", value: bytes });
   }
 
@@ -276,9 +274,7 @@ export class SdkInvocationFinalizer {
         (resolve) => void (this.stopWaiting = whenStepsStopped(this.#steps, aborted, resolve)),
       );
     if (calls !== undefined) await calls;
-    const { failed, skipped } = await undoAllSteps(this.undoables, this.#steps.values, (...step) =>
-      host.runUndo(...step),
-    );
+    const { failed, unknown, hasDiscarded } = await host.undos.runAll();
     const notUndone = [...new Set(host.strict?.failures), ...failed];
     if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
     const cancelled = this.#cancelled;
@@ -286,9 +282,11 @@ export class SdkInvocationFinalizer {
       cancelled === undefined ? toFailure(error) : cancellationToFailure(error, cancelled.reason);
     const extendsMessage = cancelled !== undefined && error instanceof CancelledError;
     // A replay can know of more results than the attempt that recorded the message.
-    const next = extendsMessage || skipped.length > 0 ? this.#commands.peek() : undefined;
+    const next = extendsMessage || unknown.length > 0 ? this.#commands.peek() : undefined;
     if (next?.type === MessageType.Output) return this.#output(next.result);
-    const reported = withSkippedUndos(withFailedUndos(failure, notUndone), skipped);
+    // Without this mark, the caller assumes that the invocation has undone its work.
+    const marked = hasDiscarded ? addOutcomeToFailure(failure, "unknown", false) : failure;
+    const reported = withSkippedUndos(withFailedUndos(marked, notUndone), unknown);
     this.#output({
       kind: "failure",
       failure: withAbandonedSteps(reported, this.#steps.abandoned, extendsMessage),
@@ -354,10 +352,11 @@ export class SdkInvocationFinalizer {
     const recorded = this.#cancelled?.skipToRecordedOutput();
     // If the next recorded command is a step, the output is a mismatch and the undo steps will run. Skip `beforeOutput` in
     // that case, because it deletes rows that the undo steps need.
-    const next = this.#commands.peek()?.type;
+    const { type: next, undoes } = this.#commands.peek() ?? {};
     if (
       beforeOutput === undefined ||
-      (this.#cancelled !== undefined && (next === MessageType.Run || next === MessageType.EndCalls))
+      (this.#cancelled !== undefined &&
+        (next === MessageType.Run || next === MessageType.EndCalls || undoes !== undefined))
     ) {
       if (host.issue(recorded ?? { type: MessageType.Output, result }) !== undefined) host.complete();
     } else {

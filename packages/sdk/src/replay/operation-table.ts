@@ -37,6 +37,7 @@ export class DurableOperationTable {
   add(operation: DurableOp): void {
     if (this.#live.length >= this.#pruneAt) this.#prune();
     this.#live.push(operation);
+    operation.isRegistered = true;
     operation.round = this.round;
     operation.promise.receipts = this.receipts;
     const { awaits } = operation;
@@ -78,6 +79,7 @@ export class DurableOperationTable {
     }
     this.#byCompletion[completionId] = undefined;
     if (operation.step !== undefined) operation.step.outcome = result;
+    else if (operation.kind === "call" || operation.kind === "call id") operation.callResult = result;
     operation.settle(result, position);
     return operation;
   }

@@ -168,6 +168,12 @@ export class ValidationNoteTracker {
     return this.#bySubject?.get(subject);
   }
 
+  withPrefix(prefix: string): SchemaNote[] {
+    return [...(this.#bySubject ?? [])].flatMap(([subject, { note }]) =>
+      subject.startsWith(prefix) ? note : [],
+    );
+  }
+
   /** Returns true if the next command is already recorded, and no note for this subject was recorded before it. */
   isBehindReplay(subject: string): boolean {
     const beforeCommand = this.get(subject)?.beforeCommand ?? Number.POSITIVE_INFINITY;

@@ -42,6 +42,7 @@ import {
 import type { StepContext } from "../context.ts";
 import { retryErrorDelayMs } from "../definition/retry-policy.ts";
 import { CancelledError, NestedOperationError, toSafelyReadableError, TimeoutError } from "../errors.ts";
+import { rejectedCommandName, rejectedWaitName } from "./abandoned-steps.ts";
 import { safeAbortController } from "./abort-listeners.ts";
 import type { CapturedAsyncContext } from "./async-contexts.ts";
 import { AttemptEndConditions } from "./attempt-end-conditions.ts";
@@ -96,7 +97,8 @@ import { stepExecutionGroupKey } from "./step-executions.ts";
 import { StepRunner, type ParsedStepOptions } from "./step-runner.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideSdkAttemptEnd, type SuspendDecision } from "./suspension.ts";
-import type { UndoStepRunner } from "./undo.ts";
+import { UndoStack } from "./undo-stack.ts";
+import { UNDO_IDS_FROM, type UndoStepRunner } from "./undo.ts";
 import { CtxCallPositions } from "./unjournaled-call-tracker.ts";
 
 export interface RunnableHandler extends SdkFinalizerOptions {
@@ -483,7 +485,7 @@ export class HandlerSession implements SdkSessionPort {
    * @param entry The SDK function that the user called, or undefined for commands that the SDK issues itself.
    */
   issue(command: IssuedCommand, entry?: StackCutoffFn): Command | undefined {
-    if (entry !== undefined && this.refuses()) return this.strict?.throwUnlessThrottled();
+    if (entry !== undefined && this.refuses()) return this.#rejectCommand(rejectedCommandName(command));
     if (this.#ignores(entry)) return undefined;
     const recorded = this.#commands.peek();
     if (recorded === undefined) {
@@ -517,7 +519,9 @@ export class HandlerSession implements SdkSessionPort {
     )
       if (this.namedSignals.needs(name))
         return runInCleanupScope(this, () => this.request(kind, name, build, read, entry));
-    if (this.refuses()) return this.refused(kind, name);
+    // An event request is a part of its wait, which is named.
+    if (this.refuses())
+      return this.refused(kind, name, kind === "event request" ? undefined : rejectedCommandName(build(0)));
     const completionId = this.nextCompletionId(entry);
     const operation = new DurableOp(kind, name, { kind: "completion", id: completionId }, read);
     if (this.#cancellations?.rejects(operation as DurableOp) === true) return operation;
@@ -539,7 +543,7 @@ export class HandlerSession implements SdkSessionPort {
     awaits: AwaitedNotification,
     read: ResultDecoder<Value>,
   ): DurableOp<Value> {
-    if (this.isStopped) return this.refused(kind, name);
+    if (this.isStopped) return this.refused(kind, name, rejectedWaitName(kind, name));
     const operation = new DurableOp(kind, name, awaits, read);
     if (!this.isOver && this.#cancellations?.rejects(operation as DurableOp) !== true)
       this.register(operation as DurableOp);
@@ -574,7 +578,7 @@ export class HandlerSession implements SdkSessionPort {
     entry?: StackCutoffFn,
     undoes?: StepRunner,
   ): DurablePromise<unknown> {
-    if (entry !== undefined && this.refuses()) return this.refused("run", name).promise;
+    if (entry !== undefined && this.refuses()) return this.refused("run", name, name).promise;
     if (this.environment.isDevelopment === true && this.program.warnings !== false)
       warnOfLostRaceWait(this, name, this.namedSignals.findAwaited());
     const completionId = this.#ignores(entry) ? 0 : this.#takeCompletionId();
@@ -617,7 +621,7 @@ export class HandlerSession implements SdkSessionPort {
     if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;
     this.#operations.add(operation);
-    if (options?.undo !== undefined) this.#ending.undoables.push({ step, undo: options.undo });
+    if (options?.undo !== undefined) this.undos.add({ step, undo: options.undo });
     if (operation.isCancelled) step.drop(new CancelledError());
     if (operation.isSettled) return operation.promise;
     this.#steps.add(step);
@@ -705,7 +709,7 @@ export class HandlerSession implements SdkSessionPort {
       this.#commands,
       this.#operations,
       this.#steps,
-      this.#ending.undoables,
+      this.undos,
     );
     return this.#cancellations;
   }
@@ -734,9 +738,14 @@ export class HandlerSession implements SdkSessionPort {
     return this.isStopped;
   }
 
-  /** Returns an operation that the strict rule has rejected. It uses no completion id. */
-  refused<Value>(kind: DurableOpKind, name: string): DurableOp<Value> {
-    if (kind === "run") this.#steps.abandoned.push({ name, followsCancel: true });
+  #rejectCommand(name: string): undefined {
+    this.#steps.abandoned.push({ name, followsCancel: true });
+    return this.strict?.throwUnlessThrottled();
+  }
+
+  /** Returns an operation that the strict rule has rejected. It uses no completion id. The failure lists `reportedName`. */
+  refused<Value>(kind: DurableOpKind, name: string, reportedName: string | undefined): DurableOp<Value> {
+    if (reportedName !== undefined) this.#steps.abandoned.push({ name: reportedName, followsCancel: true });
     const operation = new DurableOp(kind, name, { kind: "completion", id: 0 }, () => undefined as Value);
     this.strict?.reject(operation as DurableOp);
     return operation;
@@ -797,9 +806,23 @@ export class HandlerSession implements SdkSessionPort {
   beforeOutput: (() => Promise<void>) | undefined = undefined;
   successChecks: Array<() => Promise<void>> | undefined = undefined;
   readonly #ending: SdkInvocationFinalizer;
+  readonly undos: UndoStack = new UndoStack(this);
+
+  discardUndos(entry: StackCutoffFn): void {
+    this.undos.discard(this.#lastCompletionId, () => {
+      if (this.refuses()) this.#rejectCommand("discardUndos");
+      return this.isStopped || this.#ignores(entry);
+    });
+  }
+
+  /** Call before a compensating call. Its id is derived from the original call, so those of later undo steps are derived too. */
+  beginCallUndo(completionId: number): void {
+    this.#steps.hasBegunUndo = true;
+    this.#lastCompletionId = completionId;
+  }
 
   runUndo(undoes: StepRunner, ...[name, run, options]: Parameters<UndoStepRunner>): Promise<unknown> {
-    if (this.#isCancelled || this.strict !== undefined) {
+    if (this.#isCancelled || this.strict !== undefined || this.#lastCompletionId > UNDO_IDS_FROM) {
       this.#lastCompletionId = this.cancellations.skipToUndo(this.#lastCompletionId, undoes.completionId);
       this.#checkReplayWhenQuiet(); // The last recorded commands may have been skipped.
     }
@@ -811,6 +834,7 @@ export class HandlerSession implements SdkSessionPort {
     if (this.isOver) return;
     this.#engine.receive({ type: MessageType.End });
     this.#close(undefined);
+    this.environment.left.lateResults.forget(this.start);
     if (!this.program.isExclusive) this.environment.left.forget(this.#steps.group);
   }
 

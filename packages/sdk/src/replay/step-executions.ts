@@ -8,6 +8,7 @@ import type { StepContext } from "../context.ts";
 import { CancelledError, safeInstanceOf, toSafelyReadableError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import { safeAbortController, type AbortListenerHost } from "./abort-listeners.ts";
+import { LateResultStore } from "./late-results.ts";
 
 export type StepFunctionResult =
   | { readonly kind: "returned"; readonly value: unknown }
@@ -217,6 +218,7 @@ const RETENTION_MS = 15 * 60_000;
 
 interface RunningAttempt {
   readonly start: Pick<StartMessage, "invocationId" | "attempt" | "deployment">;
+  readonly undos?: { recordLateResult(completionId: number): void };
   abort(reason: string): void;
 }
 
@@ -254,6 +256,17 @@ export class OrphanedExecutions {
   readonly #attempts = new HighChurnMap<string, RunningAttempt>();
   /** Executions by group, oldest first. */
   readonly #orphans = new Map<string, Orphan[]>();
+  readonly lateResults: LateResultStore = new LateResultStore();
+
+  /** Keeps the value that an aborted execution returns, and lets the invocation's open attempt record it. */
+  keepLateResult(start: RunningAttempt["start"], execution: StepExecution): void {
+    execution.whenFinished(() => {
+      const { end, completionId } = execution;
+      if (end?.kind !== "returned" || end.value === undefined) return;
+      this.lateResults.add(start, completionId, end.value);
+      this.#attempts.get(start.invocationId)?.undos?.recordLateResult(completionId);
+    });
+  }
 
   attemptBegins(attempt: RunningAttempt): void {
     const { invocationId, deployment } = attempt.start;

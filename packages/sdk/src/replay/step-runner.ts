@@ -9,6 +9,7 @@ import {
   type Result,
   type SdkMessage,
   type StartMessage,
+  stepIdempotencyKey,
   type StepRole,
   type StreamWrite,
 } from "@holdfast/protocol";
@@ -27,6 +28,7 @@ import {
   isError,
   safeInstanceOf,
   isPauseError,
+  OUTCOME_UNKNOWN_CODE,
   PauseError,
   StepExhaustedError,
   asTerminalError,
@@ -149,6 +151,8 @@ export class StepRunner {
   readonly #isAtMostOnce: boolean;
   readonly #wasInterrupted: boolean;
   readonly #undoIfUnknown: boolean;
+  /** The undo of a transaction reads the result from the database instead. */
+  readonly #keepsLateResult: boolean;
   readonly #undoes: StepRunner | undefined;
   readonly #keptKey: string | undefined;
   #execution: StepExecution | undefined = undefined;
@@ -192,7 +196,18 @@ export class StepRunner {
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
     this.#verifiesOutcome = options?.verifiesOutcome === true;
     this.#undoIfUnknown = step.undoIfUnknown && options?.undo !== undefined;
+    this.#keepsLateResult = options?.undo !== undefined && options.role !== "transaction";
     this.#undoes = step.undoes;
+  }
+
+  get idempotencyKey(): string {
+    return this.#keptKey ?? stepIdempotencyKey(this.#steps.invocationId, this.completionId);
+  }
+
+  /** The result of a successful execution. A cancellation can start the undo before that result is acknowledged. */
+  get success(): NotificationResult | undefined {
+    const result = this.outcome ?? this.#proposal;
+    return result?.kind === "failure" ? undefined : result;
   }
 
   get proposal(): Result | undefined {
@@ -234,6 +249,7 @@ export class StepRunner {
     const requested = this.#orphans.find(({ isAborted }) => !isAborted);
     if (requested?.output?.isComplete === false) {
       requested.abort(new Error("the output of this execution was withdrawn"), environment.elapsed());
+      this.#keepLateResult(requested);
       if (requested.end !== undefined) environment.left.take(requested);
     } else if (requested !== undefined) {
       this.#adopt(requested);
@@ -371,6 +387,7 @@ export class StepRunner {
     if (this.state === "held") {
       const { left, elapsed } = this.#steps.environment;
       for (const execution of this.#orphans) {
+        if (blocks && !execution.isAborted) this.#keepLateResult(execution);
         execution.abort(reason, elapsed());
         if (!blocks || execution.end !== undefined) left.take(execution);
       }
@@ -418,7 +435,10 @@ export class StepRunner {
     // An error caused by `ctx.cancelSignal` is terminal. The signal stays aborted, so a retry would fail the same way.
     const outcome = asTerminalError(error) ?? findInCauses(error, this.#steps.cancelReason);
     const isRejection = outcome !== undefined && outcome !== this.#steps.cancelReason;
-    if (!isRejection && this.#earlier === "none") this.#earlier = "unknown";
+    // The undo of a step without a result reports on that step, and has had no effect of its own.
+    const isAboutOtherStep = this.#undoes !== undefined && this.#undoes.success === undefined;
+    const isUnknown = !isRejection || (outcome.code === OUTCOME_UNKNOWN_CODE && !isAboutOtherStep);
+    if (isUnknown && this.#earlier === "none") this.#earlier = "unknown";
     if (outcome !== undefined) this.#proposeFailure(outcome, isRejection);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
     else if (this.#isAtMostOnce) this.#failOnce(`failed with ${errorString(error)}`, { cause: error });
@@ -471,7 +491,7 @@ export class StepRunner {
   /** Fails an `atMostOnce` step that would otherwise be executed again. */
   #failOnce(how: string, options?: ErrorOptions): void {
     const message = `step ${JSON.stringify(this.name)} may have taken effect, and is not retried because of atMostOnce: it ${how}`;
-    this.#proposeFailure(new TerminalError(message, { ...options, code: "step-outcome-unknown" }), false);
+    this.#proposeFailure(new TerminalError(message, { ...options, code: OUTCOME_UNKNOWN_CODE }), false);
   }
 
   #proposeInherited(kept: InheritedCommand): void {
@@ -549,7 +569,13 @@ export class StepRunner {
     if (abortReason === undefined || execution === undefined) return;
     const now = this.#steps.environment.elapsed();
     execution.abort(abortReason, now, this.#blockMs(abortReason));
-    if (blocks && execution.end === undefined) this.#steps.environment.left.add(execution, now);
+    if (!blocks || execution.end !== undefined) return;
+    this.#keepLateResult(execution);
+    this.#steps.environment.left.add(execution, now);
+  }
+
+  #keepLateResult(execution: StepExecution): void {
+    if (this.#keepsLateResult) this.#steps.environment.left.keepLateResult(this.#steps.start, execution);
   }
 
   /**

@@ -8,10 +8,15 @@ import {
   type NotificationResult,
 } from "@holdfast/protocol";
 
-import type { RunOptions, StepContext, Undo } from "../context.ts";
-import { asTerminalError } from "../errors.ts";
-import type { ValuePlace } from "./environment.ts";
-import type { SessionSerde } from "./session-codec.ts";
+import type { RunOptions, StepContext, UndoContext } from "../context.ts";
+import { asTerminalError, OUTCOME_UNKNOWN_CODE } from "../errors.ts";
+
+/**
+ * The first completion id that is derived for undos. It is above any regular completion id. Each undo gets a range of ids,
+ * because undoing a transaction takes several steps, and a call has two ids.
+ */
+export const UNDO_IDS_FROM = 1_000_000_000;
+export const IDS_PER_UNDO = 10;
 
 /** Runs one step of an undo. It starts after the executions of the step being undone have finished. */
 export type UndoStepRunner = (
@@ -35,7 +40,7 @@ export type StepUndo =
 
 interface DoneStep {
   readonly name: string;
-  readonly location: ValuePlace;
+  readonly idempotencyKey: string;
   readonly outcome: NotificationResult | undefined;
 }
 
@@ -56,7 +61,7 @@ function skipsUndo(outcome: NotificationResult | undefined): boolean {
 }
 
 /** An older SDK did not report an unknown outcome, and may already have recorded the message of the invocation's failure. */
-function isUnknown(outcome: NotificationResult | undefined): boolean {
+export function isRecordedAsUnknown(outcome: NotificationResult | undefined): boolean {
   return (
     outcome?.kind === "failure" &&
     failureHasStepOutcome(outcome.failure) &&
@@ -65,46 +70,39 @@ function isUnknown(outcome: NotificationResult | undefined): boolean {
 }
 
 /**
- * Undoes steps in reverse order. `failed` has one message for each step whose undo function threw a TerminalError. `skipped` names
- * the steps that may have taken effect, and are not undone because they lack `undoIfUnknown`.
+ * Runs the undo of a step, if it is due. Returns "unknown" if the step may still be in effect, because it lacks `undoIfUnknown` or
+ * its undo could not decide. Rejects if the undo fails. `readResult` is called once the step's function has returned.
  */
-export async function undoAllSteps<Step extends DoneStep>(
-  undoables: ReadonlyArray<UndoableStep<Step>>,
-  values: SessionSerde,
-  runStep: (step: Step, ...args: Parameters<UndoStepRunner>) => Promise<unknown>,
-): Promise<{ readonly failed: readonly string[]; readonly skipped: readonly string[] }> {
-  const [failed, skipped]: [string[], string[]] = [[], []];
-  for (const { step, undo } of undoables.toReversed()) {
-    if (skipsUndo(step.outcome)) {
-      if (isUnknown(step.outcome)) skipped.push(step.name);
-      continue;
-    }
-    try {
-      await runUndo(step, undo, values, (...args) => runStep(step, ...args));
-    } catch (error) {
-      const outcome = asTerminalError(error);
-      if (outcome === undefined) throw error;
-      failed.push(`${step.name}: ${outcome.message}`);
-    }
+export async function undoStep(
+  { step, undo }: UndoableStep,
+  readResult: () => unknown,
+  runStep: UndoStepRunner,
+): Promise<"unknown" | undefined> {
+  if (skipsUndo(step.outcome)) return isRecordedAsUnknown(step.outcome) ? "unknown" : undefined;
+  const stepKey = step.idempotencyKey;
+  const runWithKey: UndoStepRunner = (name, run, options) =>
+    runStep(name, (execution) => run(Object.assign(execution, { stepKey })), options);
+  try {
+    await runUndo(step, undo, readResult, runWithKey);
+    return undefined;
+  } catch (error) {
+    if (asTerminalError(error)?.code === OUTCOME_UNKNOWN_CODE) return "unknown";
+    throw error;
   }
-  return { failed, skipped: skipped.toReversed() };
 }
 
 function runUndo(
   step: DoneStep,
   undo: StepUndo,
-  values: SessionSerde,
+  readResult: () => unknown,
   runStep: UndoStepRunner,
 ): Promise<unknown> {
   if (MULTI_STEP_UNDO_KEY in undo) return undo[MULTI_STEP_UNDO_KEY](runStep);
-  const { run: take, ...options } = typeof undo === "function" ? { run: undo } : undo;
+  const { run: reverse, ...options } = typeof undo === "function" ? { run: undo } : undo;
   const run = (execution: StepContext): unknown => {
-    const { outcome } = step;
     // The step's failure can arrive after its undo was issued. A successful undo must mean that no effect is left.
-    if (skipsUndo(outcome) && !isUnknown(outcome)) return undefined;
-    const result =
-      outcome === undefined || outcome.kind === "failure" ? undefined : values.reader(step.location)(outcome);
-    return (take as Undo<unknown>)(result, execution);
+    if (skipsUndo(step.outcome) && !isRecordedAsUnknown(step.outcome)) return undefined;
+    return reverse(readResult(), execution as UndoContext);
   };
   return runStep(UNDO_PREFIX + step.name, run, { ...options, role: "undo" });
 }

@@ -165,6 +165,8 @@ export class CtxCallPositions {
     this.#hasUncounted = positions === undefined && beganOnOlderSdk && this.#methods !== undefined;
     if (command.hasNoUndo === true && hasNoUndo !== true && !beganOnOlderSdk)
       this.#inconclusive ??= { kind: "undo-removed", step: name };
+    if (recorded.hasUndo === true && command.hasUndo !== true && "handler" in command)
+      this.#inconclusive ??= { kind: "undo-removed", step: `${command.service}/${command.handler}` };
     if (positions === undefined) return undefined;
     const entries = new Map(positions);
     let shift = this.#otherCalls(entries);

@@ -11,7 +11,7 @@ import {
   type OptionNames,
 } from "@holdfast/protocol";
 
-import type { Context, RunOptions, StepContext } from "../context.ts";
+import type { Context, RunOptions, StepContext, UndoContext } from "../context.ts";
 import { requireContextSession } from "../context/handler-context.ts";
 import { keepLegacyDurations } from "../context/legacy-durations.ts";
 import { parseStepOptions } from "../context/validate-arguments.ts";
@@ -53,7 +53,7 @@ import { runTransactionBody, type TransactionSpec } from "./transaction-body.ts"
 type Limits = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 
 /** Reverses a committed transaction, in a separate transaction. */
-export type TransactionUndo<Tx, Output> = (tx: Tx, result: NoInfer<Output>, step: StepContext) => unknown;
+export type TransactionUndo<Tx, Output> = (tx: Tx, result: NoInfer<Output>, step: UndoContext) => unknown;
 
 /** Options for `transaction`. `retry`, `timeout` and `stopTimeout` work as they do for a step. */
 export interface TransactionOptions<Tx, Output> extends Limits {
@@ -302,7 +302,8 @@ function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["
   const { ticket } = one;
   const prepare = async (tx: unknown, earlier: TxCommitState | undefined): Promise<Plan["work"]> => {
     const state = await tickets.revoke(ticket, tx);
-    return async (handle, step) => {
+    return async (handle, execution) => {
+      const step = execution as UndoContext;
       if (earlier?.kind === "undone") return;
       if (earlier?.kind === "committed") await undo(handle, earlier.value, step);
       else if (one.recorded !== undefined) await undo(handle, one.recorded.value, step);

@@ -35,7 +35,7 @@ export const cancelMutants: readonly Mutant[] = [
     theme: "cancels",
     breaks: "A cancelled invocation completes without undoing a step that its replay did not reach.",
     file: CANCELLATIONS,
-    find: "type === MessageType.Run && hasNoUndo !== true",
+    find: "type === MessageType.Run ? hasNoUndo !== true : hasUndo === true",
     replace: "false",
   },
   {

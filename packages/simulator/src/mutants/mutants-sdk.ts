@@ -52,9 +52,9 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "undo-in-order-of-steps",
     breaks: "Steps are undone in the order in which they started.",
-    file: `${REPLAY}undo.ts`,
-    find: "of undoables.toReversed()) {",
-    replace: "of undoables) {",
+    file: `${REPLAY}undo-stack.ts`,
+    find: "of due.toReversed()) {",
+    replace: "of due) {",
   },
   {
     name: "step-key-of-the-attempt",

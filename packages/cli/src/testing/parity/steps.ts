@@ -5,6 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import {
   handler,
   object,
+  OutcomeUnknownError,
   registerErrorClass,
   RetryableError,
   StepExhaustedError,
@@ -56,6 +57,8 @@ const orders = object("orders", {
     await outcomeOf(ctx.run("car", loseConnection, { retry: { attempts: 1 }, undo, undoIfUnknown: true }));
     throw new DeclinedError("Declined", { code: "declined", status: 402, data: { cents: 5n } });
   }),
+  reserve: async (_ctx, item: string) => `${item} reservation`,
+  release: async (ctx, reservation: string) => ctx.run("release", () => record(ctx, `undo ${reservation}`)),
   exhaust: handler(
     { retry: { attempts: 3, initial: "1ms", max: "2ms", whenExhausted: "kill" } },
     async (ctx) => {
@@ -65,7 +68,25 @@ const orders = object("orders", {
   ),
 });
 
-export const services: readonly Servable[] = [orders];
+const trips = object("trips", {
+  plan: async (ctx, peer: string) => {
+    const reserve = (item: string): Promise<string> =>
+      ctx.call(orders.reserve, peer, item, { undo: (id, call) => call(orders.release, peer, id) });
+    await reserve("flight");
+    ctx.discardUndos();
+    await reserve("hotel");
+    await ctx.run("car", (step) => once(step.signal, "abort").then(() => step.idempotencyKey), {
+      timeout: "10ms",
+      retry: { attempts: 1 },
+      undo: (lateResult, step) => {
+        record(ctx, lateResult === step.stepKey);
+        throw new OutcomeUnknownError();
+      },
+    });
+  },
+});
+
+export const services: readonly Servable[] = [orders, trips];
 
 export const scenarios: readonly Scenario[] = [
   inHandler("values keep their types", (ctx, peer) => ctx.call(orders.echo, peer, VALUES), VALUES),
@@ -121,6 +142,17 @@ export const scenarios: readonly Scenario[] = [
       ["declined", 402, { cents: 5n }],
       ["undo car", "undo H1", "undo F1"],
     ],
+  ),
+  inHandler(
+    "a failure undoes the calls and late results that follow a discard",
+    async (ctx, peer) => [
+      await ctx
+        .call(trips.plan, ctx.key, peer)
+        .catch((error: unknown) => String(error).includes('"car" may have taken effect')),
+      effects.get(ctx.key),
+      effects.get(peer),
+    ],
+    [true, [true], ["undo hotel reservation"]],
   ),
   inHandler(
     "exhausted retries kill the callee",

@@ -318,6 +318,17 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
   },
   "CancelCalls: one": { type: T.CancelCalls, call: 2 },
   "CancelCalls: all": { type: T.CancelCalls, call: 0 },
+  "Call: with an undo": {
+    type: T.Call,
+    service: "payments",
+    handler: "charge",
+    key: "",
+    parameter: Uint8Array.of(0x31),
+    headers: [],
+    invocationIdCompletionId: 1,
+    completionId: 2,
+    hasUndo: true,
+  },
   EndCalls: { type: T.EndCalls, completionId: 3 },
 
   GetLazyStateCompletion: { type: T.GetLazyStateCompletion, completionId: 1, result: VALUE },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { service } from "@holdfast/sdk";
+import { OutcomeUnknownError, service } from "@holdfast/sdk";
 
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
@@ -74,3 +74,14 @@ for (const ending of ["succeeds", "gets a recorded outcome"])
     await (ending === "succeeds" ? restart(second) : record(second, "charge", "no-effect"));
     assert.deepEqual(await harness.kindsAfter(0), []);
   });
+
+test("an incident names a step whose undo reports that the outcome is still unknown", async (t) => {
+  const report = () => Promise.reject(new OutcomeUnknownError());
+  const shop = service("shop", {
+    order: (ctx) => ctx.run("charge", report, { undo: report, undoIfUnknown: true }),
+  });
+  const harness = await WatchHarness.start(t, [shop]);
+  await harness.past.client.send(shop.order);
+  const [{ kind, cause }] = (await harness.after(1)).open;
+  assert.deepEqual([kind, cause], ["undo", "step charge may have taken effect"]);
+});

@@ -130,9 +130,9 @@ function newStep(
   };
 }
 
-/** Returns true for an undo step, and for the step that issues its ticket. */
-function isPartOfUndo({ role }: Step): boolean {
-  return role === "undo" || role === "undo-ticket";
+/** Returns true for an undo step, the step that issues its ticket, and a compensating call. */
+function isPartOfUndo({ role, command }: Step): boolean {
+  return command.undoes !== undefined || role === "undo" || role === "undo-ticket";
 }
 
 function endsCalls({ command }: Step): boolean {

@@ -79,7 +79,8 @@ function codeOf(step: Step): number {
 }
 
 export function allowedManualStepOutcomes({ command, role }: Step): readonly ManualStepOutcome[] {
-  if (command.type === MessageType.Call || command.type === MessageType.OneWayCall) return ["undone"];
+  if (command.type === MessageType.Call || command.type === MessageType.OneWayCall)
+    return command.undoes === undefined ? ["undone"] : [];
   if (role === undefined || role === "clock" || role === "ticket" || role === "undo-ticket") return [];
   return role === "undo" ? ["no-effect", "done"] : MANUAL_STEP_OUTCOMES;
 }

@@ -52,7 +52,7 @@ export type Step = {
   readonly occurrence: number;
   /** Set for every `ctx.run`. */
   role: StepRole | undefined;
-  /** Set for every `ctx.run`, and for a call or send that an operator recorded as undone. */
+  /** Set for every `ctx.run`, for a call whose compensating call has started, and for a call or send that an operator recorded as undone. */
   outcome: StepEffectOutcome | undefined;
   /** True if an operator recorded `outcome`. `recordedValue` is the result that the operator supplied with "done". */
   isRecorded: boolean;

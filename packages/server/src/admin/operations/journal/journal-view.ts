@@ -23,7 +23,9 @@ import {
   type NotificationResult,
   parseVersionMarkerName,
   type SchemaNote,
+  LATE_RESULT_NOTE_PREFIX,
   STEP_START_NOTE_PREFIX,
+  UNDO_DISCARD_NOTE_PREFIX,
   tryDecodeJournalEntry,
 } from "@holdfast/protocol";
 
@@ -146,8 +148,10 @@ export class JournalPageBuilder {
   #formatCommand(view: Entry, message: Command): void {
     Object.assign(view, describe(message));
     if (message.name !== undefined) view.name = message.name;
-    if (message.isCleanup === true)
-      view.detail = view.detail === undefined ? "cleanup" : `${view.detail} (cleanup)`;
+    const isCompensation = message.undoes !== undefined && message.type !== MessageType.Run;
+    const purpose = isCompensation ? "compensating call" : message.isCleanup && "cleanup";
+    if (purpose !== undefined)
+      view.detail = view.detail === undefined ? purpose : `${view.detail} (${purpose})`;
     if (message.callSite !== undefined) view.callSite = truncateForList(message.callSite);
     if (message.inputHash !== undefined) view.inputHash = message.inputHash;
     for (const id of getCompletionIds(message)) this.#waiting.set(id, view);
@@ -208,6 +212,10 @@ function formatSignal(
 
 function formatNote(note: SchemaNote): EntryFields {
   if (note.subject.startsWith(STEP_START_NOTE_PREFIX)) return { name: "step started", isStepStart: true };
+  if (note.subject.startsWith(LATE_RESULT_NOTE_PREFIX))
+    return { name: "late result", detail: `from the aborted step with the key ${note.schema}` };
+  if (note.subject.startsWith(UNDO_DISCARD_NOTE_PREFIX))
+    return { name: "undos discarded", detail: "the earlier steps and calls are not undone" };
   const name = parseVersionMarkerName(note);
   if (name === undefined) return { name: "schema", detail: note.subject };
   const state = note.schema === "known" ? "in the code, not reached yet" : note.schema;

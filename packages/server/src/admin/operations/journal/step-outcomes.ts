@@ -9,7 +9,7 @@ import {
 } from "@holdfast/protocol";
 
 import { journalScanCost } from "./cooperative-work.ts";
-import type { Step } from "./journal-step.ts";
+import { hasStepSucceeded, type Step } from "./journal-step.ts";
 
 type RunStep = Step & { readonly command: RunCommand };
 
@@ -38,6 +38,19 @@ export function* annotateStepOutcomes(
   }
   yield journalScanCost(runs);
   matchByName(runs, workLength, row.restateVersion > 0);
+  yield journalScanCost(steps);
+  applyCompensatingCalls(steps);
+}
+
+/** A compensating callee that failed may have done a part of its work, and an operator can restart it. */
+function applyCompensatingCalls(steps: readonly Step[]): void {
+  const calls = new Map<number | undefined, Step>();
+  for (const step of steps) {
+    const { command } = step;
+    if (command.type === MessageType.Call) calls.set(command.completionId, step);
+    const original = calls.get(command.undoes);
+    if (original !== undefined) applyUndo(original, hasStepSucceeded(step) ? "done" : "unknown");
+  }
 }
 
 function outcomeOfResult(step: RunStep, unknownKeys: ReadonlySet<string>): StepEffectOutcome {
