@@ -393,10 +393,10 @@ test("state queue shows which invocation holds a key, what it waits for and how 
   const stdout = await text("state", "queue", "locked/k");
   assert.match(
     stdout,
-    /^`locked\/k` is held by locked\/k\/hold, which is waiting for sleeper\/hold, which is waiting for awakeable/,
+    /^"locked\/k" is held by locked\/k\/hold, which is waiting for sleeper\/hold, which is waiting for awakeable/,
   );
   assert.match(stdout, new RegExp(`${holder}.*Queue \\(1\\).*${next}`, "s"));
-  assert.match(await text("invocations", "describe", next), /Cause +`locked\/k` is held by/);
+  assert.match(await text("invocations", "describe", next), /Cause +"locked\/k" is held by/);
   assert.equal((await lines("state", "list"))[0].key, "k");
   assert.match(await text("state", "list", "--prefix", "k"), /1 +locked\/k +hold/);
   assert.match(await text("promises", "list"), /sleeper\/hold/);
@@ -415,7 +415,7 @@ test("promises: list, peek, resolve, reject", async () => {
   );
   const listed = await run("promises", "list", "deploy/shop@42");
   assert.match(listed.stdout, /approval +pending +awaited by inv_1/);
-  assert.match(await text("invocations", "list", id), / waiting for promise `approval` \(\w+ so far\)\n$/);
+  assert.match(await text("invocations", "list", id), / waiting for promise "approval" \(\w+ so far\)\n$/);
   assert.equal((await json("promises", "peek", "deploy/shop@42", "approval")).status, "pending");
   await refused(1, "input-invalid", "promises", "resolve", "deploy/shop@42", "approval", '{"ok":1}');
   const resolved = await json("promises", "resolve", "deploy/shop@42", "approval", '{"ok":true}');

@@ -48,8 +48,47 @@ test("events are listed by page and by filter", async (t) => {
   assert.equal(await payloads({ before: middle }), "a1,b1");
   assert.equal(await payloads({ after: middle }), "a3,a2,a4");
   assert.equal(await payloads({ id: "one" }), "a1");
+  const sort = "time";
+  assert.equal(await payloads({ sort }), "a4,a3,a2,a1,b1");
+  assert.equal(await payloads({ sort, name: "said", scope: "" }), "a2,a1,b1");
+  assert.equal(await payloads({ sort, before: middle }), "a1,b1");
+  assert.equal(await payloads({ sort, after: middle }), "a4,a3,a2");
+  assert.equal(await payloads({ sort, id: "one" }), "a1");
+  await assert.rejects(payloads({ sort: "size" }), { code: "request-invalid" });
   assert.deepEqual((await admin.events.list({ name: "paid" })).items[0]?.deliveredTo, ["a/on"]);
   await assert.rejects(admin.events.list({}, { cursor: "x" }), { code: "request-invalid" });
+});
+
+test("a list by time merges the keys, and skips deleted events and later ones", async (t) => {
+  const { engine, admin } = await engineWithAdmin(t, [reader]);
+  const ids = Array.from({ length: 60 }, (_, index) => String(index));
+  for (const id of ids) await emit(engine, said, `key${Number(id) ** 2 % 7}`, id, { id });
+  const deleted = ["0", "31", "59"];
+  for (const id of deleted) await admin.events.delete({ name: "said", id });
+  const listed: string[] = [];
+  for await (const { id } of admin.events.each({ sort: "time" })) {
+    listed.push(id);
+    await emit(engine, said, "key0", "later");
+  }
+  assert.deepEqual(listed, ids.filter((id) => !deleted.includes(id)).toReversed());
+});
+
+test("the event filter finds single and batched invocations in all partitions", async (t) => {
+  const books = object("books", {
+    single: handler({ on: paid }, () => {}),
+    batched: handler({ on: paid, batch: { size: 2, within: "1h" } }, () => {}),
+  });
+  const { ingressUrl: url, adminUrl } = await partitionedAdmin(t, [books]);
+  const client = connect({ url, adminUrl });
+  const startedBy = async (text: string) =>
+    (await client.admin.invocations.list({ event: text, result: "success" })).items
+      .map(({ target }) => target)
+      .toSorted();
+  for (const key of "abcde") for (const id of [key, `${key} 2`]) await client.emit(paid, "", { key, id });
+  await until(async () => (await startedBy("paid")).length === 15);
+  for (const key of "abcde")
+    assert.deepEqual(await startedBy(`paid ${key}`), [`books/${key}/batched`, `books/${key}/single`]);
+  for (const other of ["", "pai", "said a", "paid f"]) assert.deepEqual(await startedBy(other), []);
 });
 
 test("deleting a key erases its events of all names, also in open batches", async (t) => {

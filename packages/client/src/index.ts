@@ -89,6 +89,8 @@ export type {
   ListInfo,
   ListItem,
   StreamFilter,
+  StreamEntriesPage,
+  StreamEntryInfo,
   StreamInfo,
   OpenDecision,
   Page,

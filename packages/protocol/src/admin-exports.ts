@@ -99,6 +99,9 @@ export {
   type StreamFilter,
   type StreamInfo,
   STREAMS_PER_DELETE_MAX,
+  type StreamEntriesPage,
+  type StreamEntryInfo,
+  type StreamItemPreview,
 } from "./admin/streams.ts";
 export {
   JOURNAL_EXPORT_END,
@@ -185,6 +188,7 @@ export type {
   EventFilter,
   EventInfo,
   EventSelection,
+  EventSort,
   RedeliveredEvents,
   RedeliverEventsRequest,
 } from "./admin/events.ts";

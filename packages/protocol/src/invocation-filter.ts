@@ -89,6 +89,8 @@ export type InvocationFilter = {
   readonly failureGroup?: string;
   /** The id of the calling invocation. */
   readonly caller?: string;
+  /** The event that started the invocation, alone or in a batch: its name, optionally followed by a space and its ID. */
+  readonly event?: string;
 };
 
 /**
@@ -191,6 +193,12 @@ export const INVOCATION_FILTERS = {
     help: "only invocations in this failure group, as listed by invocations failures",
   },
   caller: { kind: "text", option: "caller", value: "ID", help: "only invocations called by this invocation" },
+  event: {
+    kind: "text",
+    option: "event",
+    value: "EVENT",
+    help: 'only invocations started by this event, as NAME or "NAME ID"',
+  },
 } as const satisfies Readonly<Record<keyof InvocationFilter, InvocationFilterSpec>>;
 
 export type CallFilterName = keyof typeof INVOCATION_FILTERS;

@@ -95,7 +95,12 @@ export const send: CliCommand = defineCommand({
 export const list: CliCommand = defineCommand({
   description: "Lists the retained events, ordered by scope, name, key and time.",
   args: [{ name: "name", help: "name of the events; default all names", optional: true }],
-  options: { ...eventFilterOptions, ...pagingOptions, ...connectFlags },
+  options: {
+    ...eventFilterOptions,
+    newest: { type: "boolean", help: "order the events by time, newest first" },
+    ...pagingOptions,
+    ...connectFlags,
+  },
   examples: [
     { line: "holdfast events list --key 4711", help: "list the events of all names that have this key" },
     { line: "holdfast events list order/paid --missed", help: "list the events that found no subscriber" },
@@ -112,6 +117,7 @@ export const list: CliCommand = defineCommand({
     ];
     const found = admin.events.each({
       name,
+      sort: options.newest === true ? "time" : undefined,
       ...readEventFilter(options, out.now),
     });
     await printPagedRows(out, found, options, { columns, empty: "No events found." });

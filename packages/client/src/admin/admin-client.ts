@@ -51,6 +51,7 @@ import {
   type DeleteEventsRequest,
   type EventFilter,
   type EventInfo,
+  type EventSort,
   type RedeliveredEvents,
   type RedeliverEventsRequest,
   type DeletedSubscription,
@@ -589,18 +590,20 @@ class WebhookQueueAdmin extends AdminResource {
   }
 }
 
+type EventQuery = EventFilter & { readonly sort?: EventSort | undefined };
+
 /** Manages the events that the server retains. */
 class EventAdmin extends AdminResource {
-  /** Returns one page of events, ordered by scope, name, key and time. */
+  /** Returns one page of events. By default, they are ordered by scope, name, key and time. */
   list(
-    filter: EventFilter = {},
+    filter: EventQuery = {},
     page: { readonly limit?: number | undefined; readonly cursor?: string | undefined } = {},
   ): Promise<Page<EventInfo>> {
     return this.transport.json(["events"], { query: { ...filter, ...page } });
   }
 
   /** Iterates over the events of all pages. */
-  each(filter: EventFilter = {}): AsyncGenerator<EventInfo, void, void> {
+  each(filter: EventQuery = {}): AsyncGenerator<EventInfo, void, void> {
     return eachPagedItem((cursor) => this.list(filter, { cursor }));
   }
 

@@ -6,6 +6,7 @@ import {
   type ListItem,
   type Page,
   type StateChangeResponse,
+  type StreamEntriesPage,
   type StreamFilter,
   type StreamInfo,
   type StreamRef,
@@ -16,7 +17,7 @@ import { AdminResource, eachPagedItem } from "./admin-resource.ts";
 type Paging = { readonly limit?: number | undefined; readonly cursor?: string | undefined };
 type ListAddress = Pick<ListInfo, "service" | "key" | "name"> & { readonly scope?: string | undefined };
 
-/** Lists and deletes streams. */
+/** Lists, reads and deletes streams. */
 export class StreamAdmin extends AdminResource {
   /** Returns one page of streams, ordered by scope and name. A page can be empty and still have a `nextCursor`. */
   list(filter: StreamFilter & Paging = {}): Promise<Page<StreamInfo>> {
@@ -26,6 +27,11 @@ export class StreamAdmin extends AdminResource {
   /** Yields all matching streams. */
   each(filter: StreamFilter = {}): AsyncGenerator<StreamInfo, void, undefined> {
     return eachPagedItem((cursor) => this.list({ ...filter, cursor }));
+  }
+
+  /** Returns one page of a stream's entries, oldest first, without withdrawn items. The cursor is the first offset to read. */
+  entries({ name, scope }: StreamRef, paging: Paging = {}): Promise<StreamEntriesPage> {
+    return this.transport.json(["streams", "entries"], { query: { name, scope, ...paging } });
   }
 
   /**

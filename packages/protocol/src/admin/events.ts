@@ -20,6 +20,9 @@ export type EventFilter = EventSelection & {
   readonly missed?: boolean | undefined;
 };
 
+/** "key" orders events by scope, name, key and time. "time" lists the newest event first. */
+export type EventSort = "key" | "time";
+
 export type EventInfo = {
   readonly name: string;
   readonly key: string;

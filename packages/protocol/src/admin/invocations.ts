@@ -60,7 +60,7 @@ export type CallWaitInfo = {
   readonly name?: string;
 };
 
-/** The wait reason, with times relative to the response, such as "waiting for promise `approval` (2h so far)". */
+/** The wait reason, with times relative to the response, such as: waiting for promise "approval" (2h so far). */
 export type WaitReasonInfo = { readonly kind: WaitReason; readonly text: string };
 
 export type InvokedBy =
@@ -249,8 +249,8 @@ export type Blocker = {
 /** The reason why an invocation is blocked by another one. */
 export type BlockedBy = {
   /**
-   * A description of the chain, such as "`cart/ada` is held by cart/ada/pay, which waits for bank/charge, whose step
-   * `charge` failed 5 times, …"
+   * A description of the chain, such as: "cart/ada" is held by cart/ada/pay, which waits for bank/charge, whose step
+   * "charge" failed 5 times, …
    */
   readonly text: string;
   /** The chain from the directly awaited invocation to the root cause. */

@@ -1,6 +1,6 @@
 /** Admin API bodies for streams and lists. */
 
-import type { StreamRef } from "../streams.ts";
+import type { StreamOutcome, StreamRef } from "../streams.ts";
 import type { ValuePreview } from "./invocations.ts";
 
 /** The maximum number of streams in one `DeleteStreamsRequest`. */
@@ -18,6 +18,24 @@ export type StreamInfo = StreamRef & {
   readonly writtenAt?: string;
   /** The retention period that a writer has set. Absent if the server's default applies. */
   readonly retentionMs?: number;
+};
+
+/** An encrypted item has only its size. */
+export type StreamItemPreview = ValuePreview & { readonly encrypted?: true };
+
+/** One entry of a stream. `StreamEvent` describes the types. */
+export type StreamEntryInfo = { readonly offset: number; readonly invocationId: string } & (
+  | { readonly type: "item"; readonly value: StreamItemPreview }
+  | { readonly type: "recorded" | "stopped" | "withdrawn" | "failed" }
+  | { readonly type: "end"; readonly outcome: StreamOutcome }
+);
+
+/** The response of `GET /streams/entries`. The retained entries have the offsets `startOffset <= n < endOffset`. */
+export type StreamEntriesPage = {
+  readonly items: readonly StreamEntryInfo[];
+  readonly nextCursor?: string;
+  readonly startOffset: number;
+  readonly endOffset: number;
 };
 
 /** Selects streams by their scope and the start of their name. */

@@ -98,6 +98,7 @@ import {
   putObjectState,
 } from "./routes/state/object-state.ts";
 import { settlePromiseRoute, getPromiseRoute, listPromisesRoute } from "./routes/state/promises.ts";
+import { listStreamEntries } from "./routes/state/stream-entries.ts";
 import { deleteStreamsRoute, listStreams } from "./routes/state/streams.ts";
 import { deleteEventsRoute, listEvents, redeliverEvents } from "./routes/triggers/event-routes.ts";
 import * as kafka from "./routes/triggers/kafka-routes.ts";
@@ -218,6 +219,7 @@ const ROUTES: readonly Row[] = [
   ["GET", "/services/:service/lists/:key", "viewer", getStateListItems],
   ["DELETE", "/services/:service/lists/:key", "operator", deleteStateList],
   ["GET", "/streams", "viewer", listStreams],
+  ["GET", "/streams/entries", "operator", listStreamEntries],
   ["POST", "/streams/bulk-delete", "operator", deleteStreamsRoute],
   ["GET", "/services/:service/queue/:key", "viewer", getInboxRoute],
   ["GET", "/services/:service/promises/:key", "viewer", listPromisesRoute],

@@ -58,6 +58,7 @@ import type { AdminDeps } from "./routes/request-context.ts";
 import { partitionMetrics, localPartitionHealth } from "./routes/server/server-info.ts";
 import { SCAN_LISTS_RPC } from "./routes/state/lists.ts";
 import { LIST_STATE_KEYS_RPC } from "./routes/state/object-state.ts";
+import { STREAM_ENTRIES_RPC } from "./routes/state/stream-entries.ts";
 import { DELETE_STREAMS_RPC, LIST_STREAMS_RPC } from "./routes/state/streams.ts";
 import { PURGE_EXPIRED_EVENTS_RPC } from "./routes/triggers/event-routes.ts";
 import { listWebhookQueueRpc, changeWebhookQueueRpc } from "./routes/triggers/webhook-queue-routes.ts";
@@ -81,6 +82,7 @@ const PROCEDURES: ReadonlyArray<Rpc<never, unknown>> = [
   LIST_STATE_KEYS_RPC,
   SCAN_LISTS_RPC,
   LIST_STREAMS_RPC,
+  STREAM_ENTRIES_RPC,
   READ_BLOCKER_RPC,
   READ_CALL_TREE_ROWS_RPC,
   READ_CALL_TREE_NODES_RPC,

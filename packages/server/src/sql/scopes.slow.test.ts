@@ -107,7 +107,7 @@ describe("a scoped invocation", () => {
       return row?.["waiting_for"];
     };
     assert.match(String(await sentenceOf(begun)), /^first in the queue of rule `s` \(1 at a time\)$/);
-    const held = /^first in the queue of `cart\/bob`, held by `hold` for \S+$/;
+    const held = /^first in the queue of "cart\/bob", held by "hold" for \S+$/;
     assert.match(String(await sentenceOf(queued)), held);
     const { reason, waitingFor } = await admin("GET", `/invocations/${queued}`);
     assert.match(reason.text, held);

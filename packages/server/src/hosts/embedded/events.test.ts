@@ -250,7 +250,7 @@ describe("ctx.waitFor", () => {
     await request(run.engine, { kind: "cancel", id: run.id });
     await run.engine.advance("5m");
     assert.equal(statusOf(run.engine, run.id), "suspended");
-    assert.match(JSON.stringify(run.engine.describe(run.id)), /waiting for event `tick`/);
+    assert.match(JSON.stringify(run.engine.describe(run.id)), /waiting for event \\"tick\\"/);
     await emit(run.engine, tick, "k", 1);
     assert.equal(await run.outcome(), 1);
     assert.equal(rowOf(run.engine, run.id).open.size, 0);

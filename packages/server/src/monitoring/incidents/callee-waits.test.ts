@@ -32,7 +32,7 @@ test("a long wait for a cancelled callee is an incident, until an operator ends 
     { tables: engine.tables, now: engine.now(), unreachable: new Set(), awaited: new Map() },
     row(),
   );
-  assert.match(`${reason.kind}: ${reason.text}`, /^callees: .*cancelled callee `shop\/ship`/);
+  assert.match(`${reason.kind}: ${reason.text}`, /^callees: .*cancelled callee "shop\/ship"/);
   await runCallAction(engine, row(), { action: "abandon-calls" });
   assert.deepEqual([await harness.kindsAfter(10), undos, row().result.failure.message], [[], 1, "too slow"]);
 });

@@ -58,14 +58,14 @@ const flow = workflow("flow", { promises: { upload: z.string() } }, async (ctx, 
 for (const [how, expected] of [
   ["limit", /^sleeping, wakes in 3s$/],
   ["race", /^sleeping, wakes in 3s; sleeping, wakes in 23h 59m$/],
-  ["signal", /^waiting for signal `go` \(1s so far\); sleeping, wakes in 1m$/],
+  ["signal", /^waiting for signal "go" \(1s so far\); sleeping, wakes in 1m$/],
   ["awakeable", /^waiting for awakeable sign_1[-\w]+ \(1s so far\)$/],
-  ["step", /^step `pay` failed once, next attempt in 1s: Error: no$/],
+  ["step", /^step "pay" failed once, next attempt in 1s: Error: no$/],
 ] as const) {
   test(`${how}: a running handler is reported as waiting for the last operation that it awaited`, async () => {
     await using engine = await createTestEngine({ services: [flow], log: () => {} });
     const { invocationId: id } = await engine.send(flow, "k", how);
-    assert.match(await waits(engine, id), /^waiting for promise `upload` \(1s so far\)/);
+    assert.match(await waits(engine, id), /^waiting for promise "upload" \(1s so far\)/);
     await engine.advance("1s");
     await engine.promise(flow, "k", "upload").resolve("etag");
     assert.match(await waits(engine, id), expected);
@@ -85,7 +85,7 @@ test("the sentence names two of several waits, and is the same for a suspended a
   const running = await waits(engine, id);
   assert.match(
     running,
-    /^waiting for the result of `counter\/\w+\/hold` \(1s so far\); waiting for the result of `counter\/\w+\/hold` \(1s so far\); and 1 more$/,
+    /^waiting for the result of "counter\/\w+\/hold" \(1s so far\); waiting for the result of "counter\/\w+\/hold" \(1s so far\); and 1 more$/,
   );
   await engine.advance("2m");
   assert.equal(rowOf(engine, id).status, "suspended");
@@ -98,7 +98,7 @@ test("invocations that left a queue early are not counted as ahead", async () =>
   for (let each = 0; each < 5; each++) ids.push((await engine.send(counter.hold, "k")).invocationId);
   const [holder = "", second = "", , , last = ""] = ids;
   await engine.advance("3m");
-  const held = `in the queue of \`counter/k\`, held by \`hold\` for 3m`;
+  const held = `in the queue of "counter/k", held by "hold" for 3m`;
   assert.equal(await waits(engine, last), `fourth ${held}`);
   await engine.handle(second).cancel();
   assert.equal(await waits(engine, last), `third or earlier ${held}`);
@@ -140,7 +140,7 @@ test("all failures of a step with its own retry policy are counted", async () =>
   await engine.advance("5m");
   const sentence = await waits(engine, id);
   assert.ok(tries > 5);
-  assert.match(sentence, new RegExp(`^step \`ask\` failed ${tries} times, next attempt in`));
+  assert.match(sentence, new RegExp(`^step "ask" failed ${tries} times, next attempt in`));
 });
 
 test("a position in a long queue is shown as a numeral", async () => {

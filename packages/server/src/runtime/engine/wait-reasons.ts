@@ -148,7 +148,7 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
   const prefix = `step "${step}": `;
   const isOfStep = step !== "" && detail.startsWith(prefix);
   const failures = Math.max(1, row.retryCount, ...(isOfStep ? failuresOf(row, step) : []));
-  const failed = `${isOfStep ? `step \`${truncateForList(step)}\` ` : ""}failed ${formatTimes(failures)}`;
+  const failed = `${isOfStep ? `step "${truncateForList(step)}" ` : ""}failed ${formatTimes(failures)}`;
   const isInterrupted = failure?.code === ENGINE_CRASHED || failure?.code === ENGINE_RESTARTED;
   const message = toOneLine(isOfStep ? detail.slice(prefix.length) : detail);
   return {
@@ -176,11 +176,11 @@ function lockWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait
   const holder = object?.holder === undefined ? undefined : tables.invocations.get(object.holder);
   const { ahead, isExact } = object === undefined ? NONE_AHEAD : countAhead(object, row.inboxSeq);
   const others = `, behind ${isExact ? "" : "at most "}${ahead} ${ahead === 1 ? "other" : "others"}`;
-  const position = `${formatOrdinal(ahead + 1)}${isExact ? "" : " or earlier"} in the queue of \`${service}/${key}\``;
+  const position = `${formatOrdinal(ahead + 1)}${isExact ? "" : " or earlier"} in the queue of "${service}/${key}"`;
   const held =
     holder === undefined
       ? ""
-      : `, held by \`${holder.target.handler}\` for ${formatElapsed(heldSince(holder), now)}`;
+      : `, held by "${holder.target.handler}" for ${formatElapsed(heldSince(holder), now)}`;
   return {
     info: {
       kind: "lock",
@@ -335,14 +335,14 @@ function operationWait(operation: OpenCommand, now: number): Wait {
     case "promise":
       return {
         info: { kind: "promise", detail: `the promise "${detail}"`, since, name: detail },
-        sentence: `waiting for promise \`${detail}\` ${long}`,
+        sentence: `waiting for promise "${detail}" ${long}`,
       };
     case "event": {
       const { name, key } = splitTopicKey(operation.detail);
       const keyed = key === "" ? "" : ` with the key "${truncateForList(key)}"`;
       return {
         info: { kind: "event", detail: `the event "${name}"${keyed}`, since, name },
-        sentence: `waiting for event \`${name}\`${keyed} ${long}`,
+        sentence: `waiting for event "${name}"${keyed} ${long}`,
       };
     }
     case "run":
@@ -353,7 +353,7 @@ function operationWait(operation: OpenCommand, now: number): Wait {
 /** Falls back to the ID if the callee belongs to another partition. */
 function calleeName(tables: Tables, id: string): string {
   const callee = tables.invocations.get(id);
-  return callee === undefined ? id : `\`${targetText(callee.target)}\``;
+  return callee === undefined ? id : `"${targetText(callee.target)}"`;
 }
 
 function stepWait(operation: OpenCommand, now: number): Wait {
@@ -362,7 +362,7 @@ function stepWait(operation: OpenCommand, now: number): Wait {
   if (failures === 0) {
     return {
       info: { kind: "step", detail: `the step "${detail}"`, since: toIso(since) },
-      sentence: `running step \`${detail}\` (${formatElapsed(since, now)} so far)`,
+      sentence: `running step "${detail}" (${formatElapsed(since, now)} so far)`,
     };
   }
   return {
@@ -373,7 +373,7 @@ function stepWait(operation: OpenCommand, now: number): Wait {
       // If the time has passed, the step may be executing again.
       ...(nextTryAt <= now ? {} : { until: toIso(nextTryAt) }),
     },
-    sentence: `step \`${detail}\` failed ${formatTimes(failures)}, next attempt ${formatDueIn(nextTryAt, now)}: ${toOneLine(lastFailure)}`,
+    sentence: `step "${detail}" failed ${formatTimes(failures)}, next attempt ${formatDueIn(nextTryAt, now)}: ${toOneLine(lastFailure)}`,
   };
 }
 
@@ -394,7 +394,7 @@ function signalWaits(row: Readonly<Invocation>, awaiting: AwaitedIds, now: numbe
     const name = truncateForList(fullName);
     waits.push({
       info: { kind: "signal", detail: `the signal "${name}"`, since },
-      sentence: `waiting for signal \`${name}\` ${long}`,
+      sentence: `waiting for signal "${name}" ${long}`,
     });
   }
   return waits;

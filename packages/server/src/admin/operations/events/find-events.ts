@@ -36,9 +36,9 @@ export async function* findEvents(
   cursor: EventPointer = [FIRST_TOPIC, 0],
 ): AsyncGenerator<FoundEvent, void, void> {
   const { tables } = engine;
-  const last = Math.min(tables.events.log.position, (query.before ?? Infinity) * EVENT_POSITIONS_PER_MS - 1);
+  const { first, last } = positionRange(engine, query);
   for await (const key of findTopics(engine, query, cursor[0])) {
-    let after = Math.max(key === cursor[0] ? cursor[1] : 0, (query.after ?? 0) * EVENT_POSITIONS_PER_MS - 1);
+    let after = Math.max(key === cursor[0] ? cursor[1] : 0, first - 1);
     for (let next: string | undefined; ;) {
       await engine.pause();
       const topic = tables.events.topics.get(key);
@@ -49,10 +49,22 @@ export async function* findEvents(
       const row = tables.events.events.get(eventRowKey(topic, offset));
       if (row === undefined || row.position > last) break;
       [after, next] = [row.position, eventRowKey(topic, offset + 1)];
-      const isMatch = (query.id ?? row.id) === row.id && (query.missed !== true || row.isMissed === true);
-      if (isMatch && row.isDeleted !== true) yield { pointer: [key, after], topic: splitTopicKey(key), row };
+      if (matchesEventRow(query, row)) yield { pointer: [key, after], topic: splitTopicKey(key), row };
     }
   }
+}
+
+/** Returns the inclusive range of positions that the filter selects among the events that exist now. */
+export function positionRange(
+  { tables }: EngineAccess,
+  { after = 0, before = Infinity }: ParsedEventFilter,
+): { readonly first: number; readonly last: number } {
+  const last = Math.min(tables.events.log.position, before * EVENT_POSITIONS_PER_MS - 1);
+  return { first: after * EVENT_POSITIONS_PER_MS, last };
+}
+
+export function matchesEventRow({ id, missed }: ParsedEventFilter, row: Readonly<RetainedEventRow>): boolean {
+  return row.isDeleted !== true && (id ?? row.id) === row.id && (missed !== true || row.isMissed === true);
 }
 
 function offsetOf(rowKey = ""): number {
@@ -60,10 +72,10 @@ function offsetOf(rowKey = ""): number {
 }
 
 /** Reads one row for each scope and name, and then only the matching topics, so a search for a key skips all other keys. */
-async function* findTopics(
+export async function* findTopics(
   engine: EngineAccess,
   query: ParsedEventFilter,
-  start: string,
+  start: string = FIRST_TOPIC,
 ): AsyncGenerator<string, void, void> {
   const { topics } = engine.tables.events;
   for (let from = start; ;) {

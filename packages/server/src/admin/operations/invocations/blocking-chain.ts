@@ -124,13 +124,13 @@ function nextOf({ tables }: EngineAccess, waits: readonly CallWaitInfo[]): reado
 }
 
 /**
- * Formats a chain, e.g. "`shop/a` is held by shop/a/open, which is waiting for bank/charge: step `charge` failed 5 times,
- * next attempt in 3s: timeout".
+ * Formats a chain, for example: "shop/a" is held by shop/a/open, which is waiting for bank/charge: step "charge" failed 5 times,
+ * next attempt in 3s: timeout.
  */
 function describeChain({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
   const links = chain.map(({ via, invocation }, index) => {
     const { service, key = "", target } = invocation;
-    const name = `\`${service}/${key}\``;
+    const name = `"${service}/${key}"`;
     if (index === 0) return via === "key" ? `${name} is held by ${target}` : `waiting for ${target}`;
     return via === "key"
       ? `which is waiting for ${name}, held by ${target}`
@@ -153,7 +153,7 @@ function describeChain({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
 function nameOfFirst(chain: readonly Blocker[], position: number): string | undefined {
   const first = chain[position]?.invocation;
   const isForKey = chain.at(-1)?.invocation.status === "queued";
-  return first !== undefined && isForKey ? `\`${first.service}/${first.key}\`` : first?.target;
+  return first !== undefined && isForKey ? `"${first.service}/${first.key}"` : first?.target;
 }
 
 /** Formats the reason of the last invocation as a clause of the sentence. */

@@ -60,6 +60,7 @@ import {
 import type { EngineAccess, WaitContext } from "../../../runtime/index.ts";
 import { mergePartitionPages, type PartitionPage } from "../pagination/merge-pages.ts";
 import { loadWaitContext } from "./invocation-view.ts";
+import { isStartedByEvent } from "./starting-events.ts";
 
 /** A filter with times and durations in milliseconds. */
 export type ParsedFilter = Omit<InvocationFilter, ReadAsNumber> & {
@@ -415,6 +416,7 @@ function storeQuery(
   const {
     ids: _ids,
     awaited: _awaited,
+    event: _event,
     tags,
     scope,
     idempotencyKey,
@@ -459,6 +461,8 @@ const ON_ROW: {
     return seen !== undefined && failureGroupId(row, seen) === id;
   },
   caller: (id, { source }) => source.kind === "invocation" && source.id === id,
+  // The store cannot prefilter for this one, because the events of a batch are in the journal.
+  event: isStartedByEvent,
 };
 
 function matches(tables: Tables, filter: SearchFilter, row: Readonly<Invocation>): boolean {

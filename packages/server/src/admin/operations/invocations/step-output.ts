@@ -7,13 +7,12 @@ import { splitStreamKey } from "@holdfast/engine";
 import { HoldfastError, type StepOutput } from "@holdfast/protocol";
 
 import { type Rpc, StreamFeed, streamFeedCursor } from "../../../runtime/index.ts";
-import { previewValue } from "../values/value-preview.ts";
+import { previewStreamItem } from "../values/value-preview.ts";
 
 /** The number of pages that are read from the end of each stream. A page has up to 256 entries or about 16 KiB. */
 const PAGES_READ = 8;
 /** The maximum number of items per step and stream. */
 const ITEMS_MAX = 500;
-const ENCRYPTED = Buffer.from('["$encrypted",');
 
 type Writer = { readonly id: string; readonly key: string };
 
@@ -47,12 +46,8 @@ export const STEP_OUTPUT_RPC: Rpc<Writer, readonly StepOutput[]> = {
       const values = written.get(execution) ?? [];
       // An execution is identified by the offset after its first item.
       const truncated = execution <= from || values.length > ITEMS_MAX;
-      return { completionId, stream, items: values.slice(-ITEMS_MAX).map(itemOf), truncated };
+      const items = values.slice(-ITEMS_MAX).map((value) => previewStreamItem(value, true));
+      return { completionId, stream, items, truncated };
     });
   },
 };
-
-function itemOf(value: Uint8Array): StepOutput["items"][number] {
-  const isEncrypted = ENCRYPTED.equals(value.subarray(0, ENCRYPTED.length));
-  return isEncrypted ? { bytes: value.length, encrypted: true } : previewValue(value, true);
-}

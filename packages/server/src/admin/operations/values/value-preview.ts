@@ -1,6 +1,6 @@
 /** Converts stored bytes for display. */
 
-import { parseExactJson, type ValuePreview } from "@holdfast/protocol";
+import { parseExactJson, type StreamItemPreview, type ValuePreview } from "@holdfast/protocol";
 
 import { tryDecodeUtf8, exceededJsonLimit } from "../../../base/index.ts";
 
@@ -9,6 +9,7 @@ const JSON_BYTES_MAX = 64 * 1024;
 const JSON_DEPTH_MAX = 500;
 const TEXT_LENGTH_MAX = 1_024;
 const BASE64_BYTES_MAX = 768;
+const ENCRYPTED = Buffer.from('["$encrypted",');
 
 /** If `isBrief` is true, JSON is also truncated to the length limit for text. */
 export function previewValue(bytes: Uint8Array, isBrief = false): ValuePreview {
@@ -30,6 +31,11 @@ export function previewValue(bytes: Uint8Array, isBrief = false): ValuePreview {
   }
   const isCut = text.length > TEXT_LENGTH_MAX || bytes.length > JSON_BYTES_MAX;
   return { bytes: bytes.length, text: text.slice(0, TEXT_LENGTH_MAX), ...(isCut ? { truncated: true } : {}) };
+}
+
+export function previewStreamItem(value: Uint8Array, isBrief = false): StreamItemPreview {
+  const isEncrypted = ENCRYPTED.equals(value.subarray(0, ENCRYPTED.length));
+  return isEncrypted ? { bytes: value.length, encrypted: true } : previewValue(value, isBrief);
 }
 
 /** Returns at most `length` bytes from the start, without an incomplete character at the end. */

@@ -12,16 +12,7 @@ import {
   type Invocation,
   type Tables,
 } from "@holdfast/engine";
-import {
-  finalVerdict,
-  decodeMessage,
-  EVENTS_HEADER,
-  MessageType,
-  type EventMetadata,
-  type InputCommand,
-  manifestReplayFinding,
-  type Verdict,
-} from "@holdfast/protocol";
+import { finalVerdict, manifestReplayFinding, type Verdict } from "@holdfast/protocol";
 
 import {
   acceptedAt,
@@ -36,6 +27,7 @@ import { eachOpenInvocation, HTTP_REPLAY_CONCURRENCY } from "../check/compatibil
 import { ReplayBaselines } from "../check/replay-baselines.ts";
 import { toReplayCase, runReplayCheckWithEvents } from "../check/replay-cases.ts";
 import { isEndpointDown } from "../deployments/deployment-lookup.ts";
+import { startingEvents } from "../invocations/starting-events.ts";
 
 /** The calls that the background pass has replayed against `release` and accepted, with their `replayInputs`. */
 type AcceptedCalls = { readonly release: number; readonly calls: Map<string, string> };
@@ -68,12 +60,8 @@ function allowsReplays(tables: Tables, service: string): boolean {
 }
 
 function isBatch(tables: Tables, row: Readonly<Invocation>): boolean {
-  const [input] = row.source.kind === "event" ? tables.journal(row, 1) : [];
-  if (input === undefined) return false;
-  const { headers } = decodeMessage(MessageType.Input, input.body) as InputCommand;
-  const events = JSON.parse(headers.find(([name]) => name === EVENTS_HEADER)?.[1] ?? "[]") as EventMetadata[];
   // Only the events of a batch have a length.
-  return events[0]?.[3] !== undefined;
+  return startingEvents(tables, row)[0]?.[3] !== undefined;
 }
 
 /** Returns the first deployment that responds. */

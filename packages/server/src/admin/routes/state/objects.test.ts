@@ -33,7 +33,7 @@ test("a blocking chain leads from the key through its holder to the failing step
   const found = await findBlockingChain(engine.engine, rowOf(engine, next));
   assert.match(
     found?.text ?? "",
-    /^`cart\/ada` is held by cart\/ada\/pay, which is waiting for bank\/charge: step `ask` failed .*connection refused$/,
+    /^"cart\/ada" is held by cart\/ada\/pay, which is waiting for bank\/charge: step "ask" failed .*connection refused$/,
   );
   assert.deepEqual(
     found?.chain.map(({ via, invocation }) => [via, invocation.target]),
@@ -47,7 +47,7 @@ test("a blocking chain leads from the key through its holder to the failing step
   const longer = await findBlockingChain(engine.engine, rowOf(engine, other));
   assert.match(
     longer?.text ?? "",
-    /^waiting for cart\/ada\/pay, which is waiting for `cart\/ada`, held by cart\/ada\/pay, which is waiting for bank\/charge: step/,
+    /^waiting for cart\/ada\/pay, which is waiting for "cart\/ada", held by cart\/ada\/pay, which is waiting for bank\/charge: step/,
   );
   assert.equal(
     await findBlockingChain(engine.engine, rowOf(engine, found.chain[1]?.invocation.id ?? "")),
@@ -110,7 +110,7 @@ describe("objects over HTTP", () => {
       blocked?.chain.map(({ invocation }) => invocation.id),
       [ids[0]],
     );
-    assert.equal(blocked?.text, "`Counter/line` is held by Counter/line/add, which is running");
+    assert.equal(blocked?.text, '"Counter/line" is held by Counter/line/add, which is running');
     const free = await queueOf("/services/Counter/queue/nobody");
     assert.deepEqual(free, { service: "Counter", key: "nobody", queued: 0, queue: [], version: 0 });
   });
@@ -153,7 +153,7 @@ describe("objects over HTTP", () => {
     );
     assert.match(
       text,
-      /^`Ring\/a` is held by Ring\/a\/run, which .* which is waiting for `Ring\/a`\. This deadlock/,
+      /^"Ring\/a" is held by Ring\/a\/run, which .* which is waiting for "Ring\/a"\. This deadlock/,
     );
     assert.equal((await circle(ids[1] ?? "")).circleFrom, 0);
     assert.equal(harness.engine.tables.objects.get(objectRowKey("Ring", "a"))?.inboxLength, 2);

@@ -22,6 +22,7 @@ import {
   asBoolean,
   asTimestamp,
   invalidRequest,
+  oneOf,
   readFields,
   required,
   text,
@@ -44,6 +45,7 @@ import {
   type ParsedEventFilter,
   type FoundEvent,
 } from "../../operations/events/find-events.ts";
+import { findNewestEvents } from "../../operations/events/newest-events.ts";
 import { whenDurable } from "../../operations/journal/cooperative-work.ts";
 import { previewValue } from "../../operations/values/value-preview.ts";
 import {
@@ -63,25 +65,24 @@ const POLL_MS = 5;
 const SELECTION = ["name", "key", "scope", "id", "before"] as const;
 
 export async function listEvents(exchange: AdminRequest): Promise<AdminResponse> {
-  const { limit, cursor, ...filter } = readQuery(
-    exchange,
-    ...SELECTION,
-    "after",
-    "missed",
-    "limit",
-    "cursor",
-  );
+  const {
+    limit,
+    cursor,
+    sort = "key",
+    ...filter
+  } = readQuery(exchange, ...SELECTION, "after", "missed", "sort", "limit", "cursor");
   const query = { ...withTimes(filter), missed: booleanParam(filter.missed, "missed") };
   const pageSize = parsePageSize(limit, PAGE_DEFAULT);
   const items: EventInfo[] = [];
   let nextCursor: string | undefined;
   // A filter by ID selects few events, so their payloads are shown in full.
   const isBrief = filter.id === undefined;
-  for await (const found of findEvents(
-    exchange.engine,
-    query,
-    cursor === undefined ? undefined : pointerOf(cursor),
-  )) {
+  const previous = cursor === undefined ? undefined : pointerOf(cursor);
+  const events =
+    oneOf("key", "time")(sort, "sort") === "time"
+      ? findNewestEvents(exchange.engine, query, previous?.[1])
+      : findEvents(exchange.engine, query, previous);
+  for await (const found of events) {
     if (items.length === pageSize) return { body: { items, nextCursor } };
     items.push(redactPayloads(exchange.operator, infoOf(found, isBrief)));
     nextCursor = Buffer.from(found.pointer.toReversed().join(" ")).toString("base64url");
