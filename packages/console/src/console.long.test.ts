@@ -121,7 +121,7 @@ describe("the console", IN_BROWSER, () => {
   test("a viewer sees why an invocation waits, but no payloads and no buttons that the role cannot use", async () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`, TOKENS["vera:viewer"]);
-    await summary(page, /^Waiting for promise approval/);
+    await summary(page, /^Waiting for promise "approval"/);
     await page.getByText("vera, viewer").waitFor();
     await page.getByText("The viewer role has read-only access.").waitFor();
     await page.locator(".journal summary").first().click();
@@ -133,7 +133,7 @@ describe("the console", IN_BROWSER, () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
     await page.getByText("otto, operator").waitFor();
-    await summary(page, /^Waiting for promise approval/);
+    await summary(page, /^Waiting for promise "approval"/);
     await page.getByText("step build").click();
     await page.getByText('"image": "shop:1"').waitFor();
     await page.getByText("call bank/add").click();
@@ -193,7 +193,7 @@ describe("the console", IN_BROWSER, () => {
     await enter("Resume");
     await page.getByText("Resumed.", { exact: true }).waitFor();
     await enter("Kill…");
-    await page.getByRole("dialog", { name: "Kill this invocation?" }).waitFor();
+    await page.getByRole("dialog", { name: /^Kill this invocation\? .+ inv_/ }).waitFor();
     await page.keyboard.press("Escape");
     assert.notEqual((await harness.find("bank", "charge")).status, "completed");
     await enter("Kill…");

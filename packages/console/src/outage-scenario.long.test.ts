@@ -88,7 +88,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Operator) => Promise<void>>>
       await you.link("billing/charge", list(you));
       await summary(
         you.page,
-        /step charge failed \d+ times, next attempt .*401 for unpaid-\d*1: unknown API key/i,
+        /step "charge" failed \d+ times, next attempt .*401 for unpaid-\d*1: unknown API key/i,
       );
     },
   ],
@@ -107,7 +107,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Operator) => Promise<void>>>
       await you.link("1 Queued by limit");
       await you.link("import/catalogue", list(you));
       await you.link("import/catalogue", you.page.locator("h2:text('Concurrency slot holders') + ul"));
-      await summary(you.page, /^Running step download \(2h so far\)/);
+      await summary(you.page, /^Running step "download" \(2h so far\)/);
     },
   ],
   "What happens if no operator acts?": [

@@ -29,7 +29,7 @@ export { DetailList, type DetailRow } from "./components/detail-list.tsx";
 export { formValue, Form, TextInput, VERBATIM_TEXTAREA_PROPS } from "./components/form.tsx";
 export { Icon } from "./components/icon.tsx";
 export { isImeComposing } from "./components/input-events.ts";
-export { TextWithCode, LabelLink, SafeText } from "./components/escaped-text.tsx";
+export { LabelLink, SafeText } from "./components/escaped-text.tsx";
 export { ConfirmDialog, useConfirmation } from "./components/confirm-dialog.tsx";
 export { REASON_KEY, ReasonField } from "./components/reason-field.tsx";
 export { Section } from "./components/section.tsx";

@@ -20,7 +20,7 @@ import {
   useRoute,
   Badge,
   errorText,
-  TextWithCode,
+  SafeText,
   formatTime,
   StatusIcon,
   type BadgeState,
@@ -193,8 +193,8 @@ function ServerProblems({ health }: HealthProps): JSX.Element {
       {value?.problems.map(({ code, message, deployment }) => (
         <p key={`${code} ${deployment}`} class="notice stop">
           <StatusIcon mark="fail" />
-          <span class="sentence">
-            <TextWithCode>{`${message}.`}</TextWithCode>
+          <span>
+            <SafeText>{`${message}.`}</SafeText>
           </span>
           {code === "version-unserved" && <a href={hrefTo(["services"])}>View details</a>}
           {deployment !== undefined && (

@@ -5,6 +5,7 @@ import { AuditLogPage } from "../audit/audit-page.tsx";
 import { CompareInvocationsPage } from "../compare/compare-invocations-page.tsx";
 import { EventsPage } from "../data/events-page.tsx";
 import { StateListsPage } from "../data/state-lists-page.tsx";
+import { StreamPage } from "../data/stream-page.tsx";
 import { StreamsPage } from "../data/streams-page.tsx";
 import { PendingPromisesPage } from "../decisions/pending-promises-page.tsx";
 import { FailuresPage } from "../failures/failures-page.tsx";
@@ -119,7 +120,13 @@ export const CONSOLE_PAGES: readonly PageRoute[] = [
     icon: "logs",
     group: "Data",
     section: "streams",
-    show: (query) => <StreamsPage query={query} />,
+    depth: 1,
+    show: (query, name) =>
+      name === undefined ? (
+        <StreamsPage query={query} />
+      ) : (
+        <StreamPage key={`${query["scope"]}/${name}`} name={name} query={query} />
+      ),
   },
   {
     name: "Lists",

@@ -7,16 +7,7 @@ import {
   type ComparedStepOutcome,
   type ComparedStep,
 } from "@holdfast/protocol";
-import {
-  Badge,
-  hrefTo,
-  SafeText,
-  toQueryString,
-  TextWithCode,
-  formatCount,
-  formatElapsed,
-  StatusIcon,
-} from "@holdfast/ui";
+import { Badge, hrefTo, SafeText, toQueryString, formatCount, formatElapsed, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -84,7 +75,7 @@ function RunPicker({ id }: { readonly id: string }): JSX.Element {
             </a>{" "}
             <TargetLabel of={run} /> <code class="soft">{run.id}</code>
             <span class="more">
-              <TextWithCode>{waitOrFailureText(run)}</TextWithCode>
+              <SafeText>{waitOrFailureText(run)}</SafeText>
             </span>
           </li>
         ))}
@@ -208,7 +199,7 @@ function Run({ title, run, now }: RunProps): JSX.Element {
         )}
       </p>
       <p class="more">
-        <TextWithCode>{waitOrFailureText(run)}</TextWithCode>
+        <SafeText>{waitOrFailureText(run)}</SafeText>
       </p>
     </section>
   );

@@ -5,7 +5,7 @@ import {
   type IncompatibleGroup,
   type CompatibilityReport,
 } from "@holdfast/protocol";
-import { formatCount, hrefTo, TextWithCode, StatusIcon, LabelLink, SafeText } from "@holdfast/ui";
+import { formatCount, hrefTo, StatusIcon, LabelLink, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const GROUPS_SHOWN = 20;
@@ -37,10 +37,10 @@ export function ScheduleCompatibilityList({
         <li key={finding.name}>
           <span>
             {finding.kind === "stops" && <StatusIcon mark="fail" />}{" "}
-            <TextWithCode>{formatScheduleVerdict(finding)}</TextWithCode>
+            <SafeText>{formatScheduleVerdict(finding)}</SafeText>
           </span>
           <span class="more">
-            <TextWithCode>{finding.edit ?? ""}</TextWithCode>
+            <SafeText>{finding.edit ?? ""}</SafeText>
           </span>
         </li>
       ))}
@@ -56,8 +56,7 @@ function Group({ group }: { readonly group: IncompatibleGroup }): JSX.Element {
   return (
     <li>
       <span>
-        {kind === "stops" && <StatusIcon mark="fail" />}{" "}
-        <TextWithCode>{formatIncompatibleGroup(group)}</TextWithCode>
+        {kind === "stops" && <StatusIcon mark="fail" />} <SafeText>{formatIncompatibleGroup(group)}</SafeText>
       </span>
       <span class="more">
         <SafeText>{`${service}/${handler}`}</SafeText>:{" "}
@@ -83,7 +82,7 @@ function Group({ group }: { readonly group: IncompatibleGroup }): JSX.Element {
       ))}
       {edit !== undefined && (
         <span class="more">
-          <TextWithCode>{edit}</TextWithCode>
+          <SafeText>{edit}</SafeText>
         </span>
       )}
     </li>

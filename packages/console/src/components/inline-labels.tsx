@@ -68,6 +68,10 @@ export function ScopeLabel({ scope }: { readonly scope: string | undefined }): J
   );
 }
 
+export function withScope(name: string, scope: string | undefined): string {
+  return scope === undefined ? name : `${name} in ${scope}`;
+}
+
 export function InvocationLink({ id }: { readonly id: string }): JSX.Element {
   return (
     <a href={hrefTo(["invocations", id])}>

@@ -4,7 +4,7 @@ import {
   UI_BASE_URL,
   errorText,
   hrefTo,
-  TextWithCode,
+  SafeText,
   PageLayout,
   type CliEquivalentSpec,
   type PageLayoutProps,
@@ -50,8 +50,8 @@ export function loadingPage({ error, isSlow }: FetchState<unknown>, words: Place
   return (
     <ConsolePage {...page} summary={error === undefined ? isSlow && "Loading…" : `${failed}.`}>
       {error !== undefined && (
-        <p class="notice stop sentence">
-          <TextWithCode>{errorText(error)}</TextWithCode>
+        <p class="notice stop">
+          <SafeText>{errorText(error)}</SafeText>
         </p>
       )}
     </ConsolePage>

@@ -8,7 +8,7 @@ import {
   escapeLine,
   type RestartAnswer,
 } from "@holdfast/protocol";
-import { TextWithCode } from "@holdfast/ui";
+import { SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
@@ -71,7 +71,7 @@ export function RestartQuestions({
       {visible.map(([key, question]) => (
         <fieldset key={key}>
           <legend>
-            <TextWithCode>{capitalize(question.reason)}</TextWithCode>
+            <SafeText>{capitalize(question.reason)}</SafeText>
             {(question.count ?? 1) > 1 && <span> ({countNoun(question.count ?? 1, "time")})</span>}
           </legend>
           {question.answers.map((answer) => (

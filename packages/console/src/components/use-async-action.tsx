@@ -2,7 +2,7 @@
  * Tracks the progress and the error of an async action that a button starts. Callers use the result to disable their buttons
  * and to show the error.
  */
-import { errorText, TextWithCode, StatusIcon } from "@holdfast/ui";
+import { errorText, SafeText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
@@ -43,7 +43,7 @@ export function ErrorAlert({ text }: { readonly text: string | undefined }): JSX
     <p class="problem" role="alert">
       {text !== undefined && (
         <>
-          <StatusIcon mark="fail" /> <TextWithCode>{text}</TextWithCode>
+          <StatusIcon mark="fail" /> <SafeText>{text}</SafeText>
         </>
       )}
     </p>

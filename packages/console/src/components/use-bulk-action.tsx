@@ -21,6 +21,7 @@ import { useState } from "preact/hooks";
 import { useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 import { type BulkActionSpec, limitToDryRunMatches, toBulkRequest } from "./bulk-actions.ts";
 import { bulkRestartWarningText } from "./bulk-job-labels.ts";
+import { FilterSubject } from "./dialog-subjects.tsx";
 import { BulkRejectionList } from "./inline-labels.tsx";
 import { RestartQuestions, type RestartChoiceProps } from "./restart-choices.tsx";
 import { RestartEditForm, RestartStepTable, type RestartInputOrResultEdit } from "./restart-edit-form.tsx";
@@ -164,6 +165,7 @@ function Confirmation({
       <h2 id="bulk-question">
         {count === 0 && plan?.questions ? "These restarts need your choices" : titleText(offer, count)}
       </h2>
+      <FilterSubject filter={request.filter} />
       {count === undefined && problem === undefined && (
         <p role="status">Counting… {plan !== undefined && plan.matched > 0 && formatCount(plan.matched)}</p>
       )}

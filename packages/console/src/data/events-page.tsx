@@ -1,5 +1,5 @@
 /** Lists the retained events, delivers them to subscribers that have not received them, and deletes them. */
-import type { EventInfo, ServiceInfo } from "@holdfast/client";
+import { HoldfastClientError, type AdminClient, type EventInfo, type ServiceInfo } from "@holdfast/client";
 import { countNoun } from "@holdfast/protocol";
 import { SafeText, type UiRoute } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -8,10 +8,12 @@ import { ScopeLabel, TimestampLabel } from "../components/inline-labels.tsx";
 import { StoredValueView } from "../components/stored-value.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
+import { EventInvocations } from "./event-invocations.tsx";
 import {
   ResourceListPage,
   queryToFlags,
   type ResourceAction,
+  type ResourcePage,
   type ResourcePageSpec,
 } from "./resource-list-page.tsx";
 
@@ -26,23 +28,15 @@ const EVENTS: Omit<ResourcePageSpec<EventInfo>, "changesOf"> = {
   cliArgs: ({ name, missed, ...rest }) => [
     ...(name === undefined ? [] : [name]),
     ...(missed === "true" ? ["--missed"] : []),
+    "--newest",
     ...queryToFlags(rest),
   ],
-  read: (admin, { cursor, missed, ...filter }) =>
-    admin.events.list({ ...filter, missed: missed === "true" || undefined }, { cursor }),
+  read: readEvents,
+  fixedQuery: { sort: "time" },
   keyOf: ({ name, scope, key, id, acceptedAt }) => JSON.stringify([scope, name, key, id, acceptedAt]),
   show: (event, now) => (
     <>
-      <strong>
-        <SafeText>{event.name}</SafeText>
-      </strong>
-      {event.key !== "" && (
-        <>
-          {" "}
-          for <SafeText>{event.key}</SafeText>
-        </>
-      )}
-      <ScopeLabel scope={event.scope} />
+      <EventName event={event} />
       <span class="more">
         <TimestampLabel at={event.acceptedAt} now={now} />, ID <SafeText>{event.id}</SafeText>,{" "}
         <SafeText>{deliveryText(event)}</SafeText>
@@ -51,6 +45,7 @@ const EVENTS: Omit<ResourcePageSpec<EventInfo>, "changesOf"> = {
         <summary>Payload</summary>
         <StoredValueView label="Payload" value={event.value} />
       </details>
+      <EventInvocations event={event} />
     </>
   ),
 };
@@ -63,6 +58,54 @@ export function EventsPage({ query }: { readonly query: UiRoute["query"] }): JSX
     deletionChange(event),
   ];
   return <ResourceListPage kind={{ ...EVENTS, changesOf }} query={query} />;
+}
+
+/** Marks the cursors of a list by key, so that its later pages keep that order. */
+const BY_KEY = "key:";
+
+async function readEvents(
+  admin: AdminClient,
+  { cursor, missed, ...rest }: UiRoute["query"],
+): Promise<ResourcePage<EventInfo>> {
+  const filter = { ...rest, missed: missed === "true" || undefined };
+  const keyCursor = cursor?.startsWith(BY_KEY) === true ? cursor.slice(BY_KEY.length) : undefined;
+  try {
+    if (keyCursor === undefined) return await admin.events.list({ ...filter, sort: "time" }, { cursor });
+  } catch (error) {
+    if (!(error instanceof HoldfastClientError && error.code === "limit-exceeded")) throw error;
+  }
+  const { items, nextCursor } = await admin.events.list(filter, { cursor: keyCursor });
+  const notice =
+    "These events have too many keys to be ordered by time. To see the newest first, filter by name, key or scope.";
+  return { items, notice, ...(nextCursor !== undefined && { nextCursor: BY_KEY + nextCursor }) };
+}
+
+function EventName({ event }: { readonly event: EventInfo }): JSX.Element {
+  return (
+    <>
+      <strong>
+        <SafeText>{event.name}</SafeText>
+      </strong>
+      {event.key !== "" && (
+        <>
+          {" "}
+          for <SafeText>{event.key}</SafeText>
+        </>
+      )}
+      <ScopeLabel scope={event.scope} />
+    </>
+  );
+}
+
+function EventSubject({ event }: { readonly event: EventInfo }): JSX.Element {
+  return (
+    <p class="subject">
+      <EventName event={event} />{" "}
+      <code>
+        <SafeText>{event.id}</SafeText>
+      </code>
+    </p>
+  );
 }
 
 function deliveryText({ deliveredTo, missed }: EventInfo): string {
@@ -90,7 +133,8 @@ function deliveriesOf(event: EventInfo, services: readonly ServiceInfo[]): reado
     .filter(({ service, handler }) => event.deliveredTo?.includes(`${service}/${handler}`) === false)
     .map((subscriber) => ({
       button: `Deliver to ${subscriber.service}/${subscriber.handler}`,
-      title: "Deliver this event?",
+      title: `Deliver this event to ${subscriber.service}/${subscriber.handler}?`,
+      subject: <EventSubject event={event} />,
       text: "The handler runs with the event's payload. No other subscriber receives the event again.",
       async perform(admin) {
         const { delivered } = await admin.events.redeliver({ ...toSelection(event), ...subscriber });
@@ -103,6 +147,7 @@ function deletionChange(event: EventInfo): ResourceAction {
   return {
     button: "Delete",
     title: "Delete this event?",
+    subject: <EventSubject event={event} />,
     text: "No later wait receives the event, and batches that have not started lose it. Invocations keep the payloads that they received.",
     async perform(admin) {
       const { deleted } = await admin.events.delete(toSelection(event));

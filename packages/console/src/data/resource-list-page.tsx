@@ -8,7 +8,6 @@ import {
   Form,
   navigate,
   hrefTo,
-  SafeText,
   toQueryString,
   ConfirmDialog,
   type UiRoute,
@@ -27,9 +26,13 @@ const EVERY_MS = 10_000;
 export type ResourceAction = {
   readonly button: string;
   readonly title: string;
+  readonly subject?: JSX.Element;
   readonly text: string;
   readonly perform: (admin: AdminClient) => Promise<string>;
 };
+
+/** `notice` is displayed above the items. */
+export type ResourcePage<Item> = ListPage<Item> & { readonly notice?: string };
 
 export type ResourcePageSpec<Item> = {
   readonly title: string;
@@ -43,8 +46,10 @@ export type ResourcePageSpec<Item> = {
   readonly filters: Readonly<Record<string, string>>;
   /** The same for the filters that are either "true" or absent. */
   readonly switches?: Readonly<Record<string, string>>;
+  /** The parameters that `read` adds to the filter. */
+  readonly fixedQuery?: UiRoute["query"];
   readonly cliArgs: (filter: UiRoute["query"]) => readonly string[];
-  readonly read: (admin: AdminClient, filter: UiRoute["query"]) => Promise<ListPage<Item>>;
+  readonly read: (admin: AdminClient, filter: UiRoute["query"]) => Promise<ResourcePage<Item>>;
   readonly keyOf: (item: Item) => string;
   readonly show: (item: Item, now: number) => ComponentChildren;
   readonly changesOf: (item: Item) => readonly ResourceAction[];
@@ -85,7 +90,7 @@ export function ResourceListPage<Item>({ kind, query }: DataPageProps<Item>): JS
           ? "Loading…"
           : countNoun(value.items.length, noun) + (isComplete ? "" : " on this page")
       }
-      commands={{ cli, path: `/${section}${toQueryString(filter)}` }}
+      commands={{ cli, path: `/${section}${toQueryString({ ...filter, ...kind.fixedQuery })}` }}
     >
       <Filters key={toQueryString(filter)} kind={kind} filter={filter} />
       <p role="status">{result}</p>
@@ -95,6 +100,7 @@ export function ResourceListPage<Item>({ kind, query }: DataPageProps<Item>): JS
           {Object.keys(filter).length > 0 ? "Change or clear the filters." : kind.origin}
         </EmptyState>
       )}
+      {value?.notice !== undefined && <p class="notice">{value.notice}</p>}
       <ul class="lines data">
         {value?.items.map((item) => (
           <li key={kind.keyOf(item)}>
@@ -105,20 +111,23 @@ export function ResourceListPage<Item>({ kind, query }: DataPageProps<Item>): JS
       </ul>
       <PageLinks section={section} filter={filter} cursor={cursor} nextCursor={value?.nextCursor} />
       {change !== undefined && (
-        <ConfirmDialog
-          title={change.title}
-          yes={change.button}
-          isFinal
-          takesReason
-          onYes={confirm}
-          onEnd={() => setChange(undefined)}
-        >
-          <p>
-            <SafeText>{change.text}</SafeText>
-          </p>
-        </ConfirmDialog>
+        <ChangeDialog change={change} onYes={confirm} onEnd={() => setChange(undefined)} />
       )}
     </ConsolePage>
+  );
+}
+
+type DialogProps = {
+  readonly change: ResourceAction;
+  readonly onYes: (reason: string | undefined) => void;
+  readonly onEnd: () => void;
+};
+
+function ChangeDialog({ change: { title, subject, button, text }, ...handlers }: DialogProps): JSX.Element {
+  return (
+    <ConfirmDialog title={title} subject={subject} yes={button} isFinal takesReason {...handlers}>
+      <p>{text}</p>
+    </ConfirmDialog>
   );
 }
 

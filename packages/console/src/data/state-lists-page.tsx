@@ -5,7 +5,7 @@ import { errorText, hrefTo, type UiRoute, LabelLink, SafeText } from "@holdfast/
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ScopeLabel } from "../components/inline-labels.tsx";
+import { ScopeLabel, withScope } from "../components/inline-labels.tsx";
 import { StoredValueView } from "../components/stored-value.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -27,8 +27,8 @@ const LISTS: ResourcePageSpec<ListInfo> = {
   changesOf: (list) => [
     {
       button: "Delete",
-      title: "Delete this list?",
-      text: `The list ${list.name} of ${list.service}/${list.key} is deleted permanently. The rest of the key's state is kept.`,
+      title: `Delete the list ${list.name} of ${list.service}/${withScope(list.key, list.scope)}?`,
+      text: "The list is deleted permanently. The rest of the key's state is kept.",
       perform: (admin) => admin.lists.delete(list).then(() => "Deleted the list."),
     },
   ],

@@ -1,10 +1,10 @@
 /** Lists the streams, and deletes their items. */
 import type { StreamInfo } from "@holdfast/client";
 import { countNoun, formatBytes } from "@holdfast/protocol";
-import { SafeText, formatElapsed, type UiRoute } from "@holdfast/ui";
+import { hrefTo, LabelLink, formatElapsed, type UiRoute } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ScopeLabel, TimestampLabel } from "../components/inline-labels.tsx";
+import { ScopeLabel, TimestampLabel, withScope } from "../components/inline-labels.tsx";
 import { ResourceListPage, queryToFlags, type ResourcePageSpec } from "./resource-list-page.tsx";
 
 const STREAMS: ResourcePageSpec<StreamInfo> = {
@@ -20,7 +20,7 @@ const STREAMS: ResourcePageSpec<StreamInfo> = {
   show: ({ name, scope, entries, bytes, writers, writtenAt, retentionMs }, now) => (
     <>
       <strong>
-        <SafeText>{name}</SafeText>
+        <LabelLink href={hrefTo(["streams", name], { scope })} text={name} />
       </strong>
       <ScopeLabel scope={scope} />
       <span class="more">
@@ -38,8 +38,8 @@ const STREAMS: ResourcePageSpec<StreamInfo> = {
   changesOf: (stream) => [
     {
       button: "Delete",
-      title: "Delete this stream?",
-      text: `All entries of ${stream.name} are deleted permanently. Items that handlers write later are kept.`,
+      title: `Delete the stream ${withScope(stream.name, stream.scope)}?`,
+      text: "All its entries are deleted permanently. Items that handlers write later are kept.",
       async perform(admin) {
         const { deleted } = await admin.streams.delete([stream]);
         return `Deleted ${countNoun(deleted, "stream")}.`;

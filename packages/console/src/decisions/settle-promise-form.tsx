@@ -5,6 +5,7 @@ import { errorText, Form, ConfirmDialog, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { InvocationSubject, type NamedInvocation } from "../components/dialog-subjects.tsx";
 import { toValuePreview } from "../components/format-value.ts";
 import { StoredValueView } from "../components/stored-value.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
@@ -14,7 +15,7 @@ import { useHasMinRole, useSession } from "../session/session.ts";
 type DecisionFormProps = {
   readonly decision: Pick<DecisionInfo, "promise" | "awakeable" | "schema">;
   /** The invocation that receives the outcome. A promise belongs to its workflow. */
-  readonly workflow: { readonly service: string; readonly key?: string; readonly scope?: string };
+  readonly workflow: NamedInvocation;
   readonly onDone: (message: string) => void;
 };
 
@@ -28,7 +29,7 @@ export function SettlePromiseForm({ decision, workflow, onDone }: DecisionFormPr
   const [isRejecting, setIsRejecting] = useState(false);
   const mayAct = useHasMinRole("operator");
   const name = escapeLine(promise ?? awakeable);
-  const subject = promise === undefined ? "this awakeable" : name;
+  const subject = <InvocationSubject of={workflow} />;
 
   const settle = (done: string, send: (settling: SettleActions) => Promise<boolean>): void =>
     void perform(async () => {
@@ -48,7 +49,8 @@ export function SettlePromiseForm({ decision, workflow, onDone }: DecisionFormPr
     if (entered === undefined) return;
     await requireSafeNumbers(admin, workflow.service, entered.text);
     ask({
-      title: `Resolve ${subject}?`,
+      title: `Resolve ${name}?`,
+      subject,
       text: `The handler continues ${entered.text === "" ? "without a value" : "with this value"}. You cannot change the outcome afterwards.`,
       details: entered.text !== "" && <StoredValueView label="Value" value={toValuePreview(entered.text)} />,
       yes: "Resolve",
@@ -78,6 +80,7 @@ export function SettlePromiseForm({ decision, workflow, onDone }: DecisionFormPr
       {dialog}
       {isRejecting && (
         <Rejection
+          name={name}
           subject={subject}
           onReject={(reason) => settle("Rejected", ({ reject }) => reject(reason))}
           onEnd={() => setIsRejecting(false)}
@@ -88,16 +91,18 @@ export function SettlePromiseForm({ decision, workflow, onDone }: DecisionFormPr
 }
 
 type RejectionProps = {
-  readonly subject: string;
+  readonly name: string;
+  readonly subject: JSX.Element;
   readonly onReject: (reason: string) => void;
   readonly onEnd: () => void;
 };
 
-function Rejection({ subject, onReject, onEnd }: RejectionProps): JSX.Element {
+function Rejection({ name, subject, onReject, onEnd }: RejectionProps): JSX.Element {
   const [reason, setReason] = useState("");
   return (
     <ConfirmDialog
-      title={`Reject ${subject}?`}
+      title={`Reject ${name}?`}
+      subject={subject}
       yes="Reject"
       isFinal
       isPossible={reason !== ""}

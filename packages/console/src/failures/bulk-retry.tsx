@@ -16,6 +16,7 @@ import { useState } from "preact/hooks";
 
 import { limitToDryRunMatches } from "../components/bulk-actions.ts";
 import { bulkRestartWarningText } from "../components/bulk-job-labels.ts";
+import { FilterSubject } from "../components/dialog-subjects.tsx";
 import { RestartQuestions } from "../components/restart-choices.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useHasMinRole, useSession } from "../session/session.ts";
@@ -80,6 +81,7 @@ export function BulkRetryButton({ filter, count, onDone }: BulkRetryProps): JSX.
       {isOpen && (
         <Dialog isFinal onClose={() => setIsOpen(false)} aria-label="Retry failed invocations">
           <Summary plan={plan} />
+          <FilterSubject filter={filter} />
           <RestartQuestions questions={questions} canReread choices={choices} onChange={setChoices} />
           <div class="actions">
             {choices !== previewed && (

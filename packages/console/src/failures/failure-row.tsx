@@ -75,7 +75,7 @@ export function FailureGroupRowView({ group, report, now, onDone }: FailureRowPr
           <Sparkline counts={group.parts} failures={group.parts} marker={deploymentShare(group, report)} />
         )}
       </div>
-      <BulkRetryButton filter={{ failureGroup: id }} count={left} onDone={onDone} />
+      <BulkRetryButton filter={{ service, handler, failureGroup: id }} count={left} onDone={onDone} />
     </li>
   );
 }

@@ -99,7 +99,7 @@ describe("forms and dialogs", IN_BROWSER, () => {
     await click(2);
     assert.equal(await page.getByRole("dialog").count(), 0);
     await press(page, "Call");
-    await press(page.getByRole("dialog", { name: "Send the same call again?" }), "Cancel");
+    await press(page.getByRole("dialog", { name: /^Send the same call to \w+\/\S+ again\?/ }), "Cancel");
     assert.equal((await harness.holdfast.admin.invocations.list({ service: "cart" })).items.length, 1);
   });
 });

@@ -177,7 +177,7 @@ function HandOver({
       <ErrorAlert text={problem} />
       {isConfirming && (
         <ConfirmDialog
-          title="Hand over leadership?"
+          title={`Hand over leadership from ${leading}?`}
           yes="Hand over"
           takesReason
           onYes={(reason) => void handOver(reason)}

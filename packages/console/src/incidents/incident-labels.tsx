@@ -6,7 +6,7 @@ import {
   type IncidentSeverity,
   localizeTimes,
 } from "@holdfast/protocol";
-import { TextWithCode, type BadgeState } from "@holdfast/ui";
+import { SafeText, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const STATES: Readonly<Record<IncidentSeverity, BadgeState>> = {
@@ -23,7 +23,7 @@ export function incidentBadge(incident: Incident): BadgeState {
 }
 
 export function MessageWithLocalTimes({ children }: { readonly children: string }): JSX.Element {
-  return <TextWithCode>{localizeTimes(children, Date.now())}</TextWithCode>;
+  return <SafeText>{localizeTimes(children, Date.now())}</SafeText>;
 }
 
 const PAST: Readonly<Partial<Record<Incident["kind"], (target: string) => string>>> = {

@@ -206,7 +206,11 @@ function IncidentTimeline({ id, checkedAt }: IncidentTimelineProps): JSX.Element
         {value?.timeline.map((event, index) => (
           <li key={index}>
             {ICONS[event.kind]}
-            <MessageWithLocalTimes>{event.text}</MessageWithLocalTimes>
+            {event.kind === "acknowledged" || event.kind === "action" ? (
+              <SafeText>{event.text}</SafeText>
+            ) : (
+              <MessageWithLocalTimes>{event.text}</MessageWithLocalTimes>
+            )}
             <small>
               <TimestampLabel at={event.at} now={at} />
               {event.by !== undefined && <SafeText>{` · ${event.by}`}</SafeText>}
@@ -240,8 +244,7 @@ function useAcknowledgement(incident: Incident | undefined, onChange: () => void
       <ErrorAlert text={problem} />
       {acknowledged !== undefined && (
         <p class="notice">
-          <Icon name="approval" />{" "}
-          <MessageWithLocalTimes>{acknowledgementText(acknowledged)}</MessageWithLocalTimes>
+          <Icon name="approval" /> <AcknowledgementText {...acknowledged} />
         </p>
       )}
     </>
@@ -261,6 +264,11 @@ function useAcknowledgement(incident: Incident | undefined, onChange: () => void
       {seenCalls !== undefined && (
         <ConfirmDialog
           title="Acknowledge this incident?"
+          subject={
+            <p class="subject">
+              <MessageWithLocalTimes>{incidentTitle(incident)}</MessageWithLocalTimes>
+            </p>
+          }
           yes="Acknowledge"
           onYes={() => send(admin.acknowledgeIncident(id, { note: note.trim(), calls: seenCalls }))}
           onEnd={() => setSeenCalls(undefined)}
@@ -284,4 +292,17 @@ function useAcknowledgement(incident: Incident | undefined, onChange: () => void
     </>
   );
   return { button, notice };
+}
+
+function AcknowledgementText({ note, ...rest }: NonNullable<Incident["acknowledged"]>): JSX.Element {
+  return (
+    <>
+      <MessageWithLocalTimes>{acknowledgementText(rest)}</MessageWithLocalTimes>
+      {note !== undefined && (
+        <>
+          : <SafeText>{note}</SafeText>
+        </>
+      )}
+    </>
+  );
 }

@@ -1,5 +1,5 @@
-import { formatIncidentPeriod, type Incident } from "@holdfast/protocol";
-import { Badge, hrefTo, formatAge } from "@holdfast/ui";
+import { formatIncidentPeriod, localizeTimes, type Incident } from "@holdfast/protocol";
+import { Badge, hrefTo, SafeText, formatAge } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { incidentBadge, incidentTitle, MessageWithLocalTimes } from "./incident-labels.tsx";
@@ -19,8 +19,10 @@ export function IncidentRows({ incidents, label }: IncidentRowsProps): JSX.Eleme
 function Row({ incident }: { readonly incident: Incident }): JSX.Element {
   const { id, impact, cause, since, healedAt, acknowledged } = incident;
   const detail = [
-    healedAt === undefined ? undefined : `Lasted ${formatIncidentPeriod(incident)}`,
-    impact ?? cause,
+    healedAt === undefined
+      ? undefined
+      : localizeTimes(`Lasted ${formatIncidentPeriod(incident)}`, Date.now()),
+    impact === undefined ? cause : localizeTimes(impact, Date.now()),
   ];
   const lastedMs = (healedAt === undefined ? Date.now() : Date.parse(healedAt)) - Date.parse(since);
   return (
@@ -30,7 +32,7 @@ function Row({ incident }: { readonly incident: Incident }): JSX.Element {
         <MessageWithLocalTimes>{incidentTitle(incident)}</MessageWithLocalTimes>
       </a>
       <span class="more">
-        <MessageWithLocalTimes>{detail.filter(Boolean).join(" · ")}</MessageWithLocalTimes>
+        <SafeText>{detail.filter(Boolean).join(" · ")}</SafeText>
       </span>
       <small>
         {acknowledged !== undefined && "Acknowledged · "}

@@ -5,6 +5,7 @@ import { ConfirmDialog, errorText, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { InvocationSubject } from "../components/dialog-subjects.tsx";
 import { parseJsonInput, formatJson } from "../components/format-value.ts";
 import { useAdminIdentity, useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 import type { RestartDialogInput } from "./restart-dialog.tsx";
@@ -118,6 +119,7 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
       {requested?.question !== undefined && (
         <ConfirmDialog
           {...requested.question}
+          subject={<InvocationSubject of={detail} />}
           isFinal
           takesReason
           onYes={(reason) => void perform(requested, reason)}

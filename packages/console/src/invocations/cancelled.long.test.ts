@@ -57,7 +57,7 @@ describe("cancelled invocations", IN_BROWSER, () => {
   ]) {
     test(`a running callee is shown as ${word}, and its caller as Failed`, async () => {
       const page = await harness.open(`/invocations/${await harness.send(["caller", "call"])}`);
-      await summary(page, "Waiting for the result of work/wait");
+      await summary(page, 'Waiting for the result of "work/wait"');
       await page.getByRole("link", { name: harness.handlers.url }).waitFor();
       const { id } = await harness.find("work", "wait");
       await harness.holdfast.admin.invocations[action](id);

@@ -14,33 +14,12 @@ import { formValue, Form, TextInput, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { FILTER_LABELS } from "../components/filter-labels.ts";
 import { waitReasonBadge } from "../components/invocation-badges.ts";
 import { searchFieldProps } from "./list-keyboard-shortcuts.tsx";
 import { validateCallFilter, type CallListFilters } from "./list-query.ts";
 
-/** The label of each chip, as in "Service payments". */
-const LABELS: Readonly<Record<CallFilterName, string>> = {
-  ids: "ID is one of",
-  idPrefix: "ID prefix",
-  service: "Service",
-  handler: "Handler",
-  key: "Key",
-  scope: "Scope",
-  tags: "Tag",
-  status: "Status",
-  reason: "Reason",
-  deployment: "Deployment",
-  result: "Result",
-  createdBefore: "Created before",
-  createdAfter: "Created after",
-  longerThan: "Took longer than",
-  shorterThan: "Took less than",
-  idempotencyKey: "Idempotency key",
-  failureContains: "Failure contains",
-  failureGroup: "Failure group",
-  caller: "Called by",
-};
-const OFFERED = (Object.keys(LABELS) as CallFilterName[]).filter((name) => name !== "ids");
+const OFFERED = (Object.keys(FILTER_LABELS) as CallFilterName[]).filter((name) => name !== "ids");
 const CHOICES: Readonly<Partial<Record<FilterType, readonly string[]>>> = {
   statuses: INVOCATION_STATUSES,
   reasons: WAIT_REASONS,
@@ -70,12 +49,15 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
           {chosen.map(([name, value]) => (
             <li key={name}>
               <span>
-                {LABELS[name]}{" "}
+                {FILTER_LABELS[name]}{" "}
                 <b>
                   <SafeText>{filterLabels(name, value).join(", ")}</SafeText>
                 </b>
               </span>
-              <button aria-label={`Remove filter: ${LABELS[name]}`} onClick={() => onChange(without(name))}>
+              <button
+                aria-label={`Remove filter: ${FILTER_LABELS[name]}`}
+                onClick={() => onChange(without(name))}
+              >
                 ×
               </button>
             </li>
@@ -157,7 +139,7 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
       >
         {OFFERED.map((each) => (
           <option key={each} value={each}>
-            {LABELS[each]}
+            {FILTER_LABELS[each]}
           </option>
         ))}
       </select>
@@ -166,14 +148,14 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
           key={name}
           name="value"
           type="text"
-          aria-label={LABELS[name]}
+          aria-label={FILTER_LABELS[name]}
           aria-invalid={problem !== undefined}
           aria-describedby="filter-problem"
           placeholder={EXAMPLES[kind]}
           list={name === "service" ? "services" : undefined}
         />
       ) : (
-        <select key={name} name="value" aria-label={LABELS[name]}>
+        <select key={name} name="value" aria-label={FILTER_LABELS[name]}>
           {choices.map((choice) => (
             <option key={choice} value={choice}>
               {valueLabel(name, choice)}

@@ -19,7 +19,7 @@ import {
   errorText,
   navigate,
   hrefTo,
-  TextWithCode,
+  SafeText,
   formatElapsed,
   formatTime,
 } from "@holdfast/ui";
@@ -414,11 +414,11 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
       })}
       <TableCell class="why wide" title={note}>
         {/* The column is narrow, and the error matters more than the number of attempts. */}
-        <TextWithCode>
+        <SafeText>
           {summary.reason?.kind === "retry" && summary.lastFailure !== undefined
             ? toSingleLine(truncateText(summary.lastFailure.message, 500))
             : note}
-        </TextWithCode>
+        </SafeText>
       </TableCell>
       <TableCell class="number long">{formatElapsed(ended - Date.parse(createdAt))}</TableCell>
       <TableCell class="number created">

@@ -20,7 +20,6 @@ import {
   formatCount,
   formatElapsed,
   hrefTo,
-  TextWithCode,
   type UiRoute,
   Tabs,
   LabelLink,
@@ -37,6 +36,7 @@ import { useState } from "preact/hooks";
 
 import { AuditEntryListView } from "../audit/audit-page.tsx";
 import { DeploymentNameLabel } from "../components/deployment-name.tsx";
+import { InvocationSubject } from "../components/dialog-subjects.tsx";
 import { FailurePanel } from "../components/failure-details-view.tsx";
 import { TimestampLabel, ShortIdLabel, TargetLabel } from "../components/inline-labels.tsx";
 import { invocationBadge, waitOrFailureText } from "../components/invocation-badges.ts";
@@ -84,7 +84,7 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
       crumbs={[...CRUMBS, { name: value.service, href: hrefTo(["invocations"], { service: value.service }) }]}
       heading={<TargetLabel of={value} />}
       state={invocationBadge(value)}
-      summary={<TextWithCode>{summarize(value)}</TextWithCode>}
+      summary={<SafeText>{summarize(value)}</SafeText>}
       commands={{
         cli: ["invocations", "describe", value.id],
         path,
@@ -232,8 +232,8 @@ function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[]
         : undefined,
     ],
     ["Outbox row", invokedBy?.kind === "outbox" ? invokedBy.row : undefined],
-    ["Event", named(invokedBy?.kind === "event" ? `${invokedBy.name} (${invokedBy.eventId})` : undefined)],
-    ["Streams", named(detail.streams?.map(({ name }) => name).join(", "))],
+    ["Event", eventLink(detail)],
+    ["Streams", streamLinks(detail)],
     ["Handles failure of", invokedBy?.kind === "failure" ? <Link id={invokedBy.id} /> : undefined],
     ["Failure handler", detail.failureHandler && <Link id={detail.failureHandler} />],
     ["Restarted from", restartedFrom === undefined ? undefined : <Link id={restartedFrom} />],
@@ -310,9 +310,24 @@ function TimeBreakdown({ detail, now }: DetailProps): JSX.Element | null {
   );
 }
 
+function eventLink({ invokedBy, scope }: InvocationDetail): JSX.Element | undefined {
+  if (invokedBy?.kind !== "event") return undefined;
+  const { name, eventId: id } = invokedBy;
+  return <LabelLink href={hrefTo(["events"], { name, id, scope })} text={`${name} (${id})`} />;
+}
+
+function streamLinks({ streams }: InvocationDetail): JSX.Element[] | undefined {
+  return streams?.map(({ name, scope }, index) => (
+    <span key={index}>
+      {index > 0 && ", "}
+      <LabelLink href={hrefTo(["streams", name], { scope })} text={name} />
+    </span>
+  ));
+}
+
 type RescheduleProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
 
-function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX.Element | null {
+function RescheduleForm({ detail, onDone }: RescheduleProps): JSX.Element | null {
   const { admin } = useSession();
   const [message, setMessage] = useState("");
   const { isBusy, problem, setProblem, perform } = useAsyncAction();
@@ -333,7 +348,7 @@ function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX.Elemen
     const send = (): void =>
       void perform(async () => {
         await admin.invocations.reschedule(
-          id,
+          detail.id,
           at === undefined ? { delay: text as Duration } : { at: new Date(at) },
         );
         setMessage(`Rescheduled to start ${when}.`);
@@ -342,6 +357,7 @@ function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX.Elemen
     if (at === undefined ? parseDuration(text) !== 0 : at > Date.now()) return send();
     ask({
       title: "Start this invocation now?",
+      subject: <InvocationSubject of={detail} />,
       text: "The new start time is not in the future, so the handler runs immediately.",
       yes: "Start now",
       onYes: send,

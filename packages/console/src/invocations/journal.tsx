@@ -27,6 +27,7 @@ import { FailurePanel } from "../components/failure-details-view.tsx";
 import { formatJson } from "../components/format-value.ts";
 import { TimestampLabel } from "../components/inline-labels.tsx";
 import { JournalValueView } from "../components/journal-value.tsx";
+import { joinStreamItems } from "../components/stream-text.ts";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { journalRows, type JournalViewRow } from "./journal-rows.ts";
@@ -317,7 +318,7 @@ function LiveStepOutput({
 }): JSX.Element {
   const box = useRef<HTMLPreElement>(null);
   const isAtEnd = useRef(true);
-  const text = joinItems(items);
+  const text = joinStreamItems(items);
   // Follow the output, unless the user has scrolled up.
   useLayoutEffect(() => {
     if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
@@ -341,16 +342,4 @@ function LiveStepOutput({
       </pre>
     </figure>
   );
-}
-
-/** Joins strings that bring their own line breaks or spaces, such as a model's tokens. Other items get one line each. */
-function joinItems(items: StepOutput["items"]): string {
-  const texts = items.map(({ bytes, json, text, base64, truncated, encrypted }) => {
-    if (encrypted === true) return `(encrypted item, ${countNoun(bytes, "byte")})`;
-    if (typeof json === "string") return json;
-    return (text ?? base64 ?? JSON.stringify(json) ?? "") + (truncated === true ? "…" : "");
-  });
-  const areChunks =
-    items.every(({ json }) => typeof json === "string") && texts.some((text) => /^ \S|\S $|\n$/.test(text));
-  return texts.join(areChunks ? "" : "\n");
 }

@@ -30,6 +30,7 @@ import {
 import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 
+import { InvocationSubject } from "../components/dialog-subjects.tsx";
 import { parseJsonInput } from "../components/format-value.ts";
 import {
   RestartQuestions,
@@ -107,6 +108,7 @@ export function RestartDialog({ detail, requested, onClose }: RestartDialogProps
     <Dialog isFinal aria-labelledby="run-again" onClose={onClose}>
       <Form class="run-again" onSubmit={submit}>
         <h2 id="run-again">{title}</h2>
+        <InvocationSubject of={detail} />
         <Consequences {...detail} />
         {plan?.reason !== undefined && <p>{capitalize(escapeLine(plan.reason))}.</p>}
         {result !== undefined && <ValueEditor what="Result" before={result} />}

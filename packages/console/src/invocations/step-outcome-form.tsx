@@ -1,12 +1,13 @@
 /** Lets an operator record what a step, call or send of a completed invocation really did. */
 import type { JournalEntryInfo } from "@holdfast/client";
 import { MANUAL_STEP_OUTCOMES, formatStepOutcome, type ManualStepOutcome } from "@holdfast/protocol";
-import { errorText, ConfirmDialog } from "@holdfast/ui";
+import { errorText, SafeText, ConfirmDialog } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession, withAuditReason } from "../session/session.ts";
 import { parseJsonField } from "./actions.tsx";
+import { journalTypeLabel } from "./journal-rows.ts";
 
 type RecordOutcomeProps = {
   readonly id: string;
@@ -42,6 +43,12 @@ export function StepOutcomeForm({ id, step, onDone }: RecordOutcomeProps): JSX.E
       {isOpen && (
         <ConfirmDialog
           title="What really happened?"
+          subject={
+            <p class="subject">
+              {journalTypeLabel(type)} <SafeText>{step.name || `#${commandIndex}`}</SafeText>{" "}
+              <code>{id}</code>
+            </p>
+          }
           yes="Record outcome"
           takesReason
           isPossible={outcome !== undefined}

@@ -3,7 +3,7 @@
  * is shown as a cycle.
  */
 import type { BlockedBy, InvocationSummary } from "@holdfast/client";
-import { Badge, hrefTo, TextWithCode } from "@holdfast/ui";
+import { Badge, hrefTo, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { TargetLabel } from "../components/inline-labels.tsx";
@@ -54,8 +54,8 @@ function Blocker({ invocation }: { readonly invocation: InvocationSummary }): JS
       <a class="name" href={hrefTo(["invocations", invocation.id])}>
         <TargetLabel of={invocation} />
       </a>
-      <span class="more sentence">
-        <TextWithCode>{waitOrFailureText(invocation)}</TextWithCode>
+      <span class="more">
+        <SafeText>{waitOrFailureText(invocation)}</SafeText>
       </span>
     </>
   );

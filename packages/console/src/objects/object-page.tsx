@@ -8,7 +8,6 @@ import {
   formatCount,
   formatElapsed,
   hrefTo,
-  TextWithCode,
   parseTimeRange,
   type UiRoute,
   Section,
@@ -76,8 +75,8 @@ export function ObjectPage({
       )}
       {value.blockedBy !== undefined && (
         <>
-          <p class="notice sentence">
-            <TextWithCode>{value.blockedBy.text}</TextWithCode>
+          <p class="notice">
+            <SafeText>{value.blockedBy.text}</SafeText>
           </p>
           <BlockingChainView by={value.blockedBy} />
         </>

@@ -5,6 +5,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { DISPLAYED_VALUE_LENGTH_MAX, toValuePreview, formatJson } from "../components/format-value.ts";
+import { withScope } from "../components/inline-labels.tsx";
 import { StoredValueView } from "../components/stored-value.tsx";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -40,6 +41,7 @@ export function ObjectStatePanel({ service, name, scope, newest }: StateProps): 
   };
   const editor = (entry: string | undefined): JSX.Element => (
     <StateEntryEditor
+      owner={withScope(`${service}/${name}`, inScope.scope)}
       state={value}
       entry={entry}
       save={(change, expectedVersion) =>

@@ -90,7 +90,7 @@ describe("objects in the console", IN_BROWSER, () => {
     await page.getByRole("link", { name: "cart/ada" }).click();
     await summary(page, /^Locked by pay for .*, with 2 invocations waiting$/);
     await page
-      .getByText(/cart\/ada is held by cart\/ada\/pay, which is waiting for bank\/charge: step/)
+      .getByText(/"cart\/ada" is held by cart\/ada\/pay, which is waiting for bank\/charge: step/)
       .waitFor();
     const { blockedBy } = await harness.holdfast.admin.state.queue("cart", "ada");
     assert.equal(

@@ -14,6 +14,8 @@ import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly remove?: readonly string[] };
 
 type EntryEditorProps = {
+  /** The object or workflow that has the state, as in "accounts/ada". */
+  readonly owner: string;
   readonly state: StateInfo;
   /** The name of the entry. Undefined for a new entry. */
   readonly entry: string | undefined;
@@ -22,7 +24,7 @@ type EntryEditorProps = {
   readonly onDone: () => void;
 };
 
-export function StateEntryEditor({ state, entry, save, read, onDone }: EntryEditorProps): JSX.Element {
+export function StateEntryEditor({ owner, state, entry, save, read, onDone }: EntryEditorProps): JSX.Element {
   /** The server's current state, after a version conflict. */
   const [theirs, setTheirs] = useState<StateInfo>();
   const { isBusy, problem, perform, submitting } = useAsyncAction();
@@ -41,7 +43,7 @@ export function StateEntryEditor({ state, entry, save, read, onDone }: EntryEdit
   const submit = submitting((event) => apply(readChange(event, entry, theirs ?? state)));
   const remove = (name: string): void =>
     ask({
-      title: `Remove the entry ${name}?`,
+      title: `Remove the entry ${name} of ${owner}?`,
       text: "Its value is deleted permanently.",
       yes: "Remove entry",
       onYes: () => void perform(() => apply({ remove: [name] })),

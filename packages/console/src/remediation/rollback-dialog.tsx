@@ -21,7 +21,6 @@ import {
   SafeText,
   REASON_KEY,
   ReasonField,
-  TextWithCode,
   formatCount,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -159,10 +158,10 @@ function RollbackSummary({ rollBack }: { readonly rollBack: RollBack }): JSX.Ele
         )}
         {stay > 0 && <Badge mark="warn" word={countNoun(stay, "stays", "stay")} />}
       </p>
-      <ul class="effects sentence">
+      <ul class="effects">
         {describeRollback(rollBack, Date.now()).map((sentence) => (
           <li key={sentence}>
-            <TextWithCode>{sentence}</TextWithCode>
+            <SafeText>{sentence}</SafeText>
           </li>
         ))}
       </ul>
@@ -171,7 +170,7 @@ function RollbackSummary({ rollBack }: { readonly rollBack: RollBack }): JSX.Ele
         <div class="notice retry">
           {warnings.map((warning) => (
             <p key={warning}>
-              <TextWithCode>{warning}</TextWithCode>
+              <SafeText>{warning}</SafeText>
             </p>
           ))}
         </div>

@@ -60,7 +60,7 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
       <ErrorAlert text={problem} />
       {open === "run" && (
         <ConfirmDialog
-          title="Run this schedule now?"
+          title={`Run the schedule ${name} now?`}
           yes="Run now"
           isFinal
           onYes={() => act(run)}
@@ -70,23 +70,24 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
         </ConfirmDialog>
       )}
       {open === "backfill" && <BackfillForm name={name} onCancel={close} />}
-      {open === "pause" && <Confirmation verb="Pause" onYes={pause} onEnd={close} />}
-      {open === "delete" && <Confirmation verb="Delete" onYes={remove} onEnd={close} />}
+      {open === "pause" && <Confirmation name={name} verb="Pause" onYes={pause} onEnd={close} />}
+      {open === "delete" && <Confirmation name={name} verb="Delete" onYes={remove} onEnd={close} />}
     </>
   );
 }
 
 type ConfirmationProps = {
+  readonly name: string;
   readonly verb: "Pause" | "Delete";
   readonly onYes: (reason: string | undefined) => void;
   readonly onEnd: () => void;
 };
 
-function Confirmation({ verb, ...answers }: ConfirmationProps): JSX.Element {
+function Confirmation({ name, verb, ...answers }: ConfirmationProps): JSX.Element {
   const isFinal = verb === "Delete";
   return (
     <ConfirmDialog
-      title={`${verb} this schedule?`}
+      title={`${verb} the schedule ${name}?`}
       yes={`${verb} schedule`}
       isFinal={isFinal}
       takesReason
@@ -129,7 +130,7 @@ function BackfillForm({ name, onCancel }: BackfillFormProps): JSX.Element {
     if (plan.times.length === 0) setMessage(text);
     else
       ask({
-        title: "Backfill this schedule?",
+        title: `Backfill the schedule ${name}?`,
         text,
         yes: "Run sequentially",
         onYes: () => void perform(run),

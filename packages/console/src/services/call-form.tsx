@@ -19,7 +19,6 @@ import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 1_000;
 const REPEAT = {
-  title: "Send the same call again?",
   text: "You have just sent this call. The handler will run a second time.",
   yes: "Call again",
 };
@@ -63,7 +62,8 @@ export function CallHandlerForm({ service, handler }: CallFormProps): JSX.Elemen
       }
     };
     const isDuplicate = fields === sent?.fields && !idempotencyKey && handler.kind !== "run";
-    if (isDuplicate) ask({ ...REPEAT, onYes: () => void perform(send) });
+    const title = `Send the same call to ${[service.name, key, handler.name].filter(Boolean).join("/")} again?`;
+    if (isDuplicate) ask({ ...REPEAT, title, onYes: () => void perform(send) });
     else void perform(send);
   };
   if (!mayCall) return <p class="lead">You need the operator role to call this handler.</p>;

@@ -3,11 +3,14 @@ import type { ComponentChildren, JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
 import { Dialog, DismissButton } from "./dialog.tsx";
+import { SafeText } from "./escaped-text.tsx";
 import { formValue, Form } from "./form.tsx";
 import { REASON_KEY, ReasonField } from "./reason-field.tsx";
 
 type ConfirmDialogProps = {
+  /** Must name the affected object, unless `subject` does. */
   readonly title: string;
+  readonly subject?: ComponentChildren;
   readonly yes: string;
   readonly no?: string | undefined;
   /** True if the action cannot easily be undone. */
@@ -22,7 +25,7 @@ type ConfirmDialogProps = {
 
 export function ConfirmDialog(props: ConfirmDialogProps): JSX.Element {
   const { title, yes, no = "Cancel", isFinal = false, isPossible = true, takesReason = false } = props;
-  const { onYes, onEnd, children } = props;
+  const { subject, onYes, onEnd, children } = props;
   const heading = useId();
   const submit = (event: SubmitEvent): void => {
     const reason = formValue(event, REASON_KEY);
@@ -32,7 +35,12 @@ export function ConfirmDialog(props: ConfirmDialogProps): JSX.Element {
   return (
     <Dialog isFinal={isFinal} aria-labelledby={heading} onClose={onEnd}>
       <Form onSubmit={submit}>
-        <h2 id={heading}>{title}</h2>
+        <div id={heading}>
+          <h2>
+            <SafeText>{title}</SafeText>
+          </h2>
+          {subject}
+        </div>
         {children}
         {takesReason && <ReasonField />}
         <div class="actions">
@@ -46,8 +54,7 @@ export function ConfirmDialog(props: ConfirmDialogProps): JSX.Element {
   );
 }
 
-type Request = {
-  readonly title: string;
+type Request = Pick<ConfirmDialogProps, "title" | "subject"> & {
   /** The consequences of the action. */
   readonly text: string;
   readonly details?: ComponentChildren;
@@ -69,6 +76,7 @@ export function useConfirmation(): Confirmation {
     dialog: request && (
       <ConfirmDialog
         title={request.title}
+        subject={request.subject}
         yes={request.yes}
         isFinal
         onYes={request.onYes}

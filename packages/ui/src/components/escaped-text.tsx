@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 
 /**
  * Displays user-supplied text. Control characters are escaped, and the text's writing direction does not affect the
- * surrounding text.
+ * surrounding text. Use it for the server's messages too: they quote names and errors, so no character in them is markup.
  */
 export function SafeText({ children }: { readonly children: string }): JSX.Element {
   return <bdi>{escapeLine(children)}</bdi>;
@@ -17,10 +17,4 @@ export function LabelLink({ text, ...link }: TextLinkProps): JSX.Element {
       <SafeText>{text}</SafeText>
     </a>
   );
-}
-
-/** Displays a sentence that was written for a terminal. A name in backticks is displayed as code. */
-export function TextWithCode({ children }: { readonly children: string }): JSX.Element {
-  const parts = escapeLine(children).split(/`([^`]+)`/);
-  return <bdi>{parts.map((part, index) => (index % 2 === 0 ? part : <code key={index}>{part}</code>))}</bdi>;
 }

@@ -1,7 +1,8 @@
 /** The layout around every page: the product name, the search box, the global status and the navigation. */
 import type { ComponentChildren, JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 
+import { startFocusRecovery } from "../browser/focus-recovery.ts";
 import { hrefTo, type UiRoute } from "../browser/route.ts";
 import { ThemeButton } from "../browser/theme.tsx";
 import { SafeText } from "../components/escaped-text.tsx";
@@ -25,6 +26,7 @@ type AppShellProps = {
 
 export function AppShell(props: AppShellProps): JSX.Element {
   const { name, logo, route, pages, search, status, user, onSignOut, children } = props;
+  useLayoutEffect(startFocusRecovery, []);
   // After a navigation, scroll to the top and focus the heading so that screen readers announce it.
   const page = route.path.join("/");
   const [first] = useState(page);

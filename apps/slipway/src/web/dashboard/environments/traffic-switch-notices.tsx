@@ -103,7 +103,7 @@ export function RollbackHoldNotice({ project, environment }: EnvironmentViewProp
   const target = { project, environment: name };
   const lift = (): void =>
     begin({
-      title: "Lift the hold?",
+      title: `Lift the hold on ${project} ${name}?`,
       yes: "Lift hold",
       description: STILL_HELD,
       impact: { deployments: "released" },
