@@ -78,8 +78,8 @@ test("the event filter finds single and batched invocations in all partitions", 
     single: handler({ on: paid }, () => {}),
     batched: handler({ on: paid, batch: { size: 2, within: "1h" } }, () => {}),
   });
-  const { ingressUrl: url, adminUrl } = await partitionedAdmin(t, [books]);
-  const client = connect({ url, adminUrl });
+  const { ingressUrls, adminUrl } = await partitionedAdmin(t, [books]);
+  const client = connect({ url: ingressUrls[0], adminUrl });
   const startedBy = async (text: string) =>
     (await client.admin.invocations.list({ event: text, result: "success" })).items
       .map(({ target }) => target)

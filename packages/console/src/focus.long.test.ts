@@ -49,7 +49,7 @@ describe("the keyboard focus", IN_BROWSER, () => {
       .getByRole("button", { name: /^(Edit|Remove)/ })
       .first()
       .waitFor({ state: "detached" });
-    await page.locator("main section:focus-within").waitFor();
+    await page.locator("h2:focus", { hasText: "State" }).waitFor();
   });
 
   test("stays in a dialog, returns to a re-enabled button, and never moves to another button", async () => {

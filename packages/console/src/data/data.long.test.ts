@@ -4,6 +4,7 @@ import { before, describe, test } from "node:test";
 
 import { event, handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
+import { z } from "zod";
 
 import { press, pressAndConfirm, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
@@ -19,7 +20,7 @@ const chat = object("chat", {
     ctx.emit(message, text, { key: ctx.key });
   },
 });
-const release = workflow("release", async (ctx) => {
+const release = workflow("release", { promises: { approval: z.any() } }, async (ctx) => {
   for (let line = 1; line <= 1_100; line++)
     ctx.stream("build/42").write(`line ${line}${line === 2 ? " " : ""}`);
   await ctx.promise("approval");

@@ -81,12 +81,19 @@ function isAvailable(element: Element | null): element is HTMLElement {
   return element instanceof HTMLElement && element.offsetHeight > 0 && !element.matches(":disabled");
 }
 
-/** Returns the element's ancestors, innermost first. A row is followed by the next row and the previous row. */
+/** Returns the element's ancestors, innermost first, and then its heading. A row is followed by its adjacent rows. */
 function fallbacksOf(element: Element): readonly Element[] {
   const siblings = element.matches(ROW) ? [element.nextElementSibling, element.previousElementSibling] : [];
   const rows = siblings.filter((row) => row !== null);
   const parent = element.parentElement;
-  return parent === null || parent.matches("main, body") ? rows : [...rows, parent, ...fallbacksOf(parent)];
+  if (parent === null || parent.matches("main, body")) return precedingHeading(element);
+  return [...rows, parent, ...fallbacksOf(parent)];
+}
+
+function precedingHeading(element: Element): readonly Element[] {
+  const previous = element.previousElementSibling;
+  if (previous === null) return [];
+  return previous.matches("h2") ? [previous] : precedingHeading(previous);
 }
 
 /** Makes a container focusable only while it has the focus, so that later clicks do not focus it. */

@@ -17,9 +17,8 @@ const build = object("build", {
     for (let line = 0; line < 40; line++) ctx.stream(ctx.key).write("x".repeat(50_000));
   },
   async flaky(ctx) {
-    const log = ctx.stream(ctx.key);
-    await ctx.run("compile", async () => {
-      log.write(`attempt ${++attempts}`);
+    await ctx.run("compile", async (step) => {
+      step.stream(ctx.key).write(`attempt ${++attempts}`);
       await retry.promise;
       if (attempts === 1) throw new Error("out of memory");
     });
