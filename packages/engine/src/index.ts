@@ -121,12 +121,16 @@ export {
   type InputDigest,
 } from "./rules/core/input-digest.ts";
 export { type PausableWork, ROW_READ_COST, runToCompletion } from "./rules/core/pausable-work.ts";
+export { wasTerminated, endingOf, hasFailedCleanup, hasTimedOut } from "./rules/core/endings.ts";
+export { isInputRejection } from "./rules/core/ending-adapter.ts";
+export { hasUnreportedCleanupFailure } from "./rules/restarts/unhandled-failures.ts";
+export { restartBlocker } from "./rules/dispatch/held-restarts.ts";
 export {
-  wasTerminated,
-  hasFailedPermanently,
-  hasTimedOut,
-  isInputRejection,
-} from "./rules/core/termination-reason.ts";
+  needsAttention,
+  overtakingStop,
+  type RepairExclusion,
+  repairExclusions,
+} from "./rules/restarts/repair-need.ts";
 export { workBudgetPerRecord } from "./rules/core/work-budget.ts";
 export {
   DEPLOYMENT_BUSY_CODE,
@@ -145,7 +149,7 @@ export { rejectOldRestateRestart, usesRestateSdk } from "./rules/deployments/res
 export { addSchemaToStartMessage } from "./rules/deployments/schema-stamp.ts";
 export { addProgressToStartMessage, replayCheckStartMessage } from "./rules/dispatch/attempt-start.ts";
 export { countCapacityWaiters, isInBacklog, nextRetryTime } from "./rules/dispatch/backlog.ts";
-export { callGroupKey } from "./rules/dispatch/call-groups.ts";
+export { replacementOf, callGroupKey } from "./rules/dispatch/call-groups.ts";
 export { callGroupRoutingKey } from "./rules/dispatch/call-partitioning.ts";
 export { pendingPermitRecounts } from "./rules/dispatch/partition-permit-exchange.ts";
 export { neverReachedHandler, INCOMPATIBLE_UNSENT_CODE } from "./rules/dispatch/undelivered-attempts.ts";
@@ -195,7 +199,9 @@ export {
   currentRestartOrSelf,
   inheritedStepKeys,
   isAbortedRestart,
+  firstOfRestarts,
   latestRestartId,
+  newestContinuation,
   restartSpecificIds,
   stableCallFingerprint,
 } from "./rules/restarts/restart-keys-and-lineage.ts";

@@ -249,6 +249,13 @@ export type PlannedRestart = {
   readonly expected: RestartPreconditions;
   /** If present, the new invocation gets only its input, and later slices append the rest of its journal. */
   readonly sliced?: SlicedRestartPlan;
+  /** Set for a restart from the failed step. */
+  readonly continuation?: RestartContinuation;
+};
+
+export type RestartContinuation = {
+  /** The original's failure handler, if it was in flight when the restart was planned. */
+  readonly startsAfter?: string;
 };
 
 /** The facts that a plan depends on. The state machine rejects the slice if one of them has changed. */
@@ -262,6 +269,8 @@ export type RestartPreconditions = {
   /** The original invocation's `extras.outcomesVersion` when its journal was read. Absent if it had none. */
   readonly outcomesVersion?: number | undefined;
   readonly needsLock: boolean;
+  /** Set if no cancellation, `cancelOn` event or replacement may have overtaken the original invocation. */
+  readonly isStillWanted?: true;
 };
 
 export type SlicedRestartPlan = {

@@ -21,6 +21,7 @@ import type {
   TagJsonPath,
   Tags,
   HandlerManifest,
+  InvocationEnding,
 } from "@holdfast/protocol";
 
 import type { CancelOnFilter } from "./cancel-on-key.ts";
@@ -196,7 +197,26 @@ export type InvocationExtras = OptionalCallFields & {
   readonly cancels?: number;
   /** The reason of the first cancellation, unless it was a request. It is kept after completion. */
   readonly cancelReason?: CancelReason;
+  /** Set if a cancellation was requested after the invocation had failed, or after one with another reason. */
+  readonly isCancelRequested?: true;
   readonly ending?: WaitForCalleesState;
+  /** Set with every failure since the ninth edition. Read it with `endingOf`. */
+  readonly endedAs?: InvocationEnding;
+  readonly hasFailedCleanup?: true;
+  /** The caller that received the failure. */
+  readonly handledBy?: string;
+  /** The caller that stopped waiting before the invocation completed. */
+  readonly abandonedBy?: string;
+  /** The number of the group's latest replacement when the invocation joined it, or 0. See `dispatch/call-groups.ts`. */
+  readonly seenReplacement?: number;
+  /** Set on a restart from the failed step. See `restarts/continuations.ts`. */
+  readonly isContinuation?: true;
+  /** Set on such a restart if the idempotency key of its original refers to it. */
+  readonly inheritsKey?: true;
+  /** The failure handler that must complete before such a restart starts. */
+  readonly startsAfter?: string;
+  /** Set while such a restart is due, but may not start. See `dispatch/held-restarts.ts`. */
+  readonly isHeld?: true;
   /** Set from a step that only has the name of an undo step, until the first real undo step. See `isNamedUndoStep`. */
   readonly hasOrdinaryUndoName?: true;
   /** At most one for each command. They are removed with the journal. */
@@ -282,6 +302,8 @@ export type Invocation = {
   /** The optional fields. Undefined, instead of an empty object, if none is set. */
   extras: InvocationExtras | undefined;
   readonly createdAt: number;
+  /** Orders the invocations of one partition that have the same `createdAt`. 0 before the ninth edition. */
+  readonly acceptanceNumber: number;
   modifiedAt: number;
   status: InvocationStatus;
   /** The start time of a delayed invocation, or 0 if there is no delay. */
@@ -466,6 +488,12 @@ export type CallGroupRow = {
   next: string;
   /** The call that itself set `singleton: "replace"`, and is waiting for its delay to end. */
   delayed?: string;
+  /** The latest call that replaced the earlier ones. It may have completed. Replacements are numbered from 1. */
+  replacement?: { readonly id: string; readonly number: number };
+  /** The number of invocations that have `seenReplacement`, including failures. Never 0. */
+  watchers?: number;
+  /** The held restarts, oldest first. Never empty. */
+  restarts?: string[];
 };
 
 type Described = RuleLimits & { readonly description: string; readonly disabled: boolean };

@@ -107,6 +107,10 @@ const BEHAVIORS = {
 
   /** The failure of a call whose callee continues records that its outcome is unknown. */
   detachedCallOutcome: 9,
+  acceptanceNumbers: 9,
+  /** Cancellations, idempotency keys and replacements reach a restart from the failed step. */
+  continuations: 9,
+  recordedEndings: 9,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

@@ -25,6 +25,21 @@ const CANCEL_REASONS = [
  */
 export type CancelReason = (typeof CANCEL_REASONS)[number];
 
+/**
+ * How an invocation ended. A newer call ends one as `replaced`, through `debounce` or `singleton: "replace"`. `dropped` is the
+ * result of `singleton: "drop"`. A handler that rethrows the error of a stopped callee ends as `cancelled`.
+ */
+export type InvocationEnding =
+  | "succeeded"
+  | "failed"
+  | "timed-out"
+  | "cancelled"
+  | "killed"
+  | "replaced"
+  | "dropped";
+
+/** The key of a failure's metadata that lists the undo steps and the strict cleanup that failed. */
+export const FAILED_UNDOS_KEY = "holdfast.not-undone";
 /** The key of a failure's metadata that contains its `CancelReason`. */
 export const CANCEL_REASON_KEY = "holdfast.cancel-reason";
 /** The key of a failure's metadata that names a step without a result. It occurs once for each such step. */

@@ -578,6 +578,8 @@ export {
   CANCEL_REASON_KEY,
   readCancelReason,
   detectKillOrCancel,
+  FAILED_UNDOS_KEY,
+  type InvocationEnding,
   toCancellationDetails,
   type CancellationDetails,
   type CancellationMode,

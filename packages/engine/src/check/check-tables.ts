@@ -9,6 +9,7 @@ import { isContinuationTimer } from "../rules/core/work-budget.ts";
 import { nextBacklogAction } from "../rules/dispatch/backlog-drain.ts";
 import { idAtBacklogPosition, isInBacklog } from "../rules/dispatch/backlog.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
+import { restartBlocker } from "../rules/dispatch/held-restarts.ts";
 import { hasUnclaimedPromise } from "../rules/journal/unclaimed-promises.ts";
 import {
   limitsAllowStart,
@@ -338,7 +339,11 @@ function checkOutboxes({ partitions }: Tables, report: (subject: string, problem
 /** Returns a description of the problem, if there is one. */
 function checkReadyInvocation(tables: Tables, row: Readonly<Invocation>): string | undefined {
   if (tables.restarts.ids.includes(row.id)) return undefined;
-  const { handlerBucket, claim, expiry } = row.extras ?? {};
+  const { handlerBucket, claim, expiry, isHeld, startsAfter } = row.extras ?? {};
+  if (isHeld === true)
+    return (startsAfter ?? restartBlocker(tables, row)) === undefined
+      ? "is held without a reason, so it would never start"
+      : undefined;
   if (row.inboxSeq === 0 && (expiry !== undefined || isNextOfGroup(tables, row))) return undefined;
   const isQueued = row.target.scope !== undefined || handlerBucket !== undefined;
   if (

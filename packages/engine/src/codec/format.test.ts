@@ -114,6 +114,7 @@ const invocation: Invocation = {
   keptUntil: AT + 11,
   recordedOn: "dp_0",
   lostAttempts: 2,
+  acceptanceNumber: 0,
   journalLength: 5,
   commandCount: 3,
   journalBytes: 99,

@@ -7,6 +7,7 @@
  * - 5: the periods without an attempt (`breaks`)
  * - 6: `inherited`
  * - 7: `extras`, as one JSON object
+ * - 8: the acceptance number, followed by the number and the added fields of one of the earlier formats
  *
  * An unknown format is rejected. Each row is written in the oldest format that can represent it, so that an older server can
  * read it.
@@ -39,7 +40,7 @@ import {
 } from "./target-codec.ts";
 import { readRowVersion, readCountedArray } from "./versioned-row-codec.ts";
 
-const NEWEST_VERSION = 7;
+const NUMBERED_VERSION = 8;
 /** The number of open operations that `encodeInvocationLazily` encodes in one step. */
 const OPERATIONS_PER_STEP = 1_000;
 
@@ -139,7 +140,7 @@ function* withOperations(
 /** Starts a row, discarding any partial output of a failed write. */
 function writeBeforeOperations(row: Invocation): void {
   writer.clear();
-  writer.byte(requiredVersion(row));
+  writer.byte(row.acceptanceNumber > 0 ? NUMBERED_VERSION : requiredVersion(row));
   writer.string(row.id);
   writeBinaryTarget(writer, row.target);
   writeCallSource(writer, row.source);
@@ -192,6 +193,10 @@ function writeAfterOperations(row: Invocation): void {
   writer.uint(row.journalBytes);
   writer.uint(row.lastEntryAt);
   writeNumbers(row.chunks);
+  if (row.acceptanceNumber > 0) {
+    writer.uint(row.acceptanceNumber);
+    writer.byte(version);
+  }
   if (version >= 2) writer.uint(row.failuresSinceCommand);
   if (version >= 3) writer.uint(row.restateVersion);
   if (version < 4) return;
@@ -276,7 +281,7 @@ function readNumbers(reader: BinaryReader): number[] {
 
 export function decodeInvocation(value: Uint8Array): Invocation {
   const reader = new BinaryReader(value);
-  const version = readRowVersion(reader, NEWEST_VERSION, "An invocation");
+  const outer = readRowVersion(reader, NUMBERED_VERSION, "An invocation");
   const id = reader.string();
   const row: Invocation = {
     id,
@@ -322,9 +327,13 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     tail: [],
     storing: 0,
     chunks: readNumbers(reader),
-    failuresSinceCommand: version < 2 ? 0 : reader.uint(),
-    restateVersion: version < 3 ? 0 : reader.uint(),
+    acceptanceNumber: outer === NUMBERED_VERSION ? reader.uint() : 0,
+    failuresSinceCommand: 0,
+    restateVersion: 0,
   };
+  const version = outer === NUMBERED_VERSION ? readRowVersion(reader, outer - 1, "An invocation") : outer;
+  if (version >= 2) row.failuresSinceCommand = reader.uint();
+  if (version >= 3) row.restateVersion = reader.uint();
   if (version < 4) return row;
   const scoped = { ...row, target: { ...row.target, ...decodeFlowControl(reader) }, hasSlot: reader.bool() };
   if (version < 5) return scoped;

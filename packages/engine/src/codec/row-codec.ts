@@ -246,7 +246,10 @@ export function encodeCallGroup(row: CallGroupRow): Uint8Array {
   begin();
   for (const id of [row.debounced, row.active, row.next]) writer.string(id);
   writer.uint(row.since);
-  if (row.delayed !== undefined) writer.string(row.delayed);
+  const { delayed, replacement, watchers, restarts } = row;
+  const hasExtras = (replacement ?? watchers ?? restarts) !== undefined;
+  if (delayed !== undefined || hasExtras) writer.string(delayed ?? "");
+  if (hasExtras) writer.json({ replacement, watchers, restarts });
   return writer.takeShared();
 }
 
@@ -258,7 +261,9 @@ export function decodeCallGroup(value: Uint8Array): CallGroupRow {
     next: reader.string(),
     since: reader.uint(),
   };
-  return reader.done ? row : { ...row, delayed: reader.string() };
+  const delayed = reader.done ? "" : reader.string();
+  const extras = reader.done ? {} : (reader.json() as Partial<CallGroupRow>);
+  return { ...row, ...(delayed !== "" && { delayed }), ...extras };
 }
 
 /** Returns the fields that format 1 cannot store, as JSON. */

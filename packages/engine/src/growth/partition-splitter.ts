@@ -202,12 +202,12 @@ export class PartitionSplitter {
     )
       throw new GrowthError(
         `${row.id} has both an idempotency key and debounce or singleton, which needs a scope with several partitions`,
-        `Give the calls to ${row.target.service}/${row.target.handler} a scope, and let the in-flight ones finish.`,
+        `Give the calls to ${row.target.service}/${row.target.handler} a scope, let the in-flight ones finish, and purge the failed ones.`,
       );
     if (++this.#exceptions > EXCEPTIONS_MAX)
       throw new GrowthError(
         `More than ${EXCEPTIONS_MAX} invocations must stay with their original or their debounce or singleton group`,
-        "Purge completed restarts, let the grouped calls finish, and repeat the command.",
+        "Purge completed restarts and failed singletons, let the grouped calls finish, and repeat the command.",
       );
     layout.exceptions[row.id] = to;
     return to;
@@ -389,7 +389,10 @@ export class PartitionSplitter {
 }
 
 function isGrouped(row: Readonly<Invocation>): boolean {
-  return row.status !== "completed" && callGroupKey(row) !== undefined;
+  return (
+    (row.status !== "completed" || row.extras?.seenReplacement !== undefined) &&
+    callGroupKey(row) !== undefined
+  );
 }
 
 function unknownRow(what: string): GrowthError {

@@ -8,17 +8,25 @@ import { neverReachedHandler } from "../rules/dispatch/undelivered-attempts.ts";
 import { endCalleeWait } from "../rules/journal/journal.ts";
 import { cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
 import { killCallTree } from "../rules/lifecycle/kill-tree.ts";
+import { newestContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
 import type { Tables } from "../tables/tables.ts";
 
-/** Cancels an invocation. If the cancel comes from a handler, `by` is the id of the cancelling invocation. */
+/** Cancels an invocation, or the restart that continues it. If the cancel comes from a handler, `by` is the id of the cancelling invocation. */
 export function cancelInvocation(context: ApplyContext, id: string, by = ""): ApplyOutcome {
   const outcome = previewCancel(context.tables, id);
   if (!outcome.ok) return outcome;
-  cancelCallTree(context, id, by);
+  cancelCallTree(context, cancelTargetId(context.tables, id), by);
   return outcome;
 }
 
-export function previewCancel(tables: Tables, id: string): ApplyOutcome {
+function cancelTargetId(tables: Tables, id: string): string {
+  const known = tables.invocations.get(id);
+  const newest = known && newestContinuation(tables, known);
+  return newest === undefined || newest.status === "completed" ? id : newest.id;
+}
+
+export function previewCancel(tables: Tables, requested: string): ApplyOutcome {
+  const id = cancelTargetId(tables, requested);
   const outcome = previewKill(tables, id);
   const row = tables.invocations.get(id);
   const hasStarted = row === undefined || !neverReachedHandler(row);

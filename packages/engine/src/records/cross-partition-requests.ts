@@ -13,6 +13,8 @@ import { cancelLocalCallee, taskCancelReason } from "../rules/lifecycle/cancel-t
 import { submitInvocation, type SubmitInvocationResult } from "../rules/lifecycle/submit.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { addInvocationAlias } from "../rules/partitions/remote-tasks.ts";
+import { newestContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { markHandledAtCreation } from "../rules/restarts/unhandled-failures.ts";
 import { invocationOutputResult } from "./attempt-messages/attach.ts";
 import { runRescheduleCommand } from "./attempt-messages/reschedule.ts";
 
@@ -33,6 +35,7 @@ export function applyPartitionInvoke(
       ? findCallConflict(context, row, decodeParameter(message), message.originals ?? [])
       : undefined;
   const result: Result | undefined = failure === undefined ? row.result : { kind: "failure", failure };
+  if (kind === "created" && requester.kind === "call") markHandledAtCreation(tables, row, requester.id);
   const waits = requester.kind === "call" && result === undefined;
   if (row.id !== message.id && result === undefined && (waits || kind === "created"))
     addInvocationAlias(tables, message.id, row.id);
@@ -79,8 +82,9 @@ export function applyPartitionLookup(
 ): void {
   const { tables } = context;
   const { requester, workflow, startAt = 0 } = message;
-  const row =
+  const found =
     workflow === undefined ? tables.invocations.get(message.id) : latestWorkflowRun(tables, workflow);
+  const row = found !== undefined && message.isByKey === true ? newestContinuation(tables, found) : found;
   const id = row?.id ?? message.id;
   const waits =
     (requester.kind === "attach" || requester.kind === "join") &&

@@ -14,6 +14,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { TaskStack } from "../rules/core/deferred-tasks.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { spendWorkBudget } from "../rules/core/work-budget.ts";
+import { endFailureHandlerWait, FAILURE_HANDLER_WAIT_ID } from "../rules/dispatch/held-restarts.ts";
 import { applyPermitGrant, applyPermitReport } from "../rules/dispatch/partition-permit-exchange.ts";
 import { reportEventBackpressure } from "../rules/events/event-broadcast.ts";
 import { deleteEvent, storeEvent } from "../rules/events/event-topics.ts";
@@ -98,7 +99,9 @@ function applyMessage(
     case "lookup":
       return applyPartitionLookup(context, from, message);
     case "reply":
-      return applyPartitionReply(context, message);
+      if (message.requester.completionId !== FAILURE_HANDLER_WAIT_ID) applyPartitionReply(context, message);
+      else if (message.result !== undefined) endFailureHandlerWait(context, message.requester.id);
+      return;
     case "permit-report":
       return applyPermitReport(context, from, message);
     case "permit-grant":
@@ -118,6 +121,8 @@ function applyMessage(
 
 /** A stop continues in the same record as far as the budget allows, so that it is faster than a recursion across partitions. */
 function applyTask(context: ApplyContext, message: PartitionTaskMessage): void {
+  if (message.task.kind === "attach" && message.task.number === FAILURE_HANDLER_WAIT_ID)
+    return endFailureHandlerWait(context, message.task.subject);
   const task = resolveForwardedTask(context.tables, message.task);
   if (task === undefined) return;
   const stack: TaskStack = { top: "" };

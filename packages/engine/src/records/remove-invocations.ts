@@ -7,7 +7,8 @@ import { type ApplyContext, setExtras } from "../rules/core/apply-context.ts";
 import { rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
 import { recordTimePlus } from "../rules/core/timers.ts";
 import { removeCompletedInvocation } from "../rules/lifecycle/completion.ts";
-import { currentRestartOrSelf } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { holdsIdempotencyKey } from "../rules/restarts/failure-retention.ts";
+import { inFlightContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { FORWARDING_CALL_RETENTION_MS } from "../settings.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -26,12 +27,12 @@ export function expireInvocations(context: ApplyContext, record: ExpireRecord): 
 
 /**
  * Removes an invocation, or only its journal. An invocation with an idempotency key or a workflow key is never removed
- * before its retention period has passed. If an invocation's awakeables are forwarded to its restart, the invocation is kept
+ * before its retention period has passed. If a restart continues an invocation, the invocation is kept
  * while that restart is in flight. A failure that stays restartable only releases its key.
  */
 function expire(context: ApplyContext, known: Readonly<Invocation>, budget: boolean): boolean {
   if (!budget && known.nextRemovalAt > context.at) return false;
-  const hasSuccessor = currentRestartOrSelf(context.tables, known) !== undefined;
+  const hasSuccessor = inFlightContinuation(context.tables, known) !== undefined;
   const row = hasSuccessor && known.keptUntil <= context.at ? extendRetention(context, known.id) : known;
   const { restartableUntil = 0 } = row.extras ?? {};
   if (!budget && restartableUntil > context.at) {
@@ -40,7 +41,7 @@ function expire(context: ApplyContext, known: Readonly<Invocation>, budget: bool
     failure.nextRemovalAt = hasSuccessor ? Math.min(row.keptUntil, restartableUntil) : restartableUntil;
     return false;
   }
-  const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";
+  const isNamed = holdsIdempotencyKey(row) || row.target.kind === "run";
   const isNeeded = (isNamed || hasSuccessor) && row.keptUntil > context.at;
   if (!isNeeded && (budget || row.keptUntil <= context.at)) {
     removeCompletedInvocation(context, row);

@@ -18,8 +18,10 @@ import type { PlannedRestart, RestartJournalPart, RestartSliceRecord } from "../
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { workBudgetPerRecord } from "../rules/core/work-budget.ts";
+import { restartBlocker } from "../rules/dispatch/held-restarts.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { completeCommand, addToJournal, forceAddEntry } from "../rules/journal/journal.ts";
+import { overtakingStop } from "../rules/restarts/repair-need.ts";
 import { latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { toObjectRowKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
@@ -76,7 +78,7 @@ function isNext(tables: Tables, { id, position, entries }: RestartJournalPart): 
 /** `created` holds the IDs of the invocations that the slice creates before this one. */
 function isApplicable(
   tables: Tables,
-  { record, expected, sliced }: PlannedRestart,
+  { record, expected, sliced, continuation }: PlannedRestart,
   created: ReadonlySet<string>,
 ): boolean {
   const known = tables.invocations.get(record.id);
@@ -87,6 +89,9 @@ function isApplicable(
   if (expected.stateVersion !== undefined && expected.stateVersion !== (object?.stateVersion ?? 0))
     return false;
   if (expected.needsLock && object?.holder !== undefined) return false;
+  if (expected.needsLock && continuation !== undefined && restartBlocker(tables, known) !== undefined)
+    return false;
+  if (expected.isStillWanted === true && overtakingStop(tables, known) !== undefined) return false;
   if (sliced !== undefined) return checkRestartAllowed(tables, known, record) === undefined;
   const { carryOver } = record;
   if (carryOver === undefined) return dryRunRestartRecord(tables, record).ok;
@@ -95,15 +100,19 @@ function isApplicable(
 }
 
 function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
-  const { record, sliced } = restart;
+  const { record, sliced, continuation } = restart;
   if (sliced === undefined) {
-    assert(applyRestartRecord(context, record).ok, `the checked restart of ${record.id} was rejected`);
+    assert(
+      applyRestartRecord(context, record, continuation).ok,
+      `the checked restart of ${record.id} was rejected`,
+    );
     return;
   }
   const known = must(context.tables.invocations.get(record.id), "restarted invocation");
   const input = must(context.tables.journalPart(known, 0).entries[0], "input");
   context.tables.restarts.add(restart);
-  const row = createRestartedCall(context, known, record, { entries: [input], unanswered: new Map() }, true);
+  const kept = { entries: [input], unanswered: new Map() };
+  const row = createRestartedCall(context, known, record, kept, { isPartial: true, continuation });
   for (const index of sliced.signals) row.settledSignals.add(index);
 }
 
@@ -147,5 +156,5 @@ function drain(context: ApplyContext, id: string): void {
   if (tables.restarts.ids.includes(id)) return;
   setExtras(row, { partial: undefined });
   // In any other status, the invocation is still waiting for its lock or its start time.
-  if (row.status === "ready") startAttempt(context, row);
+  if (row.status === "ready" && row.extras?.isHeld !== true) startAttempt(context, row);
 }

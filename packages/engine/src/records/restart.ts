@@ -8,7 +8,7 @@ import { decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import type { RestartRecord } from "../log-record.ts";
+import type { RestartRecord, RestartContinuation } from "../log-record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { isDetachedInvocation } from "../rules/calls/call-cancellation-modes.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
@@ -31,6 +31,7 @@ import { rejectIfRepliesPending } from "../rules/journal/late-partition-replies.
 import { startOrScheduleCall } from "../rules/lifecycle/admission.ts";
 import { watchCancelEvents } from "../rules/lifecycle/cancel-on-event.ts";
 import { newInvocation } from "../rules/lifecycle/new-invocation.ts";
+import { continueOriginal } from "../rules/restarts/continuations.ts";
 import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { unmarkOutdatedRestart } from "../rules/restarts/unhandled-failures.ts";
 import { retainListForJournal } from "../rules/streams/state-lists.ts";
@@ -39,12 +40,16 @@ import { isRestartFromBeginning, buildRestartJournal, type RestartJournal } from
 import { canRestartReopenWait, reopenWaitForRestart } from "./restart-pending-commands.ts";
 import { markJournalCopied, inheritSignals } from "./restart-signals.ts";
 
-export function applyRestartRecord(context: ApplyContext, record: RestartRecord): ApplyOutcome {
+export function applyRestartRecord(
+  context: ApplyContext,
+  record: RestartRecord,
+  continuation?: RestartContinuation,
+): ApplyOutcome {
   const known = context.tables.invocations.get(record.id);
   const kept =
     known === undefined ? rejectNoSuchCall(record.id) : initialJournal(context.tables, known, record);
   if (known === undefined || "ok" in kept) return kept as ApplyOutcome;
-  createRestartedCall(context, known, record, kept);
+  createRestartedCall(context, known, record, kept, { continuation });
   return { ok: true, detail: { id: record.newId } };
 }
 
@@ -54,7 +59,10 @@ export function createRestartedCall(
   known: Readonly<Invocation>,
   record: RestartRecord,
   kept: RestartJournal,
-  isPartial = false,
+  {
+    isPartial = false,
+    continuation,
+  }: { readonly isPartial?: boolean; readonly continuation: RestartContinuation | undefined },
 ): Invocation {
   const entries = record.input === undefined ? kept.entries : withInput(context, known, kept, record.input);
   const row: Invocation = {
@@ -63,7 +71,8 @@ export function createRestartedCall(
       target: known.target,
       source: { kind: "restart", id: record.id },
       idempotencyKey: undefined,
-      inputHash: record.input === undefined ? known.inputHash : 0,
+      // A repeated request still has the input from before an edit.
+      inputHash: record.input === undefined || continuation !== undefined ? known.inputHash : 0,
       inherited: record.carryOver?.inherited,
     }),
     // Keep the old seed if any commands are kept, because they can depend on the handler's random numbers.
@@ -73,19 +82,8 @@ export function createRestartedCall(
   const tags = record.input === undefined ? known.extras?.tags : undefined;
   extractTags(context.tables, row, must(entries[0], "input").body, tags);
   context.tables.invocations.insert(record.newId, row, true);
-  // Without an event so far, the creation time of the restart is an equally good start.
-  if (context.tables.events.log.position > 0)
-    setExtras(row, { eventsAfter: callEventsStartPosition(known), eventsSeen: known.extras?.eventsSeen });
-  if (record.fromCommand > 0 && known.extras?.lists !== undefined) {
-    for (const list of known.extras.lists) retainListForJournal(context, row, list);
-    setExtras(row, { listBytes: known.extras.listBytes });
-  }
-  if (context.tables.hasBehavior("callOwnership") && isDetachedInvocation(known))
-    setExtras(row, { isSent: true });
-  const timeoutMs = known.extras?.queueing?.timeoutMs;
-  if (timeoutMs !== undefined) setExtras(row, { queueing: { timeoutMs } });
-  // No stored event follows the cutoff of a restart, so this never cancels it.
-  watchCancelEvents(context, row, known.extras?.cancelKey?.key ?? known.extras?.queueing?.group);
+  inheritOptions(context, known, row, record);
+  if (continuation !== undefined) continueOriginal(context, known, row, continuation);
   context.watcher?.created(row);
   unmarkOutdatedRestart(context, known);
   if (row.target.kind === "run") editObject(context.tables, row.target).runId = row.id;
@@ -114,6 +112,27 @@ export function createRestartedCall(
     recordInvocationEvent(context, old, "restarted", record.newId, `Restarted as ${record.newId}`);
   }
   return row;
+}
+
+function inheritOptions(
+  context: ApplyContext,
+  known: Readonly<Invocation>,
+  row: Invocation,
+  record: RestartRecord,
+): void {
+  // Without an event so far, the creation time of the restart is an equally good start.
+  if (context.tables.events.log.position > 0)
+    setExtras(row, { eventsAfter: callEventsStartPosition(known), eventsSeen: known.extras?.eventsSeen });
+  if (record.fromCommand > 0 && known.extras?.lists !== undefined) {
+    for (const list of known.extras.lists) retainListForJournal(context, row, list);
+    setExtras(row, { listBytes: known.extras.listBytes });
+  }
+  if (context.tables.hasBehavior("callOwnership") && isDetachedInvocation(known))
+    setExtras(row, { isSent: true });
+  const timeoutMs = known.extras?.queueing?.timeoutMs;
+  if (timeoutMs !== undefined) setExtras(row, { queueing: { timeoutMs } });
+  // No stored event follows the cutoff of a restart, so this never cancels it.
+  watchCancelEvents(context, row, known.extras?.cancelKey?.key ?? known.extras?.queueing?.group);
 }
 
 export function copyJournalEntries(

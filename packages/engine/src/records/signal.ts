@@ -7,7 +7,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNoSuchCall, rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { journalLimits, mayJournalBeFull } from "../rules/journal/journal-limits.ts";
 import { appendNotification, markSignalInRow } from "../rules/journal/journal.ts";
-import { currentRestartOrSelf } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { currentRestartOrSelf, inFlightContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { cancelInvocation } from "./cancel-kill.ts";
 
 export type SignalAddress = {
@@ -30,7 +30,10 @@ export function sendSignal(
   if (known === undefined) return rejectNoSuchCall(to.id);
   if (to.index === CANCEL_SIGNAL_INDEX) return cancelInvocation(context, to.id, cause);
   if (known.status === "completed") {
-    const successor = currentRestartOrSelf(context.tables, known);
+    const successor = (to.index === undefined ? inFlightContinuation : currentRestartOrSelf)(
+      context.tables,
+      known,
+    );
     return successor === undefined
       ? rejectCompleted(to.id)
       : sendSignal(context, { ...to, id: successor.id }, result, cause);

@@ -501,6 +501,7 @@ export const anyInvocation: fc.Arbitrary<Invocation> = fc.record(
     keptUntil: number,
     recordedOn: anyText,
     lostAttempts: number,
+    acceptanceNumber: number,
     journalLength: number,
     commandCount: number,
     journalBytes: number,

@@ -3,10 +3,12 @@
  * singleton rule, and then the deadline by which it must start.
  */
 
+import { holdIfBlocked } from "./continuations.ts";
 import { setDeadline } from "./deadlines.ts";
 import { engineFailure } from "./formatting.ts";
 import { cancel, complete, start } from "./lifecycle.ts";
 import { clampDueTime, findGroupMember, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { hasNewerReplacement, recordReplacement, updateMembership } from "./replacements.ts";
 
 /**
  * Returns the time at which a new call is due. If the call is debounced, it supersedes the debounced call that is waiting in
@@ -24,7 +26,7 @@ export function debounced(state: ModelState, invocation: ModelInvocation, startA
   }
   invocation.role = "debounced";
   invocation.seriesSince = older?.seriesSince ?? state.now;
-  if (older !== undefined) complete(state, older, engineFailure(409, "superseded"));
+  if (older !== undefined) supersede(state, older);
   return Math.max(startAt, Math.min(state.now + debounceMs, invocation.seriesSince + debounceMaxMs));
 }
 
@@ -41,7 +43,7 @@ export function supersedeIfObsolete(
     findGroupMember(state, invocation, "delayed") ??
     (isDelayed ? findGroupMember(state, invocation, "next") : undefined);
   if (waiting === undefined || waiting.source.id === sender.id) return false;
-  complete(state, invocation, engineFailure(409, "superseded"));
+  supersede(state, invocation);
   return true;
 }
 
@@ -52,10 +54,12 @@ export function replaceEarlier(state: ModelState, invocation: ModelInvocation, i
     const older = findGroupMember(state, invocation, role);
     if (older === undefined) continue;
     older.isReplaced = true;
-    complete(state, older, engineFailure(409, "superseded"));
+    supersede(state, older);
   }
   const active = findGroupMember(state, invocation, "active");
-  if (!isDelayed || active === undefined || active.id === invocation.source.id) return;
+  if (!isDelayed || active?.id === invocation.source.id) return;
+  recordReplacement(state, invocation);
+  if (active === undefined) return;
   const { expireAfterMs: _, ...unexpiring } = invocation.queueing;
   if (active.expiresAt === undefined) invocation.queueing = unexpiring;
   active.isReplaced = true;
@@ -63,20 +67,26 @@ export function replaceEarlier(state: ModelState, invocation: ModelInvocation, i
 }
 
 export function becomeDue(state: ModelState, invocation: ModelInvocation): void {
+  if (invocation.isContinuation === true) {
+    if (hasNewerReplacement(state, invocation)) return cancel(state, invocation);
+    if (holdIfBlocked(state, invocation)) return;
+  }
   setDeadline(state, invocation, invocation.queueing.timeoutMs);
   const { singleton, expireAfterMs } = invocation.queueing;
   const active = findGroupMember(state, invocation, "active");
   const next = findGroupMember(state, invocation, "next");
   const isExempt = singleton === "replace" && active !== undefined && active.expiresAt === undefined;
   invocation.role = undefined;
+  if (singleton === "replace" && invocation.isContinuation !== true) recordReplacement(state, invocation);
+  updateMembership(state, invocation);
   if (singleton === undefined || active === undefined) {
     if (singleton !== undefined) invocation.role = "active";
     start(state, invocation);
-  } else if (singleton === "drop") complete(state, invocation, engineFailure(409, "dropped"));
+  } else if (singleton === "drop") complete(state, invocation, engineFailure(409, "dropped"), "dropped");
   else {
     invocation.role = "next";
     invocation.status = "ready";
-    if (next !== undefined) complete(state, next, engineFailure(409, "superseded"));
+    if (next !== undefined) supersede(state, next);
     if (active.cancel === "none") cancel(state, active);
   }
   if (expireAfterMs === undefined || isExempt || invocation.attempt > 0 || invocation.status === "completed")
@@ -87,6 +97,10 @@ export function becomeDue(state: ModelState, invocation: ModelInvocation): void 
   state.setTimer({ kind: "expiry", id: invocation.id, completionId: 0, due: [due, due] });
 }
 
+function supersede(state: ModelState, invocation: ModelInvocation): void {
+  complete(state, invocation, engineFailure(409, "superseded"), "replaced");
+}
+
 export function expireWaiting(state: ModelState, invocation: ModelInvocation): void {
-  complete(state, invocation, engineFailure(429, "queue-expired"));
+  complete(state, invocation, engineFailure(429, "queue-expired"), "failed");
 }

@@ -28,6 +28,7 @@ import { becomeDue } from "./admission.ts";
 import { markCancelled, waitedFor } from "./call-state.ts";
 import { breakChain, cancelCall } from "./callees.ts";
 import { cancelKeyOfCallee } from "./cancel-keys.ts";
+import { continuedAs } from "./continuations.ts";
 import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { engineFailure, failure } from "./formatting.ts";
@@ -227,13 +228,15 @@ export function attach(
   state: ModelState,
   caller: ModelInvocation,
   { type, completionId, target: wanted }: AttachInvocationCommand | GetInvocationOutputCommand,
-  id: string,
+  proposed: string,
 ): void {
+  const isByKey = wanted.kind === "idempotent" || undefined;
+  const id = isByKey ? continuedAs(state, proposed) : proposed;
   const workflow = wanted.kind === "workflow" ? wanted : undefined;
   const kind = type === MessageType.AttachInvocation ? "attach" : "output";
   const to = workflow === undefined ? remoteOwnerOf(state, id) : remoteOwnerOfKey(state, workflow);
   if (to !== undefined)
-    return sendRequest(state, caller, { to, kind, completionId }, { kind: "lookup", id, workflow });
+    return sendRequest(state, caller, { to, kind, completionId }, { kind: "lookup", id, workflow, isByKey });
   const target = state.invocations.get((workflow && state.object(workflow).runId) ?? id);
   if (target !== undefined && kind === "attach") waitForKnown(state, caller, completionId, target);
   else completeCommand(state, caller, completionId, outputOf(target));

@@ -3,20 +3,9 @@ import { test } from "node:test";
 
 import { emitKeyed, KEYED_SERVICES, sendKeyed } from "../../../engine/src/testing/business-keys.ts";
 import { Partitions } from "../../../engine/src/testing/partitions.ts";
-import { World, type WorldWatcher } from "../../../engine/src/testing/test-world.ts";
+import { World } from "../../../engine/src/testing/test-world.ts";
 import { createRandom, type Random } from "../random.ts";
-import { modelWatcher } from "./histories.ts";
-
-/** Gives each partition its own model. */
-function modelsWatcher(): WorldWatcher {
-  const models = new Map<object, WorldWatcher>();
-  return {
-    applied(record, applied, tables) {
-      if (!models.has(tables)) models.set(tables, modelWatcher());
-      models.get(tables).applied(record, applied, tables);
-    },
-  };
-}
+import { modelsWatcher } from "./histories.ts";
 
 function rowsOf(world: World) {
   return [...world.tables.invocations.all()].map(([, row]) => row);

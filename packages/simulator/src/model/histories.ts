@@ -26,6 +26,18 @@ export function modelWatcher(): WorldWatcher {
   };
 }
 
+/** Gives each partition its own model. */
+export function modelsWatcher(): WorldWatcher {
+  const models = new Map<object, WorldWatcher>();
+  return {
+    applied(record, applied, tables) {
+      const model = models.get(tables) ?? modelWatcher();
+      models.set(tables, model);
+      model.applied(record, applied, tables);
+    },
+  };
+}
+
 /** Plays the history with the given number. Returns the failure message, if any. */
 export function failureOfHistory(number: number, theme?: string): string | undefined {
   const random = createRandom(`history-${number}`);

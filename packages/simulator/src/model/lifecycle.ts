@@ -22,6 +22,7 @@ import {
   type NotificationResult,
   type Result,
   type Failure,
+  type InvocationEnding,
 } from "@holdfast/protocol";
 
 import { objectName } from "../object-name.ts";
@@ -34,9 +35,11 @@ import {
   setEndingTimer,
   type Call,
 } from "./call-state.ts";
+import { endHandlerWait, HANDLER_WAIT, hasIdempotencyKey, resumeNextHeld } from "./continuations.ts";
 import { isDeadlineOf, setDeadline, withTimeoutReason } from "./deadlines.ts";
+import { endingOfCancel, recordEnding } from "./endings.ts";
 import { createFailureHandler, takePosition } from "./failure-handlers.ts";
-import { isNeededForRestart } from "./failure-retention.ts";
+import { isNeededForRestart, keepOriginals } from "./failure-retention.ts";
 import { failure, messageText, resultText } from "./formatting.ts";
 import { completionType, entryOf, pendingCommands, signalsNamed } from "./journal.ts";
 import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
@@ -44,6 +47,7 @@ import { handlerBucketFor } from "./limit-rules.ts";
 import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-scheduling.ts";
 import { remoteOwnerOf, send } from "./links.ts";
 import { clampDueTime, findGroupMember, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { updateMembership } from "./replacements.ts";
 import { endRun } from "./schedule-state.ts";
 import {
   durationFor,
@@ -216,17 +220,28 @@ export function completeCommand(
 // -- Completion --
 
 /** Completes an invocation. If a deferred cancellation or kill was about to reach the invocation, its callees are still stopped. */
-export function complete(state: ModelState, invocation: ModelInvocation, result: Result): void {
+export function complete(
+  state: ModelState,
+  invocation: ModelInvocation,
+  result: Result,
+  imposed?: InvocationEnding,
+): void {
   const stop = pendingStop(state, invocation);
   if (stop === "kill" || (stop === "cancel" && !cancelsOwnCallees(invocation)))
     defer(state, stop === "kill" ? stopsOf(stop, invocation, callees(invocation)) : cancelsOf(invocation));
-  recordOutcome(state, invocation, withTimeoutReason(invocation, result));
+  recordOutcome(state, invocation, withTimeoutReason(invocation, result), imposed);
 }
 
-function recordOutcome(state: ModelState, invocation: ModelInvocation, result: Result): void {
+function recordOutcome(
+  state: ModelState,
+  invocation: ModelInvocation,
+  result: Result,
+  imposed?: InvocationEnding,
+): void {
   const { id, target } = invocation;
   const leaves = leavesOf(state, invocation);
-  endStreams(state, invocation, result);
+  recordEnding(state, invocation, result, imposed);
+  endStreams(state, invocation);
   state.clearTimers((timer) => timer.id === id);
   state.eventWaits = state.eventWaits.filter((wait) => wait.id !== id);
   // A completed invocation waits for nothing, so remove it from all waiter lists. Only its own workflow's promises need to
@@ -242,6 +257,7 @@ function recordOutcome(state: ModelState, invocation: ModelInvocation, result: R
   if (result.kind === "failure") startFailureHandler(state, invocation, result.failure);
   if (target.kind === "exclusive") releaseLock(state, invocation);
   leaveGroup(state, invocation);
+  resumeNextHeld(state, invocation);
   if (target.kind === "run") closePromises(state, invocation);
   state.addEffect(id, `completed ${resultText(result)}`);
   for (const { kind, id: subject, completionId: number } of invocation.waiters.splice(0)) {
@@ -249,6 +265,7 @@ function recordOutcome(state: ModelState, invocation: ModelInvocation, result: R
     const waiting = state.invocations.get(subject);
     if (to !== undefined)
       send(state, to, { kind: "task", task: { kind, subject, source: id, number }, result });
+    else if (number === HANDLER_WAIT) endHandlerWait(state, subject);
     else if (waiting?.targets.get(number) === id) completeCommand(state, waiting, number, result, id);
   }
   endRun(state, invocation);
@@ -266,6 +283,7 @@ function startFailureHandler(state: ModelState, failed: ModelInvocation, cause: 
 function leaveGroup(state: ModelState, invocation: ModelInvocation): void {
   const next = invocation.role === "active" ? findGroupMember(state, invocation, "next") : undefined;
   invocation.role = undefined;
+  updateMembership(state, invocation);
   if (next === undefined) return;
   next.role = "active";
   start(state, next);
@@ -312,11 +330,12 @@ function retain(state: ModelState, invocation: ModelInvocation): void {
   const keyPeriod =
     invocation.target.kind === "run"
       ? "workflowRetentionMs"
-      : invocation.idempotencyKey !== undefined
+      : hasIdempotencyKey(invocation)
         ? "idempotencyRetentionMs"
         : undefined;
   invocation.keptUntil = keyPeriod === undefined ? invocation.journalUntil : until(keyPeriod);
   invocation.outlivesKey = isExtended && keyPeriod !== undefined && !isSet(state, invocation, keyPeriod);
+  if (invocation.keptUntil > state.now) keepOriginals(state, invocation, invocation.keptUntil);
   expire(state, invocation);
 }
 
@@ -420,9 +439,10 @@ export function cancelOnly(
   invocation.cancelReason ??= reason;
   if (invocation.attempt === (invocation.unreachedAttempts ?? 0)) {
     const awaited = cancelsOf(invocation);
-    complete(state, invocation, cancelled(invocation.cancelReason));
+    complete(state, invocation, cancelled(invocation.cancelReason), endingOfCancel(invocation));
     return awaited;
   }
+  if (reason === "request" && invocation.cancelReason !== reason) invocation.isCancelRequested = true;
   const isDeadline = reason === "timeout" && invocation.isPastDeadline !== true;
   if (isDeadline) invocation.isPastDeadline = true;
   const isRepeated =
@@ -506,7 +526,7 @@ function killOnly(state: ModelState, invocation: ModelInvocation): void {
   abort(state, invocation);
   // An invocation that is killed after its deadline counts as killed, not as timed out.
   if (invocation.cancelReason === "timeout") delete invocation.cancelReason;
-  recordOutcome(state, invocation, failure(409, "killed"));
+  recordOutcome(state, invocation, failure(409, "killed"), "killed");
 }
 
 export function abort(state: ModelState, { id, status, attempt }: ModelInvocation): void {

@@ -22,6 +22,7 @@ import type {
   EndpointManifest,
   Failure,
   HandlerOptions,
+  InvocationEnding,
   JournalMessage,
   Queueing,
   RateLimit,
@@ -53,6 +54,10 @@ export type ModelInvocation = {
   readonly seedId: string;
   inherited: RestartInheritance | undefined;
   isOutdated?: true;
+  /** The state of a restart from the failed step. `startsAfter` is a failure handler. See `continuations.ts`. */
+  isContinuation?: true;
+  inheritsKey?: true;
+  startsAfter?: string;
   /** The number of entries that a restart copied from its original. */
   copiedEntries?: number;
   /** The id of the most recent restart of this invocation. */
@@ -65,6 +70,7 @@ export type ModelInvocation = {
   dueAt: number;
   status: InvocationStatus;
   readonly createdAt: number;
+  readonly acceptanceNumber: number;
   /** The queueing options, including those inherited from limit rules. */
   queueing: Queueing;
   cancelKey?: CancelOnFilter | undefined;
@@ -72,6 +78,8 @@ export type ModelInvocation = {
   isDelayedReplacement?: boolean;
   /** True if a newer call replaced this one on acceptance. Its idempotency key then stays in use. */
   isReplaced?: true;
+  /** The number of replacements in the group when the invocation joined it. */
+  seenReplacement?: number;
   /** The invocation's role in its call group. `seriesSince` is the arrival time of the first call in its debounced series. */
   role?: "debounced" | "active" | "next" | undefined;
   seriesSince?: number;
@@ -98,6 +106,8 @@ export type ModelInvocation = {
   isPastDeadline?: true;
   /** The reason of the first cancellation. */
   cancelReason?: CancelReason;
+  /** True if a cancellation was requested after the outcome, or after a cancellation with another reason. */
+  isCancelRequested?: true;
   /** The completion ids of the calls that were cancelled under a cancellation rule. */
   cancelledCalls?: Set<number>;
   /** Set once the invocation has failed and cancelled its calls. See `beginEnding`. */
@@ -141,6 +151,9 @@ export type ModelInvocation = {
   /** The position after which the invocation sees events. */
   readonly eventsAfter: number;
   result: Result | undefined;
+  /** Set with the result. See `endings.ts`. */
+  endedAs?: InvocationEnding;
+  hasFailedCleanup?: true;
   /** The times until which the journal (`journalUntil`) and the outcome (`keptUntil`) are retained. */
   journalUntil: number;
   keptUntil: number;
@@ -297,6 +310,10 @@ export class ModelState {
   /** Keyed by the number at the end of the timer's key. Timers are numbered from 1 in the order in which they are set. */
   readonly timers = new Map<number, ModelTimer>();
   timersSet = 0;
+  /** The number of replacements, keyed by call group. */
+  readonly replacements = new Map<string, number>();
+  /** The ids of the restarts that are due but may not start, in the order in which they became due. */
+  heldRestarts: string[] = [];
   readonly schedules = new Map<string, ModelSchedule>();
   /** The limit rules, keyed by pattern. */
   readonly limitRules = new Map<string, LimitRule>();
@@ -380,7 +397,7 @@ export class ModelState {
     return object;
   }
 
-  /** Streams, lists and topics take their numbers from the same counter as timers. */
+  /** Invocations, streams, lists and topics take their numbers from the same counter as timers. */
   takeNumber(): number {
     return ++this.timersSet;
   }
@@ -403,6 +420,17 @@ export function clampDueTime(at: number): number {
   return Math.max(0, Math.min(at, Number.MAX_SAFE_INTEGER));
 }
 
+export function groupOf({ target, queueing }: ModelInvocation): string {
+  return JSON.stringify([
+    target.service,
+    target.handler,
+    target.key,
+    target.scope,
+    target.limitKey,
+    queueing.group,
+  ]);
+}
+
 /** Returns the other call with this role that has the same handler, key, scope, limit key and group. */
 export function findGroupMember(
   state: ModelState,
@@ -413,15 +441,6 @@ export function findGroupMember(
     role === "delayed"
       ? other.isDelayedReplacement === true && other.status === "scheduled"
       : other.role === role;
-  const groupOf = ({ target, queueing }: ModelInvocation): string =>
-    JSON.stringify([
-      target.service,
-      target.handler,
-      target.key,
-      target.scope,
-      target.limitKey,
-      queueing.group,
-    ]);
   return [...state.invocations.values()].find(
     (other) => other !== invocation && hasRole(other) && groupOf(other) === groupOf(invocation),
   );

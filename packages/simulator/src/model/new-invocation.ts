@@ -42,6 +42,7 @@ export function newInvocation(state: ModelState, submission: Submission): ModelI
     dueAt: 0,
     status: "scheduled",
     createdAt: state.now,
+    acceptanceNumber: state.takeNumber(),
     // The queueing options of limit rules apply neither to restarts nor to failure handlers.
     queueing:
       source.kind === "restart" || source.kind === "failure"

@@ -1,13 +1,20 @@
 /** Models operator actions and retention (docs/reference/http-api.md "Actions"). */
 
-import { assertNever, type OperatorRecord, type RecordBody } from "@holdfast/engine";
+import { assertNever, type OperatorRecord, type PlannedRestart, type RecordBody } from "@holdfast/engine";
 import { MessageType, type JournalMessage } from "@holdfast/protocol";
 
 import { isDetached } from "./call-state.ts";
 import { reschedule, waitFor } from "./calls.ts";
 import { cancelKeyFor } from "./cancel-keys.ts";
+import {
+  continueWork,
+  findContinuation,
+  hasIdempotencyKey,
+  isBlocked,
+  isOvertaken,
+} from "./continuations.ts";
 import { requestEvent } from "./events.ts";
-import { carriedOver, findSuccessor } from "./inheritance.ts";
+import { carriedOver } from "./inheritance.ts";
 import { calleeOf, isNotification, pendingCommands, prefixOf, withResult } from "./journal.ts";
 import {
   abort,
@@ -138,16 +145,18 @@ function completeStep(
 export function restartInOneSlice(state: ModelState, { restarts, part }: RecordOf<"restart-slice">): void {
   if (part !== undefined || restarts.some(({ sliced }) => sliced !== undefined))
     throw new Error("The model covers only restarts that fit into one slice");
-  const isCurrent = restarts.every(({ record, expected }) => {
+  const isCurrent = restarts.every(({ record, expected, continuation }) => {
     const old = state.invocations.get(record.id);
     if (old === undefined || (old.restartedAs ?? "") !== expected.restart) return false;
+    if (expected.isStillWanted === true && isOvertaken(state, old)) return false;
+    if (expected.needsLock && continuation !== undefined && isBlocked(state, old)) return false;
     if (old.target.kind === "plain") return true;
     const { version, holder } = state.object(old.target);
     return (expected.stateVersion ?? version) === version && !(expected.needsLock && holder !== undefined);
   });
   if (!isCurrent) throw new Refused("state-version-conflict");
   try {
-    for (const { record } of restarts) restart(state, record);
+    for (const { record, continuation } of restarts) restart(state, record, continuation);
   } catch (error) {
     throw error instanceof Refused ? new Refused("state-version-conflict") : error;
   }
@@ -158,7 +167,11 @@ export function restartInOneSlice(state: ModelState, { restarts, part }: RecordO
  * For a workflow, the new invocation becomes the current run for its key. Commands in the prefix that have no completion are
  * issued again.
  */
-function restart(state: ModelState, record: RecordOf<"restart">) {
+function restart(
+  state: ModelState,
+  record: RecordOf<"restart">,
+  continuation?: PlannedRestart["continuation"],
+) {
   const { newId, fromCommand, carryOver } = record;
   const old = state.invocation(record.id);
   if (old.status === "scheduled" || old.status === "queued") throw new Refused("invocation-not-started");
@@ -211,6 +224,7 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
       invocation.isSent = isDetached(old);
       invocation.copiedEntries = entries.length;
       invocation.hasRequestedDeployment = deployment !== undefined;
+      if (continuation !== undefined) continueWork(state, old, invocation, continuation.startsAfter);
       for (const [completionId, command] of unanswered)
         reissueCommand(state, invocation, completionId, command);
     },
@@ -289,7 +303,7 @@ export function expireAll(state: ModelState, { ids, budget }: RecordOf<"expire">
 }
 
 function removes(state: ModelState, invocation: ModelInvocation, budget: boolean): boolean {
-  const hasSuccessor = findSuccessor(state, invocation) !== undefined;
+  const hasSuccessor = findContinuation(state, invocation) !== undefined;
   const { outlivesKey = false, journal, journalUntil, keptUntil } = invocation;
   if (outlivesKey && journal.length > 0 && journalUntil > state.now && !budget) {
     if (keptUntil > state.now || invocation.isKeyReleased === true) return false;
@@ -308,8 +322,7 @@ function removes(state: ModelState, invocation: ModelInvocation, budget: boolean
   }
   if (expire(state, invocation)) return true;
   if (!budget) return false;
-  const isStoodFor =
-    hasSuccessor || invocation.idempotencyKey !== undefined || invocation.target.kind === "run";
+  const isStoodFor = hasSuccessor || hasIdempotencyKey(invocation) || invocation.target.kind === "run";
   if (!isStoodFor) forgetInvocation(state, invocation);
   else if (invocation.journal.length === 0) return false;
   invocation.journal = [];

@@ -8,6 +8,7 @@
 
 import { cancelNow } from "./callees.ts";
 import { conflictOf, outputOf, rescheduleResult } from "./calls.ts";
+import { continuedAs } from "./continuations.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { entryOf } from "./journal.ts";
 import { cancel } from "./lifecycle.ts";
@@ -60,7 +61,8 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
 
 export function serveLookup(state: ModelState, from: number, message: MessageOf<"lookup">): void {
   const { requester, workflow, startAt = 0 } = message;
-  const wanted = workflow === undefined ? message.id : state.object(workflow).runId;
+  const addressed = message.isByKey === true ? continuedAs(state, message.id) : message.id;
+  const wanted = workflow === undefined ? addressed : state.object(workflow).runId;
   const target = state.invocations.get(wanted ?? "");
   const id = target?.id ?? message.id;
   const reply = { kind: "reply", requester, id } as const;

@@ -9,6 +9,7 @@
 
 import { MessageType, type Result } from "@holdfast/protocol";
 
+import { endHandlerWait, HANDLER_WAIT } from "./continuations.ts";
 import { setCallDeadline } from "./deadlines.ts";
 import { entryOf, pendingCommands } from "./journal.ts";
 import { completeCommand } from "./lifecycle.ts";
@@ -35,6 +36,10 @@ export function sendRequest(
 
 export function applyReply(state: ModelState, { requester, id, alias, result }: MessageOf<"reply">): void {
   const { kind, completionId, resultId = completionId } = requester;
+  if (completionId === HANDLER_WAIT) {
+    if (result !== undefined) endHandlerWait(state, requester.id);
+    return;
+  }
   if (alias !== undefined) forwardStopsOf(state, alias);
   const sender = takeRequest(state, requester);
   if (sender !== undefined && (kind === "call" || kind === "send"))
@@ -71,6 +76,7 @@ export function applyResult(
   { kind, subject, source, number }: Task,
   result: Result,
 ): void {
+  if (number === HANDLER_WAIT) return endHandlerWait(state, subject);
   const waiter = state.invocations.get(subject);
   if (waiter?.targets.get(number) !== source || requestOf(waiter, number) !== undefined) return;
   const isCall = pendingCommands(waiter).get(number)?.type === MessageType.Call;

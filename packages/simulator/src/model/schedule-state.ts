@@ -5,6 +5,7 @@
 
 import type { ScheduleSettings } from "@holdfast/protocol";
 
+import { summarizeEnding } from "./endings.ts";
 import type { ModelInvocation, ModelSchedule, ModelState, ModelTime } from "./model-state.ts";
 
 const MISSED = new Set(["late", "backlog", "refused", "unreadable"]);
@@ -68,19 +69,12 @@ export function arm(state: ModelState, schedule: ModelSchedule): void {
  * Updates a schedule when one of its invocations completes. With `pauseOnFailure`, a failure pauses the schedule, but a
  * cancellation or a kill does not.
  */
-export function endRun(state: ModelState, { id, source, result, cancel }: ModelInvocation): void {
+export function endRun(state: ModelState, invocation: ModelInvocation): void {
+  const { id, source } = invocation;
   const schedule = source.kind === "schedule" ? state.schedules.get(source.id) : undefined;
   const time = schedule?.times.find((each) => each.id === id && each.state === "running");
   if (schedule === undefined || time === undefined) return;
-  time.state = "succeeded";
-  if (result?.kind === "failure") {
-    const { code, message } = result.failure;
-    const wasAsked = cancel !== "none" && (code === 409 || /cancel/i.test(message));
-    time.state =
-      wasAsked || (code === 409 && /^(cancell?ed|killed|superseded|dropped)$/i.test(message))
-        ? "cancelled"
-        : "failed";
-  }
+  time.state = summarizeEnding(invocation);
   if (
     time.state === "failed" &&
     settingsOf(schedule).pauseOnFailure === true &&

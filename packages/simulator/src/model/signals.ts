@@ -7,6 +7,7 @@
 import type { RecordBody } from "@holdfast/engine";
 import { CANCEL_SIGNAL_INDEX, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
 
+import { continuedAs, findContinuation } from "./continuations.ts";
 import { findSuccessor } from "./inheritance.ts";
 import { remainingCapacity } from "./journal-limits.ts";
 import { hasSignal } from "./journal.ts";
@@ -37,13 +38,13 @@ export function sendSignal(state: ModelState, sender: ModelInvocation, sent: Sen
 /** Applies a signal from a handler in any partition. */
 export function applySignal(state: ModelState, message: MessageOf<"signal">): void {
   const { id, index, name, result, sender } = message;
-  const target = state.invocations.get(index === CANCEL_SIGNAL_INDEX ? id : receiverOf(state, id));
-  if (target === undefined || target.status === "completed") return;
+  const target = state.invocations.get(receiverOf(state, id, index));
+  if (target === undefined) return;
   if (index === CANCEL_SIGNAL_INDEX) {
-    if (!isPassedOn(message, target)) cancel(state, target, sender);
-    return;
-  }
-  if (!isFull(state, target)) deliverSignal(state, target, index, name, result, sender);
+    if (target.status === "completed") target.isCancelRequested = true;
+    else if (!isPassedOn(message, state.invocation(id))) cancel(state, target, sender);
+  } else if (target.status !== "completed" && !isFull(state, target))
+    deliverSignal(state, target, index, name, result, sender);
 }
 
 /** Sends the signals that an outdated restart received to the restart `id`, which replaces it. */
@@ -55,9 +56,12 @@ export function passSignalsOn(state: ModelState, outdated: ModelInvocation, id: 
   }
 }
 
-function receiverOf(state: ModelState, id: string): string {
+/** The result of an awakeable reaches only a restart that has kept its original's awakeables. */
+function receiverOf(state: ModelState, id: string, index: number | undefined): string {
+  if (index === CANCEL_SIGNAL_INDEX) return continuedAs(state, id);
   const addressed = state.invocations.get(id);
-  return addressed === undefined ? id : (findSuccessor(state, addressed)?.id ?? id);
+  const find = index === undefined ? findContinuation : findSuccessor;
+  return addressed === undefined ? id : (find(state, addressed)?.id ?? id);
 }
 
 /**
@@ -101,7 +105,7 @@ function toNewest({ deployments }: ModelState, { deployment }: ModelInvocation):
 
 /** Cancels an invocation. The result is `pending` unless the invocation completes immediately. */
 export function cancelOne(state: ModelState, id: string, by = "") {
-  const invocation = state.live(id);
+  const invocation = state.live(continuedAs(state, id));
   cancel(state, invocation, by);
   return invocation.status === "completed" ? undefined : { pending: true };
 }
@@ -110,7 +114,7 @@ export function signal(state: ModelState, record: SignalRecord) {
   const { id, index, name, result, cause } = record;
   if (index === CANCEL_SIGNAL_INDEX) return cancelOne(state, id, cause);
   if (index === 0) throw new Refused("awakeable-id-invalid");
-  const target = state.live(receiverOf(state, id));
+  const target = state.live(receiverOf(state, id, index));
   if (index !== undefined && hasSignal(target, index)) return { unchanged: true };
   if (isFull(state, target)) throw new Refused("limit-exceeded");
   deliverSignal(state, target, index, name, result, cause);

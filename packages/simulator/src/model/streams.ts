@@ -12,15 +12,14 @@
 
 import { defaultApplySettings, streamKey, type RecordBody, type StreamPageEntry } from "@holdfast/engine";
 import {
-  readCancelReason,
   scopeLimitKeyProblem,
   STREAM_ITEM_BYTES_MAX,
   STREAM_RETENTION_MS_MIN,
   streamNameProblem,
-  type Result,
   type StreamWrite,
 } from "@holdfast/protocol";
 
+import { summarizeEnding } from "./endings.ts";
 import {
   clampDueTime,
   Unacceptable,
@@ -100,25 +99,13 @@ export function closeExecutions(
   }
 }
 
-export function endStreams(state: ModelState, invocation: ModelInvocation, result: Result): void {
+export function endStreams(state: ModelState, invocation: ModelInvocation): void {
   closeExecutions(state, invocation, "withdrawn");
-  const end = { kind: outcomeOf(invocation, result), writer: invocation.id, tag: 0, value: EMPTY };
+  const end = { kind: summarizeEnding(invocation), writer: invocation.id, tag: 0, value: EMPTY };
   for (const key of invocation.streams) {
     const stream = state.streams.get(key);
     if (stream?.writers.delete(invocation.id) === true) append(state, key, stream, [end]);
   }
-}
-
-function outcomeOf({ cancel }: ModelInvocation, result: Result): StreamPageEntry["kind"] {
-  if (result.kind !== "failure") return "succeeded";
-  const reason = readCancelReason(result.failure);
-  if (reason !== undefined) return ["request", "caller", "callee"].includes(reason) ? "cancelled" : "failed";
-  const { code, message } = result.failure;
-  const isRequested =
-    code === 409
-      ? cancel !== "none" || /^(?:cancell?ed$|killed$|superseded|dropped)/i.test(message)
-      : cancel !== "none" && /cancel/i.test(message);
-  return isRequested ? "cancelled" : "failed";
 }
 
 function append(

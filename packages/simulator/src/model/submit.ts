@@ -11,6 +11,7 @@ import type { ObjectAddress } from "../object-name.ts";
 import { becomeDue, debounced, replaceEarlier, supersedeIfObsolete } from "./admission.ts";
 import { cancelKeyFor } from "./cancel-keys.ts";
 import { cancelIfMatched } from "./cancel-on.ts";
+import { continuedAs } from "./continuations.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { hasReleasedKey } from "./failure-retention.ts";
 import { entryOf } from "./journal.ts";
@@ -51,7 +52,8 @@ export function existing(
 ): ModelInvocation | undefined {
   const known = withKeyOf(state, id, target);
   if (known !== undefined && hasReleasedKey(state, known)) return undefined;
-  if (known?.restartedAs !== undefined && state.settings.edition >= 8) return known;
+  if (known?.restartedAs !== undefined && state.settings.edition >= 8)
+    return state.invocation(continuedAs(state, known.id));
   return known?.status === "completed" && !hasStarted(known) && known.isReplaced !== true ? undefined : known;
 }
 
@@ -103,11 +105,11 @@ export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
 /** Creates an invocation, which starts immediately or at its scheduled time. */
 export function submit(state: ModelState, submission: Submission): ModelInvocation {
   const { id, target, source } = submission;
+  const freed = source.kind === "restart" ? undefined : withKeyOf(state, id, target);
+  if (freed !== undefined) forgetInvocation(state, freed);
   const invocation = newInvocation(state, submission);
   if (source.kind !== "failure")
     invocation.cancelKey = submission.cancelKey ?? cancelKeyFor(state, target, submission.queueing?.group);
-  const freed = source.kind === "restart" ? undefined : withKeyOf(state, id, target);
-  if (freed !== undefined) forgetInvocation(state, freed);
   state.invocations.set(id, invocation);
   if (target.kind === "run") state.object(target).runId = id;
   submission.prepare?.(invocation);

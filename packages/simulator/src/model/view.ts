@@ -14,6 +14,7 @@ import {
   type LimitRule,
   type ObjectRow,
   type Tables,
+  replacementOf,
 } from "@holdfast/engine";
 import { decodeMessage, MessageType, type JournalMessage } from "@holdfast/protocol";
 
@@ -33,6 +34,7 @@ import {
   type Window,
 } from "./model-state.ts";
 import { modelPartitionParts, partitionRowParts } from "./partition-view.ts";
+import { hasNewerReplacement } from "./replacements.ts";
 import { modelScheduleParts, scheduleRowParts } from "./schedule-view.ts";
 import { countInFlight } from "./services.ts";
 import { topicName } from "./stream-state.ts";
@@ -45,7 +47,7 @@ export type Fields = ReadonlyMap<string, string | Window>;
 /** Maps the name of an entity, such as "invocation inv_1…", to its fields. */
 export type View = ReadonlyMap<string, Fields>;
 
-type Parts = Readonly<Record<string, string | number | Window | undefined>>;
+type Parts = Readonly<Record<string, string | number | boolean | Window | undefined>>;
 
 function fields(parts: Parts): Fields {
   const present = Object.entries(parts).filter(([, value]) => value !== undefined);
@@ -92,6 +94,9 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
   );
   return fields({
     ...invocationParts({ ...invocation, isLive }),
+    ending: invocation.endedAs,
+    replaced: hasNewerReplacement(state, invocation) || undefined,
+    ...repairParts({ ...invocation, isHeld: state.heldRestarts.includes(id) }, isLive),
     "restart seed": seedId,
     inherited: JSON.stringify(invocation.inherited),
     queueing: textOf(invocation.queueing),
@@ -130,6 +135,9 @@ export function viewRow(tables: Tables, row: Readonly<Invocation>): Fields {
   const due = row.timer === "" ? undefined : timerDueAt(row.timer);
   return fields({
     ...invocationParts({ ...row, isLive, lastFailure: row.lastFailure?.code }),
+    ending: row.result?.kind === "value" ? "succeeded" : row.extras?.endedAs,
+    replaced: replacementOf(tables, row) !== undefined || undefined,
+    ...repairParts(row.extras ?? {}, isLive),
     "restart seed": row.seedId,
     inherited: JSON.stringify(row.inherited),
     queueing: textOf(row.extras?.queueing ?? {}),
@@ -155,6 +163,7 @@ type Common = Pick<
   | "source"
   | "idempotencyKey"
   | "inputHash"
+  | "acceptanceNumber"
   | "attempt"
   | "deployment"
   | "retryCount"
@@ -178,6 +187,7 @@ function invocationParts(known: Common): Parts {
     source: textOf(known.source),
     "idempotency key": known.idempotencyKey,
     "input hash": known.inputHash,
+    "acceptance number": known.acceptanceNumber,
     attempt: known.attempt,
     deployment: known.deployment,
     "restate version": known.restateVersion,
@@ -188,6 +198,22 @@ function invocationParts(known: Common): Parts {
     awaiting: awaiting === undefined ? undefined : textOf(awaiting),
     waiters: list(known.waiters.map(({ kind, id, completionId }) => `${kind} of ${id} as ${completionId}`)),
     "kept until": isLive ? undefined : known.keptUntil,
+  };
+}
+
+type RepairState = Pick<
+  ModelInvocation,
+  "hasFailedCleanup" | "isContinuation" | "inheritsKey" | "startsAfter" | "seenReplacement"
+> & { readonly isHeld?: boolean };
+
+function repairParts(known: RepairState, isLive: boolean): Parts {
+  return {
+    "failed cleanup": known.hasFailedCleanup,
+    continuation: known.isContinuation,
+    "inherits key": known.inheritsKey,
+    held: known.isHeld === true || undefined,
+    "starts after": isLive ? known.startsAfter : undefined,
+    "watches replacements": known.seenReplacement !== undefined || undefined,
   };
 }
 

@@ -101,8 +101,9 @@ export const serverMutants: readonly Mutant[] = [
     name: "callee-restarted-with-its-caller",
     breaks: "A bulk restart restarts a callee together with the caller that calls it again.",
     file: "packages/server/src/admin/operations/bulk/bulk-plan.ts",
-    find: "ids.has(each) || graph.node(each)?.restart !== undefined",
-    replace: "each === id",
+    find: "if (skipReason !== undefined) return skipReason;",
+    replace:
+      'if (isRestarted(graph, ids, graph.node(id)?.firstSource ?? "")) return undefined; if (skipReason !== undefined) return skipReason;',
   },
   {
     name: "failed-step-kept",
@@ -129,8 +130,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "cancelled-restarted-with-many",
     breaks: "A bulk restart of failed invocations reruns work that was cancelled.",
     file: `${RESTART}bulk-exclusions.ts`,
-    find: "if (wasStopped(each)) {",
-    replace: "if (wasStopped(each) && next !== id) {",
+    find: "next === id ? repairExclusions(tables, row) :",
+    replace: "next === id ? [] :",
   },
   {
     name: "next-run-has-the-old-id",

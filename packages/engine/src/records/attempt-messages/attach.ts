@@ -14,6 +14,7 @@ import type { Rejection } from "../../rules/core/apply-context.ts";
 import { failureOfCode } from "../../rules/core/rejections.ts";
 import { latestWorkflowRun } from "../../rules/journal/durable-promises.ts";
 import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
+import { newestContinuation } from "../../rules/restarts/restart-keys-and-lineage.ts";
 import { takePreassignedId } from "./call.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
 import { sendPartitionRequest } from "./cross-partition-call.ts";
@@ -28,6 +29,8 @@ const NOT_FOUND: Failure = failureOfCode(404, "invocation-not-found", "not found
 function resolveTargetId(attempt: CommandContext, target: AttachTarget): string {
   const { tables } = attempt.context;
   const proposed = takePreassignedId(attempt);
+  const holder = target.kind === "idempotent" ? tables.invocations.get(proposed) : undefined;
+  if (holder !== undefined) return newestContinuation(tables, holder).id;
   if (target.kind !== "workflow" || !tables.hasBehavior("attachToCurrentRun")) return proposed;
   return latestWorkflowRun(tables, target)?.id ?? proposed;
 }
@@ -46,8 +49,10 @@ function forward(
     workflow === undefined
       ? partitions.remoteOwnerOf(id)
       : partitions.remoteOwnerAt(callRoutingKey(partitions.placement, workflow));
+  const isByKey =
+    (target.kind === "idempotent" && attempt.context.tables.hasBehavior("continuations")) || undefined;
   if (to !== undefined)
-    sendPartitionRequest(attempt, to, { kind, completionId }, { kind: "lookup", id, workflow });
+    sendPartitionRequest(attempt, to, { kind, completionId }, { kind: "lookup", id, workflow, isByKey });
   return to !== undefined;
 }
 

@@ -40,6 +40,7 @@ import {
 } from "../../rules/lifecycle/submit.ts";
 import { rejectFullOutbox } from "../../rules/partitions/partition-outbox.ts";
 import { findInheritedCall } from "../../rules/restarts/restart-keys-and-lineage.ts";
+import { markHandledAtCreation } from "../../rules/restarts/unhandled-failures.ts";
 import { CALL_KEY_LENGTH_MAX } from "../../settings.ts";
 import { rejectDuringCalleeWait } from "./cancel-calls.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
@@ -247,6 +248,7 @@ export function applyCall(attempt: CommandContext, command: CallCommand): Reject
     completeCommandNow(attempt, command, { kind: "failure", failure });
     return undefined;
   }
+  if (submitted.kind === "created") markHandledAtCreation(context.tables, child, row.id);
   waitForCallee(attempt, command.completionId, child);
   setCallOwnershipMode(row, command.completionId, mode);
   setCallDeadline(context, row, command);

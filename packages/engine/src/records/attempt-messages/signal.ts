@@ -11,6 +11,7 @@ import type { RemoteSignal } from "../../partition-rows.ts";
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
 import { sdkCancelsCallees } from "../../rules/deployments/restate-compatibility.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
+import { recordLateCancel } from "../../rules/restarts/unhandled-failures.ts";
 import { sendSignal } from "../signal.ts";
 import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 
@@ -43,6 +44,7 @@ function signal(context: ApplyContext, message: RemoteSignal): void {
 
 export function applyRemoteSignalMessage(context: ApplyContext, message: RemoteSignal): void {
   const { id, index, name, result, sender } = message;
+  if (index === CANCEL_SIGNAL_INDEX) recordLateCancel(context.tables, id);
   if (!wasForwarded(context, message)) sendSignal(context, { id, index, name }, result, sender);
 }
 

@@ -9,6 +9,7 @@ import type { Invocation, Waiter } from "../../rows.ts";
 import { toObjectRowKey, type Tables } from "../../tables/tables.ts";
 import { setExtras } from "../core/apply-context.ts";
 import { undeliveredResultIds } from "../core/deferred-tasks.ts";
+import { isDetachedInvocation } from "./call-cancellation-modes.ts";
 
 type AnyWaiter = Pick<Waiter, "id" | "completionId">;
 /** The first `length` entries of a list, by invocation id. */
@@ -28,16 +29,21 @@ export function addCallWaiter(tables: Tables, target: string, waiter: Waiter): v
   tables.deadlocks.countAwaitedDelay(toObjectRowKey(row.target), 1);
 }
 
-/** Removes the oldest entry for an operation. */
-export function removeCallWaiter(waiters: AnyWaiter[], id: string, completionId: number): void {
+/** Removes and returns the oldest entry for an operation. */
+export function removeCallWaiter<Entry extends AnyWaiter>(
+  waiters: Entry[],
+  id: string,
+  completionId: number,
+): Entry | undefined {
   const index = waiters.length >= INDEXED_MIN || indexes.has(waiters) ? waiterIndex(waiters) : undefined;
-  const candidates = index === undefined ? waiters : (index.byId.get(id) ?? []);
+  const candidates = index === undefined ? waiters : ((index.byId.get(id) ?? []) as Entry[]);
   const at = candidates.findIndex((each) => each.completionId === completionId && each.id === id);
   const [removed] = at < 0 ? [] : candidates.splice(at, 1);
-  if (index === undefined || removed === undefined) return;
+  if (index === undefined || removed === undefined) return removed;
   waiters.splice(waiters.indexOf(removed), 1);
   index.length -= 1;
   if (candidates.length === 0) index.byId.delete(id);
+  return removed;
 }
 
 /** Removes all entries of an invocation, given their completion ids. */
@@ -70,7 +76,10 @@ export function takeWaiters<Entry extends AnyWaiter>(waiters: Entry[]): Entry[] 
 /** Runs a `leave` task. */
 export function runWaiterRemoval(tables: Tables, { subject, source, number }: Task): void {
   if (tables.inFlight(subject) === undefined) return;
-  removeCallWaiter(tables.invocations.edit(subject).waiters, source, number);
+  const row = tables.invocations.edit(subject);
+  const removed = removeCallWaiter(row.waiters, source, number);
+  if (removed?.kind === "call" && !isDetachedInvocation(row) && tables.hasBehavior("recordedEndings"))
+    setExtras(row, { abandonedBy: source });
 }
 
 /** Returns the operations that are still waiting for an invocation. */

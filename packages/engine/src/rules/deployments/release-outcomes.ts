@@ -7,7 +7,7 @@ import type { HandlerOutcomeCounts } from "../../release-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import { RELEASE_BASELINE_SUCCESSES, RELEASE_HANDLERS_MAX } from "../../settings.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { wasTerminated } from "../core/termination-reason.ts";
+import { wasTerminated } from "../core/endings.ts";
 import { deployedRelease } from "./releases.ts";
 
 /**

@@ -1,10 +1,14 @@
+import { must } from "../../assert.ts";
 /**
- * Groups of calls with `debounce` or `singleton`. A group has a row only while one of its calls is in flight. `admission.ts`
- * adds calls to groups.
+ * Groups of calls with `debounce` or `singleton`. `admission.ts` adds calls to groups.
+ *
+ * A group has a row while one of its calls is in flight, or *watches* for replacements. A failed singleton watches until it is
+ * removed, so that a repair can tell whether a newer call has replaced it, even if that call is no longer retained.
  */
 import type { CallGroupRow, Invocation } from "../../rows.ts";
 import { CALL_GROUP_PREFIX, type Tables } from "../../tables/tables.ts";
-import type { ApplyContext } from "../core/apply-context.ts";
+import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { endingOf } from "../core/endings.ts";
 import { startOrQueueForLock } from "./object-locks.ts";
 
 /** Returns the row key of the invocation's group, or undefined if it has no group. */
@@ -23,14 +27,55 @@ export function editCallGroup(tables: Tables, key: string): CallGroupRow {
 
 export function dropEmptyCallGroup(tables: Tables, key: string, group: CallGroupRow): void {
   if (group.debounced === "") group.since = 0;
-  if (group.debounced === "" && group.active === "" && group.next === "" && group.delayed === undefined)
+  const { debounced, active, next, delayed, watchers, restarts } = group;
+  if (debounced === "" && active === "" && next === "" && (delayed ?? watchers ?? restarts) === undefined)
     tables.groups.delete(key);
+}
+
+export function recordReplacement(tables: Tables, group: CallGroupRow, { id }: Readonly<Invocation>): void {
+  if (tables.hasBehavior("continuations"))
+    group.replacement = { id, number: (group.replacement?.number ?? 0) + 1 };
+}
+
+/** Returns the ID of the latest call that has replaced the invocation's work, if there is one. */
+export function replacementOf(tables: Tables, row: Readonly<Invocation>): string | undefined {
+  if (row.extras?.seenReplacement === undefined) return undefined;
+  const replacement = tables.groups.get(callGroupKey(row) ?? "")?.replacement;
+  return replacement?.number === row.extras.seenReplacement ? undefined : replacement?.id;
+}
+
+export function watchReplacements(tables: Tables, row: Invocation): void {
+  const { queueing, seenReplacement } = row.extras ?? {};
+  if (
+    queueing?.singleton === undefined ||
+    seenReplacement !== undefined ||
+    !tables.hasBehavior("continuations")
+  )
+    return;
+  const group = editCallGroup(tables, must(callGroupKey(row), "group of a singleton"));
+  group.watchers = (group.watchers ?? 0) + 1;
+  setExtras(row, { seenReplacement: group.replacement?.number ?? 0 });
+}
+
+export function unwatchReplacements(tables: Tables, row: Readonly<Invocation>): void {
+  if (row.extras?.seenReplacement === undefined) return;
+  const key = must(callGroupKey(row), "group of a singleton");
+  const group = tables.groups.edit(key);
+  group.watchers = must(group.watchers, "watchers of a group") - 1;
+  if (group.watchers === 0) delete group.watchers;
+  setExtras(tables.invocations.edit(row.id), { seenReplacement: undefined });
+  dropEmptyCallGroup(tables, key, group);
 }
 
 /** Removes a completed invocation from its group, and starts its replacement if there is one. */
 export function leaveCallGroup(context: ApplyContext, row: Invocation): void {
   const key = callGroupKey(row);
-  if (key === undefined || context.tables.groups.get(key) === undefined) return;
+  if (key === undefined) return;
+  const ending = endingOf(row);
+  if (ending === "succeeded" || ending === "replaced" || ending === "dropped")
+    unwatchReplacements(context.tables, row);
+  else watchReplacements(context.tables, row);
+  if (context.tables.groups.get(key) === undefined) return;
   const group = context.tables.groups.edit(key);
   if (group.debounced === row.id) group.debounced = "";
   if (group.delayed === row.id) delete group.delayed;

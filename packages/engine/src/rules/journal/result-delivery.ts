@@ -6,6 +6,7 @@ import type { Task } from "../../deferred-task-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, isResultDeliveryTask } from "../core/deferred-tasks.ts";
 import { spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
+import { endFailureHandlerWait, FAILURE_HANDLER_WAIT_ID } from "../dispatch/held-restarts.ts";
 import { sendTaskToOwner } from "../partitions/remote-tasks.ts";
 import { deliverAcceptedEvents } from "./event-waits.ts";
 import { completeAwaitedOperation } from "./journal.ts";
@@ -38,6 +39,7 @@ export function deliverResult(context: ApplyContext, task: Task, result: Result)
   assert(kind === "call" || kind === "attach" || kind === "promise", "the task is not a delivery");
   if (result.kind === "value") chargeCopyCost(context, result.value);
   if (sendTaskToOwner(context, task, { result })) return;
+  if (number === FAILURE_HANDLER_WAIT_ID) return endFailureHandlerWait(context, subject);
   completeAwaitedOperation(
     context,
     { id: subject, completionId: number, kind, source },

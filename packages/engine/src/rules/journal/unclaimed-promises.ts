@@ -9,7 +9,7 @@ import type { Invocation, ObjectRow, PromiseRow } from "../../rows.ts";
 import { toObjectRowKey, splitObjectRowKey, type ObjectRef, type Tables } from "../../tables/tables.ts";
 import { isBehaviorOn } from "../../versions.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { isInputRejection } from "../core/termination-reason.ts";
+import { isInputRejection } from "../core/ending-adapter.ts";
 import { setTimer, TIMER_DUE_MAX } from "../core/timers.ts";
 import { dropEmptyObject, editObject } from "../dispatch/object-locks.ts";
 import { clearLists } from "../streams/state-lists.ts";

@@ -2,7 +2,7 @@
  * Admission control for new calls. The delay and the debounce apply first. When the call is due, its group's singleton
  * policy applies and its expiry timer starts. A call that itself sets `singleton: "replace"` also replaces calls on acceptance.
  */
-import type { Queueing } from "@holdfast/protocol";
+import type { Queueing, Failure, InvocationEnding } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
 import type { Invocation } from "../../rows.ts";
@@ -12,7 +12,15 @@ import { failureOfCode } from "../core/rejections.ts";
 import { setTimer, recordTimePlus } from "../core/timers.ts";
 import { droppedCallText, expiredCallText } from "../core/versioned-error-texts.ts";
 import { isInBacklog } from "../dispatch/backlog.ts";
-import { dropEmptyCallGroup, editCallGroup, callGroupKey } from "../dispatch/call-groups.ts";
+import {
+  dropEmptyCallGroup,
+  editCallGroup,
+  callGroupKey,
+  recordReplacement,
+  replacementOf,
+  watchReplacements,
+} from "../dispatch/call-groups.ts";
+import { holdRestart } from "../dispatch/held-restarts.ts";
 import { startOrQueueForLock } from "../dispatch/object-locks.ts";
 import { isPendingCancelOnSweep } from "../events/cancel-on-filters.ts";
 import { findPauseRules } from "../limits/limit-buckets.ts";
@@ -103,7 +111,9 @@ function replaceEarlier(context: ApplyContext, row: Invocation, isDelayed: boole
     supersede(context, id, row);
   }
   // A handler that schedules its own next run does not cancel itself.
-  if (!isDelayed || active === "" || (row.source.kind === "invocation" && row.source.id === active)) return;
+  if (!isDelayed || (row.source.kind === "invocation" && row.source.id === active)) return;
+  recordReplacement(context.tables, editCallGroup(context.tables, key), row);
+  if (active === "") return;
   const { expireAfterMs: _, ...unexpiring } = must(row.extras?.queueing, "options of a singleton");
   if (replacesUnexpiring(context, key, unexpiring)) setExtras(row, { queueing: unexpiring });
   const replaced = invocations.edit(active);
@@ -115,6 +125,10 @@ function replaceEarlier(context: ApplyContext, row: Invocation, isDelayed: boole
 export function startDueInvocation(context: ApplyContext, row: Invocation): void {
   // A call that an event has cancelled must not replace a newer one.
   if (isPendingCancelOnSweep(context.tables, row)) return applyCancelEvents(context, row);
+  if (row.extras?.isContinuation === true) {
+    if (replacementOf(context.tables, row) !== undefined) return cancelCallTree(context, row.id, "");
+    if (holdRestart(context, row)) return;
+  }
   const queueing = row.extras?.queueing;
   if (queueing === undefined) {
     startOrQueueForLock(context, row);
@@ -156,10 +170,18 @@ function enterGroup(context: ApplyContext, row: Invocation, key: string, { singl
   if (group.delayed === row.id) delete group.delayed;
   if (group.debounced === row.id) group.debounced = "";
   if (singleton !== undefined && active === "") group.active = row.id;
+  // A restart is older than the calls that it could replace.
+  if (singleton === "replace" && row.source.kind !== "restart") recordReplacement(context.tables, group, row);
+  if (singleton === "replace" || active === "") watchReplacements(context.tables, row);
   dropEmptyCallGroup(context.tables, key, group);
   if (singleton === undefined || active === "") startOrQueueForLock(context, row);
   else if (singleton === "drop")
-    end(context, row, 409, "dropped", droppedCallText(context.tables.settings, active));
+    end(
+      context,
+      row,
+      "dropped",
+      failureOfCode(409, "dropped", droppedCallText(context.tables.settings, active)),
+    );
   else {
     group.next = row.id;
     // The invocation is not in any queue. It starts when the active call completes, which may happen immediately.
@@ -170,15 +192,20 @@ function enterGroup(context: ApplyContext, row: Invocation, key: string, { singl
 }
 
 function supersede(context: ApplyContext, id: string, newer: Invocation): void {
-  end(context, context.tables.invocations.edit(id), 409, "superseded", `Superseded by ${newer.id}`);
+  end(
+    context,
+    context.tables.invocations.edit(id),
+    "replaced",
+    failureOfCode(409, "superseded", `Superseded by ${newer.id}`),
+  );
 }
 
 /** Fails an invocation that has not started in time. */
 export function expireUnstartedInvocation(context: ApplyContext, row: Invocation): void {
   const message = expiredCallText(context.tables.settings, row.extras?.queueing?.expireAfterMs ?? 0);
-  end(context, row, 429, "queue-expired", message);
+  end(context, row, "failed", failureOfCode(429, "queue-expired", message));
 }
 
-function end(context: ApplyContext, row: Invocation, code: number, name: string, message: string): void {
-  completeInvocation(context, row, { kind: "failure", failure: failureOfCode(code, name, message) });
+function end(context: ApplyContext, row: Invocation, ending: InvocationEnding, failure: Failure): void {
+  completeInvocation(context, row, { kind: "failure", failure }, ending);
 }

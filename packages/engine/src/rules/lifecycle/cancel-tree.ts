@@ -135,9 +135,16 @@ function cancel(context: ApplyContext, row: Invocation, { by, reason }: Cause, i
     const callees = context.tables.hasBehavior("cancelCalleesOfUnstartedRestart")
       ? propagateCancel(context.tables, row)
       : [];
-    completeInvocation(context, row, cancelledResult(row.extras?.cancelReason ?? "request"));
+    const first = row.extras?.cancelReason ?? "request";
+    completeInvocation(context, row, cancelledResult(first), first === "timeout" ? "timed-out" : "cancelled");
     return callees;
   }
+  if (
+    reason === "request" &&
+    row.extras?.cancelReason !== undefined &&
+    context.tables.hasBehavior("recordedEndings")
+  )
+    setExtras(row, { isCancelRequested: true });
   deliverPendingResults(context, row.id);
   const isDeadline = isFirstDeadline(row, reason);
   if (isDeadline) setExtras(row, { isPastDeadline: true });

@@ -1,5 +1,5 @@
 /** Completes an invocation: records its outcome, and notifies everything that is waiting for the invocation. */
-import type { Result } from "@holdfast/protocol";
+import type { Result, InvocationEnding } from "@holdfast/protocol";
 
 import { assert } from "../../assert.ts";
 import type { Task } from "../../deferred-task-rows.ts";
@@ -16,8 +16,9 @@ import { deferTasks, isResultDeliveryTask } from "../core/deferred-tasks.ts";
 import { clearQueueExpiryTimer, clearRowTimer, clearTimer, recordTimePlus } from "../core/timers.ts";
 import { spendWorkBudget } from "../core/work-budget.ts";
 import { countReleaseOutcome } from "../deployments/release-outcomes.ts";
-import { leaveCallGroup } from "../dispatch/call-groups.ts";
+import { leaveCallGroup, unwatchReplacements } from "../dispatch/call-groups.ts";
 import { releaseSlot } from "../dispatch/fair-scheduling.ts";
+import { advanceHeldRestarts } from "../dispatch/held-restarts.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "../dispatch/object-locks.ts";
 import { failUnsettledPromises, latestWorkflowRun } from "../journal/durable-promises.ts";
 import { removeEventWaiter } from "../journal/event-waits.ts";
@@ -25,32 +26,45 @@ import { expectLatePartitionReplies } from "../journal/late-partition-replies.ts
 import { sendResultToWaiters } from "../journal/result-delivery.ts";
 import { deleteWorkflowState } from "../journal/unclaimed-promises.ts";
 import { isUnackedRemoteCall, removeInvocationAliases } from "../partitions/remote-tasks.ts";
-import { journalRetention } from "../restarts/failure-retention.ts";
+import { journalRetention, extendInheritedKey, holdsIdempotencyKey } from "../restarts/failure-retention.ts";
 import { isAbortedRestart } from "../restarts/restart-keys-and-lineage.ts";
 import { markUnhandledFailure } from "../restarts/unhandled-failures.ts";
 import { endScheduledRun } from "../schedules/schedules.ts";
 import { dropInvocationListRefs } from "../streams/state-lists.ts";
 import { endStreams } from "../streams/streams.ts";
 import { startFailureHandler } from "./failure-handlers.ts";
+import { recordEnding } from "./record-ending.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /** The number of open operations that a completion closes without charging the budget: a call and its timeout. */
 const FREE_OPERATIONS = 2;
 const CLOSING_TASKS = { sleep: "clear-timer", event: "leave-topic", call: "leave", attach: "leave" } as const;
 
-export function completeInvocation(context: ApplyContext, row: Invocation, outcome: Result): void {
+/** `imposed` is the ending, if the engine stops the invocation without its handler. */
+export function completeInvocation(
+  context: ApplyContext,
+  row: Invocation,
+  outcome: Result,
+  imposed?: InvocationEnding,
+): void {
   forwardPendingCancelOrKill(context, row);
-  recordOutcome(context, row, addCancelReasonToResult(row, outcome));
+  recordOutcome(context, row, addCancelReasonToResult(row, outcome), imposed);
 }
 
 /**
  * Records the outcome, and releases the lock and the concurrency slot. This happens in one record, so a lock is free exactly
  * when its holder has an outcome. Waiters and open operations that exceed the record's budget are handled in slices.
  */
-export function recordOutcome(context: ApplyContext, row: Invocation, outcome: Result): void {
+export function recordOutcome(
+  context: ApplyContext,
+  row: Invocation,
+  outcome: Result,
+  imposed?: InvocationEnding,
+): void {
   assert(row.status !== "completed", `second outcome for ${row.id}`);
   const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
   const wasQueued = row.status === "queued";
+  if (result.kind === "failure") recordEnding(context.tables, row, result.failure, imposed);
   endStreams(context, row, result);
   releaseSlot(context, row);
   const deliveries = activeCallWaiters(context.tables, row).map(({ kind, id, completionId }): Task => ({
@@ -67,7 +81,7 @@ export function recordOutcome(context: ApplyContext, row: Invocation, outcome: R
   if (row.extras?.cancelKey !== undefined) removeFromCancelOnIndex(context.tables.events, row);
   row.result = result;
   row.completedAt = context.at;
-  markUnhandledFailure(context, row, deliveries.some(isCall));
+  markUnhandledFailure(context, row, deliveries.find(isCall)?.subject);
   setCallStatus(context, row, "completed");
   countReleaseOutcome(context, row);
   row.modifiedAt = context.at;
@@ -78,6 +92,7 @@ export function recordOutcome(context: ApplyContext, row: Invocation, outcome: R
   if (wasQueued) leaveInbox(context, row);
   else releaseLock(context, row);
   if (row.extras?.queueing !== undefined) leaveCallGroup(context, row);
+  if ((row.extras?.queueing ?? row.extras?.isHeld) !== undefined) advanceHeldRestarts(context, row);
   if (row.target.kind === "run") failUnsettledPromises(context, row.target);
   context.effects.push({ kind: "completed", id: row.id, result });
   sendResultToWaiters(context, deliveries, result);
@@ -170,7 +185,7 @@ function retain(context: ApplyContext, row: Invocation): void {
   const keyRetention =
     row.target.kind === "run"
       ? "workflowRetentionMs"
-      : row.idempotencyKey !== undefined
+      : holdsIdempotencyKey(row)
         ? "idempotencyRetentionMs"
         : undefined;
   const keptMs = keyRetention === undefined ? journalMs : settings[keyRetention];
@@ -180,6 +195,7 @@ function retain(context: ApplyContext, row: Invocation): void {
   }
   row.keptUntil = recordTimePlus(context, keptMs);
   row.nextRemovalAt = Math.min(row.keptUntil, recordTimePlus(context, Math.min(keptMs, journalMs)));
+  if (row.extras?.inheritsKey === true) extendInheritedKey(context.tables, row);
   const isExtended = journalMs > settings.journalRetentionMs;
   if (isExtended && keyRetention !== undefined && settings.defaultRetentions.includes(keyRetention))
     setExtras(row, { restartableUntil: recordTimePlus(context, journalMs) });
@@ -215,6 +231,7 @@ export function removeCompletedInvocation(context: ApplyContext, row: Readonly<I
     const { id, status, source }: Readonly<Invocation> = next;
     assert(status === "completed", `forgetting ${id}, which is ${status}`);
     if (isRun) deleteWorkflowState(context, next);
+    unwatchReplacements(context.tables, next);
     context.watcher?.removed(next);
     finishKillJournalScan(context, id);
     dropInvocationListRefs(context, id);

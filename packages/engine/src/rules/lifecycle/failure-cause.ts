@@ -16,7 +16,8 @@ import {
 import { hashText } from "../../hash.ts";
 import type { Invocation, CallHistoryEvent, InvocationStatus, JournalEntry } from "../../rows.ts";
 import type { InvocationSearchRow } from "../../tables/packed-writes.ts";
-import { wasTerminated, hasTimedOut } from "../core/termination-reason.ts";
+import { wasTerminated, hasTimedOut } from "../core/endings.ts";
+import { hasUnreportedCleanupFailure } from "../restarts/unhandled-failures.ts";
 import { ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
 
 export type CurrentFailure = {
@@ -103,7 +104,7 @@ function fullFailure(
       message: (hasTimedOut(row) ? "Timed out: " : "") + bareFailureMessage(result.failure),
       where: failureLocation(row, message, newestFirst),
       at,
-      ...(wasTerminated(row) ? { byRequest: true } : {}),
+      ...(wasTerminated(row) && !hasUnreportedCleanupFailure(row) ? { byRequest: true } : {}),
     };
   }
   if (!TRIED.has(row.status)) return undefined;

@@ -20,7 +20,7 @@ import { colocateId, callRoutingKey, type PartitionLayout } from "../../partitio
 import type { Invocation, HandlerTarget } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { wasSupersededInGroup } from "../core/termination-reason.ts";
+import { displacedEnding } from "../core/ending-adapter.ts";
 import { chargeCopyCost } from "../core/work-budget.ts";
 import { startOrQueueForLock, inheritLockPosition } from "../dispatch/object-locks.ts";
 import { createInvocation, forwardSubmission, type NewInvocation } from "./new-invocation.ts";
@@ -33,9 +33,11 @@ export function startFailureHandler(context: ApplyContext, row: Invocation, fail
   const { tables } = context;
   const { service, handler, key } = row.target;
   const { manifest } = tables.invocationSettings(row);
-  if (manifest?.onFailure === undefined || (row.attempt === 0 && wasSupersededInGroup(failure))) return;
+  if (manifest?.onFailure === undefined || (row.attempt === 0 && displacedEnding(failure) !== undefined))
+    return;
   // The original invocation has already reported this failure.
-  if (row.extras?.isOutdated === true) return;
+  const { isOutdated, isContinuation, endedAs } = row.extras ?? {};
+  if (isOutdated === true || (isContinuation === true && row.attempt === 0 && endedAs === "replaced")) return;
   const input = readInput(tables, row);
   if (hasFailureHeader(input)) return;
   chargeCopyCost(context, input.value);

@@ -18,11 +18,13 @@ import {
 
 import { must } from "../../assert.ts";
 import type { Invocation, InvocationSource } from "../../rows.ts";
-import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
+import { addToCancelOnIndex } from "../../tables/cancel-on-index.ts";
+import { setCallStatus, type ApplyContext, setExtras } from "../core/apply-context.ts";
 import { recordInvocationEvent } from "../core/invocation-events.ts";
 import { failureOfCode } from "../core/rejections.ts";
 import { spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
+import { cancelOnFilterFor } from "../events/cancel-on-filters.ts";
 import { callEventsStartPosition } from "../journal/event-waits.ts";
 import { addToJournal } from "../journal/journal.ts";
 import { completeInvocation } from "./completion.ts";
@@ -52,6 +54,7 @@ export function failInvalidBatchedEvents(
     const item = must(remaining.get(index), "invalid event");
     if (remaining.size === 1) {
       replaceInput(context, row, [item], false);
+      watchEventKey(context, row, item);
       completeInvocation(context, row, toFailure(message));
       return true;
     }
@@ -122,9 +125,19 @@ function createFailed(
     source: itemSource(item),
     extras: { eventsAfter: callEventsStartPosition(batch) },
   });
+  watchEventKey(context, row, item);
   // A "queued" invocation would be removed from an inbox that it never joined.
   setCallStatus(context, row, "scheduled");
   completeInvocation(context, row, toFailure(message));
+}
+
+/** A batch with several keys has no cancel key. A single event has one, so that a `cancelOn` event prevents its repair. */
+function watchEventKey({ tables }: ApplyContext, row: Invocation, { header: [, key] }: Item): void {
+  if (row.extras?.cancelKey !== undefined || !tables.hasBehavior("continuations")) return;
+  const cancelKey = cancelOnFilterFor(tables, row.target, key, { after: callEventsStartPosition(row) });
+  if (cancelKey === undefined) return;
+  setExtras(row, { cancelKey });
+  addToCancelOnIndex(tables.events, row);
 }
 
 function toFailure(message: string): Result {

@@ -94,5 +94,5 @@ function kill(context: ApplyContext, row: Invocation): void {
     });
   // The kill replaces a deadline as the cause of the failure.
   if (row.extras?.cancelReason === "timeout") setExtras(row, { cancelReason: undefined });
-  recordOutcome(context, row, { kind: "failure", failure: { code: 409, message: "killed" } });
+  recordOutcome(context, row, { kind: "failure", failure: { code: 409, message: "killed" } }, "killed");
 }

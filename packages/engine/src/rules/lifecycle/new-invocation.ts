@@ -92,6 +92,7 @@ export function newInvocation(context: ApplyContext, identity: Identity): Invoca
     inherited: identity.inherited,
     extras: withEventsAfter(context, withSeenEventPosition(context.tables, identity.extras)),
     createdAt: context.at,
+    acceptanceNumber: context.tables.hasBehavior("acceptanceNumbers") ? context.tables.takeNumber() : 0,
     modifiedAt: context.at,
     status: "queued",
     scheduledAt: 0,

@@ -11,7 +11,7 @@ import { latestWorkflowRun } from "../journal/durable-promises.ts";
 import { hasWorkflowStarted } from "../journal/unclaimed-promises.ts";
 import { resolveQueueOptions } from "../limits/limit-rules.ts";
 import { isFailureReplaceable } from "../restarts/failure-retention.ts";
-import { latestRestartId } from "../restarts/restart-keys-and-lineage.ts";
+import { latestRestartId, newestContinuation } from "../restarts/restart-keys-and-lineage.ts";
 import { startOrScheduleCall } from "./admission.ts";
 import { applyCancelEvents, watchCancelEvents } from "./cancel-on-event.ts";
 import { cancelCallTree, taskCancelReason } from "./cancel-tree.ts";
@@ -84,7 +84,7 @@ export function submitInvocation(context: ApplyContext, submission: NewInvocatio
   if (tables.tasks.hasStops || tables.events.isSweeping) stopUnstarted(context, submission);
   const existing = findExisting(tables, submission);
   if (existing !== undefined && !isCallKeyReusable(tables, existing))
-    return { kind: "existed", row: existing };
+    return { kind: "existed", row: newestContinuation(tables, existing) };
   // The inboxes of an event's subscribers were checked when the event was accepted.
   const isAccepted = submission.isAccepted === true || submission.source.kind === "event";
   const rejection = isAccepted ? undefined : rejectFullInbox(context, submission);

@@ -8,8 +8,9 @@
 import type { HandlerSettings, Invocation } from "../../rows.ts";
 import { FAILURE_RETENTION_MS } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
-import { invocationCancelReason, hasFailedPermanently } from "../core/termination-reason.ts";
-import { currentRestartOrSelf } from "./restart-keys-and-lineage.ts";
+import { setExtras } from "../core/apply-context.ts";
+import { invocationCancelReason, hasFailedPermanently } from "../core/endings.ts";
+import { inFlightContinuation, latestRestartId } from "./restart-keys-and-lineage.ts";
 
 /** Returns how long the journal of an invocation that has just completed is kept, if its row is kept that long. */
 export function journalRetention(
@@ -27,6 +28,7 @@ export function journalRetention(
 function isNeededForRestart(row: Readonly<Invocation>): boolean {
   // A restart must outlive its original, to show that the work is done. A workflow's runs are removed together.
   if (row.source.kind === "restart" && row.target.kind !== "run") return true;
+  if (row.extras?.hasFailedCleanup === true) return true;
   // A restart of a failed caller continues the callees that the failure cancelled.
   return (
     row.result?.kind === "failure" && (hasFailedPermanently(row) || invocationCancelReason(row) === "caller")
@@ -37,7 +39,28 @@ function isNeededForRestart(row: Readonly<Invocation>): boolean {
 export function isFailureReplaceable(tables: Tables, row: Readonly<Invocation>): boolean {
   return (
     row.extras?.isKeyReleased === true &&
-    currentRestartOrSelf(tables, row) === undefined &&
+    inFlightContinuation(tables, row) === undefined &&
     !tables.restarts.isCopying(row.id)
   );
+}
+
+export function holdsIdempotencyKey({ idempotencyKey, extras }: Readonly<Invocation>): boolean {
+  return idempotencyKey !== undefined || extras?.inheritsKey === true;
+}
+
+/** An idempotency key reaches a completed restart through its originals, so they are kept as long as the restart's outcome. */
+export function extendInheritedKey({ invocations }: Tables, restart: Readonly<Invocation>): void {
+  for (let current = restart; current.extras?.inheritsKey === true;) {
+    const known = invocations.get(current.source.id);
+    if (known === undefined || latestRestartId(known) !== current.id) return;
+    const original = invocations.edit(known.id);
+    original.keptUntil = restart.keptUntil;
+    const hasOwnJournalPeriod = original.extras?.restartableUntil === undefined && original.journalLength > 0;
+    original.nextRemovalAt = Math.min(
+      restart.keptUntil,
+      hasOwnJournalPeriod ? original.nextRemovalAt : Infinity,
+    );
+    setExtras(original, { isKeyReleased: undefined });
+    current = original;
+  }
 }

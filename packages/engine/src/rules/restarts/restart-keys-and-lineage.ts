@@ -144,7 +144,7 @@ export function findInheritedCall(
 }
 
 /**
- * Returns the in-flight invocation that receives the awakeable results and signals addressed to `row`. That is `row` itself
+ * Returns the in-flight invocation that receives the awakeable results addressed to `row`. That is `row` itself
  * or, once `row` has completed, the restart that continues its work.
  */
 export function currentRestartOrSelf(
@@ -158,6 +158,40 @@ export function currentRestartOrSelf(
     if (successor?.inherited?.takesSignals !== true || successor.source.kind !== "restart") return undefined;
   }
   return successor;
+}
+
+/**
+ * Returns the newest restart from the failed step that has taken over the invocation's work, or the invocation itself. Unlike
+ * `currentRestartOrSelf`, it includes completed restarts, and those that have new awakeables.
+ */
+export function newestContinuation(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+  if (!tables.hasBehavior("continuations")) return row;
+  for (let current = row; ;) {
+    const id = current.status === "completed" ? latestRestartId(current) : undefined;
+    const next = id === undefined ? undefined : tables.invocations.get(id);
+    if (next?.source.kind !== "restart" || isAbortedRestart(next)) return current;
+    // A restart from an earlier edition has only the second field.
+    if ((next.extras?.isContinuation ?? next.inherited?.takesSignals) !== true) return current;
+    current = next;
+  }
+}
+
+/** Returns the invocation or the restart that continues it, if one of them is in flight. */
+export function inFlightContinuation(
+  tables: Tables,
+  row: Readonly<Invocation>,
+): Readonly<Invocation> | undefined {
+  const newest = newestContinuation(tables, row);
+  return newest.status === "completed" ? currentRestartOrSelf(tables, row) : newest;
+}
+
+/** Returns the oldest retained invocation from which this one was restarted, or the invocation itself. */
+export function firstOfRestarts({ invocations }: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+  for (let current = row; ;) {
+    const original = current.source.kind === "restart" ? invocations.get(current.source.id) : undefined;
+    if (original === undefined) return current;
+    current = original;
+  }
 }
 
 export function latestRestartId({ events }: Readonly<Invocation>): string | undefined {

@@ -1,25 +1,58 @@
 /**
  * Marks the permanent failures that no calling handler received, so that the server can list them for operators. Among an
- * invocation and its restarts, only the one that failed last has the mark. A successful restart removes it.
+ * invocation and its restarts, only the one that failed last has the mark. A successful restart removes it. Stopped work
+ * has the mark if its cleanup failed. `repair-need.ts` adds what happened after the failure.
  */
 import type { Invocation } from "../../rows.ts";
+import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { hasFailedPermanently } from "../core/termination-reason.ts";
-import { latestRestartId } from "./restart-keys-and-lineage.ts";
+import { hasFailedPermanently, listsFailedUndos } from "../core/endings.ts";
+import { latestRestartId, newestContinuation } from "./restart-keys-and-lineage.ts";
 
-/** Call when the invocation has its result. `hasCaller` is true if a handler's call receives that result. */
-export function markUnhandledFailure({ tables }: ApplyContext, row: Invocation, hasCaller: boolean): void {
+/** Call when the invocation has its result. `caller` is a handler whose call receives that result. */
+export function markUnhandledFailure(
+  { tables }: ApplyContext,
+  row: Invocation,
+  caller: string | undefined,
+): void {
   const isFailure = row.result?.kind === "failure";
   if ((!isFailure && row.source.kind !== "restart") || !tables.hasBehavior("unhandledFailureMarkers")) return;
-  if (isFailure && !hasFailedPermanently(row)) return;
-  if (isFailure && !hasCaller) setExtras(row, { isUnhandledFailure: true });
-  // A restart that was cancelled has left the mark on its original.
+  if (row.extras?.endedAs !== undefined) setExtras(row, { handledBy: caller });
+  const hasFailed = hasFailedPermanently(row);
+  if ((hasFailed && caller === undefined) || hasUnreportedCleanupFailure(row))
+    setExtras(row, { isUnhandledFailure: true });
+  // Stopping a restart stops the original's work only if the restart continues that work.
+  if (isFailure && !hasFailed && (row.extras?.isContinuation !== true || row.extras.partial !== undefined))
+    return;
   for (let original: Readonly<Invocation> | undefined = row; original?.source.kind === "restart";) {
     original = tables.invocations.get(original.source.id);
     if (original?.extras?.isUnhandledFailure === true)
       return setExtras(tables.invocations.edit(original.id), { isUnhandledFailure: undefined });
     if (original !== undefined && hasFailedPermanently(original)) return;
   }
+}
+
+/** A failure that lists its failed undo steps has an incident of its own. */
+export function hasUnreportedCleanupFailure(row: Readonly<Invocation>): boolean {
+  return row.extras?.hasFailedCleanup === true && !listsFailedUndos(row);
+}
+
+/** A callee can fail in the record that creates it, before its caller has become a waiter. */
+export function markHandledAtCreation(
+  { invocations }: Tables,
+  callee: Readonly<Invocation>,
+  caller: string,
+): void {
+  if (callee.extras?.endedAs !== undefined && invocations.get(callee.id) !== undefined)
+    setExtras(invocations.edit(callee.id), { handledBy: caller, isUnhandledFailure: undefined });
+}
+
+/** A handler does not learn that the invocation it cancels has already failed, so the cancellation must prevent a repair. */
+export function recordLateCancel(tables: Tables, id: string): void {
+  const known = tables.invocations.get(id);
+  const newest = known && newestContinuation(tables, known);
+  if (newest?.extras?.isUnhandledFailure === true && tables.hasBehavior("recordedEndings"))
+    setExtras(tables.invocations.edit(newest.id), { isCancelRequested: true });
 }
 
 /** Call before `original` is restarted. The new restart replaces an outdated one, whose mark returns to the original. */

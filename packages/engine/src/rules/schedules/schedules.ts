@@ -20,7 +20,7 @@ import type {
 } from "../../schedule-rows.ts";
 import { timerDueAt } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { wasTerminated } from "../core/termination-reason.ts";
+import { wasTerminated } from "../core/endings.ts";
 import { clearTimer, setTimer } from "../core/timers.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
 import { markOccurrenceAsRun } from "./occurrence-run-periods.ts";

@@ -22,7 +22,7 @@ import type { StepOutputEnd, StreamPageEntry, StreamRow, WrittenStreamRef } from
 import { oldestOffset, isStreamKey, streamKey } from "../../tables/stream-list-tables.ts";
 import { timerDueAt } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
-import { wasTerminated } from "../core/termination-reason.ts";
+import { wasTerminated } from "../core/endings.ts";
 import { clearRowTimer, clearTimer, setTimer } from "../core/timers.ts";
 import { spendWorkBudget } from "../core/work-budget.ts";
 import { rejectFullOutbox, sendToPartition } from "../partitions/partition-outbox.ts";

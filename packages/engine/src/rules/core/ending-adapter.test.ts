@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { wasTerminated } from "./termination-reason.ts";
+import { wasTerminated } from "./endings.ts";
 
 const failed = (failure) => wasTerminated({ result: { kind: "failure", failure }, cancelledInAttempt: 0 });
 

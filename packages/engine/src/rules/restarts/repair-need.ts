@@ -1,0 +1,88 @@
+/**
+ * Defines the failures that need repair: those to which no exclusion applies. Incidents, rollbacks and bulk restarts use this
+ * definition. See docs/operations/repair.md#which-failures-need-repair.
+ */
+import type { Invocation } from "../../rows.ts";
+import { EXPIRED_EVENT_PREFIX, topicKey } from "../../tables/event-tables.ts";
+import type { Tables } from "../../tables/tables.ts";
+import { endingOf, isStopEnding, type StopEnding } from "../core/endings.ts";
+import { replacementOf } from "../dispatch/call-groups.ts";
+import { cancellingEvent } from "../events/cancel-on-filters.ts";
+import { findSuccessorRestartId, firstOfRestarts, latestRestartId } from "./restart-keys-and-lineage.ts";
+import { hasUnreportedCleanupFailure } from "./unhandled-failures.ts";
+
+/**
+ * A reason not to restart an invocation. `by` is the name of an event, or the ID of an invocation.
+ *
+ * - `cancel-event`: a `cancelOn` event arrived too late to cancel it.
+ * - `handled`: a caller received the failure, so the caller's own outcome decides.
+ * - `abandoned`: its caller stopped waiting, and may have used a fallback.
+ * - `original-restarted`: it is a failure handler, and would report a failure that no longer holds.
+ */
+export type RepairExclusion = {
+  readonly kind: StopEnding | "cancel-event" | "handled" | "abandoned" | "original-restarted";
+  readonly by?: string;
+};
+
+export function repairExclusions(tables: Tables, row: Readonly<Invocation>): RepairExclusion[] {
+  const ending = endingOf(row);
+  const wasCancelled = row.cancelledInAttempt > 0 && row.extras?.cancelReason === undefined;
+  const kind = isStopEnding(ending) ? ending : wasCancelled ? "cancelled" : undefined;
+  const stop: RepairExclusion | undefined = kind && { kind };
+  const others =
+    row.result?.kind === "failure"
+      ? [overtakingStop(tables, row), callerExclusion(row), restartedOriginal(tables, row)]
+      : [];
+  return [stop, ...others].filter((each) => each !== undefined);
+}
+
+/** Returns true if an incident lists the invocation: it needs repair, or only an operator can tell what it needs. */
+export function needsAttention(tables: Tables, row: Readonly<Invocation>): boolean {
+  if (row.extras?.isUnhandledFailure !== true) return false;
+  return (
+    hasUnreportedCleanupFailure(row) ||
+    repairExclusions(tables, row).every(({ kind }) => kind === "abandoned")
+  );
+}
+
+/** Returns what would have stopped a failed invocation if it had still been in flight. */
+export function overtakingStop(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {
+  if (row.result?.kind !== "failure") return undefined;
+  const replacement = replacementOf(tables, row);
+  if (replacement !== undefined) return { kind: "replaced", by: replacement };
+  const event = laterCancelEvent(tables, row);
+  if (event !== undefined) return { kind: "cancel-event", by: event };
+  return row.extras?.isCancelRequested === true ? { kind: "cancelled" } : undefined;
+}
+
+/** An expired event leaves a marker, which is kept as long as any earlier failure. */
+function laterCancelEvent(tables: Tables, { target, extras }: Readonly<Invocation>): string | undefined {
+  if (extras?.cancelKey === undefined) return undefined;
+  const { key, events, appliedUpTo = 0 } = extras.cancelKey;
+  const expired = events.find(({ name, after }) => {
+    const marker = tables.events.expired.get(
+      EXPIRED_EVENT_PREFIX + topicKey({ name, key, scope: target.scope }),
+    );
+    return marker !== undefined && marker.position > Math.max(after, appliedUpTo);
+  });
+  return (expired ?? cancellingEvent(tables, target, extras.cancelKey))?.name;
+}
+
+function callerExclusion(row: Readonly<Invocation>): RepairExclusion | undefined {
+  const { endedAs, handledBy, abandonedBy, isUnhandledFailure } = row.extras ?? {};
+  if (handledBy !== undefined) return { kind: "handled", by: handledBy };
+  if (abandonedBy !== undefined) return { kind: "abandoned", by: abandonedBy };
+  // Earlier editions marked only the failures that no caller received, and only until they were restarted.
+  const isUnmarked =
+    endedAs === undefined && isUnhandledFailure !== true && latestRestartId(row) === undefined;
+  return isUnmarked && row.source.kind === "invocation" && !isStopEnding(endingOf(row))
+    ? { kind: "handled", by: row.source.id }
+    : undefined;
+}
+
+function restartedOriginal(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {
+  const { source } = firstOfRestarts(tables, row);
+  const original = source.kind === "failure" ? tables.invocations.get(source.id) : undefined;
+  const isRestarted = original !== undefined && findSuccessorRestartId(tables, original) !== undefined;
+  return isRestarted ? { kind: "original-restarted", by: source.id } : undefined;
+}

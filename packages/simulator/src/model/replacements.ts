@@ -1,0 +1,27 @@
+/**
+ * Models whether a newer call with `singleton: "replace"` has replaced an invocation's work. A singleton remembers the latest
+ * replacement in its group when it joins, and keeps it after a failure, because it may be restarted.
+ */
+
+import { groupOf, type ModelInvocation, type ModelState } from "./model-state.ts";
+
+export function recordReplacement(state: ModelState, invocation: ModelInvocation): void {
+  state.replacements.set(groupOf(invocation), latestReplacement(state, invocation) + 1);
+}
+
+/** Call this when an invocation becomes due or completes. A singleton stays a member while it could need a restart. */
+export function updateMembership(state: ModelState, invocation: ModelInvocation): void {
+  const { queueing, endedAs = "" } = invocation;
+  if (queueing.singleton === undefined || ["succeeded", "replaced", "dropped"].includes(endedAs))
+    delete invocation.seenReplacement;
+  else invocation.seenReplacement ??= latestReplacement(state, invocation);
+}
+
+export function hasNewerReplacement(state: ModelState, invocation: ModelInvocation): boolean {
+  const { seenReplacement } = invocation;
+  return seenReplacement !== undefined && seenReplacement !== latestReplacement(state, invocation);
+}
+
+function latestReplacement(state: ModelState, invocation: ModelInvocation): number {
+  return state.replacements.get(groupOf(invocation)) ?? 0;
+}
