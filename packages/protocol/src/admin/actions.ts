@@ -177,8 +177,10 @@ export type BulkRequest = Omit<InvocationActionRequest, "input"> & {
    * caller is being restarted and will call them again.
    */
   readonly repeat?: boolean;
-  /** For a restart, also includes invocations that were cancelled or killed. A filter with `ids` always includes them. */
+  /** For a restart, also includes invocations that were cancelled or killed. */
   readonly includeCancelled?: boolean;
+  /** For a restart, also includes every invocation that needs no repair. The default is true for a filter with `ids`. */
+  readonly includeSkipped?: boolean;
 };
 
 export type BulkProgress = {

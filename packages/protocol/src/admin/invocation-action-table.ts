@@ -261,6 +261,12 @@ const INVOCATION_ACTIONS = {
         only: "many",
         help: "include invocations that were cancelled or killed",
       },
+      includeSkipped: {
+        kind: "flag",
+        option: "include-skipped",
+        only: "many",
+        help: "include invocations that need no repair, such as stopped, replaced or handled ones",
+      },
     },
     notBoth: [
       "fromCommand",

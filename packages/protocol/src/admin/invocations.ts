@@ -1,6 +1,6 @@
 /** Admin API bodies for invocations: summaries, details, waits and journals. */
 
-import type { CancellationDetails } from "../cancellation.ts";
+import type { CancellationDetails, InvocationEnding } from "../cancellation.ts";
 import type { InvocationStatus, WaitReason } from "../invocation-filter.ts";
 import type { QueueOptions } from "../queue-options.ts";
 import type { StepEffectOutcome } from "../step-outcome.ts";
@@ -131,6 +131,10 @@ export type InvocationSummary = {
   /** The id of the invocation that `onFailure` started. */
   readonly failureHandler?: string;
   readonly result?: "success" | "failure";
+  /** How the invocation ended. Absent while it is in flight. */
+  readonly ending?: InvocationEnding;
+  /** True if an undo step failed, or if the cleanup after a cancellation did. */
+  readonly cleanupFailed?: boolean;
   /** Set if the failure is the result of cancelling or killing this invocation, as opposed to one of its callees. */
   readonly endedBy?: "cancel" | "kill";
   /** The failure that the invocation completed with. */

@@ -16,7 +16,7 @@ import type { OperatorInfo } from "./operations/access/operator-auth.ts";
 import { auditedEngine } from "./operations/audit/audited-engine.ts";
 import { FIND_AUDIT_LINKS_RPC } from "./operations/audit/invocation-audit-links.ts";
 import { FIND_BULK_MATCHES_RPC, RUN_BULK_SLICE_RPC } from "./operations/bulk/bulk-slice.ts";
-import { CALL_GRAPH_RPC, FIND_CANCELLED_CALLEES_RPC, READ_SENDS_RPC } from "./operations/bulk/call-graph.ts";
+import { CALL_GRAPH_RPC, FIND_RESTART_EXCLUSION_RPC, READ_SENDS_RPC } from "./operations/bulk/call-graph.ts";
 import { READ_CALL_TREE_NODES_RPC, SEARCH_CALLEES_RPC } from "./operations/call-tree/call-tree.ts";
 import { READ_CALLEES_RPC, READ_CALL_TREE_ROWS_RPC } from "./operations/call-tree/callees.ts";
 import { COMPATIBILITY_JOB } from "./operations/check/compatibility-check.ts";
@@ -91,7 +91,7 @@ const PROCEDURES: ReadonlyArray<Rpc<never, unknown>> = [
   FIND_BULK_MATCHES_RPC,
   RUN_BULK_SLICE_RPC,
   CALL_GRAPH_RPC,
-  FIND_CANCELLED_CALLEES_RPC,
+  FIND_RESTART_EXCLUSION_RPC,
   READ_SENDS_RPC,
   PURGE_EXPIRED_EVENTS_RPC,
   READ_LIMIT_RULE_USAGE_RPC,

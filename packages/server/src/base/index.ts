@@ -122,7 +122,6 @@ export {
   bucketPercentile,
 } from "./metrics/duration-buckets.ts";
 export {
-  FAILED_UNDOS_KEY,
   FAILED_UNDOS_MAX,
   type HandlerFailedUndos,
   skippedUndoCause,

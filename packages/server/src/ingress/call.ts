@@ -251,7 +251,7 @@ function call(
   record: InvokeRecord,
   output: OutputContentType & { readonly isRepeated: boolean },
 ): void {
-  const { id } = record;
+  let { id } = record;
   // Send the result only if the call was accepted. With an idempotency key, the result may belong to a call with a different
   // body.
   let isAccepted = false;
@@ -281,10 +281,18 @@ function call(
       return;
     }
     isAccepted = true;
-    const stored = outcome.ok ? outcome.detail?.result : undefined;
+    const { result: stored, id: accepted = id } = (outcome.ok ? outcome.detail : undefined) ?? {};
+    // An idempotency key can refer to a restart, which has another ID.
+    const isRestart = accepted !== id;
+    id = accepted;
     if (stored !== undefined) {
       stopWaiting();
       respondResult(context, res, id, stored, output, idempotencyExpiryHeader(context.engine, id));
+    } else if (isRestart) {
+      stopWaiting();
+      const result = context.engine.tables.invocations.get(id)?.result;
+      if (result === undefined) wait();
+      else sendCurrentResult(result);
     } else if (early !== undefined) sendCurrentResult(early);
   };
   // The record is deferrable, because the caller waits for the result and not for the invocation to become durable.

@@ -1,6 +1,6 @@
 /** Finds invocations by id, by idempotency key, or by workflow. */
 
-import { NEXT_RUN_ID_PROMISE, latestWorkflowRun, type ObjectRef } from "@holdfast/engine";
+import { NEXT_RUN_ID_PROMISE, latestWorkflowRun, type ObjectRef, newestContinuation } from "@holdfast/engine";
 import { encodeValue, HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import { invalidRequest, oneOf, readFields, required, text } from "../base/index.ts";
@@ -62,7 +62,9 @@ export function lookupByIdempotencyKey(context: IngressContext, target: Idempote
     const hint = "Check the key. Completed invocations are deleted after their retention period.";
     return new HoldfastError("invocation-not-found", { invocationId: id }, { message, hint });
   };
-  return { id, missing };
+  const { tables } = context.engine;
+  const holder = tables.invocations.get(id);
+  return { id: holder === undefined ? id : newestContinuation(tables, holder).id, missing };
 }
 
 export function workflowLookupTarget(context: IngressContext, workflow: ObjectRef): CallLookup {

@@ -12,6 +12,7 @@ import {
   type Invocation,
   type RoutableCall,
   type Tables,
+  newestContinuation,
 } from "@holdfast/engine";
 import { HoldfastError, IngressHeader, MINUTE, type StreamRef } from "@holdfast/protocol";
 
@@ -62,7 +63,8 @@ export function findRetriedInvocation(
   // invocation that is older than the request proves that no earlier attempt created one.
   if (holder !== undefined && isCallKeyReusable(tables, holder))
     return holder.attempt === 0 && holder.createdAt >= since ? "unknown" : undefined;
-  if (holder !== undefined) return row?.inputHash === record.inputHash ? row : undefined;
+  if (holder !== undefined)
+    return row?.inputHash === record.inputHash ? newestContinuation(tables, row) : undefined;
   if (mayPartitionHaveChanged(tables, since, { ...record.target, idempotencyKey: record.idempotencyKey }))
     return findMoved(engine, requestId, record) ?? "unknown";
   if (purgedUpToTime(tables, "purge") >= since || (!hasKey && purgedUpToTime(tables, "budget") >= since))

@@ -101,9 +101,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "callee-restarted-with-its-caller",
     breaks: "A bulk restart restarts a callee together with the caller that calls it again.",
     file: "packages/server/src/admin/operations/bulk/bulk-plan.ts",
-    find: "if (skipReason !== undefined) return skipReason;",
-    replace:
-      'if (isRestarted(graph, ids, graph.node(id)?.firstSource ?? "")) return undefined; if (skipReason !== undefined) return skipReason;',
+    find: "(repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends)) ?? graph.skipReason(id);",
+    replace: 'isRestarted(graph, ids, graph.node(id)?.firstSource ?? "") ? undefined : graph.skipReason(id);',
   },
   {
     name: "failed-step-kept",

@@ -41,7 +41,8 @@ const SLICE = 50;
 const MODES: readonly RestateInvocationAction[] = ["cancel", "kill", "purge"];
 
 const ALONE = "To restart it anyway, use PATCH /invocations/{id}/restart-as-new";
-const RESTART_RULES = { repeat: false, keepsSends: false };
+/** No exclusion applies, because a request lists each ID explicitly. */
+const RESTART_RULES = { repeat: false, keepsSends: false, ignored: "all" } as const;
 
 type Failed = { readonly invocation_id: string; readonly error: string };
 type Restarted = { readonly old_invocation_id: string; readonly new_invocation_id: string };
@@ -132,12 +133,10 @@ async function changeAll(
   options: RestateActionOptions,
 ): Promise<ReadonlyMap<string, Changed>> {
   const results = new Map<string, Changed>();
-  // Include cancelled invocations, because the request lists each id explicitly.
   const rules = {
     ...RESTART_RULES,
     engine,
     action: RESTATE_TO_HOLDFAST_ACTIONS[change],
-    includeCancelled: true,
   };
   const graph = await loadCallGraph(new Set(ids), rules, true);
   const createdAt = (id: string): number => graph.node(id)?.createdAt ?? 0;

@@ -4,10 +4,8 @@
  */
 
 import { isNamedUndoStep, lastAttemptFailure, type Invocation } from "@holdfast/engine";
-import { truncateText, readSkippedUndos, UNDO_PREFIX, type Tags } from "@holdfast/protocol";
+import { truncateText, readSkippedUndos, UNDO_PREFIX, type Tags, FAILED_UNDOS_KEY } from "@holdfast/protocol";
 
-/** The SDK lists the failed undo steps under this key in the metadata of the invocation's failure. */
-export const FAILED_UNDOS_KEY = "holdfast.not-undone";
 /** The maximum number of entries per handler between two calls to `take`. Additional ones are only counted. */
 export const FAILED_UNDOS_MAX = 200;
 const CAUSE_LENGTH_MAX = 400;

@@ -7,12 +7,12 @@ import {
   type StateMachineObserver,
   callGroupKey,
   type HandlerTarget,
-  hasTimedOut,
   type Invocation,
   type InvocationStatus,
   type EventInput,
+  endingOf,
 } from "@holdfast/engine";
-import { ABORT_REASON_KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
+import { MessageType, type SdkMessage, type InvocationEnding } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
 import { DurationBuckets } from "./duration-buckets.ts";
@@ -84,8 +84,6 @@ export type StepDurationStats = {
   /** The most recent durations, in milliseconds. */
   readonly latest: number[];
 };
-
-const CANCELLED = /^cancell?ed$/i;
 
 export type AttemptOutcomeLabel = "completed" | "suspended" | "failed" | "lost" | "aborted";
 type EventKind = "sleep" | "call" | "attach" | "promise" | "signal" | "step" | "any";
@@ -272,7 +270,8 @@ export class HandlerMeters implements StateMachineObserver {
     if (row.result?.kind === "failure") this.failedUndos.record(row);
     if (!this.#isLive) return;
     if (status === "completed") {
-      if (row.result !== undefined) meter.ended[hasTimedOut(row) ? "failed" : outcomeOf(row.result)] += 1;
+      const ending = endingOf(row);
+      if (ending !== undefined) meter.ended[OUTCOME_LABELS[ending]] += 1;
       this.dropped.recordEnd(row);
       this.onCompleting?.(row);
       if (hasExpiredInQueue(row)) meter.expired += 1;
@@ -372,21 +371,15 @@ export function hasExpiredInQueue({ result, attempt, extras }: Readonly<Invocati
   return result.failure.metadata?.some(([, value]) => value === "queue-expired") === true;
 }
 
-/** The error names and codes that count as cancellations. They include calls that were ended by a debounce or a singleton. */
-const CANCEL_NAMES = new Set(["CancelledError", "superseded", "dropped"]);
-
-/**
- * Classifies a result. A cancellation is recognized by its message if the engine or a Restate SDK reported it, and otherwise
- * by the error name or code in its metadata.
- */
-function outcomeOf(result: Result): keyof HandlerMeter["ended"] {
-  if (result.kind !== "failure") return "succeeded";
-  const { code, message, metadata = [] } = result.failure;
-  if (code !== 409) return "failed";
-  if (message === ABORT_REASON_KILLED) return "killed";
-  const isCancel = CANCELLED.test(message) || metadata.some(([, value]) => CANCEL_NAMES.has(value));
-  return isCancel ? "cancelled" : "failed";
-}
+const OUTCOME_LABELS: Readonly<Record<InvocationEnding, keyof HandlerMeter["ended"]>> = {
+  succeeded: "succeeded",
+  failed: "failed",
+  "timed-out": "failed",
+  cancelled: "cancelled",
+  killed: "killed",
+  replaced: "cancelled",
+  dropped: "cancelled",
+};
 
 function eventOf({ awaiting, open }: Readonly<Invocation>): EventKind {
   if (awaiting === undefined) return "any";

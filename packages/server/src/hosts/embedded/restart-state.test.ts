@@ -83,7 +83,9 @@ for (const lazyState of [false, true]) {
           async (tools) => [await tools.add(1, "count"), await deposit(work)(tools)],
           5,
         );
-        await restartFailures(site.engine);
+        // Only the last call has no question, and it does not overtake the others by default.
+        assert.equal((await restartFailures(site.engine)).done, 0);
+        await restartFailures(site.engine, { includeSkipped: true });
         assert.deepEqual([await site.get(), site.count("ada")], [10, 6]);
         assert.equal((await restartFailures(site.engine, { request: REREAD })).done, 4);
         assert.deepEqual([await site.get(), await site.get("count"), site.count("check")], [50, 5, 5]);

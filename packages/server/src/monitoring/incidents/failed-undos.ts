@@ -9,10 +9,15 @@
  */
 
 import type { DocumentChange } from "@holdfast/engine";
-import { countNoun, HoldfastError, SKIPPED_UNDO_KEY, type IncidentTagValues } from "@holdfast/protocol";
+import {
+  countNoun,
+  HoldfastError,
+  SKIPPED_UNDO_KEY,
+  type IncidentTagValues,
+  FAILED_UNDOS_KEY,
+} from "@holdfast/protocol";
 
 import {
-  FAILED_UNDOS_KEY,
   FAILED_UNDOS_MAX,
   type HandlerFailedUndos,
   shape,

@@ -1,8 +1,9 @@
 /**
- * Lists the permanent failures of each handler that no calling handler received, however few they are. The engine marks such a
+ * Lists the failures of each handler that need repair or whose cleanup failed, however few they are. The engine marks such a
  * failure until a restart succeeds or its journal is removed. An acknowledgement hides the failures that the incident listed.
  */
 
+import { hasUnreportedCleanupFailure, needsAttention } from "@holdfast/engine";
 import { countNoun, HOUR, type InvocationStatus } from "@holdfast/protocol";
 import type { CallSearchHit } from "@holdfast/storage";
 
@@ -52,10 +53,14 @@ export class UnhandledFailureDetector {
       searches.set(formatHandler(handler), search);
       const seenUntil = ledger.acknowledgedFinding(identity)?.state?.newestFailureAt ?? 0;
       const hits = search.hits.filter(({ columns }) => (columns.completedAt ?? 0) > seenUntil);
-      const read = hits.slice(0, Math.min(limit, ROWS_MAX));
-      const failed = await readFailures(scan, read);
+      const failed: Failed[] = [];
+      const size = Math.max(1, Math.min(limit, ROWS_MAX));
+      let read = 0;
+      // The store cannot tell which failures were overtaken, so those must not hide the older ones.
+      for (; read < hits.length && failed.length < size; read += size)
+        failed.unshift(...(await readFailures(scan, hits.slice(read, read + size))));
       if (failed.length === 0) continue;
-      const unread = hits.slice(read.length).map(({ columns }) => columns.completedAt ?? 0);
+      const unread = hits.slice(read).map(({ columns }) => columns.completedAt ?? 0);
       const finding = findingOf(identity, handler, failed, unread, hits.length === HITS_MAX);
       // A handler without its own meter has no failure rate, so it never gets a `failing` incident for permanent failures.
       const isUnmetered = scan.engine.meters.of(handler).handler === OVERFLOW_LABEL;
@@ -91,8 +96,9 @@ function hasBurst(hits: readonly CallSearchHit[]): boolean {
 /** Returns the hits that are still unhandled failures, oldest first. */
 async function readFailures(scan: InvocationScan, hits: readonly CallSearchHit[]): Promise<Failed[]> {
   const failed: Failed[] = [];
-  for await (const { id, completedAt, extras, result, source } of scan.rowsOf(hits.map((hit) => hit.id))) {
-    if (extras?.isUnhandledFailure !== true || result?.kind !== "failure") continue;
+  for await (const row of scan.rowsOf(hits.map((hit) => hit.id))) {
+    const { id, completedAt, extras = {}, result, source } = row;
+    if (result?.kind !== "failure" || !needsAttention(scan.engine.tables, row)) continue;
     const isOutdated = extras.isOutdated === true;
     // An outdated restart can be repeated only from the journal of its original.
     if (isOutdated && !scan.engine.tables.invocations.get(source.id)?.journalLength) continue;
@@ -100,7 +106,9 @@ async function readFailures(scan: InvocationScan, hits: readonly CallSearchHit[]
       id,
       at: completedAt,
       tags: extras.tags,
-      message: shortenText(result.failure.message),
+      message:
+        (hasUnreportedCleanupFailure(row) ? "Cleanup after a cancellation failed: " : "") +
+        shortenText(result.failure.message),
       isOutdated,
     });
   }

@@ -9,6 +9,7 @@ import {
   type LimitRule,
   type QueueWaitEstimate,
   type Tables,
+  restartBlocker,
 } from "@holdfast/engine";
 import { formatDuration, truncateText, formatRate, formatLimitPattern } from "@holdfast/protocol";
 
@@ -98,6 +99,14 @@ export function canCallBeSuperseded(tables: Tables, row: Readonly<Invocation>): 
 }
 
 function unqueuedWaitText(tables: Tables, row: Readonly<Invocation>): LimitWaitDescription {
+  if (row.extras?.isHeld === true) {
+    const { startsAfter } = row.extras;
+    const detail =
+      startsAfter === undefined
+        ? `${restartBlocker(tables, row)}, which has the same key or singleton group`
+        : `the failure handler ${startsAfter} to complete`;
+    return { detail, sentence: `waiting for ${detail}` };
+  }
   if (row.extras?.partial !== undefined) {
     const detail = `the journal of ${row.source.id} to be copied`;
     return { detail, sentence: `waiting for ${detail}` };

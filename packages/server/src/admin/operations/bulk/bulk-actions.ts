@@ -31,7 +31,7 @@ import {
   type BulkJob,
   type BulkTargets,
 } from "./bulk-job.ts";
-import { planBulkAction } from "./bulk-plan.ts";
+import { planBulkAction, ignoredExclusions } from "./bulk-plan.ts";
 import {
   topBulkReasons,
   tallyBulkPreview,
@@ -266,17 +266,21 @@ export class BulkJobManager {
       engine: this.#engine,
       action: order.request.action,
       repeat: order.repeat,
-      includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
+      ignored: ignoredExclusions(order),
+      keepsEarlierFailures: order.request.fromCommand === "failed",
       keepsSends: typeof order.request.fromCommand === "string",
     };
     const graph = await executor.retrying(() => loadCallGraph(ids, options));
+    const undecided = new Set<string>();
     const plan = await planBulkAction(ids, graph, {
       ...options,
       isRefused: async (id) => {
         const wasOpen = found.get(id) !== "completed";
         const result = await executor.preview(id);
+        if ((result.error?.questions?.length ?? 0) > 0) undecided.add(id);
         return !(wasOpen && result.hasGoneOn === true) && tallyBulkPreview(job, id, result, previews);
       },
+      needsChoice: (id) => order.includeSkipped !== true && undecided.has(id),
       pause: () => {
         if (++planned % SLICE === 0) return this.#engine.pause();
         return order.request.action === "restart" ? this.#engine.pause("urgent") : undefined;

@@ -38,6 +38,7 @@ export type BulkJobSpec = {
   readonly repeat: boolean;
   /** Also restarts cancelled or killed invocations. Absent in requests stored by older servers. */
   readonly includeCancelled?: boolean;
+  readonly includeSkipped?: boolean;
   readonly operator: OperatorInfo;
 };
 
@@ -97,6 +98,7 @@ const ORDER = object<BulkJobSpec>({
   limit: number,
   repeat: boolean,
   includeCancelled: optional(boolean),
+  includeSkipped: optional(boolean),
   operator: object<OperatorInfo>({
     name: optional(string),
     role: shape.oneOf(...ADMIN_API_ROLES),

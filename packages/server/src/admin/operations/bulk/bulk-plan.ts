@@ -11,12 +11,14 @@ import { ROW_READ_COST, type PausableWork } from "@holdfast/engine";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { runYielding } from "../journal/cooperative-work.ts";
+import { CALLER_EXCLUSIONS, describeExclusion } from "../restart/bulk-exclusions.ts";
 import { lostInputEditReason } from "../restart/outdated-restart.ts";
 import {
   type BulkCallGraph,
   type CallGraphNode,
   type CallGraphOptions,
   loadCallGraph,
+  type IgnoredExclusions,
 } from "./call-graph.ts";
 
 export type BulkPlan = {
@@ -31,6 +33,8 @@ export type BulkPlanOptions = CallGraphOptions & {
   readonly repeat: boolean;
   /** Returns true if the action would be rejected, and records the reason. */
   readonly isRefused: (id: string) => Promise<boolean>;
+  /** Returns true if a rejected restart only needs an operator's choice. */
+  readonly needsChoice?: (id: string) => boolean;
   /** Called after each invocation, to let other work run. */
   readonly pause: () => Promise<void> | undefined;
 };
@@ -45,15 +49,22 @@ export async function planBulkAction(
   const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
   const joined: string[] = [];
   const reached = await reachedThrough(ids, graph, options);
-  for (const id of ids) {
+  /** For each object key, the first restart that needs a choice. Later ones must not overtake it. */
+  const undecided = new Map<string | undefined, string>();
+  for (const id of action === "restart" ? inAcceptanceOrder(ids, graph) : ids) {
     await pause();
+    const lock = graph.node(id)?.lock;
+    const earlier = undecided.get(lock);
     const top = reached.get(id);
     const reason =
       action === "restart"
         ? await runYielding(engine, () => exclusionReason(options, graph, ids, id))
         : undefined;
     if (reason !== undefined) plan.leftOut.push({ id, reason });
-    else if (await isRefused(id)) continue;
+    else if (await isRefused(id)) {
+      if (lock !== undefined && options.needsChoice?.(id) === true) undecided.set(lock, earlier ?? id);
+    } else if (earlier !== undefined)
+      plan.leftOut.push({ id, reason: `it follows ${earlier}, which has the same key and needs a choice` });
     else if (top !== undefined) plan.through.push({ id, top });
     else if (action === "restart" && isJoined(graph, ids, id)) joined.push(id);
     else plan.alone.push(id);
@@ -67,17 +78,46 @@ export async function planBulkAction(
 
 // -- restarting ------------------------------------------------------------------------------------------------------
 
-type ExclusionOptions = Pick<BulkPlanOptions, "repeat" | "includeCancelled" | "keepsSends" | "cache">;
+type ExclusionOptions = Pick<
+  BulkPlanOptions,
+  "repeat" | "ignored" | "keepsSends" | "keepsEarlierFailures" | "cache"
+>;
 
-/** Applies the plan's exclusion rule to one of its steps again, because other restarts may have been applied since. */
+/** Returns the exclusions that a request overrides. */
+export function ignoredExclusions(order: {
+  readonly filter: { readonly ids?: unknown };
+  readonly repeat: boolean;
+  readonly includeCancelled?: boolean;
+  readonly includeSkipped?: boolean;
+}): IgnoredExclusions {
+  if (order.includeSkipped ?? order.filter.ids !== undefined) return "all";
+  return [
+    ...(order.includeCancelled === true ? (["cancelled", "killed"] as const) : []),
+    ...(order.repeat ? CALLER_EXCLUSIONS : []),
+  ];
+}
+
+/** A restart that has failed again keeps the position of its original. */
+function inAcceptanceOrder(ids: ReadonlySet<string>, graph: BulkCallGraph): string[] {
+  return Array.from(ids, (id) => {
+    const { createdAt = 0, order: [dueAt, number] = [createdAt, 0] } = graph.node(id) ?? {};
+    return { id, dueAt, number };
+  })
+    .sort((a, b) => a.dueAt - b.dueAt || a.number - b.number)
+    .map(({ id }) => id);
+}
+
+/** Applies the plan's exclusion rule to one of its steps again, because restarts, events and replacements may have followed the plan. */
 export async function currentExclusionReason(
   engine: EngineAccess,
   id: string,
-  rules: Omit<ExclusionOptions, "includeCancelled">,
+  rules: ExclusionOptions,
 ): Promise<string | undefined> {
   const ids = new Set([id]);
+  // Only the plan knows which workflows their callers need.
+  const ignored = rules.ignored === "all" ? rules.ignored : [...rules.ignored, ...CALLER_EXCLUSIONS];
   const check = async (keepsSends: boolean): Promise<string | undefined> => {
-    const options = { ...rules, engine, action: "restart", includeCancelled: true, keepsSends } as const;
+    const options = { ...rules, engine, action: "restart", ignored, keepsSends } as const;
     const graph = await loadCallGraph(ids, options);
     return runYielding(engine, () => exclusionReason(options, graph, ids, id));
   };
@@ -92,10 +132,7 @@ function* exclusionReason(
   ids: ReadonlySet<string>,
   id: string,
 ): PausableWork<string | undefined> {
-  const { repeat, includeCancelled, keepsSends } = options;
-  const calledOff = includeCancelled ? undefined : graph.cancelledReason(id);
-  if (calledOff !== undefined)
-    return `${calledOff}: to restart it anyway, pass its id or --include-cancelled`;
+  const { repeat, ignored, keepsSends } = options;
   const original = graph.node(id)?.original;
   if (original !== undefined && original.restart !== id)
     return `it did not run, and its original was restarted again as ${original.restart}`;
@@ -103,7 +140,12 @@ function* exclusionReason(
     const isIncluded = (yield* exclusionReason(options, graph, ids, original.id)) === undefined;
     if (isIncluded) return `it did not run, and its original ${original.id} is restarted instead`;
   }
-  return repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends);
+  const reason =
+    (repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends)) ?? graph.skipReason(id);
+  const failed = graph.node(id)?.failed;
+  if (reason !== undefined || failed === undefined || ignored === "all" || !isRestarted(graph, ids, failed))
+    return reason;
+  return describeExclusion({ kind: "original-restarted", by: failed });
 }
 
 /** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */
@@ -118,17 +160,21 @@ function* whyRepeated(
   if (node?.restart !== undefined && node.outdatedRestart === undefined)
     return `it was already restarted as ${node.restart}`;
   if (node?.isRun === true) return undefined;
-  const isDoneAgain = (each: string): boolean => ids.has(each) || graph.node(each)?.restart !== undefined;
-  const caller = yield* findCaller(graph, id, keepsSends, isDoneAgain);
+  const caller = yield* findCaller(graph, id, keepsSends, (each) => isRestarted(graph, ids, each));
   if (caller === undefined) return undefined;
   const callersRestart = graph.node(caller)?.restart;
   const does =
     callersRestart === undefined
-      ? "is also being restarted and will repeat this call"
+      ? "is also being restarted, and repeats this call if it needs it"
       : `was already restarted as ${callersRestart}`;
   const reason = `its upstream caller ${caller} ${does}`;
   if (keepsSends || node?.hasIdempotencyKey !== true) return reason;
   return `${reason}. A call with the same idempotency key returns the old outcome until this invocation is purged`;
+}
+
+/** Returns true if the invocation was restarted, or is selected and needs repair. */
+function isRestarted(graph: BulkCallGraph, ids: ReadonlySet<string>, id: string): boolean {
+  return graph.node(id)?.restart !== undefined || (ids.has(id) && graph.skipReason(id) === undefined);
 }
 
 /** Finds the nearest upstream caller that matches. With `keepsSends`, the search ends at a one-way send. */

@@ -29,7 +29,7 @@ import { filterRestartChoices, stepsNamedInRestart } from "../restart/operator-c
 import { checkRestart, performRestart, type RestartOptions } from "../restart/perform-restart.ts";
 import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import { currentExclusionReason } from "./bulk-plan.ts";
-import type { SendsCache } from "./call-graph.ts";
+import type { SendsCache, IgnoredExclusions } from "./call-graph.ts";
 
 /** Returns true if a partition has stopped or does not respond. Partition 0 then repeats the slice. */
 export function isPartitionOutage({ code }: HoldfastError): boolean {
@@ -88,6 +88,7 @@ export type BulkSlice = {
   readonly entry?: AuditEntry;
   /** Absent in previews, and in slices from older servers. */
   readonly repeat?: boolean;
+  readonly ignored?: IgnoredExclusions;
 };
 
 /** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
@@ -119,7 +120,7 @@ export type BulkSliceOptions = {
 /** Returns the results in the order of the slice. No step is still running when it returns or throws. */
 export async function runBulkSlice(
   engine: EngineAccess,
-  { ids, request: input, entry, repeat = true }: BulkSlice,
+  { ids, request: input, entry, repeat = true, ignored = "all" }: BulkSlice,
   { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: BulkSliceOptions = {},
 ): Promise<ReadonlyMap<string, BulkItemResult>> {
   if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
@@ -127,7 +128,9 @@ export async function runBulkSlice(
   const keepsSends = typeof request.fromCommand === "string";
   if (keepsSends && entry !== undefined && sendsCaches.get(engine.tables)?.job !== entry.id)
     sendsCaches.set(engine.tables, { job: entry.id, sends: new Map(), size: 0 });
-  const rules = { repeat, keepsSends, cache: sendsCaches.get(engine.tables) };
+  const keepsEarlierFailures = request.fromCommand === "failed";
+  const mustBeWanted = ignored !== "all" && !ignored.includes("cancelled");
+  const rules = { repeat, ignored, keepsSends, keepsEarlierFailures, cache: sendsCaches.get(engine.tables) };
   const whyExcluded = (id: string): Promise<string | undefined> => currentExclusionReason(engine, id, rules);
   const errors: unknown[] = [];
   const run = async (id: string, onProposed?: () => void): Promise<[string, BulkItemResult]> => {
@@ -135,7 +138,7 @@ export async function runBulkSlice(
     try {
       const result = await (entry === undefined
         ? previewStep(engine, id, request)
-        : perform(engine, id, request, entry, { whyExcluded, onProposed }));
+        : perform(engine, id, request, entry, { whyExcluded, mustBeWanted, onProposed }));
       return [id, { ...before, ...result }];
     } catch (error) {
       // A restart also needs the partitions of its callees.

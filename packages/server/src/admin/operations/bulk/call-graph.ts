@@ -1,22 +1,37 @@
 /** The relations between invocations that the plan of a bulk action depends on. */
 
 import {
-  type Invocation,
   isAbortedRestart,
   latestRestartId,
   type Tables,
   usesRestateSdk,
+  firstOfRestarts,
+  toObjectRowKey,
+  type RepairExclusion,
 } from "@holdfast/engine";
 import type { InvocationAction } from "@holdfast/protocol";
 
 import { rpcToOwner, rpcToOwners, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
-import { newestSuccessor } from "../journal/command-history.ts";
 import { runYielding } from "../journal/cooperative-work.ts";
-import { OneWaySendIndex, restartExclusionCause } from "../restart/bulk-exclusions.ts";
+import {
+  OneWaySendIndex,
+  findRestartExclusion,
+  type ExclusionSearch,
+  type ExclusionSearchResult,
+} from "../restart/bulk-exclusions.ts";
 import { type StaleStateRestart, outdatedRestartOf } from "../restart/outdated-restart.ts";
 
 export type CallGraphNode = {
   readonly createdAt: number;
+  /**
+   * The time at which the first original was due, and its acceptance number. Like the next two fields, it is absent in nodes
+   * from older servers.
+   */
+  readonly order?: readonly [dueAt: number, number: number];
+  /** The key of the object whose lock the invocation needs. */
+  readonly lock?: string | undefined;
+  /** For a failure handler, the invocation that failed. */
+  readonly failed?: string | undefined;
   readonly isRun: boolean;
   readonly hasIdempotencyKey: boolean;
   /** The callers that are waiting for the result. */
@@ -40,14 +55,18 @@ export type CallGraphNode = {
 export type BulkCallGraph = {
   node(id: string): CallGraphNode | undefined;
   hasSent(sender: string, id: string): boolean;
-  cancelledReason(id: string): string | undefined;
+  /** Returns the reason if the invocation needs no repair. */
+  skipReason(id: string): string | undefined;
 };
+
+export type IgnoredExclusions = "all" | ReadonlyArray<RepairExclusion["kind"]>;
 
 export type CallGraphOptions = {
   readonly engine: EngineAccess;
   readonly action: InvocationAction;
-  /** For "restart": also restarts cancelled or killed invocations. */
-  readonly includeCancelled: boolean;
+  /** For "restart": the exclusions that do not apply. */
+  readonly ignored: IgnoredExclusions;
+  readonly keepsEarlierFailures?: boolean;
   /** For "restart": a restarted invocation does not repeat its earlier sends. */
   readonly keepsSends: boolean;
   readonly cache?: SendsCache | undefined;
@@ -62,19 +81,26 @@ type Ids = { readonly ids: readonly string[] };
 /** The number of invocations that are read with one request. */
 const BATCH = 200;
 
-function nodeOf({ invocations }: Tables, id: string): CallGraphNode | undefined {
+function nodeOf(tables: Tables, id: string): CallGraphNode | undefined {
+  const { invocations } = tables;
   const row = invocations.get(id);
   if (row === undefined) return undefined;
-  let first: Readonly<Invocation> | undefined = row;
-  while (first?.source.kind === "restart") first = invocations.get(first.source.id);
+  const first = firstOfRestarts(tables, row);
   const original = isAbortedRestart(row) ? invocations.get(row.source.id) : undefined;
   return {
     createdAt: row.createdAt,
+    // Without an acceptance number, the position of the starting event is the best available order.
+    order: [
+      Math.max(first.createdAt, first.scheduledAt),
+      first.acceptanceNumber || (first.extras?.eventsAfter ?? 0),
+    ],
+    lock: row.target.kind === "exclusive" ? toObjectRowKey(row.target) : undefined,
+    failed: first.source.kind === "failure" ? first.source.id : undefined,
     isRun: row.target.kind === "run",
     hasIdempotencyKey: row.idempotencyKey !== undefined,
     callers: row.waiters.filter(({ kind }) => kind === "call").map((waiter) => waiter.id),
     source: row.source.kind === "invocation" ? row.source.id : undefined,
-    firstSource: first?.source.kind === "invocation" ? first.source.id : undefined,
+    firstSource: first.source.kind === "invocation" ? first.source.id : undefined,
     restart: latestRestartId(row),
     outdatedRestart: outdatedRestartOf(row),
     original: original && { id: original.id, restart: latestRestartId(original) },
@@ -108,30 +134,18 @@ export const READ_SENDS_RPC: Rpc<Ids, ReadonlyMap<string, ReadonlySet<string>>> 
   },
 };
 
-type CancelledWork = { readonly reason: string | undefined; readonly remote: readonly string[] };
-
-/** Searches from `from`, which is the invocation `id` or one of its callees, up to the border of the partition. */
-export const FIND_CANCELLED_CALLEES_RPC: Rpc<{ readonly id: string; readonly from: string }, CancelledWork> =
-  {
-    name: "admin.called-off",
-    async run(engine, { id, from }) {
-      const { tables } = engine;
-      const callee = from === id ? undefined : tables.invocations.get(from);
-      const start = callee === undefined ? from : newestSuccessor(tables, callee).id;
-      const remote: string[] = [];
-      return {
-        reason: await runYielding(engine, () => restartExclusionCause(tables, id, start, remote)),
-        remote,
-      };
-    },
-  };
+export const FIND_RESTART_EXCLUSION_RPC: Rpc<ExclusionSearch, ExclusionSearchResult> = {
+  name: "admin.called-off",
+  run: async (engine, search) => runYielding(engine, () => findRestartExclusion(engine.tables, search)),
+};
 
 /** Copies the invocations and their upstream callers from their partitions, if the action or `needsNodes` requires them. */
 export async function loadCallGraph(
   ids: ReadonlySet<string>,
-  { engine, action, includeCancelled, keepsSends, cache }: CallGraphOptions,
+  options: CallGraphOptions,
   needsNodes = false,
 ): Promise<BulkCallGraph> {
+  const { engine, action, keepsSends, cache } = options;
   const isRestart = action === "restart";
   const nodes = new Map<string, CallGraphNode | undefined>();
   const senders = new Set<string>();
@@ -140,7 +154,7 @@ export async function loadCallGraph(
     for (const [id, node] of await rpcToOwners(engine, batch, CALL_GRAPH_RPC, {})) {
       nodes.set(id, node);
       if (node === undefined) continue;
-      for (const above of [...node.callers, node.source, node.firstSource])
+      for (const above of [...node.callers, node.source, node.firstSource, node.failed])
         if (above !== undefined) queue.add(above);
       if (isRestart && keepsSends && node.firstSource !== undefined) senders.add(node.firstSource);
     }
@@ -155,22 +169,44 @@ export async function loadCallGraph(
       cache.size += 1 + sends.size;
     }
   });
-  const reasons = new Map<string, string>();
-  for (const id of isRestart && !includeCancelled ? ids : []) {
-    await engine.pause("urgent");
-    const seen = new Set([id]);
-    for (const from of seen) {
-      const { reason, remote } = await rpcToOwner(engine, from, FIND_CANCELLED_CALLEES_RPC, { id, from });
-      if (reason !== undefined) reasons.set(id, reason);
-      if (reason !== undefined) break;
-      for (const callee of remote) seen.add(callee);
-    }
-  }
+  const reasons = await findSkipReasons(isRestart ? ids : new Set(), options);
   return {
     node: (id) => nodes.get(id),
     hasSent: (sender, id) => sent.get(sender)?.has(id) === true,
-    cancelledReason: (id) => reasons.get(id),
+    skipReason: (id) => reasons.get(id),
   };
+}
+
+/** A workflow that a restarted caller needs is restarted too, although that caller has received its failure. */
+async function findSkipReasons(
+  ids: ReadonlySet<string>,
+  { engine, ignored, keepsEarlierFailures = false }: CallGraphOptions,
+): Promise<ReadonlyMap<string, string>> {
+  const reasons = new Map<string, string>();
+  if (ignored === "all") return reasons;
+  const needed = new Set<string>();
+  for (const id of ids) {
+    await engine.pause("urgent");
+    const seen = new Set([id]);
+    const workflows: Array<readonly string[]> = [];
+    for (const from of seen) {
+      const found = await rpcToOwner(engine, from, FIND_RESTART_EXCLUSION_RPC, {
+        id,
+        from,
+        ignored,
+        keepsEarlierFailures,
+      });
+      if (found.reason !== undefined) {
+        reasons.set(id, found.reason);
+        break;
+      }
+      for (const callee of found.remote) seen.add(callee);
+      workflows.push(found.workflows ?? []);
+    }
+    if (!reasons.has(id)) for (const workflow of workflows.flat()) needed.add(workflow);
+  }
+  for (const workflow of needed) reasons.delete(workflow);
+  return reasons;
 }
 
 /** `read` may add to `ids`. */

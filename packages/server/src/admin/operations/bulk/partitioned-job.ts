@@ -14,6 +14,7 @@ import {
 import { compareStrings } from "../pagination/merge-pages.ts";
 import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import type { BulkJob } from "./bulk-job.ts";
+import { ignoredExclusions } from "./bulk-plan.ts";
 import {
   type BulkSlice,
   type BulkItemResult,
@@ -85,11 +86,12 @@ export class PartitionedBulkJob {
   ): Promise<{ readonly results: ReadonlyMap<string, BulkItemResult>; readonly errors: readonly unknown[] }> {
     const { order, audit: entry, progress } = this.#job;
     const { request, repeat } = order;
+    const ignored = ignoredExclusions(order);
     const results = new Map<string, BulkItemResult>();
     const errors: unknown[] = [];
     const run = async (own: readonly string[]): Promise<void> => {
       try {
-        for (const [id, result] of await this.#runAtOwner(own, { request, entry, repeat }))
+        for (const [id, result] of await this.#runAtOwner(own, { request, entry, repeat, ignored }))
           results.set(id, result);
       } catch (error) {
         errors.push(error);

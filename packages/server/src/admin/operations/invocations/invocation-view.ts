@@ -13,6 +13,9 @@ import {
   neverReachedHandler,
   type Tables,
   latestRestartId,
+  endingOf,
+  hasFailedCleanup,
+  hasUnreportedCleanupFailure,
 } from "@holdfast/engine";
 import {
   type FailureInfo,
@@ -25,7 +28,6 @@ import {
   type InvocationEventInfo,
   type InvocationSummary,
   type InvokedBy,
-  detectKillOrCancel,
   type JournalEntryInfo,
 } from "@holdfast/protocol";
 
@@ -81,6 +83,7 @@ export function invocationSummary(
   const waits = listCallWaits(context, row);
   const reason = waitReason(context, row);
   const failure = lastAttemptFailure(row);
+  const ending = endingOf(row);
   return {
     id: row.id,
     target: targetText(target),
@@ -111,6 +114,8 @@ export function invocationSummary(
     ...restartedAsField(row),
     ...(row.extras?.failureHandler === undefined ? {} : { failureHandler: row.extras.failureHandler }),
     ...outcomeOf(row, lengthMax),
+    ...(ending && { ending }),
+    ...(hasFailedCleanup(row) && { cleanupFailed: true }),
     ...endedByField(row),
     journalEntries: row.journalLength,
     ...(row.extras?.ending?.calls ? { waitingForCallees: row.extras.ending.calls } : {}),
@@ -205,16 +210,12 @@ export function optionalTime<Name extends string>(name: Name, time: number): Par
   return time === 0 ? {} : ({ [name]: toIso(time) } as Record<Name, string>);
 }
 
-/** The status of a cancellation and of a kill. A cancelled handler that ends with another status has failed on its own. */
-const CONFLICT = 409;
-
 export function endedByField(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
-  if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT || hasTimedOut(row)) return {};
-  if (detectKillOrCancel(row.result.failure) === "killed") return { endedBy: "kill" };
-  // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
-  return row.cancelledInAttempt > 0 || (neverReachedHandler(row) && wasTerminated(row))
-    ? { endedBy: "cancel" }
-    : {};
+  // The error of a cleanup that has failed must remain visible.
+  if (!wasTerminated(row) || hasUnreportedCleanupFailure(row)) return {};
+  if (endingOf(row) === "killed") return { endedBy: "kill" };
+  // A handler that ran without receiving a cancellation has thrown the error of a callee.
+  return row.cancelledInAttempt > 0 || neverReachedHandler(row) ? { endedBy: "cancel" } : {};
 }
 
 /** Marks the calls whose callees were cancelled or killed. `journal` must start at the first entry. */

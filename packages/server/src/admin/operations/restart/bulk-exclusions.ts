@@ -1,60 +1,114 @@
-/** Determines which invocations a bulk restart leaves out. */
+/** Applies the definition of a failure that needs repair to an invocation, and to the callees that its restart would run. */
 import {
+  endingOf,
+  overtakingStop,
+  repairExclusions,
   ROW_READ_COST,
-  hasTimedOut,
   type Invocation,
+  type RepairExclusion,
   type Tables,
   type PausableWork,
 } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { callFailureOf, newestSuccessor, analyzeJournal } from "../journal/command-history.ts";
+import { findRestartFailureCause } from "./failure-cause.ts";
 
-/** The failure messages that the engine sets when it ends an invocation without involving the handler. */
-const STOPPED: ReadonlySet<string> = new Set(["cancelled", "killed"]);
-const CONFLICT = 409;
+export type ExclusionSearch = {
+  /** The invocation to restart. */
+  readonly id: string;
+  /** Where the search starts: that invocation, or one of its callees. */
+  readonly from: string;
+  readonly ignored?: ReadonlyArray<RepairExclusion["kind"]>;
+  /** True if the restart does not repeat the calls whose failures the handler has overcome. */
+  readonly keepsEarlierFailures?: boolean;
+};
 
-/**
- * Returns true if the invocation itself was cancelled or killed. Unlike `wasTerminated`, this excludes a handler that threw
- * because its callee was cancelled.
- */
-function wasStopped(row: Readonly<Invocation>): boolean {
-  const failure = callFailureOf(row);
-  return row.cancelledInAttempt > 0 || (failure?.code === CONFLICT && STOPPED.has(failure.message));
-}
+export type ExclusionSearchResult = {
+  readonly reason: string | undefined;
+  /** The callees in other partitions, at which the search must continue. */
+  readonly remote: readonly string[];
+  /** The failed workflows among the callees. Absent in results from older servers. */
+  readonly workflows?: readonly string[];
+};
 
-/**
- * Returns the reason if a restart would perform work that was cancelled or killed, and otherwise undefined. The search starts
- * at `start`, and adds the callees that belong to other partitions to `remote`.
- */
-export function* restartExclusionCause(
+/** The exclusions that do not apply to a callee that is restarted for its caller. */
+export const CALLER_EXCLUSIONS: ReadonlyArray<RepairExclusion["kind"]> = ["handled", "abandoned"];
+
+export function* findRestartExclusion(
   tables: Tables,
-  id: string,
-  start: string = id,
-  remote: string[] = [],
-): PausableWork<string | undefined> {
-  const seen = new Set([start]);
+  { id, from, ignored = [], keepsEarlierFailures = false }: ExclusionSearch,
+): PausableWork<ExclusionSearchResult> {
+  const [remote, workflows]: [string[], string[]] = [[], []];
+  const seen = new Set([from]);
   for (const next of seen) {
     yield ROW_READ_COST;
-    const each = tables.invocations.get(next);
-    if (each === undefined || hasTimedOut(each)) continue;
-    // The caller's own outcome decides for a callee that ended with it.
-    if (next !== id && each.extras?.cancelReason === "caller") continue;
-    if (wasStopped(each)) {
-      const how = callFailureOf(each)?.message === "killed" ? "killed" : "cancelled";
-      return `${next === id ? "it" : `${each.id}, which it called,`} was ${how}`;
+    const known = tables.invocations.get(next);
+    if (known === undefined) {
+      if (tables.partitions.remoteOwnerOf(next) !== undefined) remote.push(next);
+      continue;
     }
-    if (callFailureOf(each) === undefined) continue;
-    const { steps, cancelled } = yield* analyzeJournal(tables, each);
-    for (const { command, callee = "" } of steps) {
-      if (command.type !== MessageType.Call || cancelled.has(callee)) continue;
-      yield ROW_READ_COST;
-      const called = tables.invocations.get(callee);
-      if (called !== undefined) seen.add(newestSuccessor(tables, called).id);
-      else if (tables.partitions.remoteOwnerOf(callee) !== undefined) remote.push(callee);
-    }
+    const row = next === id ? known : newestSuccessor(tables, known);
+    const exclusions = next === id ? repairExclusions(tables, row) : calleeExclusions(tables, row);
+    const exclusion = exclusions.find(({ kind }) => !ignored.includes(kind));
+    if (exclusion !== undefined)
+      return {
+        reason: describeExclusion(exclusion, next === id ? "it" : `${row.id}, which it called,`),
+        remote: [],
+      };
+    if (callFailureOf(row) === undefined) continue;
+    if (next !== id && row.target.kind === "run") workflows.push(row.id);
+    for (const callee of yield* calleesToRepeat(tables, row, keepsEarlierFailures)) seen.add(callee);
   }
-  return undefined;
+  return { reason: undefined, remote, workflows };
+}
+
+function calleeExclusions(tables: Tables, row: Readonly<Invocation>): readonly RepairExclusion[] {
+  if (row.extras?.cancelReason !== "caller" || endingOf(row) === "replaced")
+    return repairExclusions(tables, row).filter(({ kind }) => !CALLER_EXCLUSIONS.includes(kind));
+  // The caller's own outcome decides for a callee that ended with it.
+  const stop = overtakingStop(tables, row);
+  return stop === undefined ? [] : [stop];
+}
+
+function* calleesToRepeat(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  keepsEarlierFailures: boolean,
+): PausableWork<readonly string[]> {
+  const history = yield* analyzeJournal(tables, row);
+  const cause = keepsEarlierFailures
+    ? yield* findRestartFailureCause(history, false, () => undefined)
+    : undefined;
+  return history.work.flatMap((step) => {
+    const { command, callee, failure, doneAt } = step;
+    if (command.type !== MessageType.Call || callee === undefined || history.cancelled.has(callee)) return [];
+    // Without a cancellation rule, a callee does not record that its caller's cancellation has reached it.
+    if (command.cancellation === undefined && row.extras?.cancelReason !== undefined) return [];
+    const isKept =
+      cause !== undefined && failure !== undefined && doneAt < cause.since && !cause.failed.has(step);
+    return isKept ? [] : [callee];
+  });
+}
+
+export function describeExclusion({ kind, by }: RepairExclusion, subject = "it"): string {
+  switch (kind) {
+    case "cancelled":
+    case "killed":
+      return `${subject} was ${kind}`;
+    case "replaced":
+      return `${subject} was replaced by ${by ?? "a newer call"}`;
+    case "dropped":
+      return `${subject} was dropped, because another call of its group was in flight`;
+    case "cancel-event":
+      return `${subject} failed before the event ${by}, which cancels it`;
+    case "handled":
+      return `its caller ${by} received the failure`;
+    case "abandoned":
+      return `its caller ${by} had stopped waiting for it`;
+    case "original-restarted":
+      return `it is the failure handler of ${by}, which is restarted`;
+  }
 }
 
 /**

@@ -58,6 +58,8 @@ export type RestartOptions = {
   readonly onProposed?: (() => void) | undefined;
   /** Called before each plan. If it returns a reason, the outcome is "unchanged" with that reason and no new ID. */
   readonly whyExcluded?: ((id: string) => Promise<string | undefined>) | undefined;
+  /** If true, the state machine rejects a plan whose work was overtaken after `whyExcluded`, and the check is repeated. */
+  readonly mustBeWanted?: boolean;
   /** Set if another partition requests the restart, for one of its callers. */
   readonly callers?: readonly string[];
 };
@@ -122,7 +124,7 @@ async function startRestart(
       hasRestartedCallees = true;
       continue;
     }
-    const restarts = restartsWithPreconditions(engine.tables, tree, choices);
+    const restarts = restartsWithPreconditions(engine.tables, tree, choices, options.mustBeWanted);
     // The preconditions name the latest restart as of this check, so the state machine rejects the slice if another one follows.
     if (restarts === undefined || latestRestartOf(engine.tables, id) !== checked) continue;
     const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root) };

@@ -15,6 +15,8 @@ import {
   type RestartRecord,
   type Tables,
   type PausableWork,
+  restartBlocker,
+  type PlannedRestart,
 } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL_INDEX,
@@ -33,6 +35,7 @@ import {
   analyzeJournal,
   UnsafeRestart,
   type JournalAnalysis,
+  newestSuccessor,
 } from "../journal/command-history.ts";
 import { filterCooperatively, findCooperatively } from "../journal/cooperative-work.ts";
 import { stepHasSideEffect, hasStepSucceeded, stepLabel, type Step } from "../journal/journal-step.ts";
@@ -72,6 +75,7 @@ export type RestartSpec = {
   readonly state?: RestartStateUsage | undefined;
   /** True if the plan assumes that the new invocation gets its lock immediately. */
   readonly needsLock: boolean;
+  readonly continuation?: PlannedRestart["continuation"];
 };
 
 export type RestartOverrides = {
@@ -244,16 +248,20 @@ export function* planRestartFromFailure(
   const { tables } = engine;
   const previous = latestRestartId(row) ?? "";
   const record = fromInput(engine, row, options);
+  const continuation = planContinuation(tables, row);
   const history = yield* analyzeJournal(tables, row);
   if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
     return {
       ...(yield* checked(tables, history, record)),
       previous,
+      continuation,
       reason: "the invocation had not started",
     };
   const decisions = yield* decideRestartSteps(tables, history, options);
   const isExclusive = row.target.kind === "exclusive";
-  const isLocked = isExclusive && tables.objects.get(toObjectRowKey(row.target))?.holder !== undefined;
+  const isHeld = (continuation.startsAfter ?? restartBlocker(tables, row)) !== undefined;
+  const isLocked =
+    isHeld || (isExclusive && tables.objects.get(toObjectRowKey(row.target))?.holder !== undefined);
   const state = yield* planRestartState(tables, decisions, isLocked || options.isClaimed);
   const point = yield* planRestartPoint(tables, decisions, state, isLocked && !options.sharesLock);
   // Up to version 5 of Restate's protocol, the random numbers depend on the invocation's ID, so no command can be copied.
@@ -283,12 +291,29 @@ export function* planRestartFromFailure(
   return {
     ...(yield* checked(tables, history, { ...record, fromCommand: before - 1, carryOver })),
     previous,
+    continuation,
     state,
     needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
     calls,
     keptLater,
     reason: [reason, ...addRestartPlanWarnings(decisions, state, inherited, keptLater)].join(". Warning: "),
   };
+}
+
+/** A failure handler that needs the same lock already precedes the restart in the key's queue. */
+function planContinuation(
+  tables: Tables,
+  { extras, target }: Readonly<Invocation>,
+): NonNullable<PlannedRestart["continuation"]> {
+  const started =
+    extras?.failureHandler === undefined ? undefined : tables.invocations.get(extras.failureHandler);
+  const handler = started && newestSuccessor(tables, started);
+  if (handler === undefined || handler.status === "completed") return {};
+  const sharesLock =
+    target.kind === "exclusive" &&
+    handler.target.kind === "exclusive" &&
+    toObjectRowKey(target) === toObjectRowKey(handler.target);
+  return sharesLock ? {} : { startsAfter: handler.id };
 }
 
 /** Restate's SDKs give steps no key, so handlers use UUIDs instead. A provider would repeat its old response for such a key. */

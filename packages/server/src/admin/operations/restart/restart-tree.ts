@@ -167,15 +167,21 @@ export function restartsWithPreconditions(
   tables: Tables,
   { root, callees, isLarge }: RestartTree,
   { takesAll, given }: Pick<RestartAnswers, "takesAll" | "given">,
+  mustBeWanted = false,
 ): readonly PlannedRestart[] | undefined {
   const planned: PlannedRestart[] = [];
   const choices = restartChoicesForCallees(given);
   for (const restart of [...callees, root]) {
     const expected = preconditionsOf(tables, restart);
     if (expected === undefined) return undefined;
-    const { record, calls, signals } = restart;
+    const { record, calls, signals, continuation } = restart;
     const sliced = { calls: calls.map(({ index }) => index), takesAll, choices, signals };
-    planned.push({ record, expected, ...(isLarge && { sliced }) });
+    planned.push({
+      record,
+      expected: mustBeWanted ? { ...expected, isStillWanted: true } : expected,
+      ...(continuation && { continuation }),
+      ...(isLarge && { sliced }),
+    });
   }
   return planned;
 }

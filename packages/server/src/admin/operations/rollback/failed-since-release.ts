@@ -9,6 +9,7 @@ import {
   latestRestartId,
   type Tables,
   type PausableWork,
+  firstOfRestarts,
 } from "@holdfast/engine";
 import { maskMessageValues, type RollBack, TagCounter, type Tags, truncateText } from "@holdfast/protocol";
 
@@ -20,9 +21,9 @@ import {
 } from "../../../runtime/index.ts";
 import { toReplayCheckCallRef } from "../check/replay-cases.ts";
 import { matchingCalls, FILTER_IDS_MAX } from "../invocations/invocation-search.ts";
-import { callFailureOf, newestSuccessor } from "../journal/command-history.ts";
+import { callFailureOf } from "../journal/command-history.ts";
 import { runYielding } from "../journal/cooperative-work.ts";
-import { OneWaySendIndex, restartExclusionCause } from "../restart/bulk-exclusions.ts";
+import { OneWaySendIndex, findRestartExclusion } from "../restart/bulk-exclusions.ts";
 import { outdatedRestartOf } from "../restart/outdated-restart.ts";
 import type { ServiceRollback } from "./service-rollbacks.ts";
 
@@ -75,9 +76,8 @@ function* toRunAgain(
   for (let row: Readonly<Invocation> | undefined = failed; row !== undefined;) {
     const isRestarted = latestRestartId(row) !== undefined && outdatedRestartOf(row) === undefined;
     if (callFailureOf(row) === undefined || isRestarted || isAbortedRestart(row)) return undefined;
-    let first: Readonly<Invocation> | undefined = row;
-    while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
-    if (first?.source.kind !== "invocation" || (yield* sends.has(first.source.id, first.id))) return row;
+    const first = firstOfRestarts(tables, row);
+    if (first.source.kind !== "invocation" || (yield* sends.has(first.source.id, first.id))) return row;
     if (tables.partitions.remoteOwnerOf(first.source.id) !== undefined) {
       onRemote({ id: first.source.id, callee: first.id });
       return row;
@@ -96,9 +96,11 @@ type CallerSearch = {
   readonly tags: Tags;
   readonly id: string;
   readonly ownTags?: Tags | undefined;
+  /** If `id` is a failure handler, the invocation that failed. */
+  readonly failed?: string | undefined;
   readonly caller?: { readonly id: string; readonly callee: string } | undefined;
 };
-/** The search for a cancelled invocation below `top`, which continues at `id`. */
+/** The search for a reason not to restart `top`, which continues at `id`. */
 type CalleeSearch = { readonly top: string; readonly id: string; readonly isCalledOff?: true };
 
 async function searchCallers(
@@ -112,7 +114,10 @@ async function searchCallers(
   const row = tables.invocations.get(id);
   const top =
     row && (await runYielding(engine, () => toRunAgain(tables, row, sends, (next) => (caller = next))));
-  return top === undefined ? [] : [{ ...from, id: top.id, ownTags: toReplayCheckCallRef(top).tags, caller }];
+  if (top === undefined) return [];
+  const { source } = firstOfRestarts(tables, top);
+  const failed = source.kind === "failure" ? source.id : undefined;
+  return [{ ...from, id: top.id, failed, ownTags: toReplayCheckCallRef(top).tags, caller }];
 }
 
 export const RELEASE_FAILURES_JOB: PartitionJob<readonly FailurePeriod[], readonly CallerSearch[]> = {
@@ -148,12 +153,10 @@ export const FIND_FAILED_CALLEES_JOB: PartitionJob<readonly CalleeSearch[], read
     const next: CalleeSearch[] = [];
     for (const { top, id } of searches) {
       await engine.pause();
-      const row = tables.invocations.get(id);
-      if (row === undefined) continue;
-      const [start, remote] = [newestSuccessor(tables, row).id, [] as string[]];
-      const why = await runYielding(engine, () => restartExclusionCause(tables, top, start, remote));
+      const search = { id: top, from: id, keepsEarlierFailures: true };
+      const { reason, remote } = await runYielding(engine, () => findRestartExclusion(tables, search));
       for (const callee of remote) next.push({ top, id: callee });
-      if (why !== undefined) next.push({ top, id, isCalledOff: true });
+      if (reason !== undefined) next.push({ top, id, isCalledOff: true });
     }
     return next;
   },
@@ -184,8 +187,12 @@ export async function findFailuresSinceRelease(
   }
   const counter = new TagCounter();
   const errors = new Map<string, { readonly message: string; count: number }>();
-  for (const { tags, ownTags, message } of tops.values()) {
+  for (const { id, failed, tags, ownTags, message } of tops.values()) {
     await engine.pause();
+    if (failed !== undefined && tops.has(failed)) {
+      tops.delete(id);
+      continue;
+    }
     counter.add({ ...tags, ...ownTags });
     const key = maskMessageValues(message);
     const error = errors.get(key);

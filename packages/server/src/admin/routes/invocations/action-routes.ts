@@ -55,6 +55,7 @@ const BULK_FIELDS = {
   limit: asCount,
   repeat: asBoolean,
   includeCancelled: asBoolean,
+  includeSkipped: asBoolean,
 };
 
 export async function actOnInvocation(exchange: AdminRequest): Promise<AdminResponse> {
@@ -104,7 +105,7 @@ export async function startBulkJob(exchange: AdminRequest): Promise<AdminRespons
       '"filter" must have at least one condition, to prevent acting on all invocations by mistake',
     );
   }
-  for (const field of ["repeat", "includeCancelled"] as const) {
+  for (const field of ["repeat", "includeCancelled", "includeSkipped"] as const) {
     if (input[field] !== undefined && action !== "restart")
       throw invalidRequest(`"${field}" is valid only for the restart action`, { field });
   }
@@ -140,6 +141,7 @@ export async function startBulkJob(exchange: AdminRequest): Promise<AdminRespons
     limit,
     repeat,
     includeCancelled,
+    ...(input.includeSkipped !== undefined && { includeSkipped: input.includeSkipped }),
     operator: exchange.operator,
   });
   return { status: 202, body: progress, headers: ["location", `/invocations/bulk/${progress.id}`] };
