@@ -6,7 +6,7 @@ import { service, TerminalError, transaction } from "@holdfast/sdk";
 
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
-import { Bank, FROM_FAILED, questionsOf, restart } from "./testing/bank.ts";
+import { Bank, FROM_FAILED, questionsOf, restart, restartKeepingLaterWork } from "./testing/bank.ts";
 import { rowOf } from "./testing/semantics-harness.ts";
 
 const UNDO_STYLES = ["none", "option", "handler"];
@@ -74,7 +74,7 @@ async function paidAfterRestart({ styles, outcome, names, isForward }) {
   isBroken = false;
   const ownUndos = styles.filter((style, at) => style === "handler" && (at === 0 || outcome !== "rejected"));
   if (ownUndos.length > 0)
-    assert.match((await questionsOf(restart(engine, invocationId)))[0], /^after-failure: undo pay/);
+    assert.match((await questionsOf(restart(engine, invocationId))).join("\n"), /^after-failure: undo pay/m);
   for (const [at, style] of styles.entries())
     if (style === "handler" && (at === 0 || outcome !== "rejected"))
       await runCallAction(engine.engine, rowOf(engine, invocationId), {
@@ -83,7 +83,8 @@ async function paidAfterRestart({ styles, outcome, names, isForward }) {
         outcome: "undone",
       });
   assert.equal(
-    rowOf(engine, await restart(engine, invocationId, { ...FROM_FAILED, others: "rerun" })).result?.kind,
+    rowOf(engine, await restartKeepingLaterWork(engine, invocationId, { ...FROM_FAILED, others: "rerun" }))
+      .result?.kind,
     "value",
   );
   return provider.paid;

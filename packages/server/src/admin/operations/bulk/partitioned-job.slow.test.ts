@@ -35,6 +35,13 @@ const box = object("box", {
       await ctx.run("notify", () => {});
     }
   },
+  checkOut: async (ctx, next: string) => {
+    try {
+      await ctx.call(box.order, next, null);
+    } finally {
+      await ctx.run("log", () => {});
+    }
+  },
   fail: async (ctx, next: string | null) => {
     if (next !== null) await ctx.call(box.fail, next, null);
     throw new TerminalError("out of stock");
@@ -203,6 +210,23 @@ it("groups the questions of all partitions, and passes the answers to callees in
   await counted("result=failure", 4);
   const { done, failed, questions } = await bulk({ ...order, keep: ["notify"] });
   assert.deepEqual([done, failed, questions], [3, [], undefined]);
+});
+
+it("shows the steps and questions of a caller and of its callee in another partition together", async (t) => {
+  const { send, counted, bulk, keyIn } = await serve(t);
+  await send(`/box/${keyIn(1)}/checkOut`, keyIn(2));
+  await counted("result=failure", 2);
+  const order = { action: "restart", fromCommand: "failed", filter: { handler: "checkOut" } };
+  const { table, questions } = await bulk(order);
+  assert.deepEqual(
+    table.rows.map(({ name }) => name),
+    ["box/order", "log", "charge", "notify"],
+  );
+  assert.deepEqual(
+    questions.map(({ name }) => name),
+    ["log", "notify"],
+  );
+  assert.equal((await bulk({ ...order, keep: ["log:done", "notify:done"] })).done, 1);
 });
 
 it("skips an invocation of another partition that was restarted while the job was planning", async (t) => {

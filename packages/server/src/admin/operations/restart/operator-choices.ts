@@ -130,15 +130,15 @@ export class RestartAnswers {
     return this.#asked.has(idOf(subject));
   }
 
-  /** A subject has one answer, so only its most specific question is listed. */
+  /** A subject has one answer, so it is listed once. Every other kind of question is more specific than "after-undo". */
   #addOpen(question: RestartQuestion): void {
     const id = idOf(question);
     const listed = this.#listed.get(id);
-    const isListed = this.#open.has(id)
-      ? listed?.kind === "after-undo" || question.answers.length < (listed?.answers.length ?? 0)
-      : this.questionCount++ < QUESTIONS_MAX;
+    if (this.#open.has(id) ? listed?.kind === "after-undo" : this.questionCount++ < QUESTIONS_MAX)
+      this.#listed.set(id, question);
+    else if (listed !== undefined && question.answers.length < listed.answers.length)
+      this.#listed.set(id, { ...listed, answers: question.answers });
     this.#open.add(id);
-    if (isListed) this.#listed.set(id, question);
   }
 
   /** Adds the questions of a plan that has assumed other answers. */
