@@ -37,10 +37,7 @@ export function jobBarSegments({
     { title: "Succeeded", fill: "done", amount: done },
     { title: "Rejected", fill: "stop", amount: failedCount },
     {
-      title:
-        action === "move"
-          ? "Already on the target deployment"
-          : "Skipped: cancelled, killed, or would duplicate work",
+      title: action === "move" ? "Already on the target deployment" : "Skipped",
       fill: "call",
       amount: leftOutCount,
     },

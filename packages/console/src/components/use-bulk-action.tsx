@@ -2,7 +2,7 @@
  * Runs a bulk action: the server counts the matches, the operator confirms, and the page shows the progress. The server
  * continues the action even if the page is closed.
  */
-import type { BulkProgress, BulkRequest, InvocationFilter, RestartChoices } from "@holdfast/client";
+import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
 import { countNoun, parseDuration } from "@holdfast/protocol";
 import {
   Dialog,
@@ -18,13 +18,12 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { BulkRestartDialog } from "../restart/bulk-dialog.tsx";
 import { useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 import { type BulkActionSpec, limitToDryRunMatches, toBulkRequest } from "./bulk-actions.ts";
 import { bulkRestartWarningText } from "./bulk-job-labels.ts";
 import { FilterSubject } from "./dialog-subjects.tsx";
 import { BulkRejectionList } from "./inline-labels.tsx";
-import { RestartQuestions, type RestartChoiceProps } from "./restart-choices.tsx";
-import { RestartEditForm, RestartStepTable, type RestartInputOrResultEdit } from "./restart-edit-form.tsx";
 import { ErrorAlert, useAsyncAction } from "./use-async-action.tsx";
 
 const REJECTIONS_SHOWN = 10;
@@ -85,7 +84,7 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkActio
     setJob({ offer, request });
     if (!confirms) return void run({ offer, request });
     setIsOpen(true);
-    ask(offer, request);
+    if (request.action !== "restart") ask(offer, request);
   };
   const leave = (): void => {
     setIsOpen(false);
@@ -99,16 +98,7 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkActio
     jobId: progress?.id,
     view: (
       <>
-        {isOpen && job !== undefined && (
-          <Dialog isFinal aria-labelledby="bulk-question" onClose={leave}>
-            <Confirmation
-              job={job}
-              plan={plan}
-              onPreview={(edit, choices) => ask(job.offer, { ...withEdit(job, edit), ...choices })}
-              onYes={(reason, delay) => void run(withDelay(job, delay), reason)}
-            />
-          </Dialog>
-        )}
+        {isOpen && job !== undefined && <ConfirmationDialog job={job} onYes={run} onClose={leave} />}
         {job !== undefined && progress !== undefined && (
           <Progress offer={job.offer} progress={progress} hasProblem={problem !== undefined} />
         )}
@@ -123,83 +113,55 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkActio
 const withDelay = (job: Job, delay: string | undefined): Job =>
   delay === undefined ? job : { ...job, request: { ...job.request, delay } };
 
-/**
- * Applies an edit to the request. If the edit replaces a step's result, the invocations resume after that step, regardless
- * of the offer's `fromCommand`.
- */
-function withEdit({ offer, request: { filter } }: Job, edit: RestartInputOrResultEdit): BulkRequest {
-  const { fromCommand: _, ...rest } = offer.request;
-  return { ...(edit.result === undefined ? offer.request : rest), ...edit, filter };
+type DialogProps = {
+  readonly job: Job;
+  readonly onYes: (job: Job, reason: string) => Promise<void>;
+  readonly onClose: () => void;
+};
+
+function ConfirmationDialog({ job, onYes, onClose }: DialogProps): JSX.Element {
+  const { offer } = job;
+  return job.request.action === "restart" ? (
+    <BulkRestartDialog
+      offer={offer}
+      request={job.request}
+      onConfirm={(request, plan, reason) => void onYes({ offer, request, plan }, reason)}
+      onClose={onClose}
+    />
+  ) : (
+    <Dialog isFinal aria-labelledby="bulk-question" onClose={onClose}>
+      <Confirmation job={job} onYes={(reason, delay) => void onYes(withDelay(job, delay), reason)} />
+    </Dialog>
+  );
 }
 
 type ConfirmationProps = {
-  readonly onPreview: (edit: RestartInputOrResultEdit, choices: RestartChoices) => void;
   readonly job: Job;
-  readonly plan: BulkProgress | undefined;
   /** Called on confirmation. `delay` is the new start delay for invocations that have not started. */
   readonly onYes: (reason: string, delay: string | undefined) => void;
 };
 
-function Confirmation({
-  job: { offer, request, problem },
-  plan,
-  onPreview,
-  onYes,
-}: ConfirmationProps): JSX.Element {
-  const [delay, setDelay] = useState(offer.request.delay);
-  const [isTyped, setIsTyped] = useState(false);
-  const [edit, setEdit] = useState<RestartInputOrResultEdit>({});
-  const [choices, setChoices] = useState<RestartChoices>({});
-  const [previewed, setPreviewed] = useState(choices);
-  const choice: RestartChoiceProps = { choices, onChange: setChoices };
-  const preview = (applied: RestartInputOrResultEdit): void => {
-    setEdit(applied);
-    setPreviewed(choices);
-    onPreview(applied, choices);
-  };
-  const isFromFailure = request.fromCommand === "failed";
+function Confirmation({ job: { offer, request, plan, problem }, onYes }: ConfirmationProps): JSX.Element {
+  const [delay, setDelay] = useState(request.delay);
   const isNoTime = delay !== undefined && parseDuration(delay) === undefined;
   const count = plan?.finished === true ? plan.done : undefined;
   return (
     <>
-      <h2 id="bulk-question">
-        {count === 0 && plan?.questions ? "These restarts need your choices" : titleText(offer, count)}
-      </h2>
+      <h2 id="bulk-question">{titleText(offer, count)}</h2>
       <FilterSubject filter={request.filter} />
       {count === undefined && problem === undefined && (
         <p role="status">Counting… {plan !== undefined && plan.matched > 0 && formatCount(plan.matched)}</p>
       )}
       <ErrorAlert text={problem ?? plan?.stopped} />
-      {count !== 0 && offer.warning !== undefined && <p>{warningText(offer, request)}</p>}
+      {count !== 0 && offer.warning !== undefined && <p>{offer.warning}</p>}
       {count !== 0 && delay !== undefined && <DelayField delay={delay} onChange={setDelay} />}
-      {offer.request.action === "restart" && (
-        <RestartEditForm
-          onTyped={() => setIsTyped(true)}
-          onEdit={(typed) => {
-            setIsTyped(false);
-            preview(typed);
-          }}
-        />
-      )}
       {offer.request.action === "move" && <MoveDetails plan={plan} />}
-      <RestartQuestions questions={plan?.questions} canReread={isFromFailure} {...choice} />
-      {plan?.steps !== undefined && (
-        <RestartStepTable steps={plan.steps} choice={isFromFailure ? choice : undefined} />
-      )}
       {plan?.finished === true && <UnchangedList progress={plan} />}
       <Form onSubmit={(event) => onYes(formValue(event, REASON_KEY), delay)}>
         {count !== undefined && count > 0 && <ReasonField />}
         <div class="actions">
-          {choices !== previewed && (
-            <button type="button" class="main" onClick={() => preview(edit)}>
-              Preview
-            </button>
-          )}
-          {count !== undefined && count > 0 && choices === previewed && (
-            <button
-              class={offer.request.action === "kill" ? "main final" : "main"}
-              disabled={isNoTime || isTyped}
-            >
+          {count !== undefined && count > 0 && (
+            <button class={offer.request.action === "kill" ? "main final" : "main"} disabled={isNoTime}>
               {offer.toDo(formatCount(count))}
             </button>
           )}
@@ -238,11 +200,6 @@ function MoveDetails({ plan }: { readonly plan: BulkProgress | undefined }): JSX
       ))}
     </ul>
   );
-}
-
-function warningText({ warning }: BulkActionSpec, { result }: BulkRequest): string | undefined {
-  if (result === undefined) return warning;
-  return "New invocations keep all steps up to this one and repeat the later steps, including those that succeeded. The original invocations are not changed.";
 }
 
 function titleText({ toDo }: BulkActionSpec, count: number | undefined): string {

@@ -2,23 +2,20 @@
  * Retries failed invocations in bulk. Shows the count in a confirmation dialog first, and afterwards reports the invocations
  * that were not retried.
  */
-import type { AdminClient, BulkProgress, RestartChoices } from "@holdfast/client";
-import {
-  countNoun,
-  escapeLine,
-  bulkRetryRequests,
-  type BulkRequest,
-  type InvocationFilter,
-} from "@holdfast/protocol";
-import { Dialog, DismissButton, errorText, formatCount } from "@holdfast/ui";
+import type { AdminClient, BulkProgress } from "@holdfast/client";
+import { countNoun, bulkRetryRequests, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
+import { Dialog, DismissButton, errorText, Form, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { limitToDryRunMatches } from "../components/bulk-actions.ts";
 import { bulkRestartWarningText } from "../components/bulk-job-labels.ts";
 import { FilterSubject } from "../components/dialog-subjects.tsx";
-import { RestartQuestions } from "../components/restart-choices.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
+import { BulkRestartPlan, type BulkRestartChoices } from "../restart/bulk-plan.tsx";
+import { RestartPlanStatus } from "../restart/plan-table.tsx";
+import { restartSentence } from "../restart/restart-text.ts";
+import { useDryRun } from "../restart/use-dry-run.ts";
 import { useHasMinRole, useSession } from "../session/session.ts";
 
 const POLL_MS = 300;
@@ -34,33 +31,14 @@ export function BulkRetryButton({ filter, count, onDone }: BulkRetryProps): JSX.
   const { admin } = useSession();
   const mayAct = useHasMinRole("operator");
   const [isOpen, setIsOpen] = useState(false);
-  const [plan, setPlan] = useState<readonly BulkProgress[]>();
   const [message, setMessage] = useState("");
   const [isBusy, setIsBusy] = useState(false);
-  const [choices, setChoices] = useState<RestartChoices>({});
-  const [previewed, setPreviewed] = useState(choices);
-  const total = sum(plan ?? [], ({ done }) => done);
-  const questions = plan?.[0]?.questions;
 
-  const preview = async (chosen: RestartChoices): Promise<void> => {
-    setChoices(chosen);
-    setPreviewed(chosen);
-    setPlan(undefined);
-    setMessage("");
-    setIsOpen(true);
-    try {
-      setPlan(await runEach(admin, bulkRetryRequests(filter, chosen), { dryRun: true }));
-    } catch (error) {
-      setIsOpen(false);
-      setMessage(errorText(error));
-    }
-  };
-  const perform = async (): Promise<void> => {
+  const perform: RetryDialogProps["onConfirm"] = async (requests, total) => {
     setIsOpen(false);
     setIsBusy(true);
     try {
       const onProgress = (done: number): void => setMessage(`${formatCount(done)} of ${formatCount(total)}…`);
-      const requests = bulkRetryRequests(limitToDryRunMatches(filter, plan?.[0]), previewed);
       setMessage(outcomeText(await runEach(admin, requests, { onProgress })));
     } catch (error) {
       setMessage(errorText(error));
@@ -73,98 +51,75 @@ export function BulkRetryButton({ filter, count, onDone }: BulkRetryProps): JSX.
   return (
     <div class="again">
       {count > 0 && mayAct && (
-        <button disabled={isBusy} onClick={() => void preview({})}>
+        <button disabled={isBusy} onClick={() => setIsOpen(true)}>
           {count === 1 ? "Retry…" : `Retry all ${formatCount(count)}…`}
         </button>
       )}
       <span role="status">{message}</span>
-      {isOpen && (
-        <Dialog isFinal onClose={() => setIsOpen(false)} aria-label="Retry failed invocations">
-          <Summary plan={plan} />
-          <FilterSubject filter={filter} />
-          <RestartQuestions questions={questions} canReread choices={choices} onChange={setChoices} />
-          <div class="actions">
-            {choices !== previewed && (
-              <button class="main" disabled={plan === undefined} onClick={() => void preview(choices)}>
-                Preview
-              </button>
-            )}
-            {total > 0 && choices === previewed && (
-              <button class="main" onClick={() => void perform()}>
-                Retry {formatCount(total)}
-              </button>
-            )}
-            <DismissButton>{total > 0 ? "Cancel" : "Close"}</DismissButton>
-          </div>
-        </Dialog>
-      )}
+      {isOpen && <RetryDialog filter={filter} onConfirm={perform} onClose={() => setIsOpen(false)} />}
     </div>
   );
 }
 
-function Summary({ plan }: { readonly plan: readonly BulkProgress[] | undefined }): JSX.Element {
-  const [restarts = 0, resumes = 0] = plan?.map(({ done }) => done) ?? [];
+type RetryDialogProps = {
+  readonly filter: InvocationFilter;
+  readonly onConfirm: (requests: readonly BulkRequest[], total: number) => Promise<void>;
+  readonly onClose: () => void;
+};
+
+function RetryDialog({ filter, onConfirm, onClose }: RetryDialogProps): JSX.Element {
+  const { admin } = useSession();
+  const [choices, setChoices] = useState<BulkRestartChoices>({});
+  const {
+    result = [],
+    problem,
+    isPending,
+  } = useDryRun(choices, () => runEach(admin, bulkRetryRequests(filter, choices), { dryRun: true }));
+  const [restart, resume] = result;
+  const ready = sum(result, ({ done }) => done);
+  const resumes = resume?.done ?? 0;
+  const total = ready + (restart?.needsChoiceCount ?? 0);
+  const confirm = (): void =>
+    void onConfirm(bulkRetryRequests(limitToDryRunMatches(filter, restart), choices), ready);
   return (
-    <>
-      <h2>{confirmationText(plan, restarts + resumes)}</h2>
-      {resumes > 0 && <p>{countNoun(resumes, "retrying or paused invocation")} will resume immediately.</p>}
-      {restarts > 0 && (
-        <p>
-          {countNoun(restarts, "failed invocation")} will restart from the failed step on the latest
-          deployment.
-        </p>
-      )}
-      {plan !== undefined && <Reasons plan={plan} />}
-      {plan?.[0]?.stopped !== undefined && <ErrorAlert text={plan[0].stopped} />}
-      {plan !== undefined && <Rest plan={plan} />}
-    </>
+    <Dialog isFinal class="restart-dialog" onClose={onClose} aria-label="Retry failed invocations">
+      <Form onSubmit={confirm}>
+        <h2>{restart === undefined ? "Retry these invocations?" : confirmationText(total)}</h2>
+        <FilterSubject filter={filter} />
+        {resumes > 0 && <p>{countNoun(resumes, "retrying or paused invocation")} will resume immediately.</p>}
+        {resume?.failed[0] !== undefined && (
+          <p>
+            {countNoun(resume.failedCount, "invocation")} cannot be resumed: {resume.failed[0].message}
+          </p>
+        )}
+        {total > resumes && (
+          <p>
+            {countNoun(total - resumes, "failed invocation")} will restart from the failed step on the latest
+            deployment.
+          </p>
+        )}
+        {restart !== undefined && <BulkRestartPlan plan={restart} choices={choices} onChange={setChoices} />}
+        <ErrorAlert text={problem} />
+        <div class="actions">
+          <button class="main" disabled={isPending || problem !== undefined || ready === 0}>
+            {total === 0 ? "Retry" : `Retry ${formatCount(ready || total)}`}
+          </button>
+          <DismissButton>Cancel</DismissButton>
+          <RestartPlanStatus
+            table={restart?.table}
+            isPending={isPending}
+            waiting={restart?.needsChoiceCount}
+          />
+        </div>
+      </Form>
+    </Dialog>
   );
 }
 
-function confirmationText(plan: readonly BulkProgress[] | undefined, total: number): string {
-  if (plan === undefined) return "Counting…";
-  if (total === 0 && plan[0]?.questions) return "These restarts need your choices";
+function confirmationText(total: number): string {
   return total === 0
-    ? "None of these invocations can be retried"
+    ? "None of these invocations will be retried"
     : `Retry ${countNoun(total, "invocation")}?`;
-}
-
-const REASONS_MAX = 5;
-
-/** Lists the most common restart points of the completed invocations, each with its reason. */
-function Reasons({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element {
-  const reasons = plan.flatMap((each) => each.reasons ?? []);
-  return (
-    <ul class="lines">
-      {reasons.slice(0, REASONS_MAX).map(({ reason, count }) => (
-        <li key={reason}>
-          {formatCount(count)}: <bdi>{escapeLine(reason)}</bdi>
-        </li>
-      ))}
-      {reasons.length > REASONS_MAX && <li>and other reasons</li>}
-    </ul>
-  );
-}
-
-function Rest({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element {
-  const leftOut = sum(plan, ({ leftOutCount }) => leftOutCount);
-  const [first] = plan.flatMap(({ failed }) => failed);
-  const rejected = sum(plan, ({ failedCount }) => failedCount);
-  return (
-    <>
-      {leftOut > 0 && (
-        <p>
-          {countNoun(leftOut, "invocation")} will be skipped (cancelled, killed, or a restart would duplicate
-          work).
-        </p>
-      )}
-      {first !== undefined && (
-        <p>
-          {countNoun(rejected, "invocation")} cannot be retried: {first.message}
-        </p>
-      )}
-    </>
-  );
 }
 
 function outcomeText(plan: readonly BulkProgress[]): string {
@@ -174,7 +129,7 @@ function outcomeText(plan: readonly BulkProgress[]): string {
   const [first] = plan.flatMap(({ failed }) => failed);
   return [
     `Retrying ${countNoun(done, "invocation")}.`,
-    ...(first === undefined ? [] : [`${formatCount(rejected)} rejected: ${first.message}.`]),
+    ...(first === undefined ? [] : [`${formatCount(rejected)} rejected: ${restartSentence(first.message)}`]),
     ...(stopped === undefined ? [] : [`Ended early: ${stopped}.`]),
     ...plan.map(bulkRestartWarningText),
   ].join(" ");

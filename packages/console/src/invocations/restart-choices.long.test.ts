@@ -66,7 +66,6 @@ describe("the choices of restarts in the console", IN_BROWSER, () => {
     await press(page, "Retry all 2…");
     const dialog = page.getByRole("dialog");
     await dialog.getByRole("radio", { name: /^Keep/ }).check();
-    await press(dialog, "Preview");
     await press(dialog, "Retry 2");
     await page.getByText("Retrying 2 invocations.").waitFor();
     await settled();
@@ -77,23 +76,18 @@ describe("the choices of restarts in the console", IN_BROWSER, () => {
     const [id] = await fail(["shop", "one"]);
     await harness.checkUse([`/invocations/${id}`], async (page) => {
       await press(page, "Restart from failed step…");
-      await page.getByRole("radio", { name: /^Keep/ }).check();
-      await press(page, "Preview");
-      await page.getByText("Steps to keep").waitFor();
+      await page.getByRole("table", { name: "Restart plan" }).waitFor();
     });
     const page = await harness.open(`/invocations/${id}`);
     await press(page, "Restart from failed step…");
     const dialog = page.getByRole("dialog");
-    await dialog.getByRole("radio", { name: /^Rerun It handled the error/ }).waitFor();
+    await dialog.getByRole("radio", { name: /^Discard It handled the error/ }).waitFor();
     assert.equal(await dialog.getByRole("radio", { checked: true }).count(), 0);
-    assert.equal(await dialog.getByRole("button", { name: "Restart" }).count(), 0);
+    assert.equal(await dialog.getByRole("button", { name: "Restart" }).isDisabled(), true);
     await dialog.getByRole("radio", { name: /^Keep/ }).check();
-    await press(dialog, "Preview");
-    await dialog.getByLabel("Keep failure: charge").waitFor();
-    await dialog.getByLabel("Rerun: reserve").check();
-    await press(dialog, "Preview");
-    await dialog.getByRole("heading", { name: "Steps to repeat 2" }).waitFor();
-    assert.ok(await dialog.getByLabel("Rerun: reserve").isChecked());
+    await dialog.getByLabel("Change reserve").selectOption("Run again");
+    await dialog.getByRole("row", { name: /^reserve Succeeded Run it again/ }).waitFor();
+    assert.equal(await dialog.getByLabel("Change reserve").inputValue(), "repeatSteps");
     await press(dialog, "Restart");
     await summary(page, /^Succeeded after/);
     assert.deepEqual(executed, ["reserve", "charge"]);
@@ -105,14 +99,11 @@ describe("the choices of restarts in the console", IN_BROWSER, () => {
     await page.getByRole("checkbox").first().check();
     await press(page, /^Restart from failed step/);
     const dialog = page.getByRole("dialog");
-    await dialog.getByText("(3 times)").waitFor();
+    await dialog.getByText("2 open choices for 3 invocations").waitFor();
     assert.equal(await dialog.getByRole("radio", { checked: true }).count(), 0);
     await dialog.getByRole("radio", { name: /^Keep/ }).check();
-    await press(dialog, "Preview");
-    await dialog.getByLabel("Keep failure: charge").waitFor();
-    await dialog.getByLabel("Rerun: reserve").check();
-    assert.equal(await dialog.getByRole("button", { name: "Restart 3" }).count(), 0);
-    await press(dialog, "Preview");
+    await dialog.getByLabel("Change reserve").selectOption("Run again");
+    await dialog.getByRole("row", { name: /^reserve Succeeded × 3 Run it again/ }).waitFor();
     await press(dialog, "Restart 3");
     await page.getByText("3 restarted.").waitFor();
     await settled();
@@ -134,7 +125,7 @@ describe("the choices of restarts in the console", IN_BROWSER, () => {
     await dialog.getByRole("radio", { name: /^Reread state/, checked: false }).waitFor();
     await press(dialog, "Cancel");
     await press(page, "Reread state and restart…");
-    await dialog.getByRole("checkbox", { name: /^Reread state/, checked: true }).waitFor();
+    await dialog.getByRole("radio", { name: /^Reread state/, checked: true }).waitFor();
     await press(dialog, "Restart");
     await summary(page, /^Succeeded after/);
     assert.equal(

@@ -62,7 +62,7 @@ describe("restarts in the console", IN_BROWSER, () => {
       async (page, path) => {
         if (path.endsWith(ordered) && !path.includes("compare")) {
           await press(page, "Restart from failed step…");
-          await page.getByText("Steps to repeat").waitFor();
+          await page.getByRole("table", { name: "Restart plan" }).waitFor();
         } else if (path.endsWith(ordered)) await page.locator(".compared summary").first().click();
       },
     );
@@ -94,7 +94,7 @@ describe("restarts in the console", IN_BROWSER, () => {
     const page = await harness.open(`/invocations/${ordered}`);
     await press(page, "Restart from failed step…");
     const dialog = page.getByRole("dialog", { name: "Restart from the failed step?" });
-    await dialog.getByText("Step `charge` failed, and step `reserve` was undone.").waitFor();
+    await dialog.getByRole("row", { name: "reserve Undone Run it again" }).waitFor();
     await press(dialog, "Cancel");
     assert.equal((await harness.find("orders", "place")).id, ordered);
   });
@@ -105,12 +105,11 @@ describe("restarts in the console", IN_BROWSER, () => {
     await press(page, "Edit result and restart…");
     const dialog = page.getByRole("dialog", { name: "Restart with a different result for step charge?" });
     // The kept part of the journal contains a step that was undone.
-    await dialog.getByRole("radio", { name: /^Keep/ }).check();
+    await dialog.getByRole("checkbox", { name: /^Confirm/ }).check();
     await dialog.getByLabel("Result as JSON").fill("paid in cash");
-    await press(dialog, "Preview");
+    await press(dialog, "Restart");
     await dialog.getByText("Invalid JSON").waitFor();
     await dialog.getByLabel("Result as JSON").fill('"paid in cash"');
-    await press(dialog, "Preview");
     await press(dialog, "Restart");
     await summary(page, /^Succeeded after/);
     await page.getByText("step charge").click();

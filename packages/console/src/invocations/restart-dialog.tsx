@@ -3,20 +3,13 @@
  * different input or step result. Shows the plan and asks for confirmation first.
  */
 import type {
-  InvocationActionResponse,
   InvocationDetail,
   RestartChoices,
   RestartPlan,
-  RestartQuestion,
-  RestartStep,
+  RestartRow,
+  RestartTable,
 } from "@holdfast/client";
-import {
-  capitalize,
-  groupRestartQuestions,
-  readRestartQuestions,
-  escapeLine,
-  type InvocationActionRequest,
-} from "@holdfast/protocol";
+import { readRestartTable, restartRowCount, type InvocationActionRequest } from "@holdfast/protocol";
 import {
   Dialog,
   DismissButton,
@@ -25,19 +18,17 @@ import {
   navigate,
   REASON_KEY,
   ReasonField,
-  formatCount,
+  SafeText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 
 import { InvocationSubject } from "../components/dialog-subjects.tsx";
 import { parseJsonInput } from "../components/format-value.ts";
-import {
-  RestartQuestions,
-  RerunStepToggle,
-  type RestartChoiceProps,
-} from "../components/restart-choices.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
+import { RestartPlanStatus, RestartPlanTable } from "../restart/plan-table.tsx";
+import { restartErrorText } from "../restart/restart-text.ts";
+import { useDryRun } from "../restart/use-dry-run.ts";
 import { useSession, withAuditReason } from "../session/session.ts";
 
 export type RestartDialogInput = {
@@ -58,74 +49,90 @@ type RestartDialogProps = {
   readonly onClose: () => void;
 };
 
+type Preview = Pick<RestartPlan, "table" | "changes"> & {
+  readonly needsChoice?: true;
+  readonly isRestarted?: true;
+};
+
 export function RestartDialog({ detail, requested, onClose }: RestartDialogProps): JSX.Element {
-  const { id, key } = detail;
   const { admin } = useSession();
-  const [plan, setPlan] = useState<InvocationActionResponse>();
-  const { isBusy, problem, perform, submitting } = useAsyncAction();
+  const { isBusy, problem, setProblem, submitting } = useAsyncAction();
   const { title, fromCommand, result, input } = requested;
-  const isFromFailure = fromCommand === "failed";
   const [choices, setChoices] = useState(requested.choices ?? {});
-  const [questions, setQuestions] = useState<readonly RestartQuestion[]>([]);
-  // The input and the choices determine which steps are kept, so after a change the new plan is previewed before the restart.
-  const [edits, setEdits] = useState(0);
-  const [previewedEdits, setPreviewedEdits] = useState(0);
-  const needsPreview = edits > previewedEdits || questions.length > 0;
-  const onEdit = (): void => setEdits(edits + 1);
-  const onChange = (changed: RestartChoices): void => {
-    setChoices(changed);
-    onEdit();
-  };
-  const choice: RestartChoiceProps = { choices, onChange };
+  const [options, setOptions] = useState<RestartOptions>({ fromCommand });
+  // The input determines which steps are kept, so an edit is previewed before the restart.
+  const [isTyped, setIsTyped] = useState(false);
+  const request = useMemo(() => ({ ...options, ...choices, dryRun: true }), [options, choices]);
+  const dryRun = useDryRun(request, () =>
+    admin.invocations
+      .restart(detail.id, request)
+      .then(({ plan }): Preview => plan ?? { isRestarted: true }, previewOfRejection),
+  );
+  const { table, changes, needsChoice, isRestarted } = dryRun.result ?? {};
 
-  const restart = async (options: RestartOptions, dryRun: boolean, reason = ""): Promise<void> => {
+  const submit = submitting(async (event) => {
+    const entered = restartOptions(requested, formValue(event, "edited"));
+    setIsTyped(false);
+    if (isTyped) return setOptions(entered);
     try {
-      const request = { ...options, ...choices, dryRun };
-      const response = await withAuditReason(admin, reason).invocations.restart(id, request);
-      if (dryRun) {
-        setPlan(response);
-        setQuestions([]);
-        return setPreviewedEdits(edits);
-      }
+      const { invocations } = withAuditReason(admin, formValue(event, REASON_KEY));
+      const { newInvocationId = detail.id } = await invocations.restart(detail.id, {
+        ...entered,
+        ...choices,
+      });
       onClose();
-      navigate(["invocations", response.newInvocationId ?? id]);
+      navigate(["invocations", newInvocationId]);
     } catch (error) {
-      // A confirmed restart can also have questions, if state has changed since the preview.
-      const open = readRestartQuestions(error);
-      if (open.length === 0) throw error;
-      setPlan(undefined);
-      setQuestions(groupRestartQuestions(open));
+      // A confirmed restart can have new questions, if state has changed since the preview.
+      if (readRestartTable(error) === undefined) setProblem(restartErrorText(error));
+      else setOptions(entered);
     }
-  };
-  useLayoutEffect(() => void perform(() => restart({ fromCommand }, true)), []);
-
-  const submit = submitting((event) => {
-    const options = restartOptions(requested, formValue(event, "edited"));
-    return restart(options, needsPreview, formValue(event, REASON_KEY));
   });
 
   return (
-    <Dialog isFinal aria-labelledby="run-again" onClose={onClose}>
-      <Form class="run-again" onSubmit={submit}>
-        <h2 id="run-again">{title}</h2>
+    <Dialog isFinal class="restart-dialog" aria-labelledby="restart-title" onClose={onClose}>
+      <Form onSubmit={submit}>
+        <h2 id="restart-title">{title}</h2>
         <InvocationSubject of={detail} />
         <Consequences {...detail} />
-        {plan?.reason !== undefined && <p>{capitalize(escapeLine(plan.reason))}.</p>}
+        {isRestarted && <p>The invocation was already restarted.</p>}
         {result !== undefined && <ValueEditor what="Result" before={result} />}
-        {input !== undefined && <ValueEditor what="Input" before={input} onInput={onEdit} />}
-        <RestartQuestions questions={questions} canReread={isFromFailure && key !== undefined} {...choice} />
-        <Plan plan={plan?.plan} choice={isFromFailure ? choice : undefined} />
+        {input !== undefined && <ValueEditor what="Input" before={input} onInput={() => setIsTyped(true)} />}
+        <InputChanges changes={changes} />
+        <RestartPlanTable
+          table={table && withEditedResult(table, requested)}
+          choices={choices}
+          onChange={setChoices}
+        />
         <ReasonField />
-        <ErrorAlert text={problem} />
+        <ErrorAlert text={problem ?? dryRun.problem} />
         <div class="actions">
-          <button class="main" disabled={isBusy}>
-            {needsPreview ? "Preview" : "Restart"}
+          <button class="main" disabled={isBusy || (!isTyped && (dryRun.isPending || needsChoice === true))}>
+            {isTyped ? "Preview" : "Restart"}
           </button>
           <DismissButton>Cancel</DismissButton>
+          <RestartPlanStatus table={table} isPending={dryRun.isPending} />
         </div>
       </Form>
     </Dialog>
   );
+}
+
+/** Rethrows any error other than open questions. */
+function previewOfRejection(error: unknown): Preview {
+  const table = readRestartTable(error);
+  if (table === undefined) throw error;
+  return { table, needsChoice: true };
+}
+
+/** The dry run precedes the edit of a result, so it shows that step as kept. */
+function withEditedResult(table: RestartTable, { result, fromCommand }: RestartDialogInput): RestartTable {
+  const isEdited = (row: RestartRow): boolean =>
+    result !== undefined && row.depth === 0 && row.position === fromCommand && restartRowCount(row) === 1;
+  return {
+    ...table,
+    rows: table.rows.map((row) => (isEdited(row) ? { ...row, actions: { replace: 1 } } : row)),
+  };
 }
 
 function Consequences({ endedBy, cancelRequested }: InvocationDetail): JSX.Element {
@@ -164,79 +171,18 @@ function ValueEditor({ what, before, onInput }: ValueEditorProps): JSX.Element {
   );
 }
 
-/** Without `choice`, the plan cannot be changed. */
-type PlanProps = { readonly plan: RestartPlan | undefined; readonly choice: RestartChoiceProps | undefined };
-
-function Plan({ plan, choice }: PlanProps): JSX.Element | null {
-  if (plan === undefined) return null;
+function InputChanges({ changes }: { readonly changes: RestartPlan["changes"] }): JSX.Element | null {
+  if (changes === undefined) return null;
   return (
     <>
-      {plan.changes !== undefined && <h3>Changes</h3>}
+      <h3>Changes</h3>
       <ul>
-        {plan.changes?.map(({ path, before = "(none)", after = "(none)" }) => (
+        {changes.map(({ path, before = "(none)", after = "(none)" }) => (
           <li key={path}>
-            <bdi>{escapeLine(`${path}: ${before} → ${after}`)}</bdi>
+            <SafeText>{`${path}: ${before} → ${after}`}</SafeText>
           </li>
         ))}
       </ul>
-      <Steps title="Steps to keep" steps={plan.kept} count={plan.keptCount} isKept choice={choice} />
-      <Steps
-        title="Steps to repeat"
-        steps={plan.again}
-        count={plan.againCount}
-        isKept={false}
-        choice={choice}
-      />
-    </>
-  );
-}
-
-const SHOWN_MAX = 8;
-
-type StepsProps = Pick<PlanProps, "choice"> & {
-  readonly isKept: boolean;
-  readonly title: string;
-  readonly steps: readonly RestartStep[];
-  readonly count: number;
-};
-
-function Steps({ title, steps, count, isKept, choice }: StepsProps): JSX.Element | null {
-  const [showsAll, setShowsAll] = useState(false);
-  if (count === 0) return null;
-  const visible = showsAll ? steps : steps.slice(0, SHOWN_MAX);
-  // A step that the operator has answered a question about is changed through that question.
-  const { keep = [], rerun = [] } = choice?.choices ?? {};
-  return (
-    <>
-      <h3>
-        {title} <span>{formatCount(count)}</span>
-      </h3>
-      <ul>
-        {visible.map(({ commandIndex, type, name, detail, choiceName, succeeded, sameKey, undo }) => (
-          <li key={commandIndex}>
-            {choice && choiceName !== undefined && ![...keep, ...rerun].includes(choiceName) && (
-              <RerunStepToggle
-                step={commandIndex}
-                name={choiceName}
-                offered={{ rerun: isKept, keep: !isKept && !succeeded }}
-                {...choice}
-              />
-            )}
-            {!succeeded && <span>did not succeed: </span>}
-            <bdi>{escapeLine(name ?? detail ?? type)}</bdi>
-            {sameKey === true && <span>, with the same idempotency key</span>}
-            {undo !== undefined && (
-              <span>{undo === "failed" ? " (its undo may not have taken effect)" : " (was undone)"}</span>
-            )}
-          </li>
-        ))}
-        {count > visible.length && <li>and {formatCount(count - visible.length)} more</li>}
-      </ul>
-      {steps.length > visible.length && (
-        <button type="button" onClick={() => setShowsAll(true)}>
-          Show more
-        </button>
-      )}
     </>
   );
 }

@@ -73,7 +73,7 @@ describe("tags and edits in the console", IN_BROWSER, () => {
     assert.ok(await dialog.getByRole("button", { name: "Restart 3" }).isDisabled());
     await dialog.getByLabel("Input fields to change").fill('{"zip": "89073"}');
     await press(dialog, "Preview");
-    await dialog.getByRole("row", { name: "charge 3 0 0" }).waitFor();
+    await dialog.getByRole("row", { name: /^charge Succeeded × 3 Keep its result/ }).waitFor();
     await press(dialog, "Restart 3");
     await page.getByText("3 restarted.").waitFor();
     await until(() => shipped.length === 3);
@@ -84,10 +84,14 @@ describe("tags and edits in the console", IN_BROWSER, () => {
     const page = await harness.open(`/invocations/${ids.get("bob")}`);
     await press(page, "Edit input and restart…");
     const dialog = page.getByRole("dialog", { name: "Restart with a different input?" });
-    await dialog.getByText("Steps to repeat").waitFor();
+    await dialog.getByRole("table", { name: "Restart plan" }).waitFor();
     await dialog.getByLabel("Input").fill('{"customer": "bob", "zip": "10115"}');
     await press(dialog, "Preview");
     await dialog.getByText('$.zip: "bad" → "10115"').waitFor();
+    await until(
+      () => dialog.evaluate((element) => element.contains(document.activeElement)),
+      "the focus after Preview",
+    );
     await press(dialog, "Restart");
     await summary(page, /^Succeeded after/);
     assert.deepEqual([shipped.at(-1), charged.length], ["bob 10115", 6]);

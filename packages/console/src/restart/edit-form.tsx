@@ -1,13 +1,11 @@
-/** The form for editing the input or a step result in a bulk restart, and the table of steps that would be kept or repeated. */
+/** The form for editing the input or a step result in a bulk restart. */
 import type { BulkRequest } from "@holdfast/client";
-import type { RestartStepCount } from "@holdfast/protocol";
-import { errorText, formValue, Form, formatCount, TextInput, SafeText } from "@holdfast/ui";
+import { errorText, formValue, Form, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { parseJsonInput } from "./format-value.ts";
-import { RerunStepToggle, type RestartChoiceProps } from "./restart-choices.tsx";
-import { ErrorAlert } from "./use-async-action.tsx";
+import { parseJsonInput } from "../components/format-value.ts";
+import { ErrorAlert } from "../components/use-async-action.tsx";
 
 export type RestartInputOrResultEdit = Pick<BulkRequest, "patch" | "result">;
 
@@ -36,7 +34,7 @@ export function RestartEditForm({ onTyped, onEdit }: EditFormProps): JSX.Element
     }
   };
   return (
-    <details class="run-again">
+    <details>
       <summary>Edit the input or a step result</summary>
       <Form onSubmit={submit} onInput={onTyped}>
         <label>
@@ -55,46 +53,5 @@ export function RestartEditForm({ onTyped, onEdit }: EditFormProps): JSX.Element
         <button>Preview</button>
       </Form>
     </details>
-  );
-}
-
-type StepCountsProps = {
-  readonly steps: readonly RestartStepCount[];
-  /** If undefined, the plan cannot be changed. */
-  readonly choice: RestartChoiceProps | undefined;
-};
-
-export function RestartStepTable({ steps, choice }: StepCountsProps): JSX.Element {
-  return (
-    <table class="step-counts" aria-label="Steps">
-      <thead>
-        <tr>
-          <th>Step</th>
-          <th>Kept</th>
-          <th>Repeated</th>
-          <th>Same idempotency key</th>
-        </tr>
-      </thead>
-      <tbody>
-        {steps.map(({ name, choiceName, kept, again, failed = 0, sameKey }) => (
-          <tr key={name}>
-            <td>
-              {choice && choiceName !== undefined && (
-                <RerunStepToggle
-                  step={choiceName}
-                  name={name}
-                  offered={{ rerun: kept > 0, keep: failed > 0 }}
-                  {...choice}
-                />
-              )}
-              <SafeText>{name}</SafeText>
-            </td>
-            <td>{formatCount(kept)}</td>
-            <td>{formatCount(again)}</td>
-            <td>{formatCount(sameKey)}</td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
   );
 }

@@ -1,0 +1,85 @@
+/** Confirms the restart of a selection, with the operator's choices and edits. */
+import type { BulkProgress, BulkRequest } from "@holdfast/client";
+import { countNoun } from "@holdfast/protocol";
+import { Dialog, DismissButton, Form, formatCount, formValue, REASON_KEY, ReasonField } from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useMemo, useState } from "preact/hooks";
+
+import type { BulkActionSpec } from "../components/bulk-actions.ts";
+import { FilterSubject } from "../components/dialog-subjects.tsx";
+import { ErrorAlert } from "../components/use-async-action.tsx";
+import { useSession } from "../session/session.ts";
+import { BulkRestartPlan, type BulkRestartChoices } from "./bulk-plan.tsx";
+import { RestartEditForm, type RestartInputOrResultEdit } from "./edit-form.tsx";
+import { RestartPlanStatus } from "./plan-table.tsx";
+import { useDryRun } from "./use-dry-run.ts";
+
+const EDITED_RESULT_WARNING =
+  "New invocations keep all steps up to this one and repeat the later steps, including those that succeeded. The original invocations are not changed.";
+
+type BulkDialogProps = {
+  readonly offer: BulkActionSpec;
+  readonly request: BulkRequest;
+  readonly onConfirm: (request: BulkRequest, plan: BulkProgress, reason: string) => void;
+  readonly onClose: () => void;
+};
+
+export function BulkRestartDialog({
+  offer,
+  request: initial,
+  onConfirm,
+  onClose,
+}: BulkDialogProps): JSX.Element {
+  const { invocations } = useSession().admin;
+  const [isTyped, setIsTyped] = useState(false);
+  const [edit, setEdit] = useState<RestartInputOrResultEdit>({});
+  const [choices, setChoices] = useState<BulkRestartChoices>({});
+  const request = useMemo(() => ({ ...withEdit(initial, edit), ...choices }), [initial, edit, choices]);
+  const {
+    result: plan,
+    problem,
+    isPending,
+  } = useDryRun(request, async () => {
+    let last = await invocations.bulk({ ...request, dryRun: true });
+    for await (const progress of invocations.followBulk(last)) last = progress;
+    return last;
+  });
+  const onEdit = (typed: RestartInputOrResultEdit): void => {
+    // With an edited result, the restart has other rows.
+    if (typed.result !== undefined || edit.result !== undefined) setChoices({});
+    setIsTyped(false);
+    setEdit(typed);
+  };
+  const { done = 0, needsChoiceCount } = plan ?? {};
+  const total = done + (needsChoiceCount ?? 0);
+  return (
+    <Dialog isFinal class="restart-dialog" aria-labelledby="bulk-question" onClose={onClose}>
+      <h2 id="bulk-question">
+        {plan !== undefined && total === 0
+          ? "None of these invocations will be restarted"
+          : `${offer.toDo(plan === undefined ? "these invocations" : countNoun(total, "invocation"))}?`}
+      </h2>
+      <FilterSubject filter={request.filter} />
+      <p>{edit.result === undefined ? offer.warning : EDITED_RESULT_WARNING}</p>
+      {plan !== undefined && <BulkRestartPlan plan={plan} choices={choices} onChange={setChoices} />}
+      <RestartEditForm onTyped={() => setIsTyped(true)} onEdit={onEdit} />
+      <ErrorAlert text={problem} />
+      <Form onSubmit={(event) => plan && onConfirm(request, plan, formValue(event, REASON_KEY))}>
+        <ReasonField />
+        <div class="actions">
+          <button class="main" disabled={isPending || isTyped || problem !== undefined || done === 0}>
+            {total === 0 ? "Restart" : offer.toDo(formatCount(done || total))}
+          </button>
+          <DismissButton>Cancel</DismissButton>
+          <RestartPlanStatus table={plan?.table} isPending={isPending} waiting={needsChoiceCount} />
+        </div>
+      </Form>
+    </Dialog>
+  );
+}
+
+/** If the edit replaces a step's result, the invocations resume after that step, regardless of `fromCommand`. */
+function withEdit(request: BulkRequest, edit: RestartInputOrResultEdit): BulkRequest {
+  const { fromCommand: _, ...rest } = request;
+  return { ...(edit.result === undefined ? request : rest), ...edit };
+}
