@@ -90,7 +90,7 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkActio
     setIsOpen(false);
     setJob(undefined);
   };
-  const { progress, plan, problem } = job ?? {};
+  const { progress, problem } = job ?? {};
   return {
     begin,
     isBusy,

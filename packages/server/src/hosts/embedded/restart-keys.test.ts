@@ -380,7 +380,7 @@ const QUESTIONS = {
 const sorted = (accounts) => accounts.toSorted().join("");
 
 /** The further questions that the same response lists. */
-const OTHER_QUESTIONS = {
+const OTHER_QUESTIONS: Record<string, string[]> = {
   "after-failure: notify": ["reversed: earlier steps"],
   "changed-input: payments/order": ["charge c", "charge d", "payments/order"].map(
     (name) => `after-undo: ${name}`,

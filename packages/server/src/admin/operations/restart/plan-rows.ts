@@ -10,8 +10,14 @@ import {
 import { truncateForList } from "../../../base/index.ts";
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { isStepDone, keepOrRerunStepName, mayOverrideEffect, type Step } from "../journal/journal-step.ts";
-import type { RestartQuestionCommand } from "./operator-choices.ts";
-import type { RestartPlanContext, RestartQuestionArgs, RestartStepFate } from "./step-decisions.ts";
+import type { CallFailureCause } from "./failure-cause.ts";
+import type { RestartAnswers, RestartQuestionCommand } from "./operator-choices.ts";
+
+type RowContext = {
+  readonly history: JournalAnalysis;
+  readonly choices: RestartAnswers;
+  readonly depth: number;
+};
 
 /** Up to this many steps with the same name get separate rows. */
 const NAMESAKES_MAX = 10;
@@ -49,7 +55,7 @@ function hasOwnRow(history: JournalAnalysis, name: string): boolean {
 }
 
 export function stepSubject(
-  { history, choices, depth }: RestartQuestionArgs,
+  { history, choices, depth }: RowContext,
   step: Step,
   name: string,
 ): Required<RestartQuestionCommand> {
@@ -77,7 +83,7 @@ function canBeUndone(step: Step): boolean {
 }
 
 /** Applies the request's `undone` to a step of the analysis, which belongs to one plan. Returns true if it names the step. */
-export function applyDeclaredUndo(context: RestartQuestionArgs, step: Step): boolean {
+export function applyDeclaredUndo(context: RowContext, step: Step): boolean {
   const name = keepOrRerunStepName(step);
   if (name === undefined || !context.choices.isUndone(stepSubject(context, step, name))) return false;
   if (!canBeUndone(step)) return false;
@@ -96,8 +102,8 @@ function changesOf(step: Step, action: RestartRowAction): RestartRow["changes"] 
 
 /** Adds a row for each step, call and wait. `cause` is set for a restart from the failed step, whose rows can be changed. */
 export function* addPlanRows(
-  context: RestartQuestionArgs & Partial<Pick<RestartPlanContext, "cause">>,
-  fateOf: (step: Step) => RestartStepFate | "replace",
+  context: RowContext & { readonly cause?: CallFailureCause },
+  fateOf: (step: Step) => "keep" | "retry" | "repeat" | "replace",
 ): PausableWork<void> {
   const { history, choices, cause } = context;
   for (const step of history.work) {
