@@ -198,3 +198,16 @@ it("says so if no recorded step runs again", async () => {
   assert.match((await preview({})).reason, /no recorded step runs again.*--repeat-step/);
   assert.doesNotMatch((await preview({ repeatSteps: ["poll"] })).reason, /no recorded step/);
 });
+
+it("a restart can fail before a step that was recorded as done, and runs its error handling", async () => {
+  const bank = new Bank();
+  await using site = await open(async ({ ctx, step }) => {
+    await bank.charge(ctx, "ada", UNDO).catch((error) => step("notify").then(() => Promise.reject(error)));
+    await step("receipt");
+  });
+  const id = await site.failAt("receipt");
+  await site.engine.handle(id).act("record-outcome", { step: "receipt", outcome: "done" });
+  bank.refused.add("ada");
+  await site.restart(id, { others: "keep" });
+  assert.deepEqual(site.executed, ["notify"]);
+});

@@ -86,7 +86,7 @@ export function* collectInheritedCommands(
   for (const step of steps.size === 0 && row.inherited?.kept === undefined ? [] : history.work) {
     yield 1 + (step.body.length + (step.value?.length ?? 0)) / BYTES_PER_WORK_UNIT;
     const { command } = step;
-    if (step.failure !== undefined) failures += 1;
+    if (step.failure !== undefined && !isStepDone(step)) failures += 1;
     const identities = [commandIdentity(command), commandBodyHash(command)].filter(
       (each) => each !== undefined,
     );
