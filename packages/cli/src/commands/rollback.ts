@@ -174,7 +174,8 @@ async function restartFailed(
   const report = await runBulkActions(
     client,
     out,
-    [{ action: "restart", fromCommand: "failed", ...choices, filter: { ids } }],
+    // Explicit IDs would otherwise include work that has been superseded since it was listed.
+    [{ action: "restart", fromCommand: "failed", includeSkipped: false, ...choices, filter: { ids } }],
     [],
   );
   if (!out.isJson) out.print(`${report.done} of ${count} restarted.`);

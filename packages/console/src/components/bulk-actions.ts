@@ -90,6 +90,11 @@ export const BULK_RESTART_ACTION_SPEC: BulkActionSpec = {
   warning:
     "New invocations on the latest deployment keep the steps that succeeded and run the remaining steps. The original invocations are not changed.",
 };
+/** Explicit IDs would otherwise include work that has been superseded since it was listed. */
+export const BULK_RESTART_AFTER_ROLLBACK: BulkActionSpec = {
+  ...BULK_RESTART_ACTION_SPEC,
+  request: { ...BULK_RESTART_ACTION_SPEC.request, includeSkipped: false },
+};
 export const BULK_MOVE: BulkActionSpec = {
   name: "Move to latest deployment",
   request: { action: "move" },
