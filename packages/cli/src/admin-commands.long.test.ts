@@ -305,7 +305,7 @@ test("a restart avoids duplicate work and shows in advance what it will repeat",
   const words = ["invocations", "restart", caller, callee.id];
   const plan = await run(...words, "--dry-run");
   assert.match(plan.stdout, /\n1 would be restarted\.\n$/);
-  assert.match(plan.stderr, new RegExp(`^1 skipped .*\n {2}${callee.id} {2}its upstream caller ${caller}`));
+  assert.match(plan.stderr, new RegExp(`^1 skipped:\n {2}${callee.id} {2}its upstream caller ${caller}`));
   const restarted = await run(...words, "-y");
   assert.match(restarted.stdout, new RegExp(`^${caller} restarted as inv_1\\w+\n1 of 2 restarted\\.\n$`));
   const all = await json("invocations", "restart", "sleeper/relay", "--repeat", "-y", "--limit", "1");

@@ -149,7 +149,7 @@ test("a bulk restart with an edited input or result can be previewed, run and co
   ];
   assert.match(
     await op.text(...mend, "--dry-run"),
-    /charge +2 +0 +0\nrate +2 +0 +0\nship +0 +2 +0\n\n2 would be restarted/,
+    /charge +2 .* keep its result\nrate +2 .* keep its result\nship +2 .* run it again\n[^]*\n2 would be restarted/,
   );
   const [{ newInvocationId }] = (await op.json(...mend, "-y")).restarted;
   assert.equal(await op.outcome(newInvocationId), "89073");

@@ -284,8 +284,8 @@ async function showPlan(action: Action, job: Job, previewed?: BulkReport): Promi
   if (!out.isJson) await showMatches(action, job);
   out.result(plan, () => {
     const { table: _, ...withoutTable } = plan;
-    out.print(`${plan.done} would be ${pastTense(action)}.`);
     printBulkReport(job.isPlanShown === true ? withoutTable : plan, out, action.command);
+    out.print(`${plan.done} would be ${pastTense(action)}.`);
   });
   return needsChoices(plan) ? ExitCode.failed : ExitCode.ok;
 }

@@ -108,7 +108,9 @@ export function printBulkReport(report: BulkReport, out: CliOutput, command?: En
       out,
     );
     if (action === "restart")
-      out.note("To include work that needs no repair, add --include-skipped. To repeat work, add --repeat.");
+      out.note(
+        "With --include-skipped, a restart includes work that needs no repair. With --repeat, it repeats work.",
+      );
   }
   if (needsChoiceCount > 0)
     out.note(`Waiting for your choices: ${countNoun(needsChoiceCount, "invocation")}.`);
@@ -134,8 +136,9 @@ export function printBulkReport(report: BulkReport, out: CliOutput, command?: En
     );
   }
   const table = restartTableOf(report);
-  const lines = table === undefined ? [] : ["", ...restartTableLines(table)];
-  if (questions === undefined) for (const line of lines) out.print(line);
+  if (table === undefined) return;
+  const lines = ["", ...restartTableLines(table)];
+  if (questions === undefined) for (const line of [...lines, ""]) out.print(line);
   else for (const line of [...lines, ...answerCommandLines(questions, command)]) out.note(line);
 }
 
