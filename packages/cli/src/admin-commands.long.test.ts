@@ -466,7 +466,7 @@ test("rules: set, list, delete, and the invocations that wait for a rule", async
   );
   const described = await run("invocations", "describe", second);
   assert.match(described.stdout, /\nStatus +ready\n[^]*\nScope +tenant\nLimit key +b\n/);
-  assert.match(described.stdout, /\nReason +first in the queue of rule `tenant` \(1 at a time\)/);
+  assert.match(described.stdout, /\nReason +first in the queue of rule "tenant" \(1 at a time\)/);
   const waiting = await lines("invocations", "list", "--scope", "tenant", "--status", "ready");
   assert.deepEqual(
     waiting.map(({ id }) => id),

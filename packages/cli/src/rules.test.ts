@@ -3,15 +3,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { object, service } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
 
 import { QueryHarness } from "../../server/src/sql/testing/query-harness.ts";
 import { runInProcess } from "./testing/run-in-process.ts";
 
 const mail = service("mail", { send: async () => "sent" });
+const builds = service("builds", { build: (ctx) => ctx.sleep("1d") });
 const cart = object("cart", { add: async () => {} });
 
 async function shell(t) {
-  const { server } = await QueryHarness.start(t, [mail, cart]);
+  const { server } = await QueryHarness.start(t, [mail, cart, builds]);
   const variables = { HOLDFAST_ADMIN_URL: server.adminUrl, HOLDFAST_INGRESS_URL: server.ingressUrl };
   const run = (line) => runInProcess(line.split(" "), { variables, now: Date.now });
   const text = async (line) => {
@@ -30,7 +32,7 @@ test("a handler rule queues calls, and each call reports its queue position", as
   await text("send mail/send --scope a");
   const { invocationId } = JSON.parse(await text("send mail/send --scope a --priority 2 --json"));
   const described = await text(`invocations describe ${invocationId}`);
-  assert.match(described, /first in the queue of rule `mail\/\*` \(1\/1h\), starts in about (59m|1h)/);
+  assert.match(described, /first in the queue of rule "mail\/\*" \(1\/1h\), starts in about (59m|1h)/);
   assert.match(described, /Queue +priority=2, expireAfter=1d/);
   assert.match(
     await text("rules list"),
@@ -96,4 +98,21 @@ test("a rule that matches no handler is stored with a warning, in the response a
   }
   for (const name of ["mail/*", "mail/send", "cart/ada/*"])
     assert.equal((await run(`rules set --handler ${name} --concurrency 1`)).stderr, "");
+});
+
+test("an in-flight limit reports its usage, its queue and its sleeping holder", async (t) => {
+  const { run, text } = await shell(t);
+  assert.equal(await text("rules set --handler builds/build --in-flight 1"), "builds/build: 1 in flight\n");
+  const send = async () => JSON.parse(await text("send builds/build --json")).invocationId;
+  const [holder, waiting] = [await send(), await send()];
+  await until(async () => (await text("invocations list --status suspended --json")).includes(holder));
+  const described = await text(`invocations describe ${waiting}`);
+  assert.match(described, /first in the queue of rule "builds\/build" \(1 in flight\)/);
+  assert.ok(described.includes(holder), described);
+  assert.match(
+    await text("rules list"),
+    /IN FLIGHT +WAITING.*\nhandler:builds\/build +1 in flight +1[ -]+1 +1/,
+  );
+  for (const flags of ["--in-flight 0", "--in-flight 1.5", "--in-flight 1 --unlimited"])
+    assert.equal((await run(`rules set acme ${flags}`)).code, 2);
 });

@@ -181,6 +181,7 @@ export {
   heldSlotBuckets,
   isAnyWaitingForSlot,
   isRateLimitedOrPaused,
+  pendingInFlightCounts,
 } from "./rules/limits/limit-buckets.ts";
 export {
   bucketName,
@@ -188,7 +189,10 @@ export {
   findBucketRule,
   UNSCOPED_BUCKET,
   handlerToScopeBucket,
+  inFlightLimitBucket,
+  isInFlightBucket,
 } from "./rules/limits/limit-rules.ts";
+export { heldInFlightBuckets, uncountedInFlightSlots } from "./rules/limits/in-flight-slots.ts";
 export { estimateQueueWait, type QueueWaitEstimate } from "./rules/limits/queue-wait-estimate.ts";
 export { isUnackedRemoteCall } from "./rules/partitions/remote-tasks.ts";
 export { diffStateKeys, digestStateKeys, digestStateValue } from "./rules/restarts/state-validation.ts";

@@ -518,6 +518,7 @@ type OtherRecord =
   | PartitionMessagesRecord
   | SetPlacementRecord
   | CountRunningRecord
+  | CountInFlightRecord
   | MoveInvocationRecord
   | ChangeScheduleRecord
   | SchedulesDueRecord
@@ -541,4 +542,12 @@ export type LogRecord = {
    * the documents that describe it are therefore stored atomically, even if the process crashes.
    */
   readonly documents?: readonly DocumentChange[] | undefined;
+};
+
+/** Counts invocations that have already started toward new in-flight limits. */
+export type CountInFlightRecord = {
+  readonly kind: "count-in-flight";
+  readonly ids: readonly string[];
+  /** Set in the last record of a count: the version of the rules when the count began. */
+  readonly finishedVersion?: number;
 };

@@ -176,8 +176,15 @@ export type InvocationExtras = OptionalCallFields & {
   readonly isPastDeadline?: true;
   /** The id of the invocation that `onFailure` started. */
   readonly failureHandler?: string;
-  /** The key of the handler's bucket. Set while the invocation is holding or waiting for a slot in that bucket. */
+  /**
+   * The key of the handler's bucket. Set while the invocation is holding or waiting for a slot in that bucket. While the
+   * invocation is waiting for an in-flight limit, this is the slot bucket of that limit.
+   */
   readonly handlerBucket?: string;
+  /** The slot buckets in which the invocation holds a slot until it completes. See `limits/in-flight-slots.ts`. */
+  readonly inFlightSlots?: readonly string[];
+  /** The in-flight slots of its direct and indirect callers, which the invocation shares. */
+  readonly callerSlots?: readonly string[];
   readonly claim?: QueueClaim;
   /** Set while the invocation is in the backlog. See `dispatch/backlog.ts`. */
   readonly backlog?: BacklogPosition;
@@ -462,6 +469,8 @@ export type BucketRow = {
   sweep?: BucketSweepProgress | undefined;
   /** In a service's bucket, the running invocations that have yet to be counted toward a changed rule. */
   uncounted?: string[] | undefined;
+  /** In the root of the service buckets, the counts that rule changes have requested. See `records/count-in-flight.ts`. */
+  pendingCounts?: ReadonlyArray<readonly [pattern: string, rulesVersion: number]> | undefined;
 };
 
 /** The progress of a pass over a bucket and its descendants. */

@@ -11,6 +11,7 @@ import { breakDeadlock } from "./records/break-deadlock.ts";
 import { applyChangeSchedule } from "./records/change-schedule.ts";
 import { applyCompletePromiseRecord } from "./records/complete-promise.ts";
 import { changeConfiguration } from "./records/configuration.ts";
+import { applyCountInFlight } from "./records/count-in-flight.ts";
 import { applyEmitRecord } from "./records/emit-event.ts";
 import { applyEngineStarted } from "./records/engine-started.ts";
 import { applyInvoke } from "./records/invoke.ts";
@@ -104,6 +105,9 @@ function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
       return applyPartitionMessages(context, body);
     case "set-placement":
       context.tables.partitions.setPlacement(body.placement);
+      return OK;
+    case "count-in-flight":
+      applyCountInFlight(context, body);
       return OK;
     case "count-running":
       recountPermitUse(context, body);

@@ -456,6 +456,7 @@ export {
   normalizeLimitRule,
   toRuleOptions,
   formatLimitRule,
+  countsRunningInvocations,
   type LimitRuleOptions,
   type RateLimit,
   type RuleLimits,

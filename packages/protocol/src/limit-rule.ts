@@ -7,6 +7,11 @@ import { fromQueueConfig, parseQueueConfig, type Queueing, type QueueOptions } f
 export type LimitRuleOptions = Omit<QueueOptions, "group" | "timeout"> & {
   /** The maximum number of invocations that run concurrently. 0 pauses them. */
   readonly concurrency?: number;
+  /**
+   * The maximum number of invocations that have started and not completed, including sleeping, retrying and paused ones. Use
+   * it as a semaphore. The calls that an invocation waits for share its slot.
+   */
+  readonly inFlight?: number;
   /** The maximum number of attempts that start per period, such as "100/1s" or "5/m". Starts are spread evenly. */
   readonly rate?: string;
   /**
@@ -17,8 +22,8 @@ export type LimitRuleOptions = Omit<QueueOptions, "group" | "timeout"> & {
   /** The number of consecutive starts per round-robin turn, from 1 to 100. Defaults to 1. */
   readonly weight?: number;
   /**
-   * Prevents the rule from inheriting a concurrency or rate limit from a less specific rule. A rule without any settings has
-   * the same effect.
+   * Prevents the rule from inheriting a concurrency, in-flight or rate limit from a less specific rule. A rule without any
+   * settings has the same effect.
    */
   readonly unlimited?: boolean;
   /** With a limit of 0, rejects external calls with status 503 and the rule's description, instead of queueing them. */
@@ -31,6 +36,7 @@ export type RateLimit = { readonly limit: number; readonly periodMs: number; rea
 export type RuleLimits = {
   /** Undefined if the rule sets no concurrency limit. */
   readonly concurrency: number | undefined;
+  readonly inFlight?: number;
   readonly rate?: RateLimit;
   readonly weight?: number;
   readonly unlimited?: true;
@@ -51,11 +57,12 @@ const BURST_MS = 100;
 
 type RawRule = { readonly [Name in keyof LimitRuleOptions]?: unknown };
 
-/** Converts a program's rule to the form that JSON can carry: `null` is absent, and an infinite concurrency is no limit. */
+/** Converts a program's rule to the form that JSON can carry: `null` is absent, and an infinite limit is no limit. */
 export function normalizeLimitRule<Rule extends LimitRuleOptions>(rule: Rule): Rule {
   const entries = Object.entries<unknown>(rule).filter(
     ([name, value]) => value !== null && !(value === Infinity && name === "concurrency"),
   );
+  if (rule.inFlight === Infinity) entries.push(["inFlight", CONCURRENCY_MAX]);
   const normal = Object.fromEntries(entries) as Rule;
   if (rule.concurrency !== Infinity) return normal;
   // A rule with other settings would inherit the concurrency limit of a less specific rule.
@@ -67,9 +74,11 @@ export function normalizeLimitRule<Rule extends LimitRuleOptions>(rule: Rule): R
 
 /** Validates a rule's settings. Returns the stored form, or an error message. */
 export function parseRuleLimits(pattern: string, input: RawRule): RuleLimits | string {
-  const { concurrency, weight } = input;
+  const { concurrency, inFlight, weight } = input;
   if (!isCount(concurrency, 0, CONCURRENCY_MAX))
     return `concurrency must be an integer from 0 to ${CONCURRENCY_MAX}`;
+  if (!isCount(inFlight, 1, CONCURRENCY_MAX))
+    return `inFlight must be an integer from 1 to ${CONCURRENCY_MAX}`;
   if (!isCount(weight, 1, WEIGHT_MAX)) return `weight must be an integer from 1 to ${WEIGHT_MAX}`;
   const rate = readRate(input);
   if (typeof rate === "string") return rate;
@@ -85,8 +94,10 @@ export function parseRuleLimits(pattern: string, input: RawRule): RuleLimits | s
     return 'the "refuse" option requires a concurrency limit or rate limit of 0';
   if (input.unlimited === true && (concurrency ?? rate) !== undefined)
     return "unlimited cannot be combined with concurrency or rate";
+  if (input.unlimited === true && inFlight !== undefined) return "unlimited cannot be combined with inFlight";
   const limits = {
     concurrency: isPause ? 0 : concurrency,
+    ...(inFlight === undefined ? {} : { inFlight }),
     ...(rate === undefined || rate.limit === 0 ? {} : { rate }),
     ...(weight === undefined ? {} : { weight }),
     ...(input.refuse === true ? { refuse: true as const } : {}),
@@ -112,22 +123,35 @@ function readRate({ rate, burst }: RawRule): RateLimit | string | undefined {
   return { limit, periodMs, burst: burst ?? defaultBurst };
 }
 
-/** Returns true if the rule is exempt from the concurrency and rate limits of less specific rules. */
-export function isUnlimitedRule({ concurrency, rate, weight, queueing, unlimited }: RuleLimits): boolean {
-  return unlimited ?? (concurrency ?? rate ?? weight ?? queueing) === undefined;
+/** Returns true if the rule is exempt from the concurrency, in-flight and rate limits of less specific rules. */
+export function isUnlimitedRule({
+  concurrency,
+  inFlight,
+  rate,
+  weight,
+  queueing,
+  unlimited,
+}: RuleLimits): boolean {
+  return unlimited ?? (concurrency ?? inFlight ?? rate ?? weight ?? queueing) === undefined;
 }
 
 /** Converts stored limits to the form that users write. This is the inverse of `parseRuleLimits`. */
 export function toRuleOptions(limits: RuleLimits): LimitRuleOptions {
-  const { concurrency, rate, weight, unlimited, refuse, queueing = {} } = limits;
+  const { concurrency, inFlight, rate, weight, unlimited, refuse, queueing = {} } = limits;
   return {
     ...(concurrency === undefined ? {} : { concurrency }),
+    ...(inFlight === undefined ? {} : { inFlight }),
     ...(rate === undefined ? {} : { rate: formatRate(rate), burst: rate.burst }),
     ...(weight === undefined ? {} : { weight }),
     ...(unlimited === undefined ? {} : { unlimited }),
     ...(refuse === undefined ? {} : { refuse }),
     ...fromQueueConfig(queueing),
   };
+}
+
+/** Returns false for a rule whose only limit is `inFlight`. Such a rule does not track which invocations are running. */
+export function countsRunningInvocations({ inFlight, concurrency, rate }: LimitRuleOptions): boolean {
+  return inFlight === undefined || (concurrency ?? rate) !== undefined;
 }
 
 export function formatRate({ limit, periodMs }: RateLimit): string {
@@ -151,6 +175,7 @@ export function formatLimitRule(rule: LimitRuleOptions): string {
   const parts = [
     rule.unlimited === true && "unlimited",
     concurrency !== undefined && (concurrency === 0 ? pause : `${concurrency} concurrent`),
+    rule.inFlight !== undefined && `${rule.inFlight} in flight`,
     rate !== undefined && (burst === 1 ? rate : `${rate} with bursts of ${burst}`),
     weight !== undefined && `weight ${weight}`,
     priority !== undefined && `priority ${priority}`,

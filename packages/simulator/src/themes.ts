@@ -5,6 +5,7 @@
 
 import { calleesHistory } from "../../engine/src/testing/callees-history.ts";
 import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
+import { inFlightHistory } from "../../engine/src/testing/in-flight-history.ts";
 import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
 import { streamsHistory } from "../../engine/src/testing/streams-history.ts";
 import { scheduleHistories } from "./model/history-schedules.ts";
@@ -13,6 +14,7 @@ import { withGrowth, withPartitions } from "./world/partitions/partition-plan.ts
 import { withBacklog } from "./world/plan-backlog.ts";
 import { withCallees, withRemoteCallees } from "./world/plan-callees.ts";
 import { withCancels } from "./world/plan-cancels.ts";
+import { withInFlightLimits } from "./world/plan-in-flight.ts";
 import { withRates } from "./world/plan-rates.ts";
 import { withSchedules } from "./world/plan-schedules.ts";
 import { withSince } from "./world/plan-since.ts";
@@ -36,6 +38,7 @@ export const THEMES: Readonly<Record<string, Theme>> = {
   "remote-callees": { plan: withRemoteCallees },
   cancels: { plan: withCancels },
   growth: { plan: withGrowth },
+  "in-flight": { plan: withInFlightLimits, history: inFlightHistory },
   partitions: { plan: withPartitions },
   since: { plan: withSince },
   rates: { plan: withRates, history: ratesHistory },

@@ -1,6 +1,6 @@
 /** The commands for limit rules. */
 
-import type { LimitRuleOptions, LimitRuleUse } from "@holdfast/protocol";
+import { countsRunningInvocations, type LimitRuleOptions, type LimitRuleUse } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import {
@@ -23,6 +23,12 @@ import { readCount, parseNonNegative } from "../shared/option-parsers.ts";
 import { queueOptionSpecs, toQueueOptions } from "../shared/queue-options.ts";
 import { parseExpectVersion } from "../shared/state-change.ts";
 
+const IN_FLIGHT_COLUMN: CliListColumn<LimitRuleUse> = [
+  "IN FLIGHT",
+  ({ inFlightCount }) => inFlightCount,
+  "right",
+];
+
 export const list: CliCommand = defineCommand({
   description:
     "A rule limits each matching scope separately, unless a more specific rule sets the same limit. A rule whose pattern starts with " +
@@ -42,7 +48,8 @@ export const list: CliCommand = defineCommand({
       ["PATTERN", ({ pattern }) => pattern],
       ["LIMIT", (rule) => (rule.disabled ? { text: "disabled", style: "dim" } : formatRule(rule))],
       ["SCOPES", ({ lanes }) => lanes, "right"],
-      ["RUNNING", ({ running }) => running, "right"],
+      ["RUNNING", (rule) => (countsRunningInvocations(rule) ? rule.running : undefined), "right"],
+      ...(rules.some(({ inFlight }) => inFlight !== undefined) ? [IN_FLIGHT_COLUMN] : []),
       ["WAITING", ({ waiting }) => waiting, "right"],
       ["DESCRIPTION", ({ description }) => description, "shrinks"],
     ];
@@ -52,14 +59,15 @@ export const list: CliCommand = defineCommand({
 });
 
 const limitOptions = {
-  concurrency: stringFlag("N", "maximum number of concurrent invocations; 0 pauses them"),
+  concurrency: stringFlag("N", "maximum number of running invocations; 0 pauses them"),
+  "in-flight": stringFlag("N", "maximum number of started invocations, including sleeping and paused ones"),
   rate: stringFlag("N/TIME", "maximum rate at which attempts start, spread evenly, e.g. 100/1s or 5/m"),
   burst: stringFlag(
     "N",
     "maximum number of attempts that start together; default: the rate per 100 ms, at least 1",
   ),
   weight: stringFlag("N", "number of starts per round of fair scheduling, up to 100; default 1"),
-  unlimited: { type: "boolean", help: "override the concurrency and rate limits of less specific rules" },
+  unlimited: { type: "boolean", help: "override the limits of less specific rules" },
   refuse: {
     type: "boolean",
     help: "with a limit of 0, reject calls with 503 and the description instead of queuing them",
@@ -99,6 +107,10 @@ export const set: CliCommand = defineCommand({
       help: "limit a service across all callers, shared fairly between scopes",
     },
     {
+      line: "holdfast rules set --handler builds/build --in-flight 2",
+      help: "allow 2 builds at a time, even while they sleep",
+    },
+    {
       line: "holdfast rules set tenant-3 --weight 3",
       help: "give one scope three times the share of the others",
     },
@@ -119,17 +131,18 @@ export const set: CliCommand = defineCommand({
 });
 
 function readLimits(options: OptionValues<typeof limitOptions>): LimitRuleOptions {
-  const { rate, burst, weight, unlimited, refuse } = options;
+  const { rate, burst, weight, unlimited, refuse, "in-flight": inFlight } = options;
   const concurrency = parseNonNegative(options.concurrency, "--concurrency");
   const limits = {
     ...definedFields({ concurrency, rate }),
+    ...(inFlight === undefined ? {} : { inFlight: readCount(inFlight, "--in-flight", 1) }),
     ...(burst === undefined ? {} : { burst: readCount(burst, "--burst", 1) }),
     ...(weight === undefined ? {} : { weight: readCount(weight, "--weight", 1) }),
     ...(refuse ? { refuse } : {}),
     ...toQueueOptions(options),
   };
   const isEmpty = Object.keys(limits).length === 0;
-  if (unlimited ? (concurrency ?? rate) !== undefined : isEmpty) {
+  if (unlimited ? (concurrency ?? inFlight ?? rate) !== undefined : isEmpty) {
     throw usageError(
       "A rule requires either a limit (such as --concurrency N or --rate N/TIME) or --unlimited",
       {

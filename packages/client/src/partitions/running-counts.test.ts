@@ -36,7 +36,7 @@ it("applies a new rule to the running and waiting calls of all partitions, and r
   assert.deepEqual({ lanes, running, queued }, { lanes: 1, running: 3, queued: 2 });
   assert.match(
     JSON.stringify(await get(`/invocations/${waiting}`)),
-    /first in this partition's queue of rule `mail\/\*` \(3 at a time\), which all partitions share/,
+    /first in this partition's queue of rule "mail\/\*" \(3 at a time\), which all partitions share/,
   );
   await limitRules.pause({ handler: "mail/*", because: "maintenance" });
   gate.resolve();

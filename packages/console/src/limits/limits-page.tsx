@@ -1,6 +1,6 @@
 /** Lists the concurrency and rate limit rules, with the number of running and waiting invocations under each. */
 import type { LimitRuleUse } from "@holdfast/client";
-import { countNoun, formatLimitRule } from "@holdfast/protocol";
+import { countNoun, countsRunningInvocations, formatLimitRule } from "@holdfast/protocol";
 import { EmptyState, Form, hrefTo, formatCount, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -134,7 +134,9 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
             "disabled"
           ) : (
             <>
-              {waiting > 0 && <StatusIcon {...waitReasonBadge("limit")} />} {formatCount(running)} running,{" "}
+              {waiting > 0 && <StatusIcon {...waitReasonBadge("limit")} />}{" "}
+              {countsRunningInvocations(rule) && `${formatCount(running)} running, `}
+              {rule.inFlightCount !== undefined && `${formatCount(rule.inFlightCount)} in flight, `}
               {formatCount(waiting)} waiting
               {lanes > 1 && `, across ${formatCount(lanes)} scopes or keys`}
             </>

@@ -81,9 +81,10 @@ export function LimitRuleForm({ rule: first, onDone, onCancel }: RuleFormProps):
   );
 }
 
-const NUMBERS = ["concurrency", "burst", "weight", "priority"];
+const NUMBERS = ["concurrency", "inFlight", "burst", "weight", "priority"];
 const LIMITS = [
   ["concurrency", "Concurrency", "No limit; 0 pauses calls"],
+  ["inFlight", "In flight", "Includes sleeping calls"],
   ["rate", "Rate", "For example, 100/1s or 5/m"],
 ] as const;
 const ADVANCED = [

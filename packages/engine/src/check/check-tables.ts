@@ -11,6 +11,7 @@ import { idAtBacklogPosition, isInBacklog } from "../rules/dispatch/backlog.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
 import { restartBlocker } from "../rules/dispatch/held-restarts.ts";
 import { hasUnclaimedPromise } from "../rules/journal/unclaimed-promises.ts";
+import { heldInFlightBuckets } from "../rules/limits/in-flight-slots.ts";
 import {
   limitsAllowStart,
   bucketAncestry,
@@ -48,6 +49,7 @@ class BucketCounts {
 
   add(row: Readonly<Invocation>): void {
     this.#count(heldSlotBuckets(row), "running");
+    this.#count(heldInFlightBuckets(row), "running");
     if (isInBacklog(row)) this.#count(heldSlotBuckets(row), "promised");
     if (row.status !== "ready" || row.inboxSeq === 0) return;
     this.#count(bucketAncestry(queuePositionOf(row).bucket), "waiting");

@@ -508,6 +508,7 @@ const SAMPLES: readonly Sample[] = [
     1,
   ),
   recordSample({ kind: "trim-streams", keys: ["streams//build"], cause: "operator" }, 0),
+  recordSample({ kind: "count-in-flight", ids: ["inv_1"], finishedVersion: 2 }, 0),
   recordSample({ kind: "count-running", service: "mail", version: 2, ids: ["inv_1"] }, 0),
   recordSample(
     { kind: "set-placement", placement: { count: 2, slots: [0, 1], pinned: ["a"], partition: 1 } },

@@ -99,6 +99,7 @@ const OTHER_CODES = {
   "count-running": 31,
   "trim-streams": 37,
   "break-deadlock": 38,
+  "count-in-flight": 39,
 } as const satisfies Readonly<Record<Exclude<RecordBody, OperatorRecord>["kind"], number>>;
 
 export const RECORD_KIND_CODES = {
@@ -329,6 +330,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "break-deadlock":
     case "trim-streams":
     case "count-running":
+    case "count-in-flight":
       return writer.json(body);
     case "set-placement":
       return writer.json(body.placement);
@@ -545,6 +547,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "break-deadlock":
     case "trim-streams":
     case "count-running":
+    case "count-in-flight":
       return reader.json() as RecordBody;
     case "receive":
       return readPartitionMessagesRecord(reader);

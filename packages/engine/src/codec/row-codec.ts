@@ -186,6 +186,7 @@ type BucketExtras = Pick<
   | "isDraining"
   | "sweep"
   | "uncounted"
+  | "pendingCounts"
 > & {
   readonly lines: ReadonlyArray<readonly [string, InboxRange]>;
 };
@@ -206,8 +207,9 @@ const NO_EXTRAS: BucketExtras = {
  */
 function encodeBucketExtras(extras: BucketExtras): string {
   const { lines, startsInTurn, isParked, promised, debt, timer, isDraining, sweep, uncounted } = extras;
+  const { pendingCounts } = extras;
   const optional = { resumeStreak: extras.resumeStreak || undefined, isDraining, sweep, uncounted };
-  return JSON.stringify({ lines, startsInTurn, isParked, promised, debt, timer, ...optional });
+  return JSON.stringify({ lines, startsInTurn, isParked, promised, debt, timer, ...optional, pendingCounts });
 }
 
 export function encodeLimitBucket(row: BucketRow): Uint8Array {

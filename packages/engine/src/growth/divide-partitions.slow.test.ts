@@ -20,6 +20,7 @@ import { StateMachine } from "../state-machine.ts";
 import { splitObjectRowKey, Tables, timerDueAt } from "../tables/tables.ts";
 import { rowsUnder } from "../testing/dump-tables.ts";
 import { growInMemory, type OldPartition } from "../testing/grow-in-memory.ts";
+import { inFlightHistory } from "../testing/in-flight-history.ts";
 import { object, service } from "../testing/manifest-builders.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { playHistory } from "../testing/random-history.ts";
@@ -49,7 +50,7 @@ function oldPartition(numbers: readonly number[], theme: number, sliceSize: numb
   const writer = new BinaryWriter();
   const applied = (record: LogRecord): void => encodeRecord(writer, record);
   const options = { monitored: false, settings: { sliceSize, attemptsMax: sliceSize }, watcher: { applied } };
-  playHistory(numbers, options, [undefined, ratesHistory, streamsHistory(sliceSize)][theme]);
+  playHistory(numbers, options, [undefined, ratesHistory, streamsHistory(sliceSize), inFlightHistory][theme]);
   const records = decodeRecords(writer.take());
   const [middle, end] = [0.3, 0.7].map((share) => Math.ceil(records.length * share));
   const rows = new MemoryRows();
@@ -151,7 +152,7 @@ test("random histories grow twice, keep their data, and then finish", () => {
   const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });
   const property = fc.property(
     histories,
-    fc.nat(2),
+    fc.nat(3),
     fc.integer({ min: 1, max: 3 }),
     (numbers, theme, sliceSize) => {
       const source = oldPartition(numbers, theme, sliceSize);

@@ -22,7 +22,7 @@ import { scheduleRateTimer } from "../rules/limits/rate-limits.ts";
 import { StateMachine } from "../state-machine.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import type { StoreReader } from "../tables/table.ts";
-import { Tables } from "../tables/tables.ts";
+import { Tables, SERVICE_RULE_ROOT } from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
 import { PartitionSplitter, type RepartitionRebuiltRows } from "./partition-splitter.ts";
 import { editTablesUnlogged, drainPartitionsOffline } from "./quiesce.ts";
@@ -106,7 +106,7 @@ function* inBatches(
 function* rebuild(
   target: StoreReader,
   placement: OwnPartition,
-  { debts, admitted, ending }: RepartitionRebuiltRows,
+  { debts, admitted, ending, inFlightSlots, pendingCounts }: RepartitionRebuiltRows,
 ): Generator<RepartitionWrites, void, void> {
   const tables = new Tables(target);
   function* commit(): Generator<RepartitionWrites, void, void> {
@@ -120,6 +120,8 @@ function* rebuild(
       editBucket(tables, bucket).debt = debt;
       scheduleRateTimer(context, bucket);
     });
+  if (pendingCounts !== undefined) editBucket(tables, SERVICE_RULE_ROOT).pendingCounts = pendingCounts;
+  for (const [bucket, count] of inFlightSlots) editBucket(tables, bucket).running = count;
   for (const id of ending)
     editTablesUnlogged(tables, (context) => scheduleDeadlockProbe(context, tables.invocations.edit(id)));
   for (const { id } of admitted.toSorted(

@@ -21,10 +21,11 @@ import {
   type PartitionLayout,
 } from "../partition-placement.ts";
 import type { HandlerOutcomeCounts, ReleaseHistoryRow } from "../release-rows.ts";
-import type { RateDebt, Invocation, TimerRow } from "../rows.ts";
+import type { BucketRow, RateDebt, Invocation, TimerRow } from "../rows.ts";
 import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
 import { setExtras } from "../rules/core/apply-context.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
+import { heldInFlightBuckets } from "../rules/limits/in-flight-slots.ts";
 import { resolveQueueOptions } from "../rules/limits/limit-rules.ts";
 import { streamRoutingKey } from "../rules/streams/cross-partition-streams.ts";
 import {
@@ -37,7 +38,13 @@ import type { EventTables } from "../tables/event-tables.ts";
 import { toIndexedColumns } from "../tables/invocation-table.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import { scanPrefix } from "../tables/table.ts";
-import { documentRowKey, CALL_GROUP_PREFIX, splitObjectRowKey, type Tables } from "../tables/tables.ts";
+import {
+  documentRowKey,
+  CALL_GROUP_PREFIX,
+  SERVICE_RULE_ROOT,
+  splitObjectRowKey,
+  type Tables,
+} from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
 import type { QuiescedPartitionRows } from "./quiesced-rows.ts";
 
@@ -75,6 +82,9 @@ export type RepartitionRebuiltRows = {
   }>;
   /** The failed invocations whose callees may now be in other partitions. */
   readonly ending: string[];
+  /** The number of in-flight slots that are held in each bucket. */
+  readonly inFlightSlots: Map<string, number>;
+  readonly pendingCounts: BucketRow["pendingCounts"];
   /** The numbers of pinned invocations, stalled invocations and event waiters. */
   readonly counts: Map<string, number>;
 };
@@ -100,7 +110,14 @@ export class PartitionSplitter {
   constructor(options: PartitionSplitOptions) {
     this.#old = options;
     for (let to = options.partition; to < options.layout.count; to += options.oldCount)
-      this.#rebuilt.set(to, { debts: new Map(), admitted: [], ending: [], counts: new Map() });
+      this.#rebuilt.set(to, {
+        debts: new Map(),
+        admitted: [],
+        ending: [],
+        inFlightSlots: new Map(),
+        pendingCounts: this.#old.tables.buckets.get(SERVICE_RULE_ROOT)?.pendingCounts,
+        counts: new Map(),
+      });
   }
 
   /** Valid after all writes have been read. */
@@ -151,6 +168,9 @@ export class PartitionSplitter {
     const { id, target } = row;
     const to = this.#assignPartition(row);
     this.#withdraw(row, to);
+    const { inFlightSlots } = this.rebuiltIn(to);
+    for (const bucket of heldInFlightBuckets(row))
+      inFlightSlots.set(bucket, (inFlightSlots.get(bucket) ?? 0) + 1);
     if (row.source.kind === "invocation") this.#recordCaller(row);
     if (row.status !== "completed" && row.deployment !== undefined) this.#count(to, row.deployment);
     if (row.extras?.stalledOn !== undefined)
@@ -238,7 +258,7 @@ export class PartitionSplitter {
     }
   }
 
-  /** Takes an invocation out of its slots and queues, and notes whether the new partition must admit it. */
+  /** Takes an invocation out of its concurrency slots and queues, and notes whether the new partition must admit it. */
   #withdraw(row: Invocation, to: number): void {
     const { backlog, queueing } = row.extras ?? {};
     if (isWaitingForCallees(row) && row.extras?.ending?.timer === "") this.rebuiltIn(to).ending.push(row.id);

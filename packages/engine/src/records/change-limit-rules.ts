@@ -23,6 +23,7 @@ import { moveSlotToNewBucket } from "../rules/dispatch/limit-bucket-sweeps.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { syncPermitRules } from "../rules/dispatch/partition-permit-exchange.ts";
 import { scheduleBucketDrain, requestBucketSweep } from "../rules/limits/deferred-queue-work.ts";
+import { joinInFlightQueue } from "../rules/limits/in-flight-slots.ts";
 import { setHandlerBucket } from "../rules/limits/limit-buckets.ts";
 import {
   bucketSubtree,
@@ -35,8 +36,10 @@ import {
 import { findHandlerBucket, ruleNeedsBucket, ruleRootBucket } from "../rules/limits/limit-rules.ts";
 import { scheduleRateTimer } from "../rules/limits/rate-limits.ts";
 import { LIMIT_RULES_MAX } from "../settings.ts";
+import { inFlightLimitName } from "../tables/bucket-names.ts";
 import { compareCodeUnits } from "../tables/key-order.ts";
 import { SERVICE_RULE_ROOT, SCOPES_BUCKET, type Tables } from "../tables/tables.ts";
+import { requestInFlightCount, serveInFlightQueues } from "./count-in-flight.ts";
 
 export function applyChangeLimitRules(
   context: ApplyContext,
@@ -53,15 +56,22 @@ export function applyChangeLimitRules(
   const isSmall = countAffected(tables, changes) <= context.budget;
   if (isSmall) dropClaims(context);
   const moved = new Set(changes.filter((change) => movesCalls(tables, change)).map(({ pattern }) => pattern));
-  const hadQueueing = tables.limits.hasQueueing;
+  const { hasQueueing: hadQueueing, services: servicesBefore } = tables.limits;
+  const before = new Map(changes.map(({ pattern }) => [pattern, tables.limitRules.get(pattern)]));
   const known = tables.editLimitRules();
   known.version += 1;
   const rules = changes.map((change) => changeRule(known, change, context.at));
   tables.refreshLimitRules();
+  for (const [pattern, rule] of before) requestInFlightCount(tables, pattern, rule);
   const ofHandlers = changes.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE_PREFIX));
   if (ofHandlers.length > 0 && (hadQueueing || tables.limits.hasQueueing))
     tables.partitions.recordRegrouping(context.at);
   syncPermitRules(context, new Set(ofHandlers.map(({ pattern }) => serviceOfLimitPattern(pattern))));
+  const inFlightNames = ofHandlers.map(({ pattern }) => inFlightLimitName(pattern));
+  syncPermitRules(
+    context,
+    inFlightNames.filter((name) => servicesBefore.has(name) || tables.hasRulesFor(name)),
+  );
   if (isSmall) updateQueues(context, changes, moved);
   else updateQueuesInSlices(context, changes, moved);
   return { ok: true, detail: { rules: rules.filter((rule) => rule !== undefined) } };
@@ -109,6 +119,7 @@ function updateQueuesInSlices(
   // Leave the root to its sweep. While a bucket is draining, new calls queue, and the root contains every scope.
   tops.delete(SCOPES_BUCKET);
   startQueuedCalls(context, [...tops]);
+  serveInFlightQueues(context);
 }
 
 function queuedBuckets(tables: Tables): string[] {
@@ -151,6 +162,8 @@ function requeue(context: ApplyContext, services: ReadonlySet<string>): void {
   for (const { id } of moved.sort(byArrival)) {
     const row = tables.invocations.edit(id);
     leaveLimitQueue(tables, row, false);
+    // The caller serves all queues.
+    if (joinInFlightQueue(tables, row, [])) continue;
     setHandlerBucket(row, findHandlerBucket(tables, row.target));
     if (row.extras?.handlerBucket !== undefined || row.target.scope !== undefined)
       joinLimitQueue(tables, row);

@@ -10,6 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { HandlerTarget, LimitRule, LimitRulesRow } from "../rows.ts";
+import { inFlightLimitName } from "./bucket-names.ts";
 import { compareCodeUnits } from "./key-order.ts";
 
 export type EventSubscriber = Pick<HandlerTarget, "service" | "handler" | "kind">;
@@ -92,10 +93,11 @@ export type LimitRuleIndex = {
   readonly version: number;
   /** By pattern. */
   readonly rules: ReadonlyMap<string, LimitRule>;
-  /** The services that handler rules refer to. */
+  /** The services that handler rules refer to, and the names of their in-flight limits. Each has its own permits. */
   readonly services: ReadonlySet<string>;
   readonly hasPauses: boolean;
   readonly hasRates: boolean;
+  readonly hasInFlight: boolean;
   /** True if any rule provides default call options. */
   readonly hasQueueing: boolean;
 };
@@ -108,7 +110,13 @@ export function indexLimitRules(
   return {
     version,
     rules,
-    services: new Set(ofHandlers.map(({ pattern }) => serviceOfLimitPattern(pattern))),
+    services: new Set([
+      ...ofHandlers.map(({ pattern }) => serviceOfLimitPattern(pattern)),
+      ...ofHandlers.flatMap(({ pattern, inFlight }) =>
+        inFlight === undefined ? [] : [inFlightLimitName(pattern)],
+      ),
+    ]),
+    hasInFlight: applied.some(({ inFlight }) => inFlight !== undefined),
     hasPauses: applied.some(({ concurrency }) => concurrency === 0),
     hasRates: applied.some(({ rate }) => rate !== undefined),
     hasQueueing: applied.some(({ queueing }) => queueing !== undefined),

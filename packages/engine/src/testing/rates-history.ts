@@ -7,7 +7,7 @@ import { sessionMessage } from "./attempt.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
 import type { World } from "./test-world.ts";
 
-const PATTERNS = [
+export const RULE_PATTERNS = [
   ...["mail/*", "mail/*", "mail/*", "mail/send", "cart/*", "cart/add", "cart/ada/*"].map(
     (name) => `handler:${name}`,
   ),
@@ -33,7 +33,7 @@ export const ratesHistory: HistoryTheme = {
     else if (kind < 9) finishOne(world, draws);
     else if (kind < 11) world.advance(draws.oneOf([5, 50, 100, 400, 61_000]));
     else if (kind < 12) fireLate(world, draws);
-    else if (kind < 13) setRule(world, draws, draws.oneOf(PATTERNS));
+    else if (kind < 13) setRule(world, draws, draws.oneOf(RULE_PATTERNS));
     else if (kind < 15) retryRunning(world, draws);
     else if (kind < 16) cancelQueued(world, draws);
     else if (kind < 17) resumeOverdue(world, draws);

@@ -382,6 +382,7 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
     acknowledged: fc.nat(),
     messages: fc.array(fc.record({ bytes, reservedId: optionalText }, PLAIN), { maxLength: 3 }),
   }),
+  body("count-in-flight", { ids: texts, finishedVersion: fc.nat() }),
   body("count-running", { service: anyText, version: fc.nat(), ids: fc.array(anyText, { maxLength: 3 }) }),
   body("set-placement", { placement: fc.constant({ count: 2, slots: [0, 1], pinned: ["a"], partition: 1 }) }),
   body("keep-documents", {}),

@@ -28,9 +28,11 @@ export type LimitRuleUse = LimitRuleInfo & {
    * number of scopes that currently share the rule's capacity.
    */
   readonly lanes: number;
-  /** The number of invocations under this rule that are running, and the number that are waiting for a concurrency slot. */
+  /** The number of invocations under this rule that are running, and the number that are waiting for one of its limits. */
   readonly running: number;
   readonly waiting: number;
+  /** If the rule sets `inFlight`, the number of invocations that hold one of its slots. */
+  readonly inFlightCount?: number;
 };
 
 /** Identifies a rule. See `LimitRuleInfo`. */

@@ -106,7 +106,7 @@ describe("a scoped invocation", () => {
       const [row] = await harness.rows(`SELECT waiting_for FROM sys_invocation WHERE id = '${id}'`);
       return row?.["waiting_for"];
     };
-    assert.match(String(await sentenceOf(begun)), /^first in the queue of rule `s` \(1 at a time\)$/);
+    assert.match(String(await sentenceOf(begun)), /^first in the queue of rule "s" \(1 at a time\)$/);
     const held = /^first in the queue of "cart\/bob", held by "hold" for \S+$/;
     assert.match(String(await sentenceOf(queued)), held);
     const { reason, waitingFor } = await admin("GET", `/invocations/${queued}`);

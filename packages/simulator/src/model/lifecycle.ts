@@ -41,10 +41,11 @@ import { endingOfCancel, recordEnding } from "./endings.ts";
 import { createFailureHandler, takePosition } from "./failure-handlers.ts";
 import { isNeededForRestart, keepOriginals } from "./failure-retention.ts";
 import { failure, messageText, resultText } from "./formatting.ts";
+import { countIfStarted, neededSlot, takeFreeSlots } from "./in-flight-limits.ts";
 import { completionType, entryOf, pendingCommands, signalsNamed } from "./journal.ts";
 import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
 import { handlerBucketFor } from "./limit-rules.ts";
-import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-scheduling.ts";
+import { isOverdue, joinInFlightQueue, joinQueue, leaveQueue, nextToStart } from "./limit-scheduling.ts";
 import { remoteOwnerOf, send } from "./links.ts";
 import { clampDueTime, findGroupMember, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { updateMembership } from "./replacements.ts";
@@ -104,6 +105,13 @@ export function startAttempt(state: ModelState, invocation: ModelInvocation): vo
   if (isOverdue(state, invocation)) {
     invocation.status = "ready";
     return;
+  }
+  countIfStarted(state, invocation);
+  takeFreeSlots(state, invocation);
+  if (neededSlot(state, invocation) !== undefined) {
+    stopRunning(state, invocation, "ready");
+    joinInFlightQueue(state, invocation);
+    return startReady(state);
   }
   const handlerBucket = handlerBucketFor(state, invocation.target);
   // An invocation that still holds its slot keeps it, unless a rate limit or a pause blocks the start.
@@ -250,6 +258,7 @@ function recordOutcome(
     forget(state.invocations.get(waitedFor)?.waiters ?? [], id);
   for (const promise of state.object(target).promises.values()) forget(promise.waiters, id);
   stopRunning(state, invocation, "completed");
+  if ((invocation.inFlightSlots?.splice(0).length ?? 0) > 0) startReady(state);
   withdraw(state, ({ task }) => task.subject === id);
   defer(state, leaves);
   invocation.awaiting = undefined;

@@ -6,7 +6,7 @@
 
 import type { RateLimit } from "@holdfast/protocol";
 
-import { limitsOf, prefixes, scopeBuckets } from "./limit-rules.ts";
+import { IN_FLIGHT, limitsOf, prefixes, scopeBuckets } from "./limit-rules.ts";
 import type { ModelDebt, ModelInvocation, ModelState } from "./model-state.ts";
 
 /** How late a rate-limit timer may fire without reducing the number of starts allowed. */
@@ -30,7 +30,13 @@ function holdersIn(state: ModelState, bucket: string): number {
   return holders.filter(({ target }) => scopeBuckets(target).includes(bucket)).length;
 }
 
+export function inFlightBucketsOf({ inFlightSlots = [] }: ModelInvocation): string[] {
+  return inFlightSlots.flatMap(prefixes);
+}
+
 export function slotsTakenIn(state: ModelState, bucket: string): number {
+  if (bucket.startsWith(IN_FLIGHT))
+    return [...state.invocations.values()].filter((each) => inFlightBucketsOf(each).includes(bucket)).length;
   const running = [...state.invocations.values()].filter(takesSlot);
   return running.filter((each) => bucketsOf(each).includes(bucket)).length + holdersIn(state, bucket);
 }

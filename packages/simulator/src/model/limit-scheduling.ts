@@ -2,7 +2,8 @@
 
 import type { RecordBody } from "@holdfast/engine";
 
-import { areOpen, isOpen, setTimers } from "./limit-buckets.ts";
+import { keepSlotsBefore, neededSlot, takeFreeSlots, takeSlot } from "./in-flight-limits.ts";
+import { areOpen, bucketsOf, isOpen, setTimers } from "./limit-buckets.ts";
 import {
   byAge,
   claimTicket,
@@ -13,7 +14,15 @@ import {
   ticketsIn,
   type Ticket,
 } from "./limit-queues.ts";
-import { changeRule, handlerBucketFor, prefixes, requireVersions, scopeBuckets } from "./limit-rules.ts";
+import {
+  changeRule,
+  handlerBucketFor,
+  IN_FLIGHT,
+  prefixes,
+  requestCounts,
+  requireVersions,
+  scopeBuckets,
+} from "./limit-rules.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 
 type ChangeLimitRules = Extract<RecordBody, { readonly kind: "change-limit-rules" }>;
@@ -28,6 +37,29 @@ export function joinQueue(state: ModelState, invocation: ModelInvocation): void 
   invocation.linePosition = countArrival(state, ownTicket(invocation));
   invocation.readySince = state.turnsTaken;
   updateRoundRobin(state);
+}
+
+/** Queues the invocation and returns true if it needs an in-flight slot. */
+export function joinInFlightQueue(state: ModelState, invocation: ModelInvocation): boolean {
+  const slot = neededSlot(state, invocation);
+  if (slot === undefined) return false;
+  keepSlotsBefore(state, invocation, slot);
+  invocation.handlerBucket = slot;
+  joinQueue(state, invocation);
+  return true;
+}
+
+/** Serves an invocation at the front of an in-flight limit's queue. Returns true if no other limit stops it. */
+function passInFlightLimit(state: ModelState, invocation: ModelInvocation, slot: string): boolean {
+  if (neededSlot(state, invocation) === slot) takeSlot(invocation, slot);
+  leaveQueue(state, invocation, true);
+  invocation.handlerBucket = handlerBucketFor(state, invocation.target);
+  takeFreeSlots(state, invocation);
+  if (joinInFlightQueue(state, invocation)) return false;
+  if (areOpen(state, bucketsOf(invocation))) return true;
+  joinQueue(state, invocation);
+  setTimers(state, bucketsOf(invocation));
+  return false;
 }
 
 function countArrival(state: ModelState, ticket: Ticket): number {
@@ -69,6 +101,14 @@ function takeTurn(state: ModelState, ticket: Ticket): boolean {
   const { invocation, places } = ticket;
   const { claim, target, handlerBucket } = invocation;
   const isLate = isOverdue(state, invocation);
+  if (!isLate && handlerBucket?.startsWith(IN_FLIGHT) === true)
+    return passInFlightLimit(state, invocation, handlerBucket);
+  if (!isLate && neededSlot(state, invocation) !== undefined) {
+    endClaim(state, invocation, true);
+    leaveQueue(state, invocation, claim === undefined);
+    joinInFlightQueue(state, invocation);
+    return false;
+  }
   const closed = scopeBuckets(target).findLastIndex((bucket) => !isOpen(state, bucket));
   if (!isLate && claim === undefined && closed >= 0) {
     invocation.claim = {
@@ -106,14 +146,21 @@ export function changeLimitRules(
   const all = [...state.invocations.values()];
   for (const invocation of all.toSorted(byAge)) endClaim(state, invocation, false);
   state.limitChanges += 1;
+  const before = new Map(state.limitRules);
   const rules = record.changes.flatMap((change) => changeRule(state, change) ?? []);
+  requestCounts(state, before);
   const named = record.changes.flatMap(({ running = [] }) => running);
   for (const invocation of all.filter(({ id, status }) => status === "running" && named.includes(id)))
     invocation.handlerBucket = handlerBucketFor(state, invocation.target);
   for (const { invocation } of ticketsIn(state).sort(byArrival)) {
     const handlerBucket = handlerBucketFor(state, invocation.target);
-    if (handlerBucket === invocation.handlerBucket) continue;
+    if (
+      handlerBucket === invocation.handlerBucket ||
+      invocation.handlerBucket?.startsWith(IN_FLIGHT) === true
+    )
+      continue;
     leaveQueue(state, invocation, false);
+    if (joinInFlightQueue(state, invocation)) continue;
     invocation.handlerBucket = handlerBucket;
     if (handlerBucket === undefined && invocation.target.scope === undefined) start(invocation);
     else joinQueue(state, invocation);

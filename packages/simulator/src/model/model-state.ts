@@ -91,6 +91,9 @@ export type ModelInvocation = {
   linePosition?: number;
   /** The bucket of the handler rule that applies. Set only while the invocation holds a concurrency slot or waits for one. */
   handlerBucket?: string | undefined;
+  /** The in-flight slots that the invocation holds, and those that it shares with its callers. */
+  inFlightSlots?: string[];
+  callerSlots?: readonly string[] | undefined;
   claim?: ModelClaim | undefined;
   attempt: number;
   deployment: string | undefined;
@@ -318,6 +321,8 @@ export class ModelState {
   /** The limit rules, keyed by pattern. */
   readonly limitRules = new Map<string, LimitRule>();
   limitChanges = 0;
+  /** The patterns whose in-flight limits admit nothing until a count of at least this version has finished. */
+  readonly pendingCounts = new Map<string, number>();
   /** The documents that the server stores in the partition. */
   readonly documents = new Map<string, string>();
   /**

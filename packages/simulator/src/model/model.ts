@@ -17,6 +17,7 @@ import { changeConfiguration, type Detail } from "./configuration.ts";
 import { runStack } from "./deferred-stops.ts";
 import { emit, expireEvent, startBatch } from "./events.ts";
 import { engineFailure } from "./formatting.ts";
+import { countInFlightRecord } from "./in-flight-limits.ts";
 import { completeCommand, cancel, complete, startAttempt, startReady } from "./lifecycle.ts";
 import { payDebt, setTimers } from "./limit-buckets.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
@@ -106,6 +107,9 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "set-placement":
       state.placement = body.placement;
       return;
+    case "count-in-flight":
+      countInFlightRecord(state, body);
+      return startReady(state);
     case "count-running":
       throw new Error("The model does not cover limit rules that span partitions");
     case "break-deadlock":

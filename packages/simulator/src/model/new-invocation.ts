@@ -17,6 +17,7 @@ export type Submission = {
   readonly source: InvocationSource;
   readonly journal: ModelEntry[];
   readonly queueing?: Queueing | undefined;
+  readonly callerSlots?: ModelInvocation["callerSlots"];
   readonly cancelKey?: ModelInvocation["cancelKey"];
   readonly seedId?: string;
   readonly sentBy?: string | undefined;
@@ -57,6 +58,7 @@ export function newInvocation(state: ModelState, submission: Submission): ModelI
     retryCount: 0,
     failuresSinceCommand: 0,
     lostAttempts: 0,
+    callerSlots: submission.callerSlots,
     isRetriedSoon: false,
     lastFailure: undefined,
     awaiting: undefined,

@@ -22,7 +22,7 @@ import { documentRows } from "../../../engine/src/testing/dump-tables.ts";
 import { objectName } from "../object-name.ts";
 import { messageText, resultText, textOf } from "./formatting.ts";
 import { pendingCommands, recordedOn } from "./journal.ts";
-import { bucketsOf, slotsTakenIn } from "./limit-buckets.ts";
+import { bucketsOf, inFlightBucketsOf, slotsTakenIn } from "./limit-buckets.ts";
 import { ticketsIn } from "./limit-queues.ts";
 import { SCOPES, SERVICES } from "./limit-rules.ts";
 import { requestOf } from "./links.ts";
@@ -321,7 +321,11 @@ export function viewModel(state: ModelState): View {
     ({ line, invocation }) => line !== "claims" || !invocation.claim?.holdsSlots,
   );
   const places = tickets.flatMap((ticket) => ticket.places.slice(0, -1));
-  for (const bucket of new Set([...places, ...[...state.invocations.values()].flatMap(bucketsOf)])) {
+  const used = [...state.invocations.values()].flatMap((each) => [
+    ...bucketsOf(each),
+    ...inFlightBucketsOf(each),
+  ]);
+  for (const bucket of new Set([...places, ...used])) {
     const waiting = places.filter((place) => place === bucket).length;
     view.set(`bucket ${bucket}`, bucketView({ running: slotsTakenIn(state, bucket), waiting }));
   }

@@ -21,6 +21,14 @@ import {
   wouldJumpQueue,
 } from "../limits/deferred-queue-work.ts";
 import {
+  countStartedInvocation,
+  joinInFlightQueue,
+  nextInFlightSlot,
+  returnInFlightSlots,
+  takeFreeInFlightSlots,
+  takeInFlightSlot,
+} from "../limits/in-flight-slots.ts";
+import {
   invocationBuckets,
   limitsAllowStart,
   scopeBuckets,
@@ -44,7 +52,12 @@ import {
   queuePositionOf,
   admissibleInvocations,
 } from "../limits/limit-queues.ts";
-import { findHandlerBucket, HANDLER_BUCKET_DEPTH, isHandlerBucket } from "../limits/limit-rules.ts";
+import {
+  findHandlerBucket,
+  HANDLER_BUCKET_DEPTH,
+  isHandlerBucket,
+  isInFlightBucket,
+} from "../limits/limit-rules.ts";
 import { needsPermitToRetry } from "../limits/partition-permits.ts";
 import { scheduleRateTimer } from "../limits/rate-limits.ts";
 import { startAdmittedAttempt } from "./attempt-start.ts";
@@ -55,6 +68,21 @@ type OpenedBuckets = string[];
 
 /** Starts the attempt of an invocation that has a scope or a rule for its service, or queues the invocation. */
 export function startWithinLimits(context: ApplyContext, row: Invocation): void {
+  const { tables } = context;
+  if (!tables.limits.hasInFlight) return startWithinAttemptLimits(context, row);
+  countStartedInvocation(tables, row);
+  takeFreeInFlightSlots(tables, row);
+  if (nextInFlightSlot(tables, row) === undefined) return startWithinAttemptLimits(context, row);
+  releaseSlot(context, row);
+  const opened: OpenedBuckets = [];
+  joinInFlightQueue(tables, row, opened);
+  setCallStatus(context, row, "ready");
+  serveDraining(context, bucketAncestry(row.extras?.handlerBucket));
+  startQueuedCalls(context, opened);
+}
+
+/** Applies concurrency limits, rate limits and pauses. */
+function startWithinAttemptLimits(context: ApplyContext, row: Invocation): void {
   const { tables } = context;
   const handlerBucket = findHandlerBucket(tables, row.target);
   const buckets = invocationBuckets(row.target, handlerBucket);
@@ -146,6 +174,12 @@ export function releaseSlot(context: ApplyContext, row: Invocation): void {
   startQueuedCalls(context, opened);
 }
 
+/** Releases the in-flight slots of an invocation that is completing. */
+export function releaseInFlightSlots(context: ApplyContext, row: Invocation): void {
+  if (row.extras?.inFlightSlots !== undefined)
+    startQueuedCalls(context, returnInFlightSlots(context.tables, row));
+}
+
 function releaseHeldSlots(tables: Tables, row: Invocation, opened: OpenedBuckets): void {
   collectBlockedBuckets(tables, row, opened);
   returnSlots(tables, heldSlotBuckets(row));
@@ -194,12 +228,12 @@ export function requeueForNewRules(
   opened: OpenedBuckets,
 ): void {
   const { tables } = context;
-  if (!isInWrongQueue(tables, row)) {
+  if (!isInWrongQueue(tables, row) && nextInFlightSlot(tables, row) === undefined) {
     dropQueueClaim(context, row, opened, costsTurn);
     return;
   }
   removeFromQueues(context, row, costsTurn, opened);
-  if (isStartOverdue(context, row)) return;
+  if (isStartOverdue(context, row) || joinInFlightQueue(tables, row, opened)) return;
   const handlerBucket = findHandlerBucket(tables, row.target);
   if (handlerBucket === undefined && row.target.scope === undefined) {
     row.modifiedAt = context.at;
@@ -213,7 +247,11 @@ export function requeueForNewRules(
 }
 
 function isOutdated(tables: Tables, row: Invocation): boolean {
-  return hasOutdatedClaim(tables, row) || isInWrongQueue(tables, row);
+  return (
+    hasOutdatedClaim(tables, row) ||
+    isInWrongQueue(tables, row) ||
+    nextInFlightSlot(tables, row) !== undefined
+  );
 }
 
 /**
@@ -306,6 +344,7 @@ function serveHandlerQueue(context: ApplyContext, row: Invocation, opened: Opene
   // Park the deepest closed bucket, so that the scope's other limit keys can continue.
   const closed = scope.findLastIndex((bucket) => !bucketAllowsStart(tables, bucket));
   if (isStartOverdue(context, row)) removeFromQueues(context, row, false, opened);
+  else if (isInFlightBucket(row.extras?.handlerBucket)) serveInFlightQueue(context, row, opened);
   else if (isOutdated(tables, row)) requeueForNewRules(context, row, true, opened);
   else if (claim !== undefined) startClaimed(context, row, claim, opened);
   else if (closed < 0) startFromQueue(context, row);
@@ -314,6 +353,17 @@ function serveHandlerQueue(context: ApplyContext, row: Invocation, opened: Opene
     createQueueClaim(tables, row, path.slice(0, HANDLER_BUCKET_DEPTH + closed).join("/"));
     for (const bucket of scope) scheduleRateTimer(context, bucket);
   }
+}
+
+function serveInFlightQueue(context: ApplyContext, row: Invocation, opened: OpenedBuckets): void {
+  const { tables } = context;
+  const bucket = nextInFlightSlot(tables, row);
+  // The rules may have changed while the invocation was waiting.
+  if (bucket !== undefined && bucket === row.extras?.handlerBucket) takeInFlightSlot(tables, row, bucket);
+  removeFromQueues(context, row, true, opened);
+  row.modifiedAt = context.at;
+  takeFreeInFlightSlots(tables, row);
+  if (!joinInFlightQueue(tables, row, opened)) startWithinAttemptLimits(context, row);
 }
 
 function startClaimed(

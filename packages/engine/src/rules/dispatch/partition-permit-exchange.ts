@@ -16,6 +16,7 @@ import type {
 } from "../../partition-limit-permit-rows.ts";
 import { COORDINATOR_ID } from "../../partition-placement.ts";
 import type { LimitRule } from "../../rows.ts";
+import { IN_FLIGHT_MARK } from "../../tables/bucket-names.ts";
 import { SERVICE_RULE_ROOT, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer } from "../core/timers.ts";
@@ -26,7 +27,8 @@ import {
   recordPermitReport,
 } from "../limits/coordinator-permit-ledger.ts";
 import { scheduleBucketDrain } from "../limits/deferred-queue-work.ts";
-import { bucketOfRule } from "../limits/limit-rules.ts";
+import { awaitsInFlightCount } from "../limits/limit-buckets.ts";
+import { bucketOfRule, inFlightSubject } from "../limits/limit-rules.ts";
 import {
   isRateLimited,
   reusesPermits,
@@ -51,8 +53,9 @@ export function syncPermitRules(context: ApplyContext, services: Iterable<string
   const byService = Map.groupBy(ofHandlers, ({ pattern }) => serviceOfLimitPattern(pattern));
   for (const service of services) {
     const rules = byService.get(service) ?? [];
+    const inFlightRule = limitRules.get(inFlightSubject(`${SERVICE_RULE_ROOT}/${service}`) ?? "");
     // A new or changed rule raises the highest version, and a removal lowers the count.
-    const identity = `${Math.max(0, ...rules.map(({ version }) => version))}/${rules.length}`;
+    const identity = `${Math.max(inFlightRule?.version ?? 0, ...rules.map(({ version }) => version))}/${rules.length}`;
     const before = partitions.permits(service);
     if (before?.rules === identity) continue;
     for (const timer of [before?.timer, partitions.ledger(service)?.timer])
@@ -152,8 +155,17 @@ export function continuePermitReport(context: ApplyContext, service: string): vo
   const { partitions, buckets } = context.tables;
   if (partitions.permits(service)?.isCounted !== true) return;
   partitions.editPermits(service).timer = "";
+  if (awaitsInFlightCount(context.tables, `${SERVICE_RULE_ROOT}/${service}`)) return;
   if (buckets.get(`${SERVICE_RULE_ROOT}/${service}`)?.uncounted === undefined) report(context, service);
   else reportLater(context, service);
+}
+
+/** Sends the reports that in-flight limits have withheld while they were counting. */
+export function resumePermitReports(context: ApplyContext): void {
+  const { limits, partitions } = context.tables;
+  if (partitions.placement === undefined) return;
+  for (const name of limits.services)
+    if (name.startsWith(IN_FLIGHT_MARK) && partitions.permits(name) !== undefined) reportLater(context, name);
 }
 
 function report(context: ApplyContext, service: string): void {

@@ -13,7 +13,7 @@ import type { ApplyContext } from "../core/apply-context.ts";
 import { scheduleWorkSlice } from "../core/work-budget.ts";
 import { editBucket, bucketAncestry, leafScopeBucket } from "./limit-buckets.ts";
 import { bucketQueues, OWN_QUEUE_TURN, queuePositionOf, pickLimitQueue } from "./limit-queues.ts";
-import { findHandlerBucket, candidateBuckets } from "./limit-rules.ts";
+import { findHandlerBucket, candidateBuckets, isInFlightBucket } from "./limit-rules.ts";
 
 export function scheduleBucketDrain(context: ApplyContext, bucket: string): void {
   const row = editBucket(context.tables, bucket);
@@ -89,6 +89,7 @@ function awaitsMove(tables: Tables, row: Readonly<Invocation>, handlerBucket: st
 
 /** Returns true if the current rules assign a queued invocation to a different queue. */
 export function isInWrongQueue(tables: Tables, { target, extras }: Readonly<Invocation>): boolean {
+  if (isInFlightBucket(extras?.handlerBucket)) return false;
   return (
     tables.hasBehavior("slicedRuleChanges") && findHandlerBucket(tables, target) !== extras?.handlerBucket
   );

@@ -7,14 +7,22 @@
  * Invariants:
  * - A bucket's `running` counts the invocations that hold a slot in it or its descendants: those that have an attempt, or
  *   will have one within seconds. The record that starts an attempt takes the slot, and the record that ends it releases the
- *   slot. Invocations that are suspended, paused or in a long backoff hold no slot.
+ *   slot. Invocations that are suspended, paused or in a long backoff hold no slot. `in-flight-slots.ts` has its own buckets.
  * - A bucket has a row only while invocations run or wait in it, or while it has rate debt or a pending slice.
  */
 import { assert } from "../../assert.ts";
 import type { BucketRow, Invocation, LimitRule, InboxRange, HandlerTarget } from "../../rows.ts";
 import { SERVICE_RULE_ROOT, SCOPES_BUCKET, type Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { bucketConcurrency, findHandlerBucket, bucketRate, findBucketRule } from "./limit-rules.ts";
+import {
+  bucketConcurrency,
+  findHandlerBucket,
+  bucketRate,
+  findBucketRule,
+  inFlightCountPattern,
+  inFlightPatterns,
+  inFlightSubject,
+} from "./limit-rules.ts";
 import {
   countStartAgainstPermits,
   lacksPermit,
@@ -64,8 +72,21 @@ export function isBucketFull(tables: Tables, bucket: string): boolean {
   return (tables.buckets.get(bucket)?.running ?? 0) >= bucketConcurrency(tables.limitRules, bucket);
 }
 
+export function pendingInFlightCounts(tables: Tables): NonNullable<BucketRow["pendingCounts"]> {
+  return tables.buckets.get(SERVICE_RULE_ROOT)?.pendingCounts ?? [];
+}
+
+/** Returns true if this is the bucket of an in-flight limit that may not include all started invocations yet. */
+export function awaitsInFlightCount(tables: Tables, bucket: string): boolean {
+  const subject = inFlightSubject(bucket);
+  if (subject === undefined || findBucketRule(tables.limitRules, bucket) === undefined) return false;
+  const patterns = inFlightPatterns(subject).map(inFlightCountPattern);
+  return pendingInFlightCounts(tables).some(([pattern]) => patterns.includes(pattern));
+}
+
 /** Returns true if this bucket allows an attempt to start. */
 export function bucketAllowsStart(tables: Tables, bucket: string): boolean {
+  if (awaitsInFlightCount(tables, bucket)) return false;
   return !isBucketFull(tables, bucket) && isWithinRate(tables, bucket) && !lacksPermit(tables, bucket);
 }
 
@@ -198,5 +219,6 @@ export function editBucket(tables: Tables, bucket: string): BucketRow {
 export function dropEmptyBucket(tables: Tables, bucket: string): void {
   const row = tables.buckets.get(bucket);
   if (row?.running !== 0 || row.waiting > 0) return;
-  if ((row.debt ?? row.isDraining ?? row.sweep) === undefined) tables.buckets.delete(bucket);
+  if ((row.debt ?? row.isDraining ?? row.sweep ?? row.pendingCounts) === undefined)
+    tables.buckets.delete(bucket);
 }

@@ -7,6 +7,8 @@
  *
  * A handler rule has one bucket for all callers. A service's bucket has a child for each handler and key with a rule, and
  * one for the rest.
+ *
+ * An in-flight limit has a separate bucket beside those of the services. See `in-flight-slots.ts`.
  */
 import {
   serviceOfLimitPattern,
@@ -18,12 +20,19 @@ import {
 } from "@holdfast/protocol";
 
 import type { LimitRule, HandlerTarget } from "../../rows.ts";
+import {
+  escapeBucketPart,
+  IN_FLIGHT_MARK,
+  inFlightLimitName,
+  unescapeBucketPart,
+} from "../../tables/bucket-names.ts";
 import { SERVICE_RULE_ROOT, SCOPES_BUCKET, type Tables } from "../../tables/tables.ts";
 
 type Rules = ReadonlyMap<string, LimitRule>;
 type Limit = "concurrency" | "rate" | "weight";
 
 const ANY_PART = "*";
+const IN_FLIGHT_PREFIX = `${SERVICE_RULE_ROOT}/${IN_FLIGHT_MARK}`;
 /** The prefix that marks an object key within a bucket key. No handler name starts with this character. */
 const KEY_MARK = "=";
 /** The placeholder scope, under a handler's bucket, for calls without a scope. No real scope has this name. */
@@ -36,7 +45,8 @@ export const HANDLER_BUCKET_DEPTH = 3;
 
 /** Returns the number of slots in a bucket, or `Infinity` if there is no limit. */
 export function bucketConcurrency(rules: Rules, bucket: string): number {
-  return findBucketRule(rules, bucket)?.concurrency ?? Number.POSITIVE_INFINITY;
+  const rule = findBucketRule(rules, bucket);
+  return (isInFlightBucket(bucket) ? rule?.inFlight : rule?.concurrency) ?? Number.POSITIVE_INFINITY;
 }
 
 export function bucketRate(rules: Rules, bucket: string): RateLimit | undefined {
@@ -62,13 +72,15 @@ export function isHandlerBucket(bucket: string): boolean {
   return bucket.startsWith(SERVICE_RULE_ROOT);
 }
 
-/** Returns the rule that determines this limit for a bucket. */
+/** Returns the rule that determines this limit for a bucket. "concurrency" selects the rule that sets the number of slots. */
 export function findBucketRule(
   rules: Rules,
   bucket: string,
   limit: Limit = "concurrency",
 ): LimitRule | undefined {
   if (rules.size === 0) return undefined;
+  if (isInFlightBucket(bucket))
+    return limit === "concurrency" ? findInFlightRule(rules, inFlightSubject(bucket)) : undefined;
   let found: LimitRule | undefined;
   for (const pattern of bucketPatterns(bucket)) {
     const rule = enabledRule(rules, pattern);
@@ -96,7 +108,7 @@ function bucketPatterns(bucket: string): string[] {
   const [service, name] = parts;
   if (name === undefined) return [`${HANDLER_RULE_PREFIX}${service}/${ANY_PART}`];
   if (name === ANY_PART || parts.length >= HANDLER_BUCKET_DEPTH) return [];
-  const named = name.startsWith(KEY_MARK) ? `${unescapeKey(name.slice(1))}/${ANY_PART}` : name;
+  const named = name.startsWith(KEY_MARK) ? `${unescapeBucketPart(name.slice(1))}/${ANY_PART}` : name;
   return [`${HANDLER_RULE_PREFIX}${service}/${named}`];
 }
 
@@ -128,14 +140,14 @@ export function findHandlerBucket(tables: Tables, target: HandlerTarget): string
   const [ofKey, ofHandler, ofService] = findHandlerRules(tables, target);
   const service = `${SERVICE_RULE_ROOT}/${target.service}`;
   if (ruleNeedsBucket(ofKey) && ofHandler?.concurrency !== 0)
-    return `${service}/${KEY_MARK}${escapeKey(target.key)}`;
+    return `${service}/${KEY_MARK}${escapeBucketPart(target.key)}`;
   if (ruleNeedsBucket(ofHandler)) return `${service}/${target.handler}`;
   return ruleNeedsBucket(ofService) ? `${service}/${ANY_PART}` : undefined;
 }
 
 /** Returns every bucket that `findHandlerBucket` could return for a call under any rules. */
 export function candidateBuckets({ service, handler, key }: HandlerTarget): string[] {
-  const names = key === "" ? [ANY_PART, handler] : [ANY_PART, handler, KEY_MARK + escapeKey(key)];
+  const names = key === "" ? [ANY_PART, handler] : [ANY_PART, handler, KEY_MARK + escapeBucketPart(key)];
   return names.map((name) => `${SERVICE_RULE_ROOT}/${service}/${name}`);
 }
 
@@ -153,7 +165,7 @@ export function bucketOfRule(pattern: string): string {
   const name = pattern.slice(HANDLER_RULE_PREFIX.length + service.length + 1);
   if (name === ANY_PART) return `${SERVICE_RULE_ROOT}/${service}`;
   const isOfKey = name.endsWith(`/${ANY_PART}`);
-  return `${SERVICE_RULE_ROOT}/${service}/${isOfKey ? KEY_MARK + escapeKey(name.slice(0, -2)) : name}`;
+  return `${SERVICE_RULE_ROOT}/${service}/${isOfKey ? KEY_MARK + escapeBucketPart(name.slice(0, -2)) : name}`;
 }
 
 /** The rules that match a call, the most specific first: key, handler, service, then limit key and scope. */
@@ -180,11 +192,56 @@ export function resolveQueueOptions(
   return queueing;
 }
 
-/** Escapes an object key. Bucket keys are split at "/", and the store sorts them as parts of timer keys. */
-function escapeKey(key: string): string {
-  return key.replaceAll(/[^\w.-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+export function isInFlightBucket(bucket: string | undefined): boolean {
+  return bucket?.startsWith(IN_FLIGHT_PREFIX) === true;
 }
 
-function unescapeKey(part: string): string {
-  return part.replaceAll(/%(.{4})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
+export function inFlightLimitBucket(subject: string): string {
+  return `${SERVICE_RULE_ROOT}/${inFlightLimitName(subject)}`;
+}
+
+/** The inverse of `inFlightLimitBucket`. Returns undefined for any other bucket, including its descendants. */
+export function inFlightSubject(bucket: string): string | undefined {
+  if (!isInFlightBucket(bucket) || bucket.includes("/", IN_FLIGHT_PREFIX.length)) return undefined;
+  return unescapeBucketPart(bucket.slice(IN_FLIGHT_PREFIX.length));
+}
+
+/** Returns the patterns that match the subject of an in-flight limit, most specific first. */
+export function inFlightPatterns(subject: string | undefined): string[] {
+  if (subject === undefined) return [];
+  return subject.startsWith(HANDLER_RULE_PREFIX) ? [subject] : matchingPatterns(subject.split("/"));
+}
+
+function findInFlightRule(rules: Rules, subject: string | undefined): LimitRule | undefined {
+  for (const pattern of inFlightPatterns(subject)) {
+    const rule = enabledRule(rules, pattern);
+    if (rule?.inFlight !== undefined) return rule;
+    if (rule !== undefined && isUnlimitedRule(rule)) break;
+  }
+  return undefined;
+}
+
+/** Returns the pattern under which a rule is counted. A key's rule affects its handlers, so a service is counted as a whole. */
+export function inFlightCountPattern(pattern: string): string {
+  if (!pattern.startsWith(HANDLER_RULE_PREFIX)) return pattern;
+  return `${HANDLER_RULE_PREFIX}${serviceOfLimitPattern(pattern)}/${ANY_PART}`;
+}
+
+/**
+ * Returns the slot buckets of a call's in-flight limits, in the order in which it takes them. Broad limits come first, so a
+ * call that waits for one holds no slot that the callees of its holders need. A shared handler is limited only by its own
+ * rule, because it may deliver the signal that the holders are waiting for.
+ */
+export function inFlightSlotBuckets({ limitRules }: Tables, target: HandlerTarget): string[] {
+  const { service, handler, key, kind, scope, limitKey } = target;
+  const isLimited = (subject: string): boolean => findInFlightRule(limitRules, subject) !== undefined;
+  const named = (name: string): string => `${HANDLER_RULE_PREFIX}${service}/${name}`;
+  const parts = scope === undefined ? [] : [scope, ...(limitKey?.split("/") ?? [])];
+  const ofScope = parts.map((_, last) => parts.slice(0, last + 1).join("/"));
+  const ofKey = named(`${key}/${ANY_PART}`);
+  const subjects =
+    kind === "shared"
+      ? [named(handler)]
+      : [...ofScope, named(ANY_PART), isLimited(ofKey) ? ofKey : named(handler)];
+  return subjects.filter(isLimited).map((subject) => `${inFlightLimitBucket(subject)}/${ANY_PART}`);
 }

@@ -13,6 +13,7 @@ import {
   bucketConcurrency,
   HANDLER_BUCKET_DEPTH,
   isHandlerBucket,
+  isInFlightBucket,
   bucketRate,
   findBucketRule,
 } from "./limit-rules.ts";
@@ -35,6 +36,7 @@ export function rulesNeedingPermits(
   if (bucket.split("/").length !== HANDLER_BUCKET_DEPTH) return [];
   return serviceAndHandlerBuckets(bucket).flatMap((each) => {
     const rule = findBucketRule(limitRules, each) ?? findBucketRule(limitRules, each, "rate");
+    if (isInFlightBucket(each)) return rule ?? [];
     return rule !== undefined && ((rule.concurrency ?? 0) > 0 || rule.rate !== undefined) ? [rule] : [];
   });
 }

@@ -3,11 +3,14 @@
  * bounded number of rows.
  */
 
+import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
+
 import type { BucketRow, Invocation, LimitRule } from "../../rows.ts";
 import { CONSECUTIVE_RESUMES_MAX } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
 import {
   invocationBuckets,
+  awaitsInFlightCount,
   blockingRule,
   isBucketFull,
   bucketAncestry,
@@ -28,6 +31,9 @@ import {
   HANDLER_BUCKET_DEPTH,
   isHandlerBucket,
   bucketWeight,
+  findBucketRule,
+  inFlightSubject,
+  isInFlightBucket,
 } from "./limit-rules.ts";
 import { lacksPermit, rulesNeedingPermits } from "./partition-permits.ts";
 import { rateLimitedStartTime } from "./rate-limits.ts";
@@ -52,6 +58,8 @@ export type QueueWaitEstimate = {
   readonly startAt: number | undefined;
   /** Set if the invocation is waiting for a permit: the rules that it shares with other partitions. Any of them can be the cause. */
   readonly shared?: readonly LimitRule[];
+  /** Set if the invocation is waiting for an in-flight limit, which is either reached or still counting its invocations. */
+  readonly inFlight?: "reached" | "counting";
 };
 
 /**
@@ -69,6 +77,7 @@ export function estimateQueueWait(
   now: number,
 ): QueueWaitEstimate | undefined {
   if (row.inboxSeq === 0) return undefined;
+  if (isInFlightBucket(row.extras?.handlerBucket)) return estimateInFlightWait(tables, row);
   const buckets = invocationBuckets(row.target, row.extras?.handlerBucket);
   const own = queuePositionOf(row);
   const [pause] = findPauseRules(tables, row.target);
@@ -96,6 +105,16 @@ export function estimateQueueWait(
     isExact: wait.isExact,
     startAt: pause !== undefined || startAt <= now ? undefined : startAt,
   };
+}
+
+function estimateInFlightWait(tables: Tables, row: Readonly<Invocation>): QueueWaitEstimate | undefined {
+  const [, bucket = ""] = bucketAncestry(row.extras?.handlerBucket);
+  const rule = findBucketRule(tables.limitRules, bucket);
+  const position = queuePositions(tables, row, queuePositionOf(row)).get(bucket);
+  if (rule === undefined || position === undefined) return undefined;
+  const scope = rule.pattern.startsWith(HANDLER_RULE_PREFIX) ? undefined : inFlightSubject(bucket);
+  const inFlight = awaitsInFlightCount(tables, bucket) ? "counting" : "reached";
+  return { rule, bucket, scope, inFlight, isFull: inFlight === "reached", ...position, startAt: undefined };
 }
 
 /** `closed` is the bucket that this partition's own use has closed, if any. */

@@ -356,7 +356,7 @@ const rules = {
     kind: "gauge",
     labels: ["rule", "state"],
     meaning:
-      "Number of `running` and `waiting` invocations under the rule of a service, handler or key. Reported for the first 100 rules",
+      "Number of `running` and `waiting` invocations under the rule of a service, handler or key, and of `in-flight` ones if it sets `inFlight`. Reported for the first 100 rules",
     advice:
       "If `waiting` keeps growing, calls arrive faster than the rule allows. `holdfast rules list` also shows the rules of scopes",
   },

@@ -11,7 +11,7 @@ export type LimitRules = Readonly<
 >;
 
 const NAMES = new Set(
-  "concurrency rate burst weight unlimited refuse priority expireAfter debounce debounceMax singleton description".split(
+  "concurrency inFlight rate burst weight unlimited refuse priority expireAfter debounce debounceMax singleton description".split(
     " ",
   ),
 );

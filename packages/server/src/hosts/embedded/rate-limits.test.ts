@@ -45,7 +45,7 @@ describe("a rate limit", () => {
     await using r = await harness({ "handler:mail/*": { rate: "1/2s", burst: 2 } });
     const ids = [];
     for (const name of "abcde") ids.push(await r.send(name, {}, name === "b" ? r.mail.list : r.mail.send));
-    assert.equal(r.why(ids[4]), "third in the queue of rule `mail/*` (1/2s), starts in about 6s");
+    assert.equal(r.why(ids[4]), 'third in the queue of rule "mail/*" (1/2s), starts in about 6s');
     await r.engine.advance("10s");
     assert.deepEqual(r.times, [0, 0, 2_000, 4_000, 6_000]);
   });
@@ -151,7 +151,7 @@ describe("a handler rule", () => {
     await using r = await harness({}, (ctx) => ctx.run("wait", () => gate.pass()));
     for (const name of "ab") await r.send(name);
     await r.engine.setLimitRules({ "handler:mail/*": 2 });
-    assert.equal(r.why(await r.send("c")), "first in the queue of rule `mail/*` (2 at a time)");
+    assert.equal(r.why(await r.send("c")), 'first in the queue of rule "mail/*" (2 at a time)');
     gate.open();
   });
 
@@ -276,7 +276,7 @@ describe("a pause", () => {
     await r.engine.setLimitRules({ s: null, "handler:mail/*": { rate: "1/s", burst: 2 } });
     await r.engine.advance("1h");
     assert.deepEqual([r.begun, tries], [["a"], 1]);
-    assert.equal(r.why(ids[0]), "first in the queue of rule `mail/*`, which is paused: gateway is down");
+    assert.equal(r.why(ids[0]), 'first in the queue of rule "mail/*", which is paused: gateway is down');
     await r.engine.resumeCalls("handler:mail");
     await r.engine.settle();
     assert.deepEqual([r.begun, tries], [["a", "b"], 2]);

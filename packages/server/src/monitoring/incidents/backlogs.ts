@@ -5,6 +5,7 @@ import {
   estimateQueueWait,
   toObjectRowKey,
   findPauseRules,
+  heldInFlightBuckets,
   heldSlotBuckets,
   deploymentThrottle,
   type HandlerTarget,
@@ -94,9 +95,10 @@ async function stalledHolders(scan: InvocationScan, call: WaitingCall): Promise<
   if (wait === undefined || (!wait.isFull && wait.shared === undefined)) return [];
   const { service, scope = "" } = call.target;
   const among = wait.scope === undefined ? { service } : { containing: [scope] };
+  const heldBuckets = wait.inFlight === undefined ? heldSlotBuckets : heldInFlightBuckets;
   const holders: Holder[] = [];
   for await (const row of scan.rows({ ...among, status: ["running"] }, HOLDERS_MAX, "newest")) {
-    if (row.status !== "running" || !heldSlotBuckets(row).includes(wait.bucket)) continue;
+    if (row.status !== "running" || !heldBuckets(row).includes(wait.bucket)) continue;
     const step = [...row.open.values()].find(
       ({ kind, since }) => kind === "run" && now - since >= SLOW_STEP_MS_MIN,
     );

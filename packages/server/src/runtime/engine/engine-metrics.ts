@@ -2,6 +2,7 @@
 
 import {
   bucketOfRule,
+  inFlightLimitBucket,
   IN_PROCESS_SCHEME,
   countCapacityWaiters,
   type DeploymentRow,
@@ -120,10 +121,16 @@ export function limitRuleMetrics(tables: Tables): MetricSample[] {
     .slice(0, RULES_MAX);
   return [
     toSample("holdfast_pauses", rules.filter(({ concurrency }) => concurrency === 0).length),
-    ...ofHandlers.flatMap(({ pattern }) => {
+    ...ofHandlers.flatMap(({ pattern, inFlight }) => {
       const row = tables.buckets.get(bucketOfRule(pattern));
-      return (["running", "waiting"] as const).map((state) =>
-        toSample("holdfast_rule_invocations", row?.[state] ?? 0, formatLimitPattern(pattern), state),
+      const slots = tables.buckets.get(inFlightLimitBucket(pattern));
+      const counts = {
+        running: row?.running ?? 0,
+        waiting: (row?.waiting ?? 0) + (slots?.waiting ?? 0),
+        ...(inFlight === undefined ? {} : { "in-flight": slots?.running ?? 0 }),
+      };
+      return Object.entries(counts).map(([state, count]) =>
+        toSample("holdfast_rule_invocations", count, formatLimitPattern(pattern), state),
       );
     }),
   ];

@@ -84,6 +84,7 @@ import {
 import { createRetentionSweeper, localDiskSpace, dataUsageMetrics } from "./engine-retention.ts";
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
 import { ExpiredEventMarkerSweep } from "./expired-events.ts";
+import { InFlightCounter } from "./in-flight-counter.ts";
 import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingCancelKey } from "./missing-key-warning.ts";
 import { ReplayCheckCache } from "./replay-check-cache.ts";
 import { TimeSlicer } from "./time-slicer.ts";
@@ -107,6 +108,7 @@ export class Engine implements EngineAccess {
   readonly #retention: RetentionSweeper;
   readonly diskBudget: DiskBudget;
   readonly #timeSlicer: TimeSlicer;
+  readonly #inFlightCounter: InFlightCounter;
   checkedRelease: ReplayCheckCache;
   readonly verifications: WebhookVerifications = new WebhookVerifications(this, (id) =>
     this.#transportFor(id),
@@ -178,6 +180,7 @@ export class Engine implements EngineAccess {
       check &&
       new FirstAttemptReplayGate({ engine: this, invoker: this.#invoker, processor, transportFor, check });
     this.#timeSlicer = new TimeSlicer({ clock: processor.clock, progress: () => processor.appliedPosition });
+    this.#inFlightCounter = new InFlightCounter(this, processor.clock);
     const expiredEvents = new ExpiredEventMarkerSweep(this);
     const work = { pause: () => this.pause(), afterSweep: () => expiredEvents.run() };
     [this.#retention, this.diskBudget] = createRetentionSweeper(options, processor, work);
@@ -266,6 +269,8 @@ export class Engine implements EngineAccess {
       throw error;
     }
     if (this.#options.testClock === undefined) this.#retention.start();
+    this.#processor.afterDurable = () => this.#inFlightCounter.check();
+    this.#inFlightCounter.check();
   }
 
   /** Runs one retention sweep. Only for an engine with `testClock`, which does not schedule sweeps. */
@@ -312,6 +317,8 @@ export class Engine implements EngineAccess {
     let outcome = this.#processor.propose(body, documents);
     if (links !== undefined && isConfigurationRecord(body) && !("dryRun" in body && body.dryRun))
       outcome = outcome.then((own) => whenPartitionsConfigured(links, own));
+    if (body.kind === "change-limit-rules")
+      outcome = outcome.finally(() => this.#inFlightCounter.whenCounted());
     return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
   }
 
@@ -496,7 +503,7 @@ export class Engine implements EngineAccess {
 
   /** True if nothing is waiting to become durable, and no handler is executing a step. */
   get isQuiet(): boolean {
-    return !this.#processor.isBusy && !this.#invoker.isExecutingSteps();
+    return !this.#processor.isBusy && !this.#invoker.isExecutingSteps() && !this.#inFlightCounter.isBusy;
   }
 
   health(): EngineHealth {
@@ -621,7 +628,8 @@ export class Engine implements EngineAccess {
    * the process crashes without calling this.
    */
   async close(): Promise<void> {
-    for (const part of [this.#retention, this.bodies, this.verifications]) part?.close();
+    for (const part of [this.#retention, this.#inFlightCounter, this.bodies, this.verifications])
+      part?.close();
     const { drainMs = 0, onWarning } = this.#options;
     if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording))
       await this.drain(drainMs);
@@ -643,7 +651,8 @@ export class Engine implements EngineAccess {
 
   /** Stops immediately, as if the process had crashed. Recovery tests use this to simulate a crash. */
   abandon(): void {
-    for (const part of [this.links, this.#retention, this.bodies, this.verifications]) part?.close();
+    for (const part of [this.links, this.#retention, this.#inFlightCounter, this.bodies, this.verifications])
+      part?.close();
     this.#endAttempts();
     this.#processor.abandon();
   }

@@ -93,7 +93,7 @@ export async function liftPauseRule(engine: Proposer, pattern: string): Promise<
   const known = engine.tables.limitRules.get(pattern);
   if (known?.concurrency !== 0) throw notPaused(engine.tables, pattern);
   const { refuse: _, ...rest } = plainOf(known);
-  const isLimited = (rest.rate ?? rest.weight ?? rest.queueing) !== undefined;
+  const isLimited = (rest.inFlight ?? rest.rate ?? rest.weight ?? rest.queueing) !== undefined;
   const byHand = isLimited ? { ...rest, concurrency: undefined } : undefined;
   const rule = known.afterPause === undefined ? byHand : (known.afterPause ?? undefined);
   const [now] = await propose(engine, [{ pattern, rule, expectedVersion: known.version }]);
@@ -113,13 +113,15 @@ function plainOf({ pattern: _p, version: _v, modifiedAt: _m, afterPause: _a, ...
 }
 
 /**
- * Builds the rule for a pause. It keeps the rate and the call options, so that calls arriving during the pause are treated
- * like any others.
+ * Builds the rule for a pause. It keeps the other limits and the call options, so that calls arriving during the pause are
+ * treated like any others.
  */
 function pauseOf(afterPause: Plain | null, description: string, reject: boolean): LimitRuleContent {
-  const { rate, weight, queueing } = afterPause?.disabled === false ? afterPause : ({} as Partial<Plain>);
+  const { inFlight, rate, weight, queueing } =
+    afterPause?.disabled === false ? afterPause : ({} as Partial<Plain>);
   return {
     concurrency: 0,
+    ...(inFlight === undefined ? {} : { inFlight }),
     ...(rate === undefined ? {} : { rate }),
     ...(weight === undefined ? {} : { weight }),
     ...(reject ? { refuse: reject } : {}),

@@ -41,7 +41,7 @@ export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: nu
   const queue = `${wait.isExact ? "" : "about "}${formatOrdinal(wait.place)} in ${isPartial ? "this partition's" : "the"} queue`;
   if (shared !== undefined) {
     const rules = shared
-      .map((each) => `rule \`${formatLimitPattern(each.pattern)}\` (${limitsOf(each)})`)
+      .map((each) => `rule "${formatLimitPattern(each.pattern)}" (${limitsOf(each)})`)
       .join(" and ");
     return {
       detail: `capacity under ${rules}, which all partitions share`,
@@ -50,7 +50,14 @@ export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: nu
   }
   const name = formatLimitPattern(rule.pattern);
   const within = scope === undefined || scope === name ? "" : ` for ${scope}`;
-  const place = `${queue} of rule \`${name}\`${within}`;
+  const place = `${queue} of rule "${name}"${within}`;
+  if (wait.inFlight !== undefined) {
+    const limit = `${rule.inFlight} in flight${wait.inFlight === "counting" ? ", still counting the started invocations" : ""}`;
+    return {
+      detail: `an in-flight slot in ${scope ?? name}: the rule "${name}" allows ${limit}`,
+      sentence: `${place} (${limit})`,
+    };
+  }
   const because = rule.description === "" ? "" : `: ${rule.description.replaceAll(/\s+/g, " ")}`;
   if (rule.concurrency === 0)
     return {

@@ -71,6 +71,8 @@ export class PartitionProcessor {
   readonly #reserve: DiskReserve;
   readonly streams: StreamWatchers = new StreamWatchers();
   onMessages: ((effects: readonly FlushPartitionOutboxEffect[]) => void) | undefined;
+  /** Called after each durable batch. */
+  afterDurable: (() => void) | undefined;
   readonly #completions: CompletionWaiters;
   /** Called for every completed invocation, before its waiting callers. */
   onEveryCompletion: ((id: string, result: Result) => void) | undefined;
@@ -444,6 +446,7 @@ export class PartitionProcessor {
     }
     this.#durableReads.reached(batch.position);
     this.#durabilityWaits.reached(batch.position);
+    this.afterDurable?.();
   }
 
   #announceAll({ effects }: RecordBatch): void {

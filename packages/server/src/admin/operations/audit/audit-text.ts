@@ -100,6 +100,7 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
     case "receive":
     case "set-placement":
     case "count-running":
+    case "count-in-flight":
       return undefined;
     default:
       return actionEntry(tables, body);

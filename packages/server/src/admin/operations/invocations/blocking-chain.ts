@@ -3,7 +3,7 @@
  * several others, the chain leads to the cause that most needs attention.
  */
 
-import { estimateQueueWait, heldSlotBuckets, type Invocation } from "@holdfast/engine";
+import { estimateQueueWait, heldInFlightBuckets, heldSlotBuckets, type Invocation } from "@holdfast/engine";
 import type { InvocationSummary, BlockedBy, Blocker, WaitReasonInfo, CallWaitInfo } from "@holdfast/protocol";
 
 import { type EngineAccess, rpcToOwner, type Rpc, listCallWaits } from "../../../runtime/index.ts";
@@ -181,16 +181,23 @@ export async function limitSlotHolders(
 ): Promise<readonly InvocationSummary[]> {
   const { tables } = engine;
   const wait = row.status === "ready" ? estimateQueueWait(tables, row, engine.now()) : undefined;
-  if (wait?.isFull !== true || wait.rule.concurrency === 0) return [];
+  const isInFlight = wait?.inFlight !== undefined;
+  if (wait?.isFull !== true || (wait.rule.concurrency === 0 && !isInFlight)) return [];
+  const heldBuckets = isInFlight ? heldInFlightBuckets : heldSlotBuckets;
+  const status = [
+    "running",
+    "backing-off",
+    ...(isInFlight ? (["suspended", "paused"] as const) : []),
+  ] as const;
   const { service, scope = "" } = row.target;
   const among = wait.scope === undefined ? { service } : { scope };
   const holders: Array<Readonly<Invocation>> = [];
   let left = ROWS_SEEN_MAX;
-  for await (const matches of matchingCalls(engine, { ...among, status: ["running", "backing-off"] })) {
+  for await (const matches of matchingCalls(engine, { ...among, status })) {
     for (const { id } of matches.slice(0, left)) {
       await engine.pause();
       const other = tables.invocations.get(id);
-      if (other !== undefined && heldSlotBuckets(other).includes(wait.bucket)) holders.push(other);
+      if (other !== undefined && heldBuckets(other).includes(wait.bucket)) holders.push(other);
     }
     left -= matches.length;
     if (left <= 0) break;

@@ -8,6 +8,7 @@ import {
   SCOPES_BUCKET,
   findBucketRule,
   handlerToScopeBucket,
+  isInFlightBucket,
   type BucketRow,
   type LimitRule,
   type Tables,
@@ -28,7 +29,13 @@ const PAUSES_MAX = 20;
 const BUCKETS_PER_TICK = 10_000;
 
 /** `lanes` excludes the calls without a scope, which count as one scope however many partitions have them. */
-type RuleUsage = { lanes: number; running: number; waiting: number; hasUnscoped?: boolean };
+type RuleUsage = {
+  lanes: number;
+  running: number;
+  waiting: number;
+  inFlightCount?: number;
+  hasUnscoped?: boolean;
+};
 
 export const READ_LIMIT_RULE_USAGE_RPC: Rpc<undefined, ReadonlyMap<string, RuleUsage>> = {
   name: "rule-uses",
@@ -95,8 +102,12 @@ function addUsage(
     const isOfHandler = rule.pattern.startsWith(HANDLER_RULE_PREFIX);
     const scopes = isOfHandler ? bucketScopes(tables, bucket, row) : undefined;
     if (scopes?.delete(UNSCOPED_BUCKET) === true) usage.hasUnscoped = true;
-    usage.lanes += parked === undefined ? (scopes?.size ?? 1) : 0;
-    usage.running += row.running;
+    // Under an in-flight limit, every call passes the bucket of that limit, so only that bucket counts scopes.
+    const isInFlight = isInFlightBucket(bucket);
+    if (parked === undefined && isInFlight === (rule.inFlight !== undefined))
+      usage.lanes += scopes?.size ?? 1;
+    if (isInFlight) usage.inFlightCount = (usage.inFlightCount ?? 0) + row.running;
+    else usage.running += row.running;
     usage.waiting += parked === undefined ? row.waiting : row.waiting - 1;
     uses.set(rule.pattern, usage);
   }

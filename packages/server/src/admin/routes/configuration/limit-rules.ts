@@ -55,11 +55,12 @@ export async function listLimitRules(exchange: AdminRequest): Promise<AdminRespo
   const rules = [...tables.limitRules.values()].toSorted((a, b) => (a.pattern < b.pattern ? -1 : 1));
   const items = rules.map((rule): LimitRuleUse => {
     const parts = all.flatMap((uses) => uses.get(rule.pattern) ?? []);
-    const sum = (name: "lanes" | "running" | "waiting") =>
-      parts.reduce((total, part) => total + part[name], 0);
+    const sum = (name: "lanes" | "running" | "waiting" | "inFlightCount") =>
+      parts.reduce((total, part) => total + (part[name] ?? 0), 0);
     const lanes = sum("lanes") + (parts.some(({ hasUnscoped }) => hasUnscoped) ? 1 : 0);
     const use = { lanes, running: sum("running"), waiting: sum("waiting") };
-    return { ...toLimitRuleInfo(rule, unmatchedRuleWarning(tables, rule.pattern)), ...use };
+    const slots = rule.inFlight === undefined ? {} : { inFlightCount: sum("inFlightCount") };
+    return { ...toLimitRuleInfo(rule, unmatchedRuleWarning(tables, rule.pattern)), ...use, ...slots };
   });
   return { body: { items } };
 }
@@ -71,6 +72,7 @@ export async function putLimitRule(exchange: AdminRequest): Promise<AdminRespons
     pattern: limitPatternField,
     handler: text,
     concurrency: asCount,
+    inFlight: anyValueField,
     rate: anyValueField,
     burst: anyValueField,
     weight: anyValueField,
