@@ -3,8 +3,10 @@ package holdfast
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -75,7 +77,7 @@ func callHandler[O any](ctx Context, target Target, key string, input any, optio
 	if err != nil {
 		return output, err
 	}
-	return get[O](c, c.call(wire.TypeCall, target, key, input, options))
+	return get[O](c, startCall[O](c, wire.TypeCall, target, key, input, options))
 }
 
 func callFuture[O any](ctx Context, target Target, key string, input any, options []CallOption) *Future[O] {
@@ -83,7 +85,7 @@ func callFuture[O any](ctx Context, target Target, key string, input any, option
 	if err != nil {
 		return failedFuture[O](err)
 	}
-	return &Future[O]{c.call(wire.TypeCall, target, key, input, options)}
+	return &Future[O]{startCall[O](c, wire.TypeCall, target, key, input, options)}
 }
 
 func sendTo[O any](ctx Context, target Target, key string, input any, options []CallOption) (*Invocation[O], error) {
@@ -91,16 +93,24 @@ func sendTo[O any](ctx Context, target Target, key string, input any, options []
 	if err != nil {
 		return nil, err
 	}
-	op := c.call(wire.TypeOneWayCall, target, key, input, options)
+	op := startCall[O](c, wire.TypeOneWayCall, target, key, input, options)
 	if op.err != nil {
 		return nil, op.err
 	}
 	return &Invocation[O]{op}, nil
 }
 
-func (c *handlerContext) call(kind wire.Type, target Target, key string, input any, options []CallOption) *operation {
+func startCall[O any](c *handlerContext, kind wire.Type, target Target, key string, input any, options []CallOption) *operation {
 	config, err := configureCall(target, key, options)
-	command := &wire.Command{Type: kind, Target: config.target, Headers: sortedPairs(config.headers), Queueing: config.queueing()}
+	command := config.newCommand(kind)
+	switch undo := config.undo; {
+	case err != nil || undo == nil:
+	case kind != wire.TypeCall:
+		err = errors.New("UndoCall does not apply to Send, because the sender does not receive the result")
+	case undo.resultType != reflect.TypeFor[O]():
+		err = fmt.Errorf("it returns %v, so its undo function must take %[1]v instead of %v",
+			value.TypeName(reflect.TypeFor[O]()), value.TypeName(undo.resultType))
+	}
 	if err == nil && config.delay.Set {
 		if c.session.setDelay(command, config.delay.Value); kind == wire.TypeCall {
 			err = errors.New("Delay applies only to Send. Sleep before the call instead")
@@ -112,7 +122,13 @@ func (c *handlerContext) call(kind wire.Type, target Target, key string, input a
 	if err != nil {
 		return &operation{err: c.fail(Pause(fmt.Errorf("%s: %w", describeCommand(command), err)))}
 	}
-	return c.request(command)
+	op := c.request(command)
+	if s := c.session; config.undo != nil && op.err == nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		op.undo, s.undoable = config.undo, append(s.undoable, op)
+	}
+	return op
 }
 
 // An Invocation is the handle of an invocation that Send has started. It is valid only in the handler call that

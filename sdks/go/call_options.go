@@ -23,6 +23,12 @@ type callConfig struct {
 	headers map[string]string
 	delay   wire.Opt[time.Duration]
 	queue   map[string]string
+	undo    *callUndo
+}
+
+func (c *callConfig) newCommand(kind wire.Type) *wire.Command {
+	meta := wire.Meta{HasUndo: c.undo != nil}
+	return &wire.Command{Type: kind, Meta: meta, Target: c.target, Headers: sortedPairs(c.headers), Queueing: c.queueing()}
 }
 
 type callOptionFunc func(*callConfig) error

@@ -220,6 +220,7 @@ func (c *handlerContext) issue(command *wire.Command) (*wire.Command, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := c.rejection(); err != nil {
+		s.reportRejectedCommand(command)
 		return nil, err
 	}
 	return c.issueLocked(command)
@@ -241,6 +242,7 @@ func (c *handlerContext) request(command *wire.Command) *operation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := c.rejection(); err != nil {
+		s.reportRejectedCommand(command)
 		return &operation{err: err}
 	}
 	op := &operation{session: s, command: command, isExempt: c.isCleanup}

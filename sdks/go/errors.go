@@ -55,7 +55,8 @@ type Error struct {
 	Name string
 	// CancelReason is set if the error is a cancellation.
 	CancelReason CancelReason
-	// AbandonedSteps names the steps that a failed callee aborted or could not start. They may have had an effect.
+	// AbandonedSteps names the steps that a failed callee aborted, which may have had an effect, and the operations that
+	// it could not start.
 	AbandonedSteps []string
 
 	cause error
@@ -78,6 +79,13 @@ func ErrorData[T any](err error) (T, error) {
 
 // ErrStepExhausted matches the error of a step that has used all of its attempts. That error wraps the last failure.
 var ErrStepExhausted error = &Error{Name: nameStepExhausted, Message: "the step has used all of its attempts"}
+
+// ErrOutcomeUnknown is returned, or wrapped, by an [Undo] function that cannot tell whether its step took effect, and
+// has changed nothing. The step's outcome stays unknown: the failure and an incident name the step, and a restart
+// reuses its key. A step that returns it fails with an unknown outcome. It also matches the error of [AtMostOnce].
+var ErrOutcomeUnknown error = &Error{Name: "OutcomeUnknown", Code: codeOutcomeUnknown, Message: "the outcome is unknown"}
+
+const codeOutcomeUnknown = "step-outcome-unknown"
 
 // NewError returns a terminal error that [errors.Is] recognizes by its code, also after a replay and in callers. It
 // matches a TypeScript TerminalError with the same code. Add details by wrapping it:

@@ -24,6 +24,7 @@ const (
 	metadataCause         = "holdfast.cause"
 	metadataCancelReason  = "holdfast.cancel-reason"
 	metadataAbandonedStep = "holdfast.abandoned-step"
+	metadataSkippedUndo   = "holdfast.skipped-undo"
 	metadataClass         = "holdfast.class"
 	metadataStack         = "holdfast.stack"
 	metadataFieldPrefix   = "holdfast.field."

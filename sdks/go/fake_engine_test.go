@@ -98,7 +98,7 @@ func (e *fakeEngine) next() wire.Message {
 		e.journal = append(e.journal, &wire.Notification{Type: wire.TypeRunCompletion, CompletionID: m.CompletionID, Result: m.Result})
 		e.session.Receive(&wire.RunAck{CompletionID: m.CompletionID})
 	case *wire.ProposeSchemaNote:
-		e.notify(&wire.Notification{Type: wire.TypeSignal, SignalIndex: wire.NoteSignalIndex, Note: &m.Note})
+		e.notify(&wire.Notification{Type: wire.TypeSignal, SignalIndex: wire.NoteSignalIndex, Note: &m.Note, Result: m.Result})
 	case *wire.Error:
 		e.start.FailedEntries = uint32(len(e.journal))
 	case *wire.Suspension:

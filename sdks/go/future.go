@@ -18,6 +18,7 @@ type operation struct {
 	signal  *signalQueue // set for a named signal, which has no key
 	event   *eventWait   // set, with signal, for an event
 	step    *step
+	undo    *callUndo
 	err     error // set if the operation never started
 
 	result    notification // valid once its position is not 0

@@ -39,6 +39,7 @@ type journal struct {
 	kept      *keptCommands
 
 	notes       map[string]string
+	noteValues  map[string][]byte
 	unsentNotes []wire.Message
 	unrecorded  int  // notes that are not durable yet
 	holdsSteps  bool // until they are
@@ -71,7 +72,7 @@ func (s *session) load(entries []wire.Message) {
 		case *wire.Notification:
 			if m.Note != nil {
 				s.position++
-				s.setNote(m.Note.Subject, m.Note.Schema)
+				s.setNote(*m.Note, m.Result)
 				continue
 			}
 			s.notify(m)
@@ -238,20 +239,26 @@ func hash32(parts ...[]byte) uint32 {
 	return hash.Sum32()
 }
 
-func (s *session) setNote(subject, value string) {
+func (s *session) setNote(note wire.Note, result wire.Result) {
 	if s.notes == nil {
-		s.notes = map[string]string{}
+		s.notes, s.noteValues = map[string]string{}, map[string][]byte{}
 	}
-	s.notes[subject] = value
+	if s.notes[note.Subject] = note.Schema; result.Kind == wire.ResultValue {
+		s.noteValues[note.Subject] = result.Value
+	}
 }
 
 // addNote records a fact that is not a command. With holdsSteps, no step starts until the note, and therefore
 // everything before it, is durable.
 func (s *session) addNote(subject, value string, holdsSteps bool) {
-	s.setNote(subject, value)
-	s.unrecorded++
 	s.holdsSteps = s.holdsSteps || holdsSteps
-	s.unsentNotes = append(s.unsentNotes, &wire.ProposeSchemaNote{Note: wire.Note{Subject: subject, Schema: value}})
+	s.proposeNote(wire.Note{Subject: subject, Schema: value}, wire.Result{})
+}
+
+func (s *session) proposeNote(note wire.Note, result wire.Result) {
+	s.setNote(note, result)
+	s.unrecorded++
+	s.unsentNotes = append(s.unsentNotes, &wire.ProposeSchemaNote{Note: note, Result: result})
 	s.flushNotes()
 }
 

@@ -134,15 +134,16 @@ func (c *replayCheck) replayed(recorded, now *wire.Command) {
 	s, id := c.s, recorded.CompletionID
 	c.lastRecordedID = max(c.lastRecordedID, id)
 	_, hasResult := s.unclaimed[resultKey{id: id}]
+	isStepUndoRemoved := recorded.Role.Set && recorded.Undoes == 0 && !recorded.HasNoUndo && now.HasNoUndo
+	if (isStepUndoRemoved || recorded.HasUndo && !now.HasUndo) && c.undoRemoved == nil {
+		c.undoRemoved = unknown("undo-removed",
+			"the new code removes the undo of this step, so a failure or a cancellation would leave its effect in place",
+			"Keep the undo until these invocations have completed. If it is no longer needed, run: "+moveUnchecked)
+		c.undoRemoved.At, c.undoRemoved.Place = labelCommand(recorded), now.CallSite
+	}
 	switch {
 	case recorded.Type == wire.TypeRun:
 		c.hasOpenStep = c.hasOpenStep || !hasResult
-		if recorded.Role.Set && recorded.Undoes == 0 && !recorded.HasNoUndo && now.HasNoUndo && c.undoRemoved == nil {
-			c.undoRemoved = unknown("undo-removed",
-				"the new code removes the undo of this step, so a failure or a cancellation would leave its effect in place",
-				"Keep the undo until these invocations have completed. If it is no longer needed, run: "+moveUnchecked)
-			c.undoRemoved.At, c.undoRemoved.Place = labelCommand(recorded), now.CallSite
-		}
 	case recorded.Type == wire.TypeSleep && !hasResult && s.start.LookAhead != nil:
 		isNear := func(a, b uint64) bool { return max(a, b)-min(a, b) <= sleepToleranceMs }
 		startedAt := operationValue(s.start.LookAhead.Sleeps, id)

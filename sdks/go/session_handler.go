@@ -3,7 +3,6 @@ package holdfast
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -188,45 +187,22 @@ func (s *session) failInvocation(failure wire.Failure, cause error) {
 			return
 		}
 	}
-	if !s.undoAll() {
+	hasDiscarded, ok := s.undoAll()
+	if !ok {
 		return
 	}
 	failure.Metadata = slices.Clip(failure.Metadata)
+	if hasDiscarded {
+		// Without this mark, the caller assumes that the invocation has undone its work.
+		failure.Metadata = append(failure.Metadata, unknownOutcome)
+	}
 	if len(s.notUndone) > 0 {
 		s.warn("these steps were not undone: " + strings.Join(s.notUndone, "; "))
 		failure.Metadata = append(failure.Metadata, wire.Pair{Key: "holdfast.not-undone", Value: strings.Join(s.notUndone, "\n")})
 	}
+	s.addUnknownSteps(&failure)
 	s.addAbandonedSteps(&failure)
 	s.complete(wire.FailureResult(&failure))
-}
-
-const (
-	maxAbandonedNames = 100
-	maxNamesInMessage = 5
-)
-
-// addAbandonedSteps names the steps without a result. The message also names those that the handler reached
-// after a cancellation, because they may have been meant as cleanup, and most logs show only the message.
-func (s *session) addAbandonedSteps(failure *wire.Failure) {
-	var names, late []string
-	for _, st := range s.abandoned {
-		if len(names) < maxAbandonedNames && (st.op == nil || st.op.result.position == 0) {
-			name := fmt.Sprintf("%.200s", st.name)
-			names = appendUnique(names, name)
-			if st.op == nil {
-				late = appendUnique(late, fmt.Sprintf("%q", name))
-			}
-		}
-	}
-	for _, name := range names {
-		failure.Metadata = append(failure.Metadata, wire.Pair{Key: metadataAbandonedStep, Value: name})
-	}
-	if len(late) > maxNamesInMessage {
-		late = append(late[:maxNamesInMessage], "…")
-	}
-	if len(late) > 0 {
-		failure.Message += " (abandoned steps: " + strings.Join(late, ", ") + ")"
-	}
 }
 
 func appendUnique(list []string, item string) []string {

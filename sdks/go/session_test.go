@@ -281,7 +281,7 @@ func TestUndoWaitsForItsStep(t *testing.T) {
 		runtime.Gosched()
 	}
 	expectEqual(t, errors.Is(e.open().failure(), context.Canceled), true)
-	expectEvents(t, events, "undo <nil>")
+	expectEvents(t, events, "undo &{}")
 }
 
 func TestTimeoutsAreRetriedWithGrowingTokensAndUndone(t *testing.T) {

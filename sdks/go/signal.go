@@ -54,6 +54,7 @@ func (c *handlerContext) expect(start func(*operation)) *operation {
 		s.stopIfWatched()
 	} else if !c.isCleanup {
 		op.err = s.stopErr
+		s.reportRejectedWait(op)
 	}
 	return op
 }

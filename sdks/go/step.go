@@ -69,9 +69,7 @@ func (c *handlerContext) startStep(st *step) *operation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := c.rejection(); err != nil {
-		if s.stopErr != nil && len(s.abandoned) < maxRejectionsCleaned {
-			s.abandoned = append(s.abandoned, st)
-		}
+		s.reportRejected(st.name)
 		return &operation{err: err}
 	}
 	command := st.newCommand(s.nextCompletionID())

@@ -19,14 +19,16 @@ type execution struct {
 	values          context.Context
 
 	*executionOrigin
-	completionID uint32
-	name         string
-	keptKey      string
-	attempt      int
-	fencingToken uint64
-	stopTimeout  time.Duration
-	isExempt     bool
-	output       atomic.Pointer[stepOutput]
+	completionID    uint32
+	name            string
+	keptKey         string
+	undoneKey       string // for an undo, the key of its step
+	keepsLateResult bool
+	attempt         int
+	fencingToken    uint64
+	stopTimeout     time.Duration
+	isExempt        bool
+	output          atomic.Pointer[stepOutput]
 
 	// The step that receives the result. Its session's lock guards prior and ownedIn.
 	owner   atomic.Pointer[step]
@@ -38,10 +40,11 @@ type execution struct {
 	fault    *fault
 
 	// The lock of orphans guards these.
-	isAborted   bool
-	blocksUntil time.Time // how long the next execution waits for this one
-	stopBy      time.Time // how long the step's undo waits
-	expiry      *time.Timer
+	isAborted         bool
+	hasUndoableResult bool
+	blocksUntil       time.Time // how long the next execution waits for this one
+	stopBy            time.Time // how long the step's undo waits
+	expiry            *time.Timer
 }
 
 // An executionOrigin is immutable, and shared by the executions that one attempt starts.
@@ -73,6 +76,10 @@ func newExecution(st *step, fencingToken uint64) *execution {
 	}
 	if st.undo != nil {
 		e.stopTimeout = cmp.Or(st.stopTimeout, 30*time.Second)
+		e.keepsLateResult = st.undo.steps == nil // The undo of a transaction reads the result from the database.
+	}
+	if st.undoes != nil {
+		e.undoneKey = st.undoes.idempotencyKey()
 	}
 	e.Context, e.cancel = context.WithCancelCause(context.Background())
 	e.owner.Store(st) // before the timeout can fire
@@ -132,6 +139,8 @@ func (e *execution) run(s *session, fn func(context.Context) (any, error), isInt
 			if deadline, ok := e.Deadline(); ok && !time.Now().Before(deadline) {
 				<-e.Done()
 			}
+		} else if e.keepsLateResult {
+			s.runner.undoableSucceeded(e)
 		}
 		close(e.returned)
 		e.notifyOwner()
@@ -198,6 +207,7 @@ type orphans struct {
 	mu           sync.Mutex
 	byGroup      map[executionGroup][]*execution
 	byInvocation map[string][]*execution
+	late         lateResults
 }
 
 func (o *orphans) add(e *execution) {
@@ -255,6 +265,7 @@ func (o *orphans) abortLocked(e *execution, cause error, limit time.Duration) {
 		now := time.Now()
 		e.isAborted, e.blocksUntil, e.stopBy = true, now.Add(min(limit, e.stopTimeout)), now.Add(e.stopTimeout)
 		e.cancel(cause)
+		o.late.keep(e)
 	}
 	// Adding first ensures that either this check or the one in returned removes it.
 	if o.add(e); limit == 0 || e.hasReturned() {

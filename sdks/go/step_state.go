@@ -70,8 +70,10 @@ type stepTable struct {
 	heldSteps    []*step
 	busySteps    int
 	stalledSteps map[*step]struct{}
-	undoable     []*step
-	abandoned    []*step // without op if it was rejected
+	undoable     []*operation // steps and calls, in the order in which they started
+	discards     int          // the calls of DiscardUndos so far
+	unknownSteps []string     // whose undo could not decide, newest first
+	abandoned    []*step      // a rejected operation has only a name
 	keys         *stepKeys
 	origin       *executionOrigin // nil until the first execution
 
@@ -85,6 +87,14 @@ type stepTable struct {
 const tokensPerPosition = 4096
 
 func (st *step) label() string { return fmt.Sprintf("step %q", st.name) }
+
+func (st *step) idempotencyKey() string {
+	return cmp.Or(st.keptKey, stepKey(st.session.start.InvocationID, st.op.key.id))
+}
+
+func (st *step) hasSucceeded() bool {
+	return st.op.result.position != 0 && st.op.result.Kind != wire.ResultFailure
+}
 
 func (st *step) newCommand(completionID uint32) *wire.Command {
 	meta := wire.Meta{Name: st.name, Role: wire.Some(st.role), HasNoUndo: st.undo == nil}
@@ -108,9 +118,11 @@ func (s *session) addStep(st *step, command *wire.Command) bool {
 		st.keptKey = s.keys.next(s.start.InvocationID, st.name, st.role, id)
 	}
 	if st.undo != nil {
-		s.undoable = append(s.undoable, st)
+		s.undoable = append(s.undoable, st.op)
 	}
-	switch s.register(st.op); {
+	s.register(st.op)
+	st.recordLateResult()
+	switch {
 	case st.op.result.position != 0:
 		st.recorded()
 		return true
@@ -294,6 +306,10 @@ func (st *step) fail(f *fault, isTimeout bool) {
 	// An undo that has used the handler's context can return its cause, which says nothing about the undo.
 	stopped := context.Cause(st.session.ctx)
 	if f.terminal != nil && error(f.terminal) != stopped {
+		// The undo of a step without a result reports on that step, and has had no effect of its own.
+		if reportsUnknownOutcome(&f.failure) && (st.undoes == nil || st.undoes.hasSucceeded()) {
+			st.prior = max(st.prior, effectUnknown)
+		}
 		st.proposeFailure(f.failure, true)
 		return
 	}
@@ -371,13 +387,15 @@ func (st *step) backOff(delay time.Duration, f *fault) {
 
 func (st *step) failUnknown(how string) {
 	message := st.label() + " may have taken effect, and is not retried because of AtMostOnce: it " + how
-	st.proposeFailure(toFailure(&Error{Status: 500, Code: "step-outcome-unknown", Message: message}), false)
+	st.proposeFailure(toFailure(&Error{Status: 500, Code: codeOutcomeUnknown, Message: message}), false)
 }
 
 const (
 	stepOutcomeKey = "holdfast.outcome"
 	needsUndoKey   = "holdfast.may-have-happened"
 )
+
+var unknownOutcome = wire.Pair{Key: stepOutcomeKey, Value: "unknown"}
 
 // proposeFailure records whether the step may have taken effect, which decides its undo and its restart.
 func (st *step) proposeFailure(failure wire.Failure, isVerifiable bool) {
@@ -442,6 +460,7 @@ func (st *step) drop(cause error) {
 	st.setState(stepDone)
 	st.release(cause, math.MaxInt64)
 	st.session.runner.abortOrphans(st.session, cause, func(e *execution) bool { return e.isOf(st) })
+	st.recordLateResult()
 }
 
 // openSteps returns the steps without a recorded result, in the order of their commands.
@@ -514,6 +533,7 @@ func (s *session) disposeSteps(disposal stepDisposal, cause error) (running []*e
 	}
 	if disposal == forgetSteps {
 		s.runner.abortOrphans(s, cause, func(*execution) bool { return true })
+		s.forgetLateResults()
 	}
 	return running
 }

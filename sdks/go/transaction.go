@@ -128,7 +128,7 @@ func (t *transaction) reverse(undone *step, undoneTicket string) (wire.Result, b
 	// A ticket is deleted only after its result is recorded, so one of the two always has a committed result.
 	execution := sqlbridge.Execution{
 		UndoneTicket: undoneTicket, UndoneResult: recorded.Value,
-		IsUndoneResult: recorded.position != 0 && recorded.Kind != wire.ResultFailure,
+		IsUndoneResult: undone.hasSucceeded(),
 	}
 	err := t.lostTicketsError(maxUndoTickets)
 	for i := range uint32(maxUndoTickets) {

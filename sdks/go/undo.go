@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
+	"strings"
 
 	"holdfast/internal/value"
 	"holdfast/internal/wire"
@@ -15,18 +17,19 @@ import (
 // steps, newest first, and only after the step's own function has returned. The options apply to fn. If fn
 // returns a terminal error, the other steps are still undone, and the invocation's failure names this one.
 //
-// result is nil if the step has no result but may have taken effect, because it was interrupted, timed out or
-// failed after an earlier execution. fn must then find out what exists, and must succeed if nothing does. A step
-// whose only execution returned a terminal error is not undone.
+// fn also receives a result that the step returned after it was aborted. result is nil if the step has none but may
+// have taken effect, because it was interrupted, timed out or failed after an earlier execution. fn must then use
+// [StepKey] to find out what exists. It returns nil if no effect is left, and [ErrOutcomeUnknown] if it cannot tell.
+// A step whose only execution returned a terminal error is not undone.
 //
 // A step with an undo starts only once its start is durable, which costs one more commit.
 func Undo[T any](fn func(ctx context.Context, result *T) error, options ...StepOption) StepOption {
 	undo := &undoConfig{resultType: reflect.TypeFor[T](), stepConfig: stepConfig{role: wire.RoleUndo}}
-	undo.fn = func(ctx context.Context, recorded notification) error {
-		if recorded.position == 0 || recorded.Kind == wire.ResultFailure {
+	undo.fn = func(ctx context.Context, recorded []byte, hasResult bool) error {
+		if !hasResult {
 			return fn(ctx, nil)
 		}
-		result, err := decodeValue[T](recorded.Value, value.Recorded)
+		result, err := decodeValue[T](recorded, value.Recorded)
 		if err != nil {
 			return fmt.Errorf("the result of the step: %w", err)
 		}
@@ -45,10 +48,56 @@ func Undo[T any](fn func(ctx context.Context, result *T) error, options ...StepO
 	})
 }
 
+// StepKey returns the idempotency key of the step that an [Undo] function reverses, whereas [IdempotencyKey] returns
+// the undo's own key. It requires the context that the function receives, and returns "" in any other step.
+func StepKey(ctx context.Context) string {
+	if e := currentExecution(ctx, "StepKey"); e != nil {
+		return e.undoneKey
+	}
+	return ""
+}
+
+// DiscardUndos marks a point of no return: the steps and calls that have started are not undone, however the
+// invocation ends. Later ones are. After a cancellation it fails like any operation, and the undos still run. Put
+// the work that must follow into [Cleanup].
+func DiscardUndos(ctx Context) error {
+	c, err := enter(ctx, "DiscardUndos")
+	if err != nil {
+		return err
+	}
+	s := c.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.discards++
+	subject := fmt.Sprint(discardNotePrefix, s.discards)
+	// The commands do not show whether the discard preceded a cancellation, so a replay follows the note.
+	if s.lastDiscardedID(s.notes[subject]) >= int64(s.lastCompletionID) {
+		return nil
+	}
+	if err := c.rejection(); err != nil {
+		s.reportRejected("discardUndos")
+		return err
+	}
+	// If a crash loses the note, the undos can still run, so steps wait until it is durable.
+	s.addNote(subject, fmt.Sprint(s.start.InvocationID, " ", s.lastCompletionID), true)
+	return nil
+}
+
+const discardNotePrefix = "undo discard "
+
+// lastDiscardedID returns -1 unless this invocation recorded the note. A restart copies those of its original.
+func (s *session) lastDiscardedID(note string) int64 {
+	text, isOwn := strings.CutPrefix(note, s.start.InvocationID+" ")
+	if id, err := strconv.ParseInt(text, 10, 64); isOwn && err == nil {
+		return id
+	}
+	return -1
+}
+
 type undoConfig struct {
 	stepConfig
 	resultType reflect.Type
-	fn         func(context.Context, notification) error
+	fn         func(ctx context.Context, result []byte, hasResult bool) error
 	// steps, if set, replaces the single undo step with up to nine calls of runUndoStep. It holds the session's
 	// lock, and returns the last one's result.
 	steps func(s *session, undone *step) (result wire.Result, ok bool)
@@ -61,33 +110,62 @@ const (
 	idsPerUndo  = 10
 )
 
-// undoAll returns false if the attempt ends first.
-func (s *session) undoAll() bool {
-	for _, st := range slices.Backward(s.undoable) {
-		recorded, next := st.op.result, s.peek()
-		hadNoEffect := recorded.Kind == wire.ResultFailure &&
-			!slices.ContainsFunc(recorded.Failure.Metadata, func(p wire.Pair) bool { return p.Key == needsUndoKey })
-		if hadNoEffect && (next == nil || next.Undoes != st.op.key.id) {
-			continue
-		}
-		var result wire.Result
-		var ok bool
-		if st.undo.steps != nil {
-			result, ok = st.undo.steps(s, st)
-		} else {
-			result, ok = s.runUndoStep(st, 1, &step{
-				stepConfig: st.undo.stepConfig, name: undoPrefix + st.name,
-				fn: func(ctx context.Context) (any, error) { return Void{}, st.undo.fn(ctx, recorded) },
-			})
-		}
-		if !ok {
-			return false
-		}
-		if result.Kind == wire.ResultFailure {
-			s.notUndone = append(s.notUndone, st.name+": "+result.Failure.Message)
+// undoAll reverses the steps and calls, newest first. ok is false if the attempt ends first.
+func (s *session) undoAll() (hasDiscarded, ok bool) {
+	lastDiscarded := int64(-1)
+	for subject, note := range s.notes {
+		if strings.HasPrefix(subject, discardNotePrefix) {
+			lastDiscarded = max(lastDiscarded, s.lastDiscardedID(note))
 		}
 	}
-	return true
+	for _, op := range slices.Backward(s.undoable) {
+		if int64(op.key.id) <= lastDiscarded {
+			break
+		}
+		if op.step != nil {
+			ok = s.undoStep(op.step)
+		} else {
+			ok = s.undoCall(op)
+		}
+		if !ok {
+			return false, false
+		}
+	}
+	return lastDiscarded >= 0, true
+}
+
+// undoStep returns false if the attempt ends first.
+func (s *session) undoStep(st *step) (ok bool) {
+	recorded, next := st.op.result, s.peek()
+	hadNoEffect := recorded.Kind == wire.ResultFailure &&
+		!slices.ContainsFunc(recorded.Failure.Metadata, func(p wire.Pair) bool { return p.Key == needsUndoKey })
+	if hadNoEffect && (next == nil || next.Undoes != st.op.key.id) {
+		return true
+	}
+	var result wire.Result
+	if st.undo.steps != nil {
+		result, ok = st.undo.steps(s, st)
+	} else {
+		result, ok = s.runUndoStep(st, 1, &step{
+			stepConfig: st.undo.stepConfig, name: undoPrefix + st.name,
+			fn: func(ctx context.Context) (any, error) {
+				data, hasResult := st.resultForUndo()
+				return Void{}, st.undo.fn(ctx, data, hasResult)
+			},
+		})
+	}
+	switch {
+	case !ok || result.Kind != wire.ResultFailure:
+	case reportsUnknownOutcome(result.Failure):
+		s.unknownSteps = append(s.unknownSteps, st.name)
+	default:
+		s.notUndone = append(s.notUndone, st.name+": "+result.Failure.Message)
+	}
+	return ok
+}
+
+func reportsUnknownOutcome(failure *wire.Failure) bool {
+	return slices.Contains(failure.Metadata, wire.Pair{Key: metadataCode, Value: codeOutcomeUnknown})
 }
 
 // runUndoStep runs the n-th step that reverses undone, counting from 1. It returns false if the attempt ends first.

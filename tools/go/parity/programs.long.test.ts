@@ -32,6 +32,7 @@ const SITUATIONS = [
   String.raw`undo s\d+ \(unknown\): ok`,
   String.raw`undo s\d+ \(s\d+ done\): terminal`,
   String.raw`w\d+ settled`,
+  String.raw`undo c\d+`,
   "approval settled",
   "abandonedSteps",
   // A step has used all of its attempts.

@@ -123,7 +123,13 @@ func (in *interpreter) start(ctx hf.Context, op operation) pending {
 		input := in.job
 		input.Program = op.Program
 		child := hf.NewObjectHandler[job, []string](serviceName(input.peer(), "child", input.IsSuspending), "run")
-		future := child.Future(ctx, input.Run+"."+op.Name, input)
+		var options []hf.CallOption
+		if op.HasUndo {
+			options = append(options, hf.UndoCall(func([]string) hf.CompensatingCall {
+				return hf.NewObjectHandler[string, hf.Void](input.peer()+"-inbox", "add").Compensation(input.Run, "undo "+op.Name)
+			}))
+		}
+		future := child.Future(ctx, input.Run+"."+op.Name, input, options...)
 		return newPending(future, func(results []string) string { return strings.Join(results, ",") })
 	case "signal":
 		return newPending(hf.NewSignal[string](op.Name).Future(ctx), unchanged)

@@ -50,6 +50,7 @@ type Meta struct {
 	IsCleanup         bool
 	Role              Opt[uint32] // one of the Role constants
 	IsKept            bool
+	HasUndo           bool
 }
 
 // CancellationStrict is the only value of [Meta.Cancellation] that this SDK writes.

@@ -181,6 +181,7 @@ func (m *Meta) metaFields(c *codec) {
 	c.bool(111, &m.IsCleanup)
 	c.optUint32(112, &m.Role)
 	c.bool(113, &m.IsKept)
+	c.bool(114, &m.HasUndo)
 }
 
 func (m *StreamWrite) commonFields(c *codec) {

@@ -71,7 +71,13 @@ class Generator {
         if (depth === DEPTH_MAX) return [this.#step()];
         // If the caller caught its cancellation, its cleanup could run concurrently with the child's undo steps.
         return [
-          { op: "call", name: this.#name("c"), program: this.program(depth + 1), ...this.#catch("failures") },
+          {
+            op: "call",
+            name: this.#name("c"),
+            hasUndo: entry === "a",
+            program: this.program(depth + 1),
+            ...this.#catch("failures"),
+          },
         ];
       case "try":
         return [{ op: "try", program: [this.#step()], cleanup: [this.#step(true)], ...this.#catch("all") }];
@@ -125,7 +131,15 @@ class Generator {
       const options = { hasUndo: this.chance(0.7), isBackground: !isCall };
       const step = this.#addStep(options, script, isCall ? undefined : this.#undo());
       members.push(
-        isCall ? { op: "call", name: this.#name("c"), program: [step], isBackground: true } : step,
+        isCall
+          ? {
+              op: "call",
+              name: this.#name("c"),
+              hasUndo: options.hasUndo,
+              program: [step],
+              isBackground: true,
+            }
+          : step,
       );
       held.splice(Math.floor(this.#random() * (index + 1)), 0, step.name as string);
     }

@@ -62,7 +62,13 @@ class Interpreter {
         return context.sleep(`${ms ?? 0}ms`);
       case "call": {
         const child = reference(serviceName(peer, "child", isSuspending), "run", "exclusive");
-        return context.call(child, `${run}.${name}`, { ...this.#job, program });
+        const undo = (_, call) => call(reference(`${peer}-inbox`, "add", "exclusive"), run, `undo ${name}`);
+        return context.call(
+          child,
+          `${run}.${name}`,
+          { ...this.#job, program },
+          operation.hasUndo ? { undo } : {},
+        );
       }
       case "send":
         return void context.send(reference(`${peer}-inbox`, "add", "exclusive"), run, name);

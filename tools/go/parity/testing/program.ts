@@ -28,6 +28,7 @@ export type Operation = {
   readonly catch?: "all" | "failures" | "";
   /** The step's retry policy. Without it, the server retries the attempt. */
   readonly attempts?: number;
+  /** The undo of a call adds "undo NAME" to the run's inbox. */
   readonly hasUndo?: boolean;
   readonly role?: "repeatable" | "at-most-once" | "";
   readonly program?: readonly Operation[];

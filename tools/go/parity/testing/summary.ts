@@ -58,9 +58,28 @@ function summarizeRestart({ outcome, plan, error, details }) {
   return {
     outcome,
     error,
-    plan: plan && { ...plan, kept: plan.kept.map(summarizeStep), again: plan.again.map(summarizeStep) },
+    plan: plan && {
+      ...plan,
+      kept: plan.kept.map(summarizeStep),
+      again: plan.again.map(summarizeStep),
+      table: plan.table && summarizeTable(plan.table),
+    },
     questions: details?.questions?.map(
       ({ commandIndex, name, kind, answers }) => `${commandIndex} ${name} ${kind} ${answers}`,
     ),
   };
+}
+
+/**
+ * Lists the action for each step. Rows merge the calls to one service, whose name has the language. A cancelled call counts as failed
+ * or unfinished depending on when its result arrives.
+ */
+function summarizeTable({ rows }): string[] {
+  return rows
+    .flatMap(({ name, actions }) =>
+      Object.entries<number>(actions).flatMap(([action, count]) =>
+        Array.from({ length: count }, () => `${name.replace(/^(go|ts)-/, "")}: ${action}`),
+      ),
+    )
+    .toSorted();
 }

@@ -1,0 +1,131 @@
+package holdfast
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"holdfast/internal/value"
+	"holdfast/internal/wire"
+)
+
+// UndoCall names the call that reverses this one. That call is made if the callee succeeds, and the invocation fails
+// or is cancelled. It runs in order with the [Undo] functions, no cancellation interrupts it, and its failure is
+// reported like theirs. A callee that fails must undo its own steps.
+//
+//	receipt, err := Charge.Call(ctx, order, hf.UndoCall(func(r Receipt) hf.CompensatingCall {
+//		return Refund.Compensation(r)
+//	}))
+//
+// fn runs again on replay, so it must be deterministic. It cannot use the handler's Context.
+func UndoCall[O any](fn func(result O) CompensatingCall) CallOption {
+	undo := &callUndo{resultType: reflect.TypeFor[O]()}
+	undo.newCommand = func(recorded []byte) (*wire.Command, error) {
+		result, err := decodeValue[O](recorded, value.Lenient)
+		if err != nil {
+			return nil, err
+		}
+		command, err := fn(result).newCommand()
+		return command, Pause(err)
+	}
+	return callOptionFunc(func(c *callConfig) error {
+		if c.undo != nil {
+			return errors.New("a call can have only one undo")
+		}
+		c.undo = undo
+		return nil
+	})
+}
+
+type callUndo struct {
+	resultType reflect.Type
+	newCommand func(result []byte) (*wire.Command, error)
+}
+
+// A CompensatingCall describes a call that has not been made. See [UndoCall].
+type CompensatingCall struct {
+	target  Target
+	key     string
+	input   any
+	options []CallOption
+}
+
+// Compensation describes a call of the handler, for the function of [UndoCall] to return.
+func (h *Handler[I, O]) Compensation(input I, options ...CallOption) CompensatingCall {
+	return CompensatingCall{h.target, "", input, options}
+}
+
+// Compensation is [Handler.Compensation] for the object or workflow with this key.
+func (h *KeyedHandler[I, O]) Compensation(key string, input I, options ...CallOption) CompensatingCall {
+	return CompensatingCall{h.target, key, input, options}
+}
+
+// Compensation is [Handler.Compensation] for the workflow with this key.
+func (w *Workflow[I, O]) Compensation(key string, input I, options ...CallOption) CompensatingCall {
+	return CompensatingCall{w.target, key, input, options}
+}
+
+func (c CompensatingCall) newCommand() (*wire.Command, error) {
+	config, err := configureCall(c.target, c.key, c.options)
+	switch {
+	case c.target.Service == "":
+		return nil, errors.New("its function must return the result of a handler's Compensation method")
+	case err != nil:
+		return nil, err
+	case config.delay.Set || config.undo != nil:
+		return nil, errors.New("a compensating call takes neither Delay nor UndoCall")
+	}
+	command := config.newCommand(wire.TypeCall)
+	command.Value, err = encodeValue(c.input)
+	return command, err
+}
+
+// undoCall makes the compensating call if the callee has succeeded. It returns false if the attempt ends first.
+func (s *session) undoCall(call *operation) bool {
+	// An invocation that began without a cancellation rule has not ended its calls.
+	if call.result.position == 0 {
+		call.isExempt = true
+		if _, ok := s.await([]*operation{call}); !ok {
+			return false
+		}
+	}
+	name := call.command.Target.Service + "/" + call.command.Target.Handler
+	if call.result.Kind == wire.ResultFailure {
+		if slices.Contains(call.result.Failure.Metadata, unknownOutcome) {
+			s.notUndone = append(s.notUndone, name+": the call has no result, but its callee continued or had discarded its undos")
+		}
+		return true
+	}
+	command, fault := s.newCompensation(call)
+	if fault != nil {
+		s.failAttempt(fault)
+		return false
+	}
+	id := firstUndoID + call.key.id*idsPerUndo
+	command.InvocationIDCompletionID, command.CompletionID = id+1, id+2
+	command.Undoes, command.IsCleanup = call.key.id, true
+	op := &operation{session: s, key: resultKey{id: command.CompletionID}, isExempt: true}
+	if op.command = s.issue(command, false); op.command == nil {
+		return false
+	}
+	s.register(op)
+	_, ok := s.await([]*operation{op})
+	if ok && op.result.Kind == wire.ResultFailure {
+		s.notUndone = append(s.notUndone, name+": "+op.result.Failure.Message)
+	}
+	return ok
+}
+
+// newCompensation releases the lock while it runs the application's function.
+func (s *session) newCompensation(call *operation) (command *wire.Command, _ *fault) {
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	if err := catchPanic(func() (err error) {
+		command, err = call.undo.newCommand(call.result.Value)
+		return err
+	}); err != nil {
+		return nil, describeError(fmt.Errorf("the undo of %s: %w", call, err))
+	}
+	return command, nil
+}
