@@ -166,7 +166,7 @@ test("a cancelled order is refunded or shipped, but not both", async (t) => {
   await engine.advance("1h");
   assert.deepEqual(counts(), [1, 0]);
   const late = await engine.send(orders.place, order);
-  ship.mock.mockImplementation(async () => void (await late.cancel()));
+  ship.mock.mockImplementation(() => late.cancel());
   await engine.advance("1h");
   await assert.rejects(late.attach(), { cancelReason: "request" });
   assert.deepEqual(counts(), [1, 1]);

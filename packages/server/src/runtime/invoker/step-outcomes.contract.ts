@@ -36,6 +36,7 @@ export function checkOutcomes(check: CheckSession): void {
     checkInterruptions(check);
     checkStepOptions(check);
     checkOutsideWaits(check);
+    checkUndoStack(check);
   });
 }
 
@@ -223,4 +224,30 @@ function checkStepOptions(check: CheckSession): void {
       );
     },
   );
+}
+
+function checkUndoStack(check: CheckSession): void {
+  check("a cancellation undoes the calls and late results that follow a discard", async (open) => {
+    const gate = new Gate();
+    const undone: unknown[] = [];
+    const rooms = service("rooms", {
+      book: async (_ctx, room: string) => room,
+      release: (ctx, room: string) => ctx.run("release", () => undone.push(room)),
+    });
+    const go = async (ctx: Context): Promise<void> => {
+      await ctx.run("deposit", () => {}, { undo: () => undone.push("deposit") });
+      ctx.discardUndos();
+      await ctx.call(rooms.book, "suite", { undo: (room, call) => call(rooms.release, room) });
+      await ctx.run("car", ({ signal }) => gate.pass(signal).catch(() => "van"), {
+        undo: (car) => undone.push(car),
+      });
+    };
+    const flow = service("flow", { cancellation: "strict" }, { go });
+    const world = await open([flow, rooms]);
+    const { invocationId } = await world.client.send(flow.go);
+    await until(() => gate.arrivals === 1, "the step");
+    await world.request({ kind: "cancel", id: invocationId });
+    await until(() => world.status(invocationId) === "completed", "the failure");
+    assert.deepEqual(undone, ["van", "suite"]);
+  });
 }
