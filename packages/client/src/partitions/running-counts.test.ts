@@ -35,7 +35,7 @@ it("applies a new rule to the running and waiting calls of all partitions, and r
   const [{ lanes, running, waiting: queued }] = (await get("/limits/rules")).items;
   assert.deepEqual({ lanes, running, queued }, { lanes: 1, running: 3, queued: 2 });
   assert.match(
-    JSON.stringify(await get(`/invocations/${waiting}`)),
+    (await get(`/invocations/${waiting}`)).reason.text,
     /first in this partition's queue of rule "mail\/\*" \(3 at a time\), which all partitions share/,
   );
   await limitRules.pause({ handler: "mail/*", because: "maintenance" });
@@ -44,4 +44,27 @@ it("applies a new rule to the running and waiting calls of all partitions, and r
   assert.equal(started.length, 3);
   await limitRules.resume("handler:mail/*");
   await until(() => started.length === 5);
+});
+
+it("counts the sleeping invocations of all partitions toward a new in-flight limit", async (t) => {
+  const started = [];
+  const builds = object("builds", {
+    build: async (ctx) => {
+      await ctx.run("start", () => void started.push(ctx.invocationId));
+      await ctx.sleep("1d");
+    },
+  });
+  const { clients, keyIn } = await connectPartitions(t, [builds]);
+  const { limitRules, invocations } = clients[0].admin;
+  for (const partition of [1, 2]) {
+    const { invocationId } = await clients[0].send(builds.build, keyIn(partition, "early"));
+    await until(async () => (await invocations.get(invocationId)).status === "suspended");
+  }
+  await limitRules.set({ handler: "builds/build", inFlight: 3 });
+  for (const partition of [0, 1, 2]) await clients[0].send(builds.build, keyIn(partition));
+  for (const killed of [0, 1, 2]) {
+    await until(() => started.length >= 3 + killed);
+    assert.partialDeepStrictEqual(await limitRules.list(), [{ inFlightCount: 3, waiting: 2 - killed }]);
+    await invocations.kill(started[killed]);
+  }
 });
