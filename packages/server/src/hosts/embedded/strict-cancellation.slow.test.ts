@@ -74,9 +74,21 @@ for (const options of [{}, { replay: "always" }]) {
       }, options);
       assert.deepEqual(error, {
         name: "CancelledError",
-        message: 'Cancelled (abandoned steps: "switch")',
+        message: String.raw`Cancelled (abandoned steps: "switch", "call jobs/keys", "send jobs/keys", "emit ping", "waitFor event ping with the key \"k\"", …)`,
         cancelReason: "callee",
-        abandonedSteps: ["switch"],
+        abandonedSteps: [
+          "switch",
+          "call jobs/keys",
+          "send jobs/keys",
+          "emit ping",
+          'waitFor event ping with the key "k"',
+          "sleep",
+          "signal go",
+          "awakeable",
+          "state.get live",
+          "state.set live",
+          "stream.write log",
+        ],
       });
       assert.deepEqual([done, keys], [["undo"], ["request,,pong"]]);
     });
