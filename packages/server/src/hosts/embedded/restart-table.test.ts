@@ -211,3 +211,19 @@ it("a restart can fail before a step that was recorded as done, and runs its err
   await site.restart(id, { others: "keep" });
   assert.deepEqual(site.executed, ["notify"]);
 });
+
+it("keeping a call whose callee has succeeded since does not keep the call's old failure", async () => {
+  await using site = await open(
+    async ({ step, callInner }) => {
+      await step("create", UNDO);
+      await callInner();
+      await step("publish");
+    },
+    { inner: ({ step }) => step("migrate") },
+  );
+  const id = await site.failAt("migrate");
+  await restartFailures(site.engine, { filter: { service: "helpers" }, includeSkipped: true });
+  assert.deepEqual(await questionsOf(site.restart(id)), ["after-undo: helpers/inner"]);
+  await site.restart(id, { keep: ["helpers/inner"] });
+  assert.deepEqual(site.executed, ["migrate", "create", "publish"]);
+});

@@ -22,12 +22,12 @@ type RowContext = {
 /** Up to this many steps with the same name get separate rows. */
 const NAMESAKES_MAX = 10;
 
-/** The outcomes in the journal of the steps that a request declares undone. A row must not change its selector. */
-const recordedOutcomes = new WeakMap<Step, RestartRowOutcome>();
+/** The outcomes that rows show instead of `Step.outcome`. A step that a request declares undone must not change its selector. */
+const rowOutcomes = new WeakMap<Step, RestartRowOutcome>();
 const nameCounts = new WeakMap<JournalAnalysis, ReadonlyMap<string | undefined, number>>();
 
 function outcomeOf(step: Step): RestartRowOutcome {
-  const recorded = recordedOutcomes.get(step);
+  const recorded = rowOutcomes.get(step);
   if (recorded !== undefined) return recorded;
   if (step.isUndoUnknown) return "undo-unknown";
   if (step.undoFailed) return "undo-failed";
@@ -69,12 +69,19 @@ export function stepSubject(
     depth,
     position: step.index,
     outcome,
-    ...(step.failure && !isStepDone(step) && { failure: truncateForList(step.failure.message) }),
+    ...(step.failure &&
+      !isStepDone(step) &&
+      outcome !== "done" && { failure: truncateForList(step.failure.message) }),
     actions: {},
     changes: [],
     questions: [],
   };
   return { invocationId: id, commandIndex: step.index, name, row };
+}
+
+/** Separates a failed call whose callee has continued from the calls that remain failed, because their choices differ. */
+export function markContinuedCall(step: Step, hasSucceeded: boolean): void {
+  rowOutcomes.set(step, hasSucceeded ? "done" : "unfinished");
 }
 
 function canBeUndone(step: Step): boolean {
@@ -87,7 +94,7 @@ export function applyDeclaredUndo(context: RowContext, step: Step): boolean {
   const name = keepOrRerunStepName(step);
   if (name === undefined || !context.choices.isUndone(stepSubject(context, step, name))) return false;
   if (!canBeUndone(step)) return false;
-  recordedOutcomes.set(step, outcomeOf(step));
+  rowOutcomes.set(step, outcomeOf(step));
   [step.outcome, step.isUndoUnknown, step.undoFailed] = ["undone", false, false];
   return true;
 }

@@ -30,7 +30,7 @@ import {
 import { findRestartFailureCause, type CallFailureCause } from "./failure-cause.ts";
 import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
-import { applyDeclaredUndo, stepSubject } from "./plan-rows.ts";
+import { applyDeclaredUndo, markContinuedCall, stepSubject } from "./plan-rows.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
 export const CALL_DEPTH_MAX = 100;
@@ -97,13 +97,15 @@ export function* decideRestartSteps(
   const deployment = options.deployment ?? tables.service(row.target.service)?.deployment ?? "";
   const canKeep = tables.deployments.get(deployment)?.manifest.takesKeptCommands === true;
   const context = { ...options, history };
+  const continued = yield* continuedCallsAfterUndo(tables, history, options);
   const candidates = options.choices.given.undone?.length ? work : [];
   const declared = new Set(
     yield* filterCooperatively(candidates, 1, (step) => applyDeclaredUndo(context, step)),
   );
-  const cause = yield* findRestartFailureCause(history, options.choices.takesAll, (step) =>
-    answerFor(context, step),
-  );
+  const cause = yield* findRestartFailureCause(history, options.choices.takesAll, (step) => {
+    const answer = answerFor(context, step);
+    return answer === "keep" && continued.has(step) ? undefined : answer;
+  });
   const lastAction = work.slice(0, cause.end).findLast(mayOverrideEffect)?.index ?? 0;
   const fates = new Map<Step, RestartStepFate>();
   let firstUndone: Step | undefined;
@@ -138,6 +140,36 @@ export function* decideRestartSteps(
   }
   const isRedeployed = (row.deployment ?? deployment) !== deployment;
   return { ...options, history, cause, fates, again, horizon, firstUndone, canKeep, isRedeployed };
+}
+
+/**
+ * Finds the failed calls after an undone step whose callees are in flight or have succeeded since. For those, "keep" refers to
+ * the callee's work, not to the old failure.
+ */
+function* continuedCallsAfterUndo(
+  tables: Tables,
+  { work }: JournalAnalysis,
+  { undoneInCaller }: RestartPlanOptions,
+): PausableWork<ReadonlySet<Step>> {
+  const continued = new Set<Step>();
+  let undoneAt = undoneInCaller === undefined ? Infinity : 0;
+  for (const step of work) {
+    if (step.outcome === "undone" || step.isUndoUnknown) undoneAt = Math.min(undoneAt, step.doneAt);
+    if (
+      step.callee === undefined ||
+      step.outcome !== undefined ||
+      step.failure === undefined ||
+      step.issuedAt < undoneAt
+    )
+      continue;
+    yield ROW_READ_COST;
+    const row = tables.invocations.get(step.callee);
+    const callee = row && newestSuccessor(tables, row);
+    if (callee === undefined || callFailureOf(callee) !== undefined) continue;
+    markContinuedCall(step, callee.status === "completed");
+    continued.add(step);
+  }
+  return continued;
 }
 
 /** Returns an undone step on whose effect or result the command may depend. */
