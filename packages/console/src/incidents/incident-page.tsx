@@ -7,6 +7,7 @@ import {
   type IncidentTagValues,
   type IncidentEvent,
   acknowledgementText,
+  localizeTimes,
   AUDIT_REASON_LENGTH_MAX,
 } from "@holdfast/protocol";
 import {
@@ -295,14 +296,6 @@ function useAcknowledgement(incident: Incident | undefined, onChange: () => void
 }
 
 function AcknowledgementText({ note, ...rest }: NonNullable<Incident["acknowledged"]>): JSX.Element {
-  return (
-    <>
-      <MessageWithLocalTimes>{acknowledgementText(rest)}</MessageWithLocalTimes>
-      {note !== undefined && (
-        <>
-          : <SafeText>{note}</SafeText>
-        </>
-      )}
-    </>
-  );
+  const text = localizeTimes(acknowledgementText(rest), Date.now());
+  return <SafeText>{note === undefined ? text : `${text}: ${note}`}</SafeText>;
 }
