@@ -212,6 +212,10 @@ export type InvocationExtras = OptionalCallFields & {
   readonly hasFailedCleanup?: true;
   /** The caller that received the failure. */
   readonly handledBy?: string;
+  /** The sender, if it received the failure through an attach. */
+  readonly attachedBy?: string;
+  /** Set if the active call of its own singleton group sent the invocation. */
+  readonly isNextRun?: true;
   /** The caller that stopped waiting before the invocation completed. */
   readonly abandonedBy?: string;
   /** The number of the group's latest replacement when the invocation joined it, or 0. See `dispatch/call-groups.ts`. */

@@ -14,7 +14,7 @@ import { submitInvocation, type SubmitInvocationResult } from "../rules/lifecycl
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { addInvocationAlias } from "../rules/partitions/remote-tasks.ts";
 import { newestContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
-import { markHandledAtCreation } from "../rules/restarts/unhandled-failures.ts";
+import { markHandledAtCreation, markAttachedSender } from "../rules/restarts/unhandled-failures.ts";
 import { invocationOutputResult } from "./attempt-messages/attach.ts";
 import { runRescheduleCommand } from "./attempt-messages/reschedule.ts";
 
@@ -91,6 +91,7 @@ export function applyPartitionLookup(
     row !== undefined &&
     row.result === undefined;
   if (waits) addRemoteWaiter(context, row, requester);
+  else if (requester.kind === "attach") markAttachedSender(tables, row, requester.id);
   const result = waits
     ? undefined
     : requester.kind === "reschedule"

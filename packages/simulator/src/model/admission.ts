@@ -77,7 +77,12 @@ export function becomeDue(state: ModelState, invocation: ModelInvocation): void 
   const next = findGroupMember(state, invocation, "next");
   const isExempt = singleton === "replace" && active !== undefined && active.expiresAt === undefined;
   invocation.role = undefined;
-  if (singleton === "replace" && invocation.isContinuation !== true) recordReplacement(state, invocation);
+  if (
+    singleton === "replace" &&
+    invocation.isContinuation !== true &&
+    (invocation.isNextRun !== true || active !== undefined)
+  )
+    recordReplacement(state, invocation);
   updateMembership(state, invocation);
   if (singleton === undefined || active === undefined) {
     if (singleton !== undefined) invocation.role = "active";

@@ -90,7 +90,8 @@ function comesFromStoppedCallee(state: ModelState, { journal }: ModelInvocation,
     const callee = state.invocations.get(cause);
     return callee?.result?.kind === "failure"
       ? summarizeEnding(callee) === "cancelled"
-      : describesStop(message.result.failure);
+      : metadataOf(message.result.failure, "holdfast.name") === undefined &&
+          describesStop(message.result.failure);
   }
   return false;
 }

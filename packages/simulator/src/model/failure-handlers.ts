@@ -9,6 +9,7 @@
 import { failureHandlerId } from "@holdfast/engine";
 import { encodeMessage, FAILURE_INFO_HEADER, MessageType, type Failure } from "@holdfast/protocol";
 
+import { summarizeEnding } from "./endings.ts";
 import { entryOf } from "./journal.ts";
 import { remoteOwnerOf, send } from "./links.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
@@ -25,7 +26,7 @@ export function createFailureHandler(
   const original = failed.journal[0]?.message;
   if (onFailure === undefined || original?.type !== MessageType.Input) return undefined;
   if (failed.isOutdated === true) return undefined;
-  if (failed.isContinuation === true && failed.attempt === 0 && failed.endedAs === "replaced")
+  if (failed.isContinuation === true && failed.attempt === 0 && summarizeEnding(failed) === "cancelled")
     return undefined;
   if (original.headers.some(([name]) => name === FAILURE_INFO_HEADER)) return undefined;
   if (failed.attempt === 0 && ["superseded", "dropped"].includes(failure.metadata?.[0]?.[1] ?? ""))

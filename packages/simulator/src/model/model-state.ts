@@ -80,6 +80,8 @@ export type ModelInvocation = {
   isReplaced?: true;
   /** The number of replacements in the group when the invocation joined it. */
   seenReplacement?: number;
+  /** True if the active call of its group sent it. */
+  isNextRun?: boolean;
   /** The invocation's role in its call group. `seriesSince` is the arrival time of the first call in its debounced series. */
   role?: "debounced" | "active" | "next" | undefined;
   seriesSince?: number;

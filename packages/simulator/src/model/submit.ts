@@ -16,7 +16,13 @@ import { stopUnstarted } from "./deferred-stops.ts";
 import { hasReleasedKey } from "./failure-retention.ts";
 import { entryOf } from "./journal.ts";
 import { forgetInvocation, hasStarted } from "./lifecycle.ts";
-import { clampDueTime, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
+import {
+  clampDueTime,
+  Refused,
+  type ModelInvocation,
+  type ModelState,
+  findGroupMember,
+} from "./model-state.ts";
 import { newInvocation, type Submission } from "./new-invocation.ts";
 import { handlerOf, isStrict, schemaStamp, serviceOf } from "./services.ts";
 
@@ -114,6 +120,8 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
   if (target.kind === "run") state.object(target).runId = id;
   submission.prepare?.(invocation);
   if (cancelIfMatched(state, invocation)) return invocation;
+  if (source.kind === "invocation" && invocation.queueing.singleton === "replace")
+    invocation.isNextRun = findGroupMember(state, invocation, "active")?.id === source.id;
   const replaces = submission.queueing?.singleton === "replace";
   if (replaces && supersedeIfObsolete(state, invocation, submission.startAt)) return invocation;
   const startAt = debounced(state, invocation, submission.startAt);

@@ -129,7 +129,7 @@ export const serverMutants: readonly Mutant[] = [
     name: "cancelled-restarted-with-many",
     breaks: "A bulk restart of failed invocations reruns work that was cancelled.",
     file: `${RESTART}bulk-exclusions.ts`,
-    find: "next === id ? repairExclusions(tables, row) :",
+    find: "next === id ? yield* ownExclusions(tables, row) :",
     replace: "next === id ? [] :",
   },
   {

@@ -32,6 +32,12 @@ export function dropEmptyCallGroup(tables: Tables, key: string, group: CallGroup
     tables.groups.delete(key);
 }
 
+export function markNextRun(tables: Tables, row: Invocation): void {
+  if (row.source.kind !== "invocation" || !tables.hasBehavior("continuations")) return;
+  if (tables.groups.get(callGroupKey(row) ?? "")?.active === row.source.id)
+    setExtras(row, { isNextRun: true });
+}
+
 export function recordReplacement(tables: Tables, group: CallGroupRow, { id }: Readonly<Invocation>): void {
   if (tables.hasBehavior("continuations"))
     group.replacement = { id, number: (group.replacement?.number ?? 0) + 1 };

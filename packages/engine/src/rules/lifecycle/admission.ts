@@ -19,6 +19,7 @@ import {
   recordReplacement,
   replacementOf,
   watchReplacements,
+  markNextRun,
 } from "../dispatch/call-groups.ts";
 import { holdRestart } from "../dispatch/held-restarts.ts";
 import { startOrQueueForLock } from "../dispatch/object-locks.ts";
@@ -44,6 +45,7 @@ export function startOrScheduleCall(
   // Change the status from "queued" first. If the invocation completed during this record while still "queued", the
   // completion would try to remove it from an object inbox that it never joined.
   if (queueing !== undefined) setCallStatus(context, row, "scheduled");
+  if (queueing?.singleton === "replace") markNextRun(context.tables, row);
   const replaces = own?.singleton === "replace" && context.tables.hasBehavior("replaceDelayedCalls");
   // A debounced call supersedes its predecessor in `debounce`, as far as `debounceMax` allows.
   const isDelayed = requested > context.at && !isDebounced;
@@ -170,8 +172,9 @@ function enterGroup(context: ApplyContext, row: Invocation, key: string, { singl
   if (group.delayed === row.id) delete group.delayed;
   if (group.debounced === row.id) group.debounced = "";
   if (singleton !== undefined && active === "") group.active = row.id;
-  // A restart is older than the calls that it could replace.
-  if (singleton === "replace" && row.source.kind !== "restart") recordReplacement(context.tables, group, row);
+  // A restart is older than the calls that it could replace. The next run of a series does not replace the runs that have failed.
+  const isNewer = row.source.kind !== "restart" && (row.extras?.isNextRun !== true || active !== "");
+  if (singleton === "replace" && isNewer) recordReplacement(context.tables, group, row);
   if (singleton === "replace" || active === "") watchReplacements(context.tables, row);
   dropEmptyCallGroup(context.tables, key, group);
   if (singleton === undefined || active === "") startOrQueueForLock(context, row);

@@ -21,6 +21,7 @@ import type { Invocation, HandlerTarget } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { displacedEnding } from "../core/ending-adapter.ts";
+import { isStopEnding } from "../core/endings.ts";
 import { chargeCopyCost } from "../core/work-budget.ts";
 import { startOrQueueForLock, inheritLockPosition } from "../dispatch/object-locks.ts";
 import { createInvocation, forwardSubmission, type NewInvocation } from "./new-invocation.ts";
@@ -37,7 +38,7 @@ export function startFailureHandler(context: ApplyContext, row: Invocation, fail
     return;
   // The original invocation has already reported this failure.
   const { isOutdated, isContinuation, endedAs } = row.extras ?? {};
-  if (isOutdated === true || (isContinuation === true && row.attempt === 0 && endedAs === "replaced")) return;
+  if (isOutdated === true || (isContinuation === true && row.attempt === 0 && isStopEnding(endedAs))) return;
   const input = readInput(tables, row);
   if (hasFailureHeader(input)) return;
   chargeCopyCost(context, input.value);

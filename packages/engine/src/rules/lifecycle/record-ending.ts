@@ -46,17 +46,17 @@ function reportedEnding(tables: Tables, row: Readonly<Invocation>, failure: Fail
     const inferred = inferEnding(row, failure);
     return isStopEnding(inferred) ? "cancelled" : inferred;
   }
+  // Older SDKs record the class of a cancellation, but no reason.
   const reason =
     readCancelReason(failure) ??
-    (isCancelledError(failure) ? (row.extras?.cancelReason ?? "request") : undefined);
+    (errorClassOf(failure) === "CancelledError" ? (row.extras?.cancelReason ?? "request") : undefined);
   if (reason === "timeout" || reason === "callee-timeout") return "timed-out";
   if (reason === "request" || reason === "caller" || reason === "callee") return "cancelled";
   return rethrowsStop(tables, row, failure) ? "cancelled" : "failed";
 }
 
-/** Older SDKs record the class of a cancellation, but no reason. */
-function isCancelledError({ metadata = [] }: Failure): boolean {
-  return metadata.some(([key, value]) => key === "holdfast.name" && value === "CancelledError");
+function errorClassOf({ metadata }: Failure): string | undefined {
+  return metadata?.find(([key]) => key === "holdfast.name")?.[1];
 }
 
 /** Returns true if the failure is the one that the handler received from a stopped invocation. */
@@ -68,12 +68,12 @@ function rethrowsStop(tables: Tables, row: Readonly<Invocation>, { code, message
     const { result } = entry;
     if (result.kind !== "failure" || result.failure.code !== code || result.failure.message !== message)
       continue;
-    // Without its row, as in another partition, only the callee's failure is known.
     const callee = tables.invocations.get(cause);
-    return isStopEnding(
-      endingOf(
-        callee?.result?.kind === "failure" ? callee : { result, cancelledInAttempt: 0, extras: undefined },
-      ),
+    if (callee?.result?.kind === "failure") return isStopEnding(endingOf(callee));
+    // The callee is in another partition. The message counts only if the engine or a Restate SDK wrote it.
+    return (
+      errorClassOf(result.failure) === undefined &&
+      isStopEnding(inferEnding({ cancelledInAttempt: 0, extras: undefined }, result.failure))
     );
   }
   return false;

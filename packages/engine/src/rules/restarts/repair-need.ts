@@ -11,16 +11,22 @@ import { cancellingEvent } from "../events/cancel-on-filters.ts";
 import { findSuccessorRestartId, firstOfRestarts, latestRestartId } from "./restart-keys-and-lineage.ts";
 import { hasUnreportedCleanupFailure } from "./unhandled-failures.ts";
 
+/** The exclusions for which the recorded facts do not decide whether a restart is right. */
+const UNDECIDED = ["abandoned", "attached", "maybe-replaced", "original-overtaken"] as const;
+
 /**
  * A reason not to restart an invocation. `by` is the name of an event, or the ID of an invocation.
  *
  * - `cancel-event`: a `cancelOn` event arrived too late to cancel it.
  * - `handled`: a caller received the failure, so the caller's own outcome decides.
  * - `abandoned`: its caller stopped waiting, and may have used a fallback.
+ * - `attached`: its sender received the failure, and may have used a fallback. Restarting the sender would not repeat it.
+ * - `maybe-replaced`: it failed before replacements were recorded.
+ * - `original-overtaken`: it is the failure handler of work that is no longer wanted, but it may be needed as cleanup.
  * - `original-restarted`: it is a failure handler, and would report a failure that no longer holds.
  */
 export type RepairExclusion = {
-  readonly kind: StopEnding | "cancel-event" | "handled" | "abandoned" | "original-restarted";
+  readonly kind: StopEnding | "cancel-event" | "handled" | "original-restarted" | (typeof UNDECIDED)[number];
   readonly by?: string;
 };
 
@@ -31,7 +37,12 @@ export function repairExclusions(tables: Tables, row: Readonly<Invocation>): Rep
   const stop: RepairExclusion | undefined = kind && { kind };
   const others =
     row.result?.kind === "failure"
-      ? [overtakingStop(tables, row), callerExclusion(row), restartedOriginal(tables, row)]
+      ? [
+          overtakingStop(tables, row),
+          callerExclusion(row),
+          unknownReplacement(row),
+          failureHandlerExclusion(tables, row),
+        ]
       : [];
   return [stop, ...others].filter((each) => each !== undefined);
 }
@@ -41,7 +52,7 @@ export function needsAttention(tables: Tables, row: Readonly<Invocation>): boole
   if (row.extras?.isUnhandledFailure !== true) return false;
   return (
     hasUnreportedCleanupFailure(row) ||
-    repairExclusions(tables, row).every(({ kind }) => kind === "abandoned")
+    repairExclusions(tables, row).every(({ kind }) => UNDECIDED.some((each) => each === kind))
   );
 }
 
@@ -69,9 +80,10 @@ function laterCancelEvent(tables: Tables, { target, extras }: Readonly<Invocatio
 }
 
 function callerExclusion(row: Readonly<Invocation>): RepairExclusion | undefined {
-  const { endedAs, handledBy, abandonedBy, isUnhandledFailure } = row.extras ?? {};
+  const { endedAs, handledBy, abandonedBy, attachedBy, isUnhandledFailure } = row.extras ?? {};
   if (handledBy !== undefined) return { kind: "handled", by: handledBy };
   if (abandonedBy !== undefined) return { kind: "abandoned", by: abandonedBy };
+  if (attachedBy !== undefined) return { kind: "attached", by: attachedBy };
   // Earlier editions marked only the failures that no caller received, and only until they were restarted.
   const isUnmarked =
     endedAs === undefined && isUnhandledFailure !== true && latestRestartId(row) === undefined;
@@ -80,9 +92,17 @@ function callerExclusion(row: Readonly<Invocation>): RepairExclusion | undefined
     : undefined;
 }
 
-function restartedOriginal(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {
+function unknownReplacement({ extras }: Readonly<Invocation>): RepairExclusion | undefined {
+  return extras?.queueing?.singleton === "replace" && extras.endedAs === undefined
+    ? { kind: "maybe-replaced" }
+    : undefined;
+}
+
+function failureHandlerExclusion(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {
   const { source } = firstOfRestarts(tables, row);
   const original = source.kind === "failure" ? tables.invocations.get(source.id) : undefined;
-  const isRestarted = original !== undefined && findSuccessorRestartId(tables, original) !== undefined;
-  return isRestarted ? { kind: "original-restarted", by: source.id } : undefined;
+  if (original === undefined) return undefined;
+  if (findSuccessorRestartId(tables, original) !== undefined)
+    return { kind: "original-restarted", by: source.id };
+  return overtakingStop(tables, original) && { kind: "original-overtaken", by: source.id };
 }

@@ -47,6 +47,16 @@ export function markHandledAtCreation(
     setExtras(invocations.edit(callee.id), { handledBy: caller, isUnhandledFailure: undefined });
 }
 
+/** Call when an attach of `reader` receives the outcome of `row`. */
+export function markAttachedSender(
+  { invocations }: Tables,
+  row: Readonly<Invocation> | undefined,
+  reader: string,
+): void {
+  if (row?.extras?.endedAs !== undefined && row.source.kind === "invocation" && row.source.id === reader)
+    setExtras(invocations.edit(row.id), { attachedBy: reader });
+}
+
 /** A handler does not learn that the invocation it cancels has already failed, so the cancellation must prevent a repair. */
 export function recordLateCancel(tables: Tables, id: string): void {
   const known = tables.invocations.get(id);

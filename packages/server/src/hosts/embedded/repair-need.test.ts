@@ -232,3 +232,97 @@ it("does not let a call overtake one of its key that needs a choice", async (t) 
   await restartFailures(engine, { request: { action: "restart", fromCommand: "failed", rerun: ["notify"] } });
   assert.deepEqual(outage.done, ["other", "old", "new"]);
 });
+
+it("does not run the failure handler of overtaken work, or of a callee whose caller needs a choice", async (t) => {
+  const outage = new Outage();
+  const paid = event("paid", { key: (account) => account });
+  const accounts = object("accounts", {
+    charge: handler({ onFailure: "suspend", cancelOn: paid }, (ctx) => outage.step(ctx, "charge")),
+    suspend: (ctx) => outage.step(ctx, "suspend"),
+    order: (ctx) => ctx.call(accounts.charge, "bob").finally(() => ctx.run("notify", () => {})),
+  });
+  const { engine, send } = await outage.start(t, [accounts]);
+  const overtaken = await send(accounts.charge, "ada");
+  await send(accounts.order, "7");
+  outage.end();
+  await engine.emit(paid, "ada");
+  assert.equal((await restartFailures(engine)).failedCount, 1);
+  assert.deepEqual(outage.done, []);
+  assert.ok(
+    needsAttention(engine.engine.tables, rowOf(engine, rowOf(engine, overtaken).extras.failureHandler)),
+  );
+});
+
+it("leaves it to the operator to restart a send whose sender received the failure", async (t) => {
+  const outage = new Outage();
+  const shop = service("shop", {
+    charge: (ctx) => ctx.sleep("1m").then(() => outage.step(ctx, "charge")),
+    order: async (ctx, wait) => {
+      const { invocationId } = await ctx.send(shop.charge);
+      await ctx.sleep(wait);
+      await ctx.attach(invocationId).catch(() => {});
+    },
+  });
+  const { engine, send } = await outage.start(t, [shop]);
+  for (const wait of ["1s", "2m"]) await send(shop.order, wait);
+  await engine.advance("5m");
+  const { leftOut } = await restartFailures(engine);
+  assert.deepEqual(
+    leftOut.map(({ id }) => needsAttention(engine.engine.tables, rowOf(engine, id))),
+    [true, true],
+  );
+});
+
+it("repairs a run that had scheduled its own next run", async (t) => {
+  const outage = new Outage();
+  const bills = object("bills", {
+    run: async (ctx, period) => {
+      if (period < 3) await ctx.send(bills.run, ctx.key, period + 1, { delay: "1h", singleton: "replace" });
+      await outage.step(ctx, String(period));
+    },
+  });
+  const { engine, send } = await outage.start(t, [bills]);
+  await send(bills.run, "ada", 1, { singleton: "replace" });
+  outage.end();
+  await engine.advance("3h");
+  await restartFailures(engine);
+  assert.deepEqual(outage.done, ["2", "3", "1"]);
+});
+
+it("repairs a caller without repeating a dropped call that it tolerated", async (t) => {
+  const outage = new Outage();
+  const shop = service("shop", {
+    refresh: (ctx) => ctx.sleep("1m").then(() => outage.step(ctx, "refresh")),
+    order: (ctx) =>
+      Promise.all([
+        ctx.call(shop.refresh, undefined, { singleton: "drop" }).catch(() => {}),
+        outage.step(ctx, "charge"),
+      ]),
+  });
+  const { engine, send } = await outage.start(t, [shop]);
+  await send(shop.refresh, undefined, { singleton: "drop" });
+  await send(shop.order);
+  outage.end();
+  await engine.advance("5m");
+  await restartFailures(engine);
+  await engine.advance("5m");
+  assert.deepEqual(outage.done, ["refresh", "charge"]);
+});
+
+for (const edition of [7, 8])
+  it(`restarts a failed send of edition ${edition}, but no handled call, and no call that may have been replaced`, async (t) => {
+    const outage = new Outage();
+    const shop = service("shop", {
+      work: (ctx, name) => outage.step(ctx, name),
+      order: async (ctx) => {
+        await ctx.send(shop.work, "sent");
+        await ctx.send(shop.work, "replaceable", { singleton: "replace" });
+        await ctx.call(shop.work, "called").catch(() => {});
+      },
+    });
+    const { engine, send } = await outage.start(t, [shop], { edition });
+    await send(shop.order);
+    outage.end();
+    await restartFailures(engine);
+    assert.deepEqual(outage.done, ["sent"]);
+  });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { endingOf, needsAttention } from "@holdfast/engine";
-import { event, handler, object, service } from "@holdfast/sdk";
+import { event, handler, object, service, workflow } from "@holdfast/sdk";
 
 import { performRestart } from "../../admin/operations/restart/perform-restart.ts";
 import { restart, restartFailures } from "./testing/bank.ts";
@@ -138,4 +138,29 @@ it("does not run if it is replaced while it waits for the failure handler", asyn
   await request(engine, { kind: "kill", id: rowOf(engine, original).extras.failureHandler });
   await engine.advance("2h");
   assert.deepEqual([endingOf(rowOf(engine, id)), outage.done], ["replaced", ["newer"]]);
+});
+
+it("starts no second failure handler if it is cancelled while it waits", async (t) => {
+  const { outage, orders, engine, send } = await withFailureHandler(t);
+  const original = await send(orders.update, "7", "first");
+  outage.end();
+  await restart(engine, original, { action: "restart", fromCommand: "failed", others: "keep" });
+  await engine.handle(original).cancel();
+  await engine.advance("2h");
+  assert.deepEqual(outage.done, ["failed"]);
+});
+
+it("restarts a called workflow after the failure handler of its caller", async (t) => {
+  const outage = new Outage();
+  const ship = workflow("ship", (ctx) => outage.step(ctx, "ship"));
+  const shop = service("shop", {
+    order: handler({ onFailure: "report" }, (ctx) => ctx.call(ship, "7")),
+    report: (ctx) => ctx.sleep("1h").then(() => outage.step(ctx, "report")),
+  });
+  const { engine, send } = await outage.start(t, [shop, ship]);
+  await send(shop.order);
+  outage.end();
+  await restartFailures(engine);
+  await engine.advance("2h");
+  assert.deepEqual(outage.done, ["report", "ship"]);
 });

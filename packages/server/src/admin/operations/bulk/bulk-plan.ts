@@ -143,9 +143,13 @@ function* exclusionReason(
   const reason =
     (repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends)) ?? graph.skipReason(id);
   const failed = graph.node(id)?.failed;
-  if (reason !== undefined || failed === undefined || ignored === "all" || !isRestarted(graph, ids, failed))
-    return reason;
-  return describeExclusion({ kind: "original-restarted", by: failed });
+  if (reason !== undefined || failed === undefined || ignored === "all") return reason;
+  // The original of a failure handler can be in another partition, or be restarted by this action, also through its caller.
+  if (graph.node(failed)?.isOvertaken === true)
+    return describeExclusion({ kind: "original-overtaken", by: failed });
+  if (isRestarted(graph, ids, failed)) return describeExclusion({ kind: "original-restarted", by: failed });
+  const caller = yield* findCaller(graph, failed, keepsSends, (each) => isRestarted(graph, ids, each));
+  return caller && `it is the failure handler of ${failed}, whose caller ${caller} is restarted`;
 }
 
 /** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */

@@ -8,6 +8,7 @@ import {
   firstOfRestarts,
   toObjectRowKey,
   type RepairExclusion,
+  overtakingStop,
 } from "@holdfast/engine";
 import type { InvocationAction } from "@holdfast/protocol";
 
@@ -24,7 +25,7 @@ import { type StaleStateRestart, outdatedRestartOf } from "../restart/outdated-r
 export type CallGraphNode = {
   readonly createdAt: number;
   /**
-   * The time at which the first original was due, and its acceptance number. Like the next two fields, it is absent in nodes
+   * The time at which the first original was due, and its acceptance number. Like the next three fields, it is absent in nodes
    * from older servers.
    */
   readonly order?: readonly [dueAt: number, number: number];
@@ -32,6 +33,7 @@ export type CallGraphNode = {
   readonly lock?: string | undefined;
   /** For a failure handler, the invocation that failed. */
   readonly failed?: string | undefined;
+  readonly isOvertaken?: boolean;
   readonly isRun: boolean;
   readonly hasIdempotencyKey: boolean;
   /** The callers that are waiting for the result. */
@@ -96,6 +98,7 @@ function nodeOf(tables: Tables, id: string): CallGraphNode | undefined {
     ],
     lock: row.target.kind === "exclusive" ? toObjectRowKey(row.target) : undefined,
     failed: first.source.kind === "failure" ? first.source.id : undefined,
+    isOvertaken: overtakingStop(tables, row) !== undefined,
     isRun: row.target.kind === "run",
     hasIdempotencyKey: row.idempotencyKey !== undefined,
     callers: row.waiters.filter(({ kind }) => kind === "call").map((waiter) => waiter.id),

@@ -8,6 +8,7 @@ import {
   type JournalEntry,
   type Tables,
   type PausableWork,
+  displacedEnding,
 } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL_INDEX,
@@ -177,6 +178,7 @@ function stepFailureOf(failure: Failure): StepFailureSummary {
     hasRecordedOutcome: failureHasStepOutcome(failure),
     isTicketUsed: isTransactionTicketUsed(failure),
     mayHaveHappened: wasStepAborted(failure),
+    ...(displacedEnding(failure) && { isDisplaced: true }),
   };
 }
 

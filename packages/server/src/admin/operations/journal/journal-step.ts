@@ -22,6 +22,8 @@ export type StepFailureSummary = {
   readonly hasRecordedOutcome: boolean;
   /** True if a transaction did not run because its ticket was gone. The SDK then repeats it with a new ticket. */
   readonly isTicketUsed: boolean;
+  /** Set if a debounce or a singleton displaced the callee before it started. */
+  readonly isDisplaced?: true;
 };
 
 /** A command and its outcome. Positions are indexes of journal entries. */

@@ -49,7 +49,7 @@ export function* findRestartExclusion(
       continue;
     }
     const row = next === id ? known : newestSuccessor(tables, known);
-    const exclusions = next === id ? repairExclusions(tables, row) : calleeExclusions(tables, row);
+    const exclusions = next === id ? yield* ownExclusions(tables, row) : calleeExclusions(tables, row);
     const exclusion = exclusions.find(({ kind }) => !ignored.includes(kind));
     if (exclusion !== undefined)
       return {
@@ -61,6 +61,14 @@ export function* findRestartExclusion(
     for (const callee of yield* calleesToRepeat(tables, row, keepsEarlierFailures)) seen.add(callee);
   }
   return { reason: undefined, remote, workflows };
+}
+
+/** For a failure from an earlier edition, only the sender's journal shows that it was sent instead of called. */
+function* ownExclusions(tables: Tables, row: Readonly<Invocation>): PausableWork<readonly RepairExclusion[]> {
+  const all = repairExclusions(tables, row);
+  const others = all.filter(({ kind }) => kind !== "handled");
+  if (row.extras?.endedAs !== undefined || others.length === all.length) return all;
+  return (yield* new OneWaySendIndex(tables).has(row.source.id, row.id)) ? others : all;
 }
 
 function calleeExclusions(tables: Tables, row: Readonly<Invocation>): readonly RepairExclusion[] {
@@ -86,7 +94,10 @@ function* calleesToRepeat(
     // Without a cancellation rule, a callee does not record that its caller's cancellation has reached it.
     if (command.cancellation === undefined && row.extras?.cancelReason !== undefined) return [];
     const isKept =
-      cause !== undefined && failure !== undefined && doneAt < cause.since && !cause.failed.has(step);
+      cause !== undefined &&
+      failure !== undefined &&
+      (doneAt < cause.since || failure.isDisplaced === true) &&
+      !cause.failed.has(step);
     return isKept ? [] : [callee];
   });
 }
@@ -106,6 +117,12 @@ export function describeExclusion({ kind, by }: RepairExclusion, subject = "it")
       return `its caller ${by} received the failure`;
     case "abandoned":
       return `its caller ${by} had stopped waiting for it`;
+    case "attached":
+      return `its sender ${by} received the failure, and may have used a fallback`;
+    case "maybe-replaced":
+      return `${subject} failed before the upgrade to 0.6, so it is unknown whether a newer call has replaced it`;
+    case "original-overtaken":
+      return `it is the failure handler of ${by}, which has since been cancelled or replaced`;
     case "original-restarted":
       return `it is the failure handler of ${by}, which is restarted`;
   }

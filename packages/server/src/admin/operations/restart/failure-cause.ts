@@ -2,7 +2,7 @@
  * Finds the failures that ended an invocation, and the commands that followed them. The journal does not show whether such a
  * command reported the failure, replaced the failed step, or reversed an earlier one. `step-decisions.ts` asks the operator.
  */
-import type { PausableWork } from "@holdfast/engine";
+import { wasTerminated, type PausableWork } from "@holdfast/engine";
 
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { filterCooperatively, journalScanCost } from "../journal/cooperative-work.ts";
@@ -65,8 +65,12 @@ export function* findRestartFailureCause(
     ({ callee = "", doneAt }) => (cancelled.get(callee)?.issuedAt ?? Infinity) > doneAt,
   );
   const last = takesAll ? undefined : lastFailures(work.filter(stepHasSideEffect), unwanted);
+  // If a displaced call had ended the handler, the invocation would count as cancelled.
+  const keepsDisplaced = !takesAll && !wasTerminated(history.row);
+  const isOvercome = (step: Step): boolean =>
+    last?.has(step) === false || (keepsDisplaced && step.failure?.isDisplaced === true);
   const failed = unwanted.filter(
-    (step) => (answerFor(step) ?? (last?.has(step) === false ? "keep" : "rerun")) === "rerun",
+    (step) => (answerFor(step) ?? (isOvercome(step) ? "keep" : "rerun")) === "rerun",
   );
   yield journalScanCost(work);
   const [first] = failed;

@@ -35,7 +35,6 @@ import {
   analyzeJournal,
   UnsafeRestart,
   type JournalAnalysis,
-  newestSuccessor,
 } from "../journal/command-history.ts";
 import { filterCooperatively, findCooperatively } from "../journal/cooperative-work.ts";
 import { stepHasSideEffect, hasStepSucceeded, stepLabel, type Step } from "../journal/journal-step.ts";
@@ -44,6 +43,7 @@ import { planRestartInheritance, NOTHING_INHERITED, inheritUnknownSteps } from "
 import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartStateUsage } from "./journaled-state-accesses.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
+import { planContinuation } from "./plan-continuation.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { addRestartPlanWarnings } from "./plan-warnings.ts";
 import { firstStepContainingId, idsChangedByRestart, planRestartPoint } from "./restart-point.ts";
@@ -298,22 +298,6 @@ export function* planRestartFromFailure(
     keptLater,
     reason: [reason, ...addRestartPlanWarnings(decisions, state, inherited, keptLater)].join(". Warning: "),
   };
-}
-
-/** A failure handler that needs the same lock already precedes the restart in the key's queue. */
-function planContinuation(
-  tables: Tables,
-  { extras, target }: Readonly<Invocation>,
-): NonNullable<PlannedRestart["continuation"]> {
-  const started =
-    extras?.failureHandler === undefined ? undefined : tables.invocations.get(extras.failureHandler);
-  const handler = started && newestSuccessor(tables, started);
-  if (handler === undefined || handler.status === "completed") return {};
-  const sharesLock =
-    target.kind === "exclusive" &&
-    handler.target.kind === "exclusive" &&
-    toObjectRowKey(target) === toObjectRowKey(handler.target);
-  return sharesLock ? {} : { startsAfter: handler.id };
 }
 
 /** Restate's SDKs give steps no key, so handlers use UUIDs instead. A provider would repeat its old response for such a key. */

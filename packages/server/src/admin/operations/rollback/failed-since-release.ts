@@ -92,6 +92,8 @@ const BATCH_MAX = 500;
 
 /** The search for a failure's outermost caller, which is `id` so far. `caller` is set if the search continues elsewhere. */
 type CallerSearch = {
+  /** The failure at which the search began. Absent in searches from older servers. */
+  readonly origin?: string;
   readonly message: string;
   readonly tags: Tags;
   readonly id: string;
@@ -127,7 +129,7 @@ export const RELEASE_FAILURES_JOB: PartitionJob<readonly FailurePeriod[], readon
     for await (const row of failedRows(engine, periods)) {
       const { id, tags = {} } = toReplayCheckCallRef(row);
       const message = truncateText(callFailureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
-      found.push(...(await searchCallers(engine, { id, tags, message }, id, sends)));
+      found.push(...(await searchCallers(engine, { id, origin: id, tags, message }, id, sends)));
     }
     return found;
   },
@@ -168,11 +170,13 @@ export async function findFailuresSinceRelease(
 ): Promise<RollBack["failed"]> {
   const periods = rollbacks.flatMap(periodsOf);
   const tops = new Map<string, CallerSearch>();
+  const topOf = new Map<string | undefined, string>();
   let callers = (await broadcastJob(engine, RELEASE_FAILURES_JOB, periods)).flat();
   while (callers.length > 0) {
     const open: CallerSearch[] = [];
     for (const search of callers) {
       await engine.pause();
+      topOf.set(search.origin, search.id);
       if (search.caller !== undefined) open.push(search);
       else if (!tops.has(search.id)) tops.set(search.id, search);
     }
@@ -189,7 +193,7 @@ export async function findFailuresSinceRelease(
   const errors = new Map<string, { readonly message: string; count: number }>();
   for (const { id, failed, tags, ownTags, message } of tops.values()) {
     await engine.pause();
-    if (failed !== undefined && tops.has(failed)) {
+    if (failed !== undefined && tops.has(topOf.get(failed) ?? failed)) {
       tops.delete(id);
       continue;
     }
