@@ -293,8 +293,9 @@ describe("lists of invocations", () => {
     await own.close();
   });
 
-  it("can be filtered by every available filter", async () => {
+  it("can be filtered by every available filter", async (t) => {
     const own = await AdminHarness.start();
+    t.after(() => own.close());
     own.engine.handlers.delete("Counter/add");
     const start = own.engine.time;
     const a = await own.invoke({ service: "Counter", handler: "add", key: "a" }, { idempotencyKey: "i" });
@@ -330,6 +331,7 @@ describe("lists of invocations", () => {
         ["longerThan=4s", [d]],
         ["shorterThan=4s", []],
         ["result=success", []],
+        ["event=paid", []],
         ["tags=customer=nobody", []],
       ] as const) {
         for (const name of new URLSearchParams(query).keys()) tried.add(name);
@@ -345,6 +347,5 @@ describe("lists of invocations", () => {
       }
     }
     assert.deepEqual([...tried].toSorted(), CALL_FILTER_NAMES.toSorted());
-    await own.close();
   });
 });
