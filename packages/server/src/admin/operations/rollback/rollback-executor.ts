@@ -7,8 +7,6 @@
  * Partition 0 stores the order, and runs each round in all partitions. It keeps the order until all of them have finished.
  */
 
-import { setTimeout as wait } from "node:timers/promises";
-
 import {
   checkCanRunOnDeployment,
   releaseHistory,
@@ -334,7 +332,8 @@ export class RollbackExecutor {
           ]);
           return;
         }
-        await wait(ms, undefined, { ref: false, ...(this.#closing && { signal: this.#closing }) });
+        await this.#deps.engine.delay(ms);
+        if (this.#isClosing()) return;
         ({ left } = await this.#round(order, left));
       } catch (error) {
         if (this.#isClosing()) return;

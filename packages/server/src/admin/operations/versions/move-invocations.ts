@@ -4,8 +4,6 @@
  * moved. After a crash, each invocation is on one deployment or the other.
  */
 
-import { setTimeout as wait } from "node:timers/promises";
-
 import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, type Verdict } from "@holdfast/protocol";
 
@@ -40,7 +38,7 @@ export async function moveInvocations(
   let busy = await moveOnce(engine, deployment, options);
   for (const ms of RETRY_MS) {
     if (busy.length === 0 || options.isStopped?.() === true) break;
-    await wait(ms, undefined, { ref: false });
+    await engine.delay(ms);
     busy = await moveOnce(engine, deployment, { ...options, filter: { ids: busy } });
   }
   return busy;
