@@ -2,7 +2,7 @@
 // installs the locked dependencies, and then hands over to the Node version that this repository pins. It is plain
 // JavaScript without dependencies because it runs before any are installed.
 //
-//   node tools/bootstrap.mjs start|test|package|package-slipway|release|bench|sim|fault-tests|fuzz|interop [arguments]
+//   node tools/bootstrap.mjs start|test|package|package-slipway|release|bench|sim|fault-tests|outcome|fuzz|interop [arguments]
 
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -28,6 +28,7 @@ const ENTRIES = {
   bench: "bench/src/main.ts",
   sim: "packages/simulator/src/main.ts",
   "fault-tests": "fault-tests/src/main.ts",
+  outcome: "fault-tests/src/outcome/main.ts",
   fuzz: "fuzz/src/main.ts",
   interop: "interop/src/main.ts",
 };

@@ -17,6 +17,7 @@ export const AREAS: readonly Area[] = [
     paths: ["packages/simulator/", "packages/engine/", "packages/sdk/", "packages/protocol/"],
   },
   { name: "fault-tests", paths: ["fault-tests/"] },
+  { name: "outcome", paths: ["fault-tests/src/outcome/"] },
   { name: "storage", paths: ["packages/storage/"] },
   {
     name: "shared-log",

@@ -1,6 +1,7 @@
 // Runs one application embedded, on one server and on three partitions, and expects the same results from each.
 
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 
 import { connect } from "@holdfast/client";
@@ -9,16 +10,24 @@ import { Holdfast } from "@holdfast/server";
 import { evenLayout, routeToPartition } from "@holdfast/server/internals";
 import { EngineProcess, TemporaryDirectory } from "@holdfast/testkit";
 
+import { unusedMembers } from "./testing/unused-members.ts";
 import { scenarios, services } from "./testing/parity/application.ts";
 import { LIMITS } from "./testing/parity/calls.ts";
 import { endpointOptions } from "./testing/parity/integrations.ts";
 import type { Caller } from "./testing/parity/scenario.ts";
-import { unusedMembers } from "./testing/parity/unused-members.ts";
 
 const PARTITIONS = [0, 1, 2];
 const LAYOUT = evenLayout(PARTITIONS.length);
 const PAIRS = PARTITIONS.flatMap((own) => PARTITIONS.map((peer) => [own, peer]));
 const TIMEOUT_MS = 240_000;
+/** The files that declare the context, everything that it takes or returns, and the options of definitions. */
+const INTERFACES: Readonly<Record<string, RegExp>> = {
+  "context.ts": /./,
+  "stream-types.ts": /./,
+  "definition/execution-options.ts": /Options$/,
+  "definition/event.ts": /Options$/,
+  "definition/handler.ts": /^HandlerSpec$/,
+};
 let keyCount = 0;
 
 function newKeyIn(partition: number): string {
@@ -43,7 +52,8 @@ async function runScenarios(t: TestContext, caller: Caller): Promise<void> {
 }
 
 test("the application uses every member of the context and every option", () => {
-  assert.deepEqual(unusedMembers(), [
+  const application = join(import.meta.dirname, "testing/parity/application.ts");
+  assert.deepEqual(unusedMembers(application, INTERFACES), [
     // These members exist only for the compiler.
     "CompensatingCall.~compensatingCall",
     "SendHandle.~output",

@@ -45,6 +45,7 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/ai": ["server", "client"],
   "packages/console": ["sdk", "server"],
   examples: ["ui"],
+  "fault-tests": ["cli"],
   tools: ["sdk"],
 };
 

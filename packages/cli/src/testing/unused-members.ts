@@ -1,21 +1,16 @@
-/** Uses the compiler to find the members of the SDK's interfaces that the parity application does not use. */
-import { join, resolve } from "node:path";
+/** Uses the compiler to find the members of the SDK's interfaces that an application does not use. */
+import { dirname, join, resolve, sep } from "node:path";
 
 import ts from "typescript";
 
-const SDK = join(import.meta.dirname, "../../../../sdk/src");
-/** The files that declare the context, everything that it takes or returns, and the options of definitions. */
-const INTERFACES: Readonly<Record<string, RegExp>> = {
-  "context.ts": /./,
-  "stream-types.ts": /./,
-  "definition/execution-options.ts": /Options$/,
-  "definition/event.ts": /Options$/,
-  "definition/handler.ts": /^HandlerSpec$/,
-};
+const SDK = join(import.meta.dirname, "../../../sdk/src");
 
-/** Returns names such as "Context.sleep". A member is used if the application reads it, or sets it in an object literal. */
-export function unusedMembers(): string[] {
-  const program = ts.createProgram([join(import.meta.dirname, "application.ts")], {
+/**
+ * Returns names such as "Context.sleep". A member is used if a file in or below the directory of `entryPath` reads it, or sets it in an
+ * object literal. `selection` maps the SDK's files to the names of the interfaces to check.
+ */
+export function unusedMembers(entryPath: string, selection: Readonly<Record<string, RegExp>>): string[] {
+  const program = ts.createProgram([entryPath], {
     module: ts.ModuleKind.NodeNext,
     lib: ["lib.esnext.d.ts"],
     types: [],
@@ -29,13 +24,13 @@ export function unusedMembers(): string[] {
     node.forEachChild(visit);
   };
   for (const file of program.getSourceFiles())
-    if (resolve(file.fileName, "..") === import.meta.dirname) visit(file);
+    if (resolve(file.fileName).startsWith(dirname(entryPath) + sep)) visit(file);
 
   const isUnused = ({ declarations = [] }: ts.Symbol): boolean =>
     declarations.every(
       (node) => !used.has(node) && !program.isSourceFileDefaultLibrary(node.getSourceFile()),
     );
-  return Object.entries(INTERFACES).flatMap(([path, names]) => {
+  return Object.entries(selection).flatMap(([path, names]) => {
     const interfaces = (program.getSourceFile(join(SDK, path))?.statements ?? [])
       .filter(ts.isInterfaceDeclaration)
       .filter(({ name }) => names.test(name.text));

@@ -1,0 +1,18 @@
+/** The applications from which a seed selects. */
+import type { Scenario } from "../scenario.ts";
+import type { Application } from "./application.ts";
+import { builds } from "./builds.ts";
+import { deployments } from "./deployments.ts";
+import { orders } from "./orders.ts";
+import { payouts } from "./payouts.ts";
+import { reminders } from "./reminders.ts";
+import { sales } from "./sales.ts";
+
+export const APPLICATIONS: Readonly<Record<string, (scenario: Scenario) => Application>> = {
+  orders,
+  reminders,
+  payouts,
+  deployments,
+  sales,
+  builds,
+};

@@ -1,0 +1,180 @@
+/** An operator who follows docs/operations/repair.md. The operator knows the providers' books and the applications' descriptions. */
+import assert from "node:assert/strict";
+
+import {
+  type AdminClient,
+  type BulkProgress,
+  type BulkRequest,
+  HoldfastClientError,
+  type InvocationSummary,
+  type RestartQuestion,
+} from "@holdfast/client";
+
+import type { Application } from "./applications/application.ts";
+import type { Provider } from "./provider.ts";
+import { MINUTE, type Scenario } from "./scenario.ts";
+
+const POLL_MS = 50;
+const PREVIEWS_MAX = 10;
+/** The instruction with which a restart is rejected if a call's idempotency key refers to a failed callee. */
+const RESTART_CALLEE_FIRST = /old failure of (inv_\w+).*Restart that invocation first/;
+
+export class Operator {
+  readonly #scenario: Scenario;
+  readonly #admin: AdminClient;
+  readonly #applications: readonly Application[];
+  #lastRestart: BulkProgress | undefined;
+
+  constructor(scenario: Scenario, admin: AdminClient, applications: readonly Application[]) {
+    this.#scenario = scenario;
+    this.#admin = admin;
+    this.#applications = applications;
+  }
+
+  async pauseDuring(services: ReadonlySet<string>, outage: Promise<void>): Promise<void> {
+    const registered = await this.#admin.services.list();
+    const patterns = registered
+      .filter(({ name }) => services.has(name))
+      .map(({ name }) => `handler:${name}/*`);
+    this.#scenario.trace("operator: pause", patterns);
+    for (const pattern of patterns)
+      await this.#admin.limitRules.pause({ pattern, because: "A provider is down" });
+    await outage;
+    this.#scenario.trace("operator: end the pause");
+    for (const pattern of patterns) await this.#admin.limitRules.resume(pattern);
+  }
+
+  /** Runs the commands for the recovery from an outage. Returns true if they found work to do. */
+  async repair(): Promise<boolean> {
+    const resumed = await this.#bulk({ action: "resume", filter: { status: ["backing-off", "paused"] } });
+    const createdAfter = new Date(this.#scenario.startedAt + this.#scenario.now - 60 * MINUTE).toISOString();
+    let restarted = await this.#restart({ filter: { result: "failure", createdAfter } });
+    const ids =
+      this.#lastRestart?.failed.flatMap(({ message }) => RESTART_CALLEE_FIRST.exec(message)?.[1] ?? []) ?? [];
+    if (ids.length > 0) restarted += await this.#restart({ filter: { ids } });
+    return resumed.done + restarted > 0;
+  }
+
+  /**
+   * Checks the unknown steps of restarts that have failed again. Such a step keeps its key, so a provider that has rejected the key
+   * rejects every restart until the outcome is recorded.
+   */
+  async recordRejectedSteps(): Promise<void> {
+    const { invocations } = this.#admin;
+    for (const { id, restartedFrom } of await this.#remainingFailures()) {
+      if (restartedFrom === undefined) continue;
+      for (const { name: step = "", outcome, idempotencyKey = "" } of (await invocations.get(id)).journal) {
+        if (outcome !== "unknown" || this.#providerOf(step)?.hasRejected(idempotencyKey) !== true) continue;
+        this.#scenario.trace(`operator: record "${step}" of ${id} as no-effect`);
+        await invocations.recordOutcome(id, { step, outcome: "no-effect" });
+      }
+    }
+  }
+
+  /** Rolls back, and accepts the offer to restart the invocations that have failed since the release. */
+  async rollBack(service: string, to: string): Promise<void> {
+    const { failed } = await this.#admin.services.rollBack(service, { to, reason: "The release is suspect" });
+    this.#scenario.trace(`operator: roll back to ${to}`, failed.ids);
+    if (failed.ids.length > 0) await this.#restart({ filter: { ids: failed.ids }, includeSkipped: false });
+  }
+
+  /** Returns the subjects of the invocations that an open incident lists, or that the last restart has rejected. */
+  async reportedSubjects(): Promise<ReadonlySet<string | undefined>> {
+    const { open } = await this.#admin.incidents();
+    const failures = await this.#remainingFailures();
+    const ids = this.#lastRestart?.failed.map(({ id }) => id) ?? [];
+    for (const { kind, title, service, handler, invocations = [] } of open) {
+      this.#scenario.trace(`incident (${kind}): ${title}`, invocations);
+      ids.push(...invocations);
+      // An incident of this kind names a handler, and links to its failures.
+      if (kind === "failing")
+        ids.push(
+          ...failures
+            .filter((each) => each.service === service && each.handler === handler)
+            .map(({ id }) => id),
+        );
+    }
+    return new Set(await Promise.all(ids.map((id) => this.#subjectOf(id))));
+  }
+
+  /** Returns the number of restarted invocations. */
+  async #restart(selection: Pick<BulkRequest, "filter" | "includeSkipped">): Promise<number> {
+    const request: BulkRequest = { action: "restart", ...selection, fromCommand: "failed" };
+    const first = (this.#lastRestart = await this.#bulk(request));
+    let { questions = [] } = first;
+    if (questions.length === 0) return first.done;
+    const answers = { keep: [] as string[], rerun: [] as string[] };
+    for (let previews = 0; questions.length > 0 && previews < PREVIEWS_MAX; previews++) {
+      for (const question of questions) {
+        const answer = await this.#answer(question);
+        if (answer !== undefined && !answers[answer].includes(question.name))
+          answers[answer].push(question.name);
+      }
+      ({ questions = [] } = await this.#bulk({ ...request, ...answers, dryRun: true }));
+    }
+    this.#lastRestart = await this.#bulk({ ...request, ...answers });
+    return first.done + this.#lastRestart.done;
+  }
+
+  /** Answers from the description. If the question is about an unknown outcome, records the outcome from the books instead. */
+  async #answer({
+    kind,
+    name,
+    invocationId,
+    reason,
+  }: RestartQuestion): Promise<"keep" | "rerun" | undefined> {
+    this.#scenario.trace(`question (${kind}) about ${invocationId}: ${reason}`);
+    if (kind !== "at-most-once" && kind !== "undo-unknown")
+      return this.#applications.some(({ stepsToRerun = [] }) => stepsToRerun.includes(name))
+        ? "rerun"
+        : "keep";
+    const provider = this.#providerOf(name);
+    const subject = await this.#subjectOf(invocationId);
+    assert.ok(provider && subject !== undefined, `The operator cannot answer: ${reason}`);
+    const entry = provider.entries(subject).at(-1);
+    const outcome = entry !== undefined ? "done" : kind === "undo-unknown" ? "undone" : "no-effect";
+    this.#scenario.trace(`operator: record "${name}" of ${subject} as ${outcome}`);
+    await this.#admin.invocations.recordOutcome(invocationId, {
+      step: name,
+      outcome,
+      ...(entry && { value: entry.key }),
+    });
+    return undefined;
+  }
+
+  #providerOf(name: string): Provider | undefined {
+    return this.#applications.flatMap(({ providers }) => providers).find(({ step }) => step === name);
+  }
+
+  async #remainingFailures(): Promise<InvocationSummary[]> {
+    const failures: InvocationSummary[] = [];
+    for await (const failure of this.#admin.invocations.each({ result: "failure" }))
+      if (failure.restartedAs === undefined) failures.push(failure);
+    return failures;
+  }
+
+  async #subjectOf(id: string): Promise<string | undefined> {
+    return (await this.#admin.invocations.get(id)).tags?.["subject"];
+  }
+
+  async #bulk(request: BulkRequest): Promise<BulkProgress> {
+    const { invocations } = this.#admin;
+    let progress = await invocations.bulk(request);
+    while (!progress.finished) {
+      await this.#scenario.sleep(POLL_MS);
+      progress = await invocations.bulkProgress(progress.id).catch((error: unknown) => {
+        // A server that has crashed no longer knows its dry runs and finished actions.
+        if (error instanceof HoldfastClientError && error.status === 404) return invocations.bulk(request);
+        throw error;
+      });
+    }
+    const { filter: _filter, action, ...options } = request;
+    const { done, stopped, restarted = [], leftOut, failed } = progress;
+    this.#scenario.trace(`operator: ${action}`, { ...options, done, stopped });
+    for (const { id, newInvocationId } of restarted)
+      this.#scenario.trace(`  restarted ${id} as ${newInvocationId}`);
+    for (const { id, reason } of leftOut) this.#scenario.trace(`  skipped ${id}: ${reason}`);
+    for (const { id, message } of failed) this.#scenario.trace(`  rejected ${id}: ${message}`);
+    return progress;
+  }
+}

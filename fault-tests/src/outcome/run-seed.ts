@@ -1,0 +1,152 @@
+/** Runs the applications of one seed through outages, crashes, a release and repairs, and then audits the books. */
+import { setImmediate as nextTick } from "node:timers/promises";
+
+import { type Client, connect } from "@holdfast/client";
+import { seededRandom } from "@holdfast/testkit";
+
+import { VirtualServer } from "../../../packages/server/src/hosts/standalone/testing/virtual-server.ts";
+import {
+  type Application,
+  type Finding,
+  hasLimitedUndoRetries,
+  type Release,
+} from "./applications/application.ts";
+import { APPLICATIONS } from "./applications/index.ts";
+import { Operator } from "./operator.ts";
+import type { Provider } from "./provider.ts";
+import { MINUTE, Scenario, SECOND, type SeedOptions, TRAFFIC_MS } from "./scenario.ts";
+
+/** Without an outage, all work ends within this time. */
+const DRAIN_MS = 3 * MINUTE;
+/** A repair may need several rounds: resume, restart each keyed callee, record an outcome, and restart the caller. */
+const FINAL_REPAIRS_MAX = 5;
+
+interface World {
+  readonly scenario: Scenario;
+  readonly server: VirtualServer;
+  readonly client: Client;
+  readonly applications: readonly Application[];
+  readonly providers: readonly Provider[];
+  readonly operator: Operator;
+}
+
+/** Returns what is wrong with the books. An error of the server or of a request is also a finding. */
+export async function runSeed(options: SeedOptions): Promise<readonly Finding[]> {
+  const { seed, without = [] } = options;
+  const server = new VirtualServer({
+    partitions: seed % 5 === 0 && !without.includes("partitions") ? 3 : 1,
+    random: seededRandom(seed),
+    log: ({ invocationId, message }) => scenario.trace(`log of ${invocationId}: ${message}`),
+  });
+  const scenario: Scenario = new Scenario(options, server.clock);
+  const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl, fetch: server.fetch });
+  // Every seed has one application for certain. Orders combine the most features, so they are selected most often.
+  const main = scenario.pick("application", ["orders", "orders", "orders", ...Object.keys(APPLICATIONS)]);
+  const applications = Object.entries(APPLICATIONS)
+    .filter(([name]) => scenario.has(name, name === main ? 1 : 0.3))
+    .map(([, create]) => create(scenario));
+  if (applications.length === 0) return [];
+  const providers = applications.flatMap((application) => application.providers);
+  const operator = new Operator(scenario, client.admin, applications);
+  try {
+    return await server.run(
+      () => runWorld({ scenario, server, client, applications, providers, operator }),
+      60 * MINUTE,
+    );
+  } catch (error) {
+    scenario.trace(error instanceof Error ? String(error.stack) : String(error));
+    return [{ subject: "the run", problem: String(error) }];
+  }
+}
+
+async function runWorld(world: World): Promise<readonly Finding[]> {
+  const { scenario, client, applications, operator } = world;
+  await register(world, "v1");
+  await Promise.all([
+    ...applications.map((application) => application.traffic(client)),
+    runOutages(world),
+    scenario.has("crashes") && scenario.spread(scenario.subjects("crash", 3), (name) => crash(world, name)),
+    scenario.has("release", 0.4) && releaseAndRollBack(world),
+    scenario.sleep(TRAFFIC_MS),
+  ]);
+  await scenario.sleep(DRAIN_MS);
+  for (let repairs = 0; repairs < FINAL_REPAIRS_MAX && (await operator.repair()); repairs++) {
+    await scenario.sleep(DRAIN_MS);
+    await operator.recordRejectedSteps();
+  }
+
+  return audit(world);
+}
+
+async function audit({ scenario, applications, providers, operator }: World): Promise<readonly Finding[]> {
+  const findings = applications.flatMap((application) => [...application.audit()]);
+  if (findings.length === 0) return findings;
+  const reported = await operator.reportedSubjects();
+  return findings.flatMap((finding) => {
+    const { subject, problem, excuse } = finding;
+    const isUnrepairable =
+      excuse === "blocked"
+        ? providers.some(({ blocked }) => blocked.has(subject))
+        : excuse === "failed-undo" && hasLimitedUndoRetries(scenario);
+    if (!isUnrepairable) return [finding];
+    return reported.has(subject) ? [] : [{ subject, problem: `${problem}, and the operator was not told` }];
+  });
+}
+
+async function runOutages({ scenario, providers, operator }: World): Promise<void> {
+  for (const name of scenario.subjects("outage", 2)) {
+    await scenario.sleepUpTo(`${name}.start`, 30 * SECOND);
+    const affected = providers.filter(({ step }) => scenario.has(`${name}.${step}`, 0.35));
+    for (const provider of affected)
+      provider.outage = scenario.pick(`${name}.${provider.step}.kind`, [
+        "unavailable",
+        "unavailable",
+        "rejecting",
+        "lossy",
+        "slow",
+      ]);
+    const outage = scenario.sleep(scenario.between(`${name}.duration`, 40 * SECOND, 2 * MINUTE)).then(() => {
+      for (const provider of affected) provider.outage = undefined;
+      return scenario.trace(`${name} has ended`);
+    });
+    if (scenario.has(`${name}.pause`, 0.3)) {
+      await scenario.sleepUpTo(`${name}.detection`, 40 * SECOND);
+      await operator.pauseDuring(new Set(affected.map(({ service }) => service)), outage);
+    }
+    await outage;
+    await scenario.sleepUpTo(`${name}.repair`, 30 * SECOND);
+    await operator.repair();
+  }
+}
+
+/** Crashes just after a provider's next response, when its result may not be durable yet. */
+async function crash({ scenario, server, providers }: World, name: string): Promise<void> {
+  const response = new Promise<void>((resolve) => {
+    for (const provider of providers) provider.onResponse = resolve;
+  });
+  await Promise.race([response, scenario.sleep(30 * SECOND)]);
+  for (let ticks = scenario.between(`${name}.ticks`, 0, 4); ticks > 0; ticks--) await nextTick();
+
+  await server.crash({ includesHandlers: scenario.has(`${name}.handlers`) });
+  scenario.trace(name);
+}
+
+async function register({ scenario, server, client, applications }: World, release: Release): Promise<void> {
+  const url = server.serve(
+    release,
+    applications.flatMap((application) => application.definitions(release)),
+  );
+  await client.admin.deployments.register({ url });
+  scenario.trace(`${release} is registered`);
+  for (const application of applications) application.onRelease?.(release);
+}
+
+async function releaseAndRollBack(world: World): Promise<void> {
+  const { scenario, providers, operator } = world;
+  await scenario.sleepUpTo("release.start", TRAFFIC_MS / 2);
+  await register(world, "v2");
+  if (!scenario.has("rollback", 0.7)) return;
+  await scenario.sleepUpTo("rollback.start", TRAFFIC_MS / 2);
+  // All services of the deployment are rolled back together.
+  await operator.rollBack(providers[0]?.service ?? "", "v1");
+}

@@ -1,0 +1,246 @@
+/**
+ * A server with in-memory storage and a virtual clock. Tests reach it only through its ingress and admin API. It opens no socket,
+ * and the same random numbers produce the same run.
+ */
+import assert from "node:assert/strict";
+import { setImmediate as nextTick } from "node:timers/promises";
+
+import { evenLayout } from "@holdfast/engine";
+import type { HandlerEndpoint, LogSink, Servable } from "@holdfast/protocol";
+import { inProcessEndpoint } from "@holdfast/sdk";
+import { OrphanedExecutions } from "@holdfast/sdk/internals";
+import { MemoryLog, MemoryLogData, MemoryStore, MemoryStoreData } from "@holdfast/storage";
+
+import {
+  createAdminApi,
+  inProcessAdminFetch,
+  longestInboxes,
+  MetricsHistory,
+  replayCheckUnstartedCall,
+} from "../../../admin/index.ts";
+import {
+  type Clock,
+  type HttpHandler,
+  ReceiveBudget,
+  TEST_START_TIME,
+  VirtualClock,
+} from "../../../base/index.ts";
+import { createIngress, defaultCallLimits } from "../../../ingress/index.ts";
+import { Alerts, IncidentWatch, PartitionDetectors } from "../../../monitoring/index.ts";
+import { Engine } from "../../../runtime/index.ts";
+import { InProcessTransport } from "../../../runtime/invoker/in-process-transport.ts";
+import { versionInfo } from "../serve-engine.ts";
+import { connectPartitions } from "./memory-partitions.ts";
+
+/** The clock advances after this many event-loop ticks without work. A pending request may work without writing records. */
+const IDLE_TICKS = 2;
+const IDLE_TICKS_IN_REQUEST = 10;
+const BYTES_MAX = 32 * 1024 * 1024;
+
+export type VirtualServerOptions = {
+  readonly partitions: number;
+  readonly random: () => number;
+  readonly log: LogSink;
+};
+
+export class VirtualServer {
+  /** These addresses exist only for `fetch`. */
+  readonly ingressUrl = "http://ingress.invalid";
+  readonly adminUrl = "http://admin.invalid";
+  readonly clock: VirtualClock = new VirtualClock(TEST_START_TIME);
+  readonly #options: VirtualServerOptions;
+  readonly #disks: ReadonlyArray<{ readonly log: MemoryLogData; readonly store: MemoryStoreData }>;
+  readonly #deployments = new Map<
+    string,
+    { readonly start: () => HandlerEndpoint; running?: HandlerEndpoint }
+  >();
+  readonly #errors: unknown[] = [];
+  #engines: Engine[] = [];
+  #apis = { ingress: [] as HttpHandler[], admin: [] as HttpHandler[] };
+  #process = new AbortController();
+  #starting: Promise<void> | undefined;
+  #pendingRequests = 0;
+
+  constructor(options: VirtualServerOptions) {
+    this.#options = options;
+    this.#disks = Array.from({ length: options.partitions }, () => ({
+      log: new MemoryLogData(),
+      store: new MemoryStoreData(),
+    }));
+  }
+
+  /** Starts the server, advances the clock until `main` has finished, and stops the server. Rejects after an internal error. */
+  async run<Result>(main: () => Promise<Result>, durationMsMax: number): Promise<Result> {
+    await this.#start(false);
+    const state = { isFinished: false };
+    const result = main().finally(() => (state.isFinished = true));
+    result.catch(() => undefined); // It is awaited below.
+    try {
+      do {
+        await this.#settle();
+        if (this.#errors.length > 0) throw this.#errors[0];
+        if (state.isFinished) return await result;
+      } while (this.clock.step(TEST_START_TIME + durationMsMax));
+      throw new Error(`The test did not finish within ${durationMsMax} virtual milliseconds`);
+    } finally {
+      this.#stop();
+    }
+  }
+
+  /** Serves a release, and returns the URL with which to register it. */
+  serve(release: string, services: readonly Servable[]): string {
+    const url = `http://${release}.invalid`;
+    const now = (): number => this.clock.now();
+    const timers = { set: (ms: number, wake: () => void) => this.clock.after(ms, wake) };
+    const start = (): HandlerEndpoint =>
+      inProcessEndpoint(
+        services,
+        { release, log: this.#options.log },
+        { now, elapsed: now, timers, left: new OrphanedExecutions() },
+      );
+    this.#deployments.set(url, { start });
+    return url;
+  }
+
+  readonly fetch: typeof fetch = async (url, init) => {
+    this.#pendingRequests += 1;
+    try {
+      await this.#starting;
+      assert.ok(!(url instanceof Request));
+      // The server would generate a random request ID, which becomes part of the invocation ID.
+      const forwarded = { requestId: String(this.#options.random()), isRepeated: false };
+      const handle: HttpHandler = (req, res) =>
+        String(url).startsWith(this.adminUrl)
+          ? this.#apis.admin[0]?.(req, res)
+          : this.#apis.ingress[0]?.(Object.assign(req, { forwarded }), res);
+      return await inProcessAdminFetch(handle, "localhost")(url, init);
+    } finally {
+      this.#pendingRequests -= 1;
+    }
+  };
+
+  /** Restarts all partitions from their durable data, as soon as no request is pending. Handlers can lose their memory too. */
+  async crash({ includesHandlers }: { readonly includesHandlers: boolean }): Promise<void> {
+    while (this.#pendingRequests > 0 || this.#starting !== undefined)
+      await new Promise<void>((resolve) => void this.clock.after(1, resolve));
+    this.#stop();
+    if (includesHandlers) for (const deployment of this.#deployments.values()) delete deployment.running;
+    this.#starting = this.#start(true).finally(() => (this.#starting = undefined));
+    await this.#starting;
+  }
+
+  async #settle(): Promise<void> {
+    let seen = -1;
+    for (let idle = 0; idle < (this.#pendingRequests > 0 ? IDLE_TICKS_IN_REQUEST : IDLE_TICKS);) {
+      await nextTick();
+      const progress = this.#engines.reduce((sum, engine) => sum + engine.progress, 0);
+      idle = progress === seen && this.#starting === undefined ? idle + 1 : 0;
+      seen = progress;
+    }
+  }
+
+  #stop(): void {
+    this.#process.abort();
+    for (const engine of this.#engines) engine.abandon();
+  }
+
+  async #start(wasCrash: boolean): Promise<void> {
+    this.#process = new AbortController();
+    this.#engines = [];
+    this.#apis = { ingress: [], admin: [] };
+    const { signal } = this.#process;
+    const { partitions, random } = this.#options;
+    // The timers and errors of a process end with it.
+    const onError = (error: unknown): void => void (signal.aborted || this.#errors.push(error));
+    const clock: Clock = {
+      now: () => this.clock.now(),
+      elapsed: () => this.clock.elapsed(),
+      soon: (run) => this.clock.soon(() => signal.aborted || run()),
+      after: (ms, wake) => this.clock.after(ms, () => signal.aborted || wake()),
+    };
+    for (const [partition, disk] of this.#disks.entries()) {
+      const engine = await Engine.open({
+        clock,
+        wasCrash,
+        log: await MemoryLog.open({ memory: disk.log }),
+        store: await MemoryStore.open({ memory: disk.store }),
+        placement: partitions === 1 ? undefined : { ...evenLayout(partitions), partition },
+        checkStart: replayCheckUnstartedCall,
+        outside: {
+          connect: ({ url }) => new InProcessTransport(this.#endpointAt(url), BYTES_MAX),
+          discover: async (url) => this.#endpointAt(url).manifest,
+          fillRandom: (bytes) => bytes.set(bytes.map(() => random() * 256)),
+        },
+        onFailed: onError,
+        onWarning: (message) => onError(new Error(message)),
+      });
+      this.#engines.push(engine);
+    }
+    if (partitions > 1) connectPartitions(this.#engines, clock, signal);
+    for (const engine of this.#engines) this.#serveApis(engine, onError);
+  }
+
+  #endpointAt(url: string): HandlerEndpoint {
+    const deployment =
+      this.#deployments.get(new URL(url).origin) ?? assert.fail(`Nothing is served at ${url}`);
+    return (deployment.running ??= deployment.start());
+  }
+
+  #serveApis(engine: Engine, onError: (error: unknown) => void): void {
+    const peers = engine.partitions && this.#apis;
+    const common = {
+      ...defaultCallLimits,
+      hosts: [],
+      budget: new ReceiveBudget(BYTES_MAX, "ingress.receivingBytesMax"),
+    };
+    const ingress = {
+      ...common,
+      waitingCallsMax: 1_000,
+      storedHeaders: [],
+      corsOrigins: [],
+      refuseCrossSite: false,
+      authenticate: undefined,
+      partitions: peers?.ingress,
+    };
+    const admin = {
+      ...common,
+      ...watchIncidents(engine, this.adminUrl, onError),
+      token: undefined,
+      startedAt: engine.now(),
+      version: versionInfo(this.ingressUrl),
+      limits: [],
+      config: [],
+      closing: this.#process.signal,
+      forwarders: peers?.admin,
+    };
+    this.#apis.ingress.push(createIngress(engine, ingress, onError));
+    this.#apis.admin.push(createAdminApi(engine, admin, onError));
+  }
+}
+
+/** Incidents are detected only when they are requested, because periodic checks would take most of a test's time. */
+function watchIncidents(
+  engine: Engine,
+  consoleUrl: string,
+  onInternalError: (error: unknown) => void,
+): { history: MetricsHistory; incidents?: IncidentWatch } {
+  const { clock } = engine;
+  const history = new MetricsHistory(engine, {
+    clock,
+    disk: () => undefined,
+    longestQueues: (count) => longestInboxes(engine, count),
+  });
+  const sources = {
+    clock: { after: () => () => {} },
+    history,
+    problems: () => [],
+    unserved: () => ({ away: new Set<string>(), report: undefined }),
+    alerts: new Alerts(engine, { receivers: [], consoleUrl, clock, onInternalError }),
+    consoleUrl,
+    onInternalError,
+  };
+  if (engine.partitions !== undefined) void new PartitionDetectors(engine, sources);
+  return engine.tables.partitions.isCoordinator
+    ? { history, incidents: new IncidentWatch(engine, sources) }
+    : { history };
+}
