@@ -1,7 +1,7 @@
 /** Checks one observation against the documented rules, so that two SDKs with the same mistake do not pass. */
 import assert from "node:assert/strict";
 
-import type { Scenario } from "./program.ts";
+import type { Operation, Scenario } from "./program.ts";
 import type { Effect, Observation, Phase } from "./run.ts";
 
 export function checkInvariants(scenario: Scenario, { phases, restarts }: Observation): void {
@@ -89,20 +89,29 @@ function checkResults({ effects, invocations }: Phase): void {
   }
 }
 
+/** Returns the names of the operations inside the calls that a compensating call has reversed. */
+function compensatedNames(program: readonly Operation[], phase: Phase, isInside = false): string[] {
+  return program.flatMap(({ name = "", program: inner = [], cleanup = [] }) => [
+    ...(isInside ? [name] : []),
+    ...compensatedNames([...inner, ...cleanup], phase, isInside || phase.inbox.includes(`undo ${name}`)),
+  ]);
+}
+
 function checkRestart(
-  { steps, restart }: Scenario,
+  { program, steps, restart }: Scenario,
   original: Phase,
   restarted: Phase,
   hadQuestions: boolean,
 ): void {
-  for (const { name, role } of steps) {
+  const compensated = compensatedNames(program, original);
+  for (const { name = "", role } of steps) {
     const before = executionsOf(original, name).at(-1);
     const [after] = executionsOf(restarted, name);
     if (before === undefined || after === undefined) continue;
     const undo = executionsOf(original, `undo ${name}`).at(-1);
-    if (undo?.behavior === "ok")
+    if (undo?.behavior === "ok" || compensated.includes(name))
       assert.notEqual(after.key, before.key, `${name} was undone, but kept its key`);
-    if (undo !== undefined || hadQuestions) continue;
+    if (undo !== undefined || compensated.includes(name) || hadQuestions) continue;
     if (!isFinal(before))
       assert.equal(after.key, before.key, `${name} had an unknown outcome, but got a new key`);
     if (before.behavior !== "ok") continue;
