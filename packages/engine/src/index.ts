@@ -130,7 +130,7 @@ export {
   overtakingStop,
   type RepairExclusion,
   repairExclusions,
-} from "./rules/restarts/repair-need.ts";
+} from "./rules/lifecycle/repair-need.ts";
 export { workBudgetPerRecord } from "./rules/core/work-budget.ts";
 export {
   DEPLOYMENT_BUSY_CODE,

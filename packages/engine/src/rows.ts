@@ -220,7 +220,7 @@ export type InvocationExtras = OptionalCallFields & {
   readonly abandonedBy?: string;
   /** The number of the group's latest replacement when the invocation joined it, or 0. See `dispatch/call-groups.ts`. */
   readonly seenReplacement?: number;
-  /** Set on a restart from the failed step. See `restarts/continuations.ts`. */
+  /** Set on a restart from the failed step. See `lifecycle/continuations.ts`. */
   readonly isContinuation?: true;
   /** Set on such a restart if the idempotency key of its original refers to it. */
   readonly inheritsKey?: true;

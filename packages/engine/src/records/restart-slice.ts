@@ -21,7 +21,7 @@ import { workBudgetPerRecord } from "../rules/core/work-budget.ts";
 import { restartBlocker } from "../rules/dispatch/held-restarts.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { completeCommand, addToJournal, forceAddEntry } from "../rules/journal/journal.ts";
-import { overtakingStop } from "../rules/restarts/repair-need.ts";
+import { overtakingStop } from "../rules/lifecycle/repair-need.ts";
 import { latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { toObjectRowKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";

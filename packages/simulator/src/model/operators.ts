@@ -174,10 +174,7 @@ function restart(
 ) {
   const { newId, fromCommand, carryOver } = record;
   const old = state.invocation(record.id);
-  if (old.status === "scheduled" || old.status === "queued") throw new Refused("invocation-not-started");
-  if (old.status !== "completed") throw new Refused("invocation-not-completed");
-  if (state.propagating.some(({ id }) => id === old.id || id === old.restartedAs))
-    throw new Refused("invocation-not-completed");
+  requireSettled(state, old);
   const newest = old.target.kind === "run" ? state.object(old.target).runId : undefined;
   const previous = state.invocations.get(old.restartedAs ?? "");
   const outdated = previous?.isOutdated === true ? previous : undefined;
@@ -238,6 +235,14 @@ function restart(
     passSignalsOn(state, outdated, newId);
   old.restartedAs = newId;
   return { id: newId };
+}
+
+/** Throws unless the invocation has completed, and its cancellation or kill has reached all callees. */
+function requireSettled(state: ModelState, old: ModelInvocation): void {
+  if (old.status === "scheduled" || old.status === "queued") throw new Refused("invocation-not-started");
+  if (old.status !== "completed") throw new Refused("invocation-not-completed");
+  if (state.propagating.some(({ id }) => id === old.id || id === old.restartedAs))
+    throw new Refused("invocation-not-completed");
 }
 
 const WAITS_AGAIN: ReadonlySet<number> = new Set([

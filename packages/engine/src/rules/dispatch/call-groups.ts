@@ -1,10 +1,11 @@
-import { must } from "../../assert.ts";
 /**
  * Groups of calls with `debounce` or `singleton`. `admission.ts` adds calls to groups.
  *
  * A group has a row while one of its calls is in flight, or *watches* for replacements. A failed singleton watches until it is
  * removed, so that a repair can tell whether a newer call has replaced it, even if that call is no longer retained.
  */
+
+import { must } from "../../assert.ts";
 import type { CallGroupRow, Invocation } from "../../rows.ts";
 import { CALL_GROUP_PREFIX, type Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";

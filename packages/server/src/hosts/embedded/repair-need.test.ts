@@ -239,7 +239,10 @@ it("does not run the failure handler of overtaken work, or of a callee whose cal
   const accounts = object("accounts", {
     charge: handler({ onFailure: "suspend", cancelOn: paid }, (ctx) => outage.step(ctx, "charge")),
     suspend: (ctx) => outage.step(ctx, "suspend"),
-    order: (ctx) => ctx.call(accounts.charge, "bob").finally(() => ctx.run("notify", () => {})),
+    order: (ctx) =>
+      ctx
+        .call(accounts.charge, "bob")
+        .catch((error) => ctx.run("notify", () => {}).then(() => Promise.reject(error))),
   });
   const { engine, send } = await outage.start(t, [accounts]);
   const overtaken = await send(accounts.charge, "ada");

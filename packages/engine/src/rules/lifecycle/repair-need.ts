@@ -8,8 +8,12 @@ import type { Tables } from "../../tables/tables.ts";
 import { endingOf, isStopEnding, type StopEnding } from "../core/endings.ts";
 import { replacementOf } from "../dispatch/call-groups.ts";
 import { cancellingEvent } from "../events/cancel-on-filters.ts";
-import { findSuccessorRestartId, firstOfRestarts, latestRestartId } from "./restart-keys-and-lineage.ts";
-import { hasUnreportedCleanupFailure } from "./unhandled-failures.ts";
+import {
+  findSuccessorRestartId,
+  firstOfRestarts,
+  latestRestartId,
+} from "../restarts/restart-keys-and-lineage.ts";
+import { hasUnreportedCleanupFailure } from "../restarts/unhandled-failures.ts";
 
 /** The exclusions for which the recorded facts do not decide whether a restart is right. */
 const UNDECIDED = ["abandoned", "attached", "maybe-replaced", "original-overtaken"] as const;

@@ -9,7 +9,7 @@ import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { watchReplacements } from "../dispatch/call-groups.ts";
 import { FAILURE_HANDLER_WAIT_ID } from "../dispatch/held-restarts.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
-import { holdsIdempotencyKey } from "./failure-retention.ts";
+import { holdsIdempotencyKey } from "../restarts/failure-retention.ts";
 
 /** Call before the restart is admitted. */
 export function continueOriginal(
