@@ -18,6 +18,8 @@ const POLL_MS = 50;
 const PREVIEWS_MAX = 10;
 /** The instruction with which a restart is rejected if a call's idempotency key refers to a failed callee. */
 const RESTART_CALLEE_FIRST = /old failure of (inv_\w+).*Restart that invocation first/;
+/** The warning about a step that keeps its key, although it followed an undone step. */
+const MARK_AS_UNDONE = /^step `(.+?)` keeps its idempotency key.*mark it as undone/;
 
 export class Operator {
   readonly #scenario: Scenario;
@@ -100,20 +102,27 @@ export class Operator {
   /** Returns the number of restarted invocations. */
   async #restart(selection: Pick<BulkRequest, "filter" | "includeSkipped">): Promise<number> {
     const request: BulkRequest = { action: "restart", ...selection, fromCommand: "failed" };
-    const first = (this.#lastRestart = await this.#bulk(request));
-    let { questions = [] } = first;
-    if (questions.length === 0) return first.done;
-    const answers = { keep: [] as string[], rerun: [] as string[] };
-    for (let previews = 0; questions.length > 0 && previews < PREVIEWS_MAX; previews++) {
+    const choices: Partial<Record<"keep" | "rerun" | "undone", string[]>> = {};
+    const choose = (list: keyof typeof choices, name: string): void =>
+      void (choices[list] = [...new Set(choices[list]).add(name)]);
+    for (let previews = 0; previews < PREVIEWS_MAX; previews++) {
+      const { questions = [], table } = await this.#bulk({ ...request, ...choices, dryRun: true });
+      for (const warning of table?.warnings ?? []) {
+        const [, step = ""] = MARK_AS_UNDONE.exec(warning) ?? [];
+        if (this.#mustRerun(step)) choose("undone", `${step}:unknown`);
+      }
       for (const question of questions) {
         const answer = await this.#answer(question);
-        if (answer !== undefined && !answers[answer].includes(question.name))
-          answers[answer].push(question.name);
+        if (answer !== undefined) choose(answer, question.name);
       }
-      ({ questions = [] } = await this.#bulk({ ...request, ...answers, dryRun: true }));
+      if (questions.length === 0) break;
     }
-    this.#lastRestart = await this.#bulk({ ...request, ...answers });
-    return first.done + this.#lastRestart.done;
+    this.#lastRestart = await this.#bulk({ ...request, ...choices });
+    return this.#lastRestart.done;
+  }
+
+  #mustRerun(step: string): boolean {
+    return this.#applications.some(({ stepsToRerun = [] }) => stepsToRerun.includes(step));
   }
 
   /** Answers from the description. If the question is about an unknown outcome, records the outcome from the books instead. */
@@ -124,10 +133,7 @@ export class Operator {
     reason,
   }: RestartQuestion): Promise<"keep" | "rerun" | undefined> {
     this.#scenario.trace(`question (${kind}) about ${invocationId}: ${reason}`);
-    if (kind !== "at-most-once" && kind !== "undo-unknown")
-      return this.#applications.some(({ stepsToRerun = [] }) => stepsToRerun.includes(name))
-        ? "rerun"
-        : "keep";
+    if (kind !== "at-most-once" && kind !== "undo-unknown") return this.#mustRerun(name) ? "rerun" : "keep";
     const provider = this.#providerOf(name);
     const subject = await this.#subjectOf(invocationId);
     assert.ok(provider && subject !== undefined, `The operator cannot answer: ${reason}`);

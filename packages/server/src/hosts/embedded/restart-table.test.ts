@@ -227,3 +227,33 @@ it("keeping a call whose callee has succeeded since does not keep the call's old
   await site.restart(id, { keep: ["helpers/inner"] });
   assert.deepEqual(site.executed, ["migrate", "create", "publish"]);
 });
+
+it("warns that an unknown step keeps its key after an undone step, unless it is marked as undone", async () => {
+  await using site = await open(async ({ ctx, step }) => {
+    await step("create", UNDO);
+    await ctx.run("migrate", () => Promise.reject(new Error("timeout")), { retry: { attempts: 1 } });
+  });
+  await site.failAt("");
+  assert.deepEqual((await site.restartAll({}, true)).table.warnings, [
+    "step `migrate` keeps its idempotency key. If it depends on the undone step `create`, mark it as undone",
+  ]);
+  const { table } = await site.restartAll({ undone: ["migrate:unknown"] }, true);
+  assert.deepEqual([table.warnings, rowsOf(table).at(-1)], [[], ["migrate:unknown", { repeat: 1 }]]);
+});
+
+it("rejects a restart whose keyed callee has failed again in its own restart", async () => {
+  const payments = service("payments", { charge: () => Promise.reject(new TerminalError("down")) });
+  const shop = service("shop", {
+    order: async (ctx) => {
+      await ctx.run("reserve", () => {}, UNDO);
+      await ctx.call(payments.charge, undefined, { idempotencyKey: "order-1" });
+    },
+  });
+  await using engine = await createTestEngine({ services: [shop, payments] });
+  const { invocationId } = await engine.send(shop.order);
+  await engine.settle();
+  const [callee] = await Array.fromAsync(engine.list({ service: "payments" }));
+  await restart(engine, callee.id, FROM_FAILED);
+  await engine.settle();
+  await assert.rejects(restart(engine, invocationId, FROM_FAILED), /Restart that invocation first/);
+});

@@ -246,7 +246,7 @@ function* inheritedCall(
     return { ...(isKept && { callee: callee.id, isKept }), inherited: NOTHING_INHERITED };
   }
   const renamed = edit?.oldValueInNameOf(step);
-  if (isRetried && isDeduplicatedByKey(callee) && callee.attempt > 0 && renamed === undefined)
+  if (isRetried && isDeduplicatedByKey(row ?? callee) && callee.attempt > 0 && renamed === undefined)
     throw new UnsafeRestart(
       `${stepLabel(step)} would receive the old failure of ${callee.id}, to which its key refers. Restart that invocation first`,
     );
