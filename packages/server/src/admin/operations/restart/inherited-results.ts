@@ -43,6 +43,7 @@ import { addPlanRows } from "./plan-rows.ts";
 import { signalsToDrop } from "./restart-point.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
+  askAboutUndoneWorkflows,
   askOperator,
   askToRerunAtMostOnceStep,
   decideRestartSteps,
@@ -305,6 +306,7 @@ export function* inheritUnknownSteps(
   options: RestartPlanOptions,
 ): PausableWork<RestartInheritance | undefined> {
   const { edit, depth } = options;
+  yield* askAboutUndoneWorkflows(tables, { ...options, history }, cut.before);
   const isUnknown = (step: Step): boolean =>
     stepHasSideEffect(step) && !isStepDone(step) && (step.outcome ?? "unknown") === "unknown";
   const unknown = new Set(

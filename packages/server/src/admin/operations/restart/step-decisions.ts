@@ -1,6 +1,7 @@
 /** Decides what a restart from the failed step does with each command, according to docs/reference/restarts.md. */
 import {
   latestRestartId,
+  newestContinuation,
   ROW_READ_COST,
   type RestartInheritance,
   type Tables,
@@ -289,13 +290,47 @@ function describeEnding({ kind, reason }: CallFailureCause): string {
   return kind === "failed" ? reason : kind === "cancelled" ? "the cancellation" : "its own error";
 }
 
+/**
+ * Throws if a call that must run again would receive its old result. A workflow's key follows every restart of the workflow. An
+ * idempotency key follows only restarts from the failed step, which are the same work.
+ */
 export function rejectRepeatedKey(tables: Tables, step: Step): void {
-  const callee = tables.invocations.get(step.callee ?? "");
-  if (callee === undefined || !isDeduplicatedByKey(callee)) return;
-  if (newestSuccessor(tables, callee).result?.kind === "value")
-    throw new UnsafeRestart(
-      `${stepLabel(step)} cannot run again, because its key refers to ${callee.id}. Restart that invocation from the beginning`,
-    );
+  const called = tables.invocations.get(step.callee ?? "");
+  if (called === undefined || !isDeduplicatedByKey(called)) return;
+  const callee = newestContinuation(tables, called);
+  const isWorkflow = callee.target.kind === "run";
+  if (callee.result?.kind !== "value" || (isWorkflow && newestSuccessor(tables, callee).id !== callee.id))
+    return;
+  throw new UnsafeRestart(
+    `${stepLabel(step)} cannot run again, because its key refers to ${callee.id}. Restart that invocation from the beginning` +
+      (isWorkflow ? " first" : ", and keep this call, which returns its old result"),
+  );
+}
+
+/**
+ * Stops a restart from a chosen command that would receive the result of a compensated workflow. This is a question, because the
+ * journal does not show whether the handler derives a new workflow key, for example from a UUID.
+ */
+export function* askAboutUndoneWorkflows(
+  tables: Tables,
+  context: RestartQuestionArgs,
+  from: number,
+): PausableWork<void> {
+  const { row, work } = context.history;
+  const caller = newestSuccessor(tables, row);
+  for (const step of work.slice(from)) {
+    yield 1;
+    if (step.command.hasUndo !== true || (step.outcome !== "undone" && !step.isUndoUnknown)) continue;
+    yield ROW_READ_COST;
+    const called = tables.invocations.get(step.callee ?? "");
+    if (called?.target.kind !== "run") continue;
+    const callee = newestSuccessor(tables, called);
+    // An earlier restart of the caller may have compensated the workflow's restart too.
+    const isUnused = caller.id === row.id || callee.createdAt > caller.createdAt;
+    if (isUnused && callee.id !== newestContinuation(tables, called).id) continue;
+    const reason = `${stepLabel(step)} ${step.isUndoUnknown ? "may have been" : "was"} undone, and its key refers to ${callee.id}. Restart that invocation from the beginning first. If the restart uses a new key, keep the call instead`;
+    askOperator(context, step, "undone", reason, ["keep"]);
+  }
 }
 
 /** Returns true if the command leaves a result that may depend on state that the handler read earlier. */
