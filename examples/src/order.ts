@@ -10,13 +10,18 @@ const Order = z.object({ id: z.string(), item: z.string(), cents: z.number().int
 export const told: string[] = [];
 
 const payments = service("payments", {
-  charge: handler({ input: Order }, (ctx, order) =>
-    ctx.run("charge", ({ idempotencyKey }) => {
-      if (order.cents > 100_000)
-        throw new TerminalError("card declined", { code: "card-declined", status: 402 });
-      told.push(`charge ${order.cents}`);
-      return { receipt: idempotencyKey, cents: order.cents };
-    }),
+  charge: handler({ input: Order, cancellation: "strict", undoIfUnknown: true }, (ctx, order) =>
+    ctx.run(
+      "charge",
+      ({ idempotencyKey }) => {
+        if (order.cents > 100_000)
+          throw new TerminalError("card declined", { code: "card-declined", status: 402 });
+        told.push(`charge ${order.cents}`);
+        return { receipt: idempotencyKey, cents: order.cents };
+      },
+      // The caller refunds only a call that succeeded. This undo covers a cancellation during the request.
+      { undo: (_, { stepKey }) => told.push(`cancel charge ${stepKey}`) },
+    ),
   ),
   refund: (ctx, charge: { receipt: string; cents: number }) =>
     ctx.run("refund", () => void told.push(`refund ${charge.cents}`)),
