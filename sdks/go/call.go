@@ -110,6 +110,8 @@ func startCall[O any](c *handlerContext, kind wire.Type, target Target, key stri
 	case undo.resultType != reflect.TypeFor[O]():
 		err = fmt.Errorf("it returns %v, so its undo function must take %[1]v instead of %v",
 			value.TypeName(reflect.TypeFor[O]()), value.TypeName(undo.resultType))
+	case config.target.IdempotencyKey != "":
+		err = errors.New("UndoCall cannot be combined with WithIdempotencyKey, because a later call with the key would receive the undone result")
 	}
 	if err == nil && config.delay.Set {
 		if c.session.setDelay(command, config.delay.Value); kind == wire.TypeCall {
@@ -123,10 +125,14 @@ func startCall[O any](c *handlerContext, kind wire.Type, target Target, key stri
 		return &operation{err: c.fail(Pause(fmt.Errorf("%s: %w", describeCommand(command), err)))}
 	}
 	op := c.request(command)
-	if s := c.session; config.undo != nil && op.err == nil {
+	if s := c.session; kind == wire.TypeCall && op.err == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		op.undo, s.undoable = config.undo, append(s.undoable, op)
+		if config.undo == nil {
+			s.addWithoutUndo(op)
+		} else {
+			op.undo, s.undoable = config.undo, append(s.undoable, op)
+		}
 	}
 	return op
 }

@@ -24,6 +24,7 @@ const (
 	metadataCause         = "holdfast.cause"
 	metadataCancelReason  = "holdfast.cancel-reason"
 	metadataAbandonedStep = "holdfast.abandoned-step"
+	metadataFailedUndos   = "holdfast.not-undone"
 	metadataSkippedUndo   = "holdfast.skipped-undo"
 	metadataClass         = "holdfast.class"
 	metadataStack         = "holdfast.stack"

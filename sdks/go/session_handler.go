@@ -192,13 +192,13 @@ func (s *session) failInvocation(failure wire.Failure, cause error) {
 		return
 	}
 	failure.Metadata = slices.Clip(failure.Metadata)
-	if hasDiscarded {
+	if hasDiscarded || slices.ContainsFunc(s.withoutUndo, isOutcomeUnknown) {
 		// Without this mark, the caller assumes that the invocation has undone its work.
 		failure.Metadata = append(failure.Metadata, unknownOutcome)
 	}
 	if len(s.notUndone) > 0 {
 		s.warn("these steps were not undone: " + strings.Join(s.notUndone, "; "))
-		failure.Metadata = append(failure.Metadata, wire.Pair{Key: "holdfast.not-undone", Value: strings.Join(s.notUndone, "\n")})
+		failure.Metadata = append(failure.Metadata, wire.Pair{Key: metadataFailedUndos, Value: strings.Join(s.notUndone, "\n")})
 	}
 	s.addUnknownSteps(&failure)
 	s.addAbandonedSteps(&failure)

@@ -71,6 +71,7 @@ type stepTable struct {
 	busySteps    int
 	stalledSteps map[*step]struct{}
 	undoable     []*operation // steps and calls, in the order in which they started
+	withoutUndo  []*operation // see addWithoutUndo
 	discards     int          // the calls of DiscardUndos so far
 	unknownSteps []string     // whose undo could not decide, newest first
 	abandoned    []*step      // a rejected operation has only a name
@@ -119,6 +120,8 @@ func (s *session) addStep(st *step, command *wire.Command) bool {
 	}
 	if st.undo != nil {
 		s.undoable = append(s.undoable, st.op)
+	} else if st.role == wire.RoleStep || st.role == wire.RoleAtMostOnce || st.role == wire.RoleTransaction {
+		s.addWithoutUndo(st.op)
 	}
 	s.register(st.op)
 	st.recordLateResult()

@@ -157,6 +157,7 @@ func (s *session) undoStep(st *step) (ok bool) {
 	switch {
 	case !ok || result.Kind != wire.ResultFailure:
 	case reportsUnknownOutcome(result.Failure):
+		s.warn("the undo of " + st.label() + " reported an unknown outcome: " + result.Failure.Message)
 		s.unknownSteps = append(s.unknownSteps, st.name)
 	default:
 		s.notUndone = append(s.notUndone, st.name+": "+result.Failure.Message)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 
 	"holdfast/internal/value"
 	"holdfast/internal/wire"
@@ -12,7 +11,8 @@ import (
 
 // UndoCall names the call that reverses this one. That call is made if the callee succeeds, and the invocation fails
 // or is cancelled. It runs in order with the [Undo] functions, no cancellation interrupts it, and its failure is
-// reported like theirs. A callee that fails must undo its own steps.
+// reported like theirs. A callee that fails must undo its own steps, and the call is reported as not undone if it may
+// have left an effect. Neither call can have [WithIdempotencyKey], and the compensating call cannot start a workflow.
 //
 //	receipt, err := Charge.Call(ctx, order, hf.UndoCall(func(r Receipt) hf.CompensatingCall {
 //		return Refund.Compensation(r)
@@ -61,11 +61,6 @@ func (h *KeyedHandler[I, O]) Compensation(key string, input I, options ...CallOp
 	return CompensatingCall{h.target, key, input, options}
 }
 
-// Compensation is [Handler.Compensation] for the workflow with this key.
-func (w *Workflow[I, O]) Compensation(key string, input I, options ...CallOption) CompensatingCall {
-	return CompensatingCall{w.target, key, input, options}
-}
-
 func (c CompensatingCall) newCommand() (*wire.Command, error) {
 	config, err := configureCall(c.target, c.key, c.options)
 	switch {
@@ -75,6 +70,8 @@ func (c CompensatingCall) newCommand() (*wire.Command, error) {
 		return nil, err
 	case config.delay.Set || config.undo != nil:
 		return nil, errors.New("a compensating call takes neither Delay nor UndoCall")
+	case c.target.Kind == KindRun || config.target.IdempotencyKey != "":
+		return nil, errors.New("a compensating call cannot start a workflow or have an idempotency key, because it would not run again after a restart")
 	}
 	command := config.newCommand(wire.TypeCall)
 	command.Value, err = encodeValue(c.input)
@@ -92,8 +89,8 @@ func (s *session) undoCall(call *operation) bool {
 	}
 	name := call.command.Target.Service + "/" + call.command.Target.Handler
 	if call.result.Kind == wire.ResultFailure {
-		if slices.Contains(call.result.Failure.Metadata, unknownOutcome) {
-			s.notUndone = append(s.notUndone, name+": the call has no result, but its callee continued or had discarded its undos")
+		if mayHaveLeftEffect(call.result.Failure) {
+			s.notUndone = append(s.notUndone, name+": the call has no result, but its callee may have left an effect")
 		}
 		return true
 	}

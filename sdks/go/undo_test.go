@@ -78,7 +78,7 @@ func TestOnlyACalleeThatSucceededIsCompensated(t *testing.T) {
 	e.cancel()
 	e.until(wire.TypeEndCalls)
 	e.completeCall(eu, wire.ValueResult([]byte(`"eu"`)))
-	e.completeCall(us, wire.FailureResult(&wire.Failure{Code: 409}))
+	e.completeCall(us, wire.FailureResult(&wire.Failure{Code: 409, Message: "cancelled"}))
 	e.completeCall(shared, wire.FailureResult(&wire.Failure{Code: 409, Metadata: []wire.Pair{unknownOutcome}}))
 	e.notify(&wire.Notification{Type: wire.TypeEndCallsCompletion, CompletionID: endCallsID})
 	stop := e.until(wire.TypeCall).(*wire.Command)
@@ -86,7 +86,7 @@ func TestOnlyACalleeThatSucceededIsCompensated(t *testing.T) {
 	e.completeCall(stop, wire.FailureResult(&wire.Failure{Code: 500, Message: "stuck"}))
 	for _, failure := range []*wire.Failure{e.output().Failure, e.replayFailure()} {
 		expectEqual(t, failure.Metadata[len(failure.Metadata)-1].Value,
-			"regions/start: the call has no result, but its callee continued or had discarded its undos\nregions/start: stuck")
+			"regions/start: the call has no result, but its callee may have left an effect\nregions/start: stuck")
 	}
 	expectEqual(t, strings.Join(e.commands()[4:], ", "), `fail, call regions/eu/stop, run "undo a", return`)
 }
@@ -103,6 +103,31 @@ func TestInvalidUndoCallFailsTheAttempt(t *testing.T) {
 	})
 	e.completeCall(e.open().until(wire.TypeCall), wire.ValueResult([]byte(`"eu"`)))
 	expectEqual(t, strings.Contains(e.attemptError().Message, "Compensation method"), true)
+}
+
+func TestFailedCalleeThatMayHaveLeftAnEffectIsReported(t *testing.T) {
+	for failure, want := range map[*wire.Failure]bool{
+		{Code: 409, Message: "killed"}:                                                    true,
+		{Code: 500, Message: "retries exhausted"}:                                         true,
+		{Code: 500, Metadata: []wire.Pair{{Key: metadataFailedUndos, Value: "a: stuck"}}}: true,
+		{Code: 500, Metadata: []wire.Pair{{Key: metadataSkippedUndo, Value: "a"}}}:        true,
+		{Code: 409, Metadata: []wire.Pair{{Key: metadataAbandonedStep, Value: "a"}}}:      false,
+	} {
+		for key, options := range map[string][]CallOption{metadataFailedUndos: {undoRegion}, stepOutcomeKey: nil} {
+			e := newFakeEngine(t, func(ctx Context) (string, error) { return startRegion.Call(ctx, "eu", Void{}, options...) })
+			e.completeCall(e.open().until(wire.TypeCall), wire.FailureResult(failure))
+			expectEqual(t, slices.ContainsFunc(e.output().Failure.Metadata, func(p wire.Pair) bool { return p.Key == key }), want)
+		}
+	}
+}
+
+func TestUndoCallRejectsIdempotencyKeys(t *testing.T) {
+	key := WithIdempotencyKey("k")
+	e := newFakeEngine(t, func(ctx Context) (string, error) { return startRegion.Call(ctx, "eu", Void{}, undoRegion, key) })
+	expectEqual(t, strings.Contains(e.open().attemptError().Message, "WithIdempotencyKey"), true)
+
+	_, err := stopRegion.Compensation("eu", Void{}, key).newCommand()
+	expectEqual(t, strings.Contains(fmt.Sprint(err), "idempotency key"), true)
 }
 
 func TestDiscardKeepsItsOrderWithACancellationOnReplay(t *testing.T) {

@@ -16,6 +16,7 @@ export const bank = {
     receipt: `${id}/${idempotencyKey}`,
     at: new Date(),
   }),
+  cancelCharge: async (_idempotencyKey: string): Promise<void> => {},
   refund: async (_receipt: string): Promise<void> => {},
 };
 

@@ -27,7 +27,7 @@ import { bank, certificates, compiler, ledger, mirrors, s3, smtp, stock, warehou
 import { checkout } from "./replay.ts";
 import { labels } from "./schemas.ts";
 import { counter } from "./state.ts";
-import { files, orders, payments, refunds } from "./steps.ts";
+import { cards, files, orders, payments } from "./steps.ts";
 import { downloads } from "./stopping.ts";
 import { build, readBuild, room } from "./streams.ts";
 import { books } from "./tenants.ts";
@@ -135,7 +135,7 @@ test("a step is retried with the same idempotency key", async (t) => {
 });
 
 test("the reservation is released when the order fails", async (t) => {
-  await using engine = await open([orders, payments]);
+  await using engine = await open([orders, cards]);
   const reserved = new Set<string>();
   replace(t, stock, {
     reserve: async (_item, reservation) => void reserved.add(reservation),
@@ -144,20 +144,26 @@ test("the reservation is released when the order fails", async (t) => {
   await engine.send(orders.place, order);
   await engine.advance("1h");
   assert.equal(reserved.size, 1);
-  replace(t, bank, { charge: () => Promise.reject(new Error("no bank")) });
-  const outcome = assert.rejects(
-    (await engine.send(orders.place, order)).attach(),
-    /failed after 5 attempts/,
-  );
+  const charged = new Set<string>();
+  replace(t, bank, {
+    charge: async (_order, { idempotencyKey }) => {
+      charged.add(idempotencyKey);
+      throw new Error("no response");
+    },
+    cancelCharge: async (key) => void charged.delete(key),
+  });
+  const second = await engine.send(orders.place, order);
   await engine.settle();
-  assert.equal(reserved.size, 2);
+  assert.deepEqual([reserved.size, charged.size], [2, 1]);
+  await second.cancel();
   await engine.advance("10s");
-  await outcome;
+  await assert.rejects(second.attach(), { cancelReason: "request" });
+  assert.equal(charged.size, 0);
   assert.equal(reserved.size, 1);
 });
 
 test("a cancelled order is refunded or shipped, but not both", async (t) => {
-  await using engine = await open([orders, payments, refunds]);
+  await using engine = await open([orders, cards]);
   const [refund, ship] = [t.mock.method(bank, "refund"), t.mock.method(stock, "ship")];
   const counts = () => [refund.mock.callCount(), ship.mock.callCount()];
   const early = await engine.send(orders.place, order);

@@ -12,9 +12,17 @@ export const payments = service("payments", {
     }),
 });
 
-export const refunds = service("refunds", {
-  issue: (ctx, receipt: string) => ctx.run("refund", () => bank.refund(receipt)),
-});
+export const cards = service(
+  "cards",
+  { cancellation: "strict", undoIfUnknown: true },
+  {
+    charge: (ctx, order: Order) =>
+      ctx.run("charge", (step) => bank.charge(order, step), {
+        undo: (_, { stepKey }) => bank.cancelCharge(stepKey),
+      }),
+    refund: (ctx, receipt: string) => ctx.run("refund", () => bank.refund(receipt)),
+  },
+);
 
 export const orders = service(
   "orders",
@@ -24,7 +32,7 @@ export const orders = service(
       await ctx.run("reserve", ({ idempotencyKey }) => stock.reserve(order.item, idempotencyKey), {
         undo: (_, { stepKey }) => stock.release(stepKey),
       });
-      await ctx.call(payments.charge, order, { undo: ({ receipt }, call) => call(refunds.issue, receipt) });
+      await ctx.call(cards.charge, order, { undo: ({ receipt }, call) => call(cards.refund, receipt) });
       await ctx.sleep("30m", "cancellation period");
       ctx.discardUndos(); // the point of no return
       await ctx.cleanup((c) => c.run("ship", () => stock.ship(order.id)));

@@ -9,7 +9,7 @@ export type FailedStepOutcome = Extract<StepEffectOutcome, "no-effect" | "unknow
 
 /**
  * The key of a failed step's metadata that contains its `FailedStepOutcome`. The failure of a call has "unknown" if the callee
- * continues or has discarded undos.
+ * continues, has discarded undos, or has a step or call without an undo whose outcome is unknown.
  */
 export const STEP_OUTCOME_KEY = "holdfast.outcome";
 /**

@@ -158,8 +158,9 @@ export interface Context {
   ): Promise<Output>;
   /**
    * Marks a point of no return: the steps and calls that have started are not undone, however the invocation ends. Later ones are.
+   * Requires `cancellation: "strict"`.
    *
-   * @throws CancelledError if a strict handler has been cancelled. The undos then still run.
+   * @throws CancelledError if the handler has been cancelled. The undos then still run.
    * @example ctx.discardUndos(); await ctx.cleanup((c) => c.run("ship", ship));
    */
   discardUndos(): void;
@@ -416,7 +417,7 @@ export interface RetryOptions {
   readonly max?: Duration;
 }
 
-/** Options of every call that a handler makes, including a compensating call. */
+/** Options of every call that a handler makes. */
 export interface CallOptions extends FlowControl, QueueOptions {
   /** Calls with the same handler, key and idempotency key share one invocation, so later calls get the outcome of the first. */
   readonly idempotencyKey?: string;
@@ -427,6 +428,7 @@ export interface CallOptions extends FlowControl, QueueOptions {
 export interface UndoableCallOptions<Output> extends CallOptions {
   /**
    * Names the call that reverses this one. It is made if the callee succeeds, and this invocation fails or is cancelled.
+   * The callee's steps need their own undos. Neither call can have an `idempotencyKey`.
    *
    * @example await ctx.call(payments.charge, order, { undo: (receipt, call) => call(payments.refund, receipt) });
    */
@@ -438,7 +440,7 @@ export type CallUndo<Output> = (
   result: Output,
   call: <Ref extends AnyHandlerRef>(
     handler: Ref,
-    ...args: [...HandlerArgsOf<Ref>, options?: CallOptions]
+    ...args: [...HandlerArgsOf<Ref>, options?: Omit<CallOptions, "idempotencyKey">]
   ) => CompensatingCall,
 ) => CompensatingCall;
 

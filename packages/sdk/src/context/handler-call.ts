@@ -25,6 +25,10 @@ export function startHandlerCall(
   const { request, undo } = parseCall(session, ref, args);
   const { service, handler, key } = request;
   const name = `${service}/${handler}`;
+  if (undo !== undefined && request.idempotencyKey !== undefined)
+    throw new UsageError(
+      `The call to ${name} cannot have both undo and idempotencyKey, because a later call with the key would receive the undone result. Remove idempotencyKey.`,
+    );
   const invocationIdCompletionId = session.nextCompletionId(entry);
   const build = (completionId: number) =>
     ({
@@ -53,6 +57,7 @@ export function startHandlerCall(
       completionId: invocationIdCompletionId + 1,
       compensate: (result) => toCompensation(session, name, undo, read(result)),
     });
+  else if (call.isRegistered) session.undos.withoutUndo.add(call);
   return Object.defineProperty(call.promise, "invocationId", {
     value: calleeId.promise,
   }) as unknown as CallPromise<unknown>;
@@ -100,7 +105,12 @@ function toCompensation(
   const description: CompensatingCall = { "~compensatingCall": true };
   const calls: Array<ReturnType<typeof parseCall>> = [];
   const returned: unknown = undo(result, (ref, ...args) => {
-    calls.push(parseCall(session, ref, args));
+    const parsed = parseCall(session, ref, args);
+    if (ref.kind === "run" || parsed.request.idempotencyKey !== undefined)
+      throw new UsageError(
+        `The undo of the call to ${name} cannot start a workflow or have an idempotencyKey, because it would not run again after a restart. Call a service or an object without that option.`,
+      );
+    calls.push(parsed);
     return description;
   });
   if (returned instanceof Promise) suppressUnhandledRejection(returned);

@@ -378,7 +378,12 @@ export class HandlerContext implements Context {
   }
 
   discardUndos(): void {
-    enter(this, "ctx.discardUndos").discardUndos(this.discardUndos);
+    const session = enter(this, "ctx.discardUndos");
+    if (session.program.cancellation !== "strict")
+      throw new UsageError(
+        'ctx.discardUndos requires cancellation: "strict". Set that option on the handler or its service.',
+      );
+    session.discardUndos(this.discardUndos);
   }
 
   race(items: unknown, options?: RaceOptions): Promise<never> {

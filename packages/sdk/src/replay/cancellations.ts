@@ -392,8 +392,6 @@ export class AttemptCancellationState {
   #isUndo(command: Command): boolean {
     const { type, undoes, name = "" } = command;
     if (type === MessageType.EndCalls) return true;
-    // The send that compensates the loser of a race belongs to a success.
-    if (type === MessageType.OneWayCall) return false;
     if (this.strict !== undefined || type === MessageType.Call) return undoes !== undefined;
     return (
       type === MessageType.Run &&

@@ -11,6 +11,7 @@ import {
   ErrorBehavior,
   errorMessage,
   type ErrorMessage,
+  FAILED_UNDOS_KEY,
   type FailedStepOutcome,
   type Failure,
   formatDuration,
@@ -223,7 +224,7 @@ export function withFailedUndos(failure: Failure, notUndone: readonly string[]):
   if (notUndone.length === 0) return failure;
   return {
     ...failure,
-    metadata: [...(failure.metadata ?? []), ["holdfast.not-undone", notUndone.join("\n")]],
+    metadata: [...(failure.metadata ?? []), [FAILED_UNDOS_KEY, notUndone.join("\n")]],
   };
 }
 

@@ -18,7 +18,7 @@ import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
 import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import { cancelledOutcome, cancellationToFailure, type AttemptCancellationState } from "./cancellations.ts";
 import type { CommandTracker } from "./command-tracker.ts";
-import { undoRaceLosers, type CompensationHost } from "./compensating-calls.ts";
+import type { CompensationHost } from "./compensating-calls.ts";
 import { warnOfSwallowedCancellation } from "./development-warnings.ts";
 import { describeOperation, DurableOp, type DurableOpKind } from "./durable-operations.ts";
 import {
@@ -244,19 +244,12 @@ export class SdkInvocationFinalizer {
     if (findUnawaited(this.#operations.unsettled()) !== undefined) await host.whenQuiet();
     throwIfUnawaited(findUnawaited(this.#operations.unsettled()));
     this.#withdrawWaits();
-    for (const { step } of host.undos.steps)
-      if (step.hasLostRace)
-        logWarning(
-          host,
-          `step ${JSON.stringify(step.name)} lost a race and may have taken effect. Its undo does not run, because the handler succeeded. Race a ctx.call that contains the step instead.`,
-        );
+    host.undos.warnOfLostRaces();
     const { values } = this.#steps;
     const checked = output === undefined ? value : (await validateOutput(host.notes, output, value)).value;
     const bytes = values.encode(checked, "result of the handler", values.output());
     if (host.successChecks !== undefined && this.#commands.remaining === 0)
       for (const check of host.successChecks) await check();
-    const { raceLosers } = host.undos;
-    if (raceLosers.length > 0) await undoRaceLosers(host, raceLosers);
     if (this.#cancelled?.isEnding !== true) this.#output({ kind: "value", value: bytes });
   }
 
@@ -274,7 +267,7 @@ export class SdkInvocationFinalizer {
         (resolve) => void (this.stopWaiting = whenStepsStopped(this.#steps, aborted, resolve)),
       );
     if (calls !== undefined) await calls;
-    const { failed, unknown, hasDiscarded } = await host.undos.runAll();
+    const { failed, unknown, hasRemainingEffect } = await host.undos.runAll();
     const notUndone = [...new Set(host.strict?.failures), ...failed];
     if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
     const cancelled = this.#cancelled;
@@ -285,7 +278,7 @@ export class SdkInvocationFinalizer {
     const next = extendsMessage || unknown.length > 0 ? this.#commands.peek() : undefined;
     if (next?.type === MessageType.Output) return this.#output(next.result);
     // Without this mark, the caller assumes that the invocation has undone its work.
-    const marked = hasDiscarded ? addOutcomeToFailure(failure, "unknown", false) : failure;
+    const marked = hasRemainingEffect ? addOutcomeToFailure(failure, "unknown", false) : failure;
     const reported = withSkippedUndos(withFailedUndos(marked, notUndone), unknown);
     this.#output({
       kind: "failure",

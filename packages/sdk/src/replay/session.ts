@@ -622,6 +622,8 @@ export class HandlerSession implements SdkSessionPort {
     operation.step = step;
     this.#operations.add(operation);
     if (options?.undo !== undefined) this.undos.add({ step, undo: options.undo });
+    else if (role === "step" || role === "at-most-once" || role === "transaction")
+      this.undos.withoutUndo.add(operation);
     if (operation.isCancelled) step.drop(new CancelledError());
     if (operation.isSettled) return operation.promise;
     this.#steps.add(step);
@@ -811,6 +813,9 @@ export class HandlerSession implements SdkSessionPort {
   discardUndos(entry: StackCutoffFn): void {
     this.undos.discard(this.#lastCompletionId, () => {
       if (this.refuses()) this.#rejectCommand("discardUndos");
+      // The invocation began before its handler became strict.
+      if (this.strict === undefined && this.isCancelDelivered)
+        throw new CancelledError(undefined, this.cancellations.reason);
       return this.isStopped || this.#ignores(entry);
     });
   }

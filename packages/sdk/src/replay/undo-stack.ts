@@ -12,9 +12,10 @@ import {
   type SchemaNote,
 } from "@holdfast/protocol";
 
-import { asTerminalError } from "../errors.ts";
+import { asTerminalError, OUTCOME_UNKNOWN_CODE } from "../errors.ts";
 import { undoCall, type CompensationHost, type UndoableCall } from "./compensating-calls.ts";
 import { errorString, logWarning } from "./error-conversion.ts";
+import { OperationsWithoutUndo } from "./remaining-effects.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
 import type { SessionSerde } from "./session-codec.ts";
 import type { StepRunner } from "./step-runner.ts";
@@ -33,10 +34,12 @@ export interface UndoReport {
   readonly failed: readonly string[];
   /** The steps that may have taken effect, and were not undone. */
   readonly unknown: readonly string[];
-  readonly hasDiscarded: boolean;
+  /** True if undos were discarded, or a step or call without an undo has an unknown outcome. */
+  readonly hasRemainingEffect: boolean;
 }
 
 export class UndoStack {
+  readonly withoutUndo: OperationsWithoutUndo = new OperationsWithoutUndo();
   readonly #host: Host;
   /** By completion id, in the order in which the steps and calls started. Most attempts have none. */
   #entries: Map<number, Undoable> | undefined = undefined;
@@ -50,8 +53,22 @@ export class UndoStack {
     return [...(this.#entries?.values() ?? [])].filter((entry) => "step" in entry);
   }
 
-  get raceLosers(): readonly UndoableCall[] {
-    return [...(this.#entries?.values() ?? [])].filter(isRaceLoser);
+  /** Call when the handler succeeds. */
+  warnOfLostRaces(): void {
+    const problem =
+      "lost a race and may have taken effect. Its undo does not run, because the handler succeeded.";
+    for (const entry of this.#entries?.values() ?? []) {
+      if ("step" in entry && entry.step.hasLostRace)
+        logWarning(
+          this.#host,
+          `step ${JSON.stringify(entry.step.name)} ${problem} Race a ctx.call that contains the step instead.`,
+        );
+      else if ("call" in entry && entry.call.isCancelledLoser)
+        logWarning(
+          this.#host,
+          `the call to ${entry.call.name} ${problem} Await the call, and reverse it if it succeeds.`,
+        );
+    }
   }
 
   add(entry: Undoable): void {
@@ -107,9 +124,7 @@ export class UndoStack {
     const lastDiscardedId = this.#host.notes
       .withPrefix(UNDO_DISCARD_NOTE_PREFIX)
       .reduce((last, note) => Math.max(last, this.#lastDiscardedId(note)), -1);
-    const due = [...(this.#entries ?? [])].filter(
-      ([id, entry]) => id > lastDiscardedId || isRaceLoser(entry),
-    );
+    const due = [...(this.#entries ?? [])].filter(([id]) => id > lastDiscardedId);
     const [failed, unknown]: [string[], string[]] = [[], []];
     for (const [, entry] of due.toReversed()) {
       const { name } = "step" in entry ? entry.step : entry.call;
@@ -118,10 +133,17 @@ export class UndoStack {
       } catch (error) {
         const terminal = asTerminalError(error);
         if (terminal === undefined) throw error;
-        failed.push(`${name}: ${terminal.message}`);
+        if ("step" in entry && terminal.code === OUTCOME_UNKNOWN_CODE) {
+          logWarning(
+            this.#host,
+            `the undo of step ${JSON.stringify(name)} reported an unknown outcome: ${terminal.message}`,
+          );
+          unknown.push(name);
+        } else failed.push(`${name}: ${terminal.message}`);
       }
     }
-    return { failed, unknown: unknown.toReversed(), hasDiscarded: lastDiscardedId >= 0 };
+    const hasRemainingEffect = lastDiscardedId >= 0 || this.withoutUndo.hasUnknownOutcome;
+    return { failed, unknown: unknown.toReversed(), hasRemainingEffect };
   }
 
   #run(entry: Undoable): Promise<"unknown" | undefined> {
@@ -134,9 +156,4 @@ export class UndoStack {
     };
     return undoStep(entry, readResult, (...args) => host.runUndo(step, ...args));
   }
-}
-
-/** The handler has rejected the work of such a call, so neither a discard nor a success keeps it. */
-function isRaceLoser(entry: Undoable): entry is UndoableCall {
-  return "call" in entry && entry.call.isCancelledLoser;
 }

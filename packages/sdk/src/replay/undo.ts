@@ -9,7 +9,6 @@ import {
 } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, UndoContext } from "../context.ts";
-import { asTerminalError, OUTCOME_UNKNOWN_CODE } from "../errors.ts";
 
 /**
  * The first completion id that is derived for undos. It is above any regular completion id. Each undo gets a range of ids,
@@ -61,7 +60,7 @@ function skipsUndo(outcome: NotificationResult | undefined): boolean {
 }
 
 /** An older SDK did not report an unknown outcome, and may already have recorded the message of the invocation's failure. */
-export function isRecordedAsUnknown(outcome: NotificationResult | undefined): boolean {
+function isRecordedAsUnknown(outcome: NotificationResult | undefined): boolean {
   return (
     outcome?.kind === "failure" &&
     failureHasStepOutcome(outcome.failure) &&
@@ -70,8 +69,8 @@ export function isRecordedAsUnknown(outcome: NotificationResult | undefined): bo
 }
 
 /**
- * Runs the undo of a step, if it is due. Returns "unknown" if the step may still be in effect, because it lacks `undoIfUnknown` or
- * its undo could not decide. Rejects if the undo fails. `readResult` is called once the step's function has returned.
+ * Runs the undo of a step, if it is due. Returns "unknown" if the step may still be in effect, because it lacks `undoIfUnknown`.
+ * Rejects if the undo fails or cannot decide. `readResult` is called once the step's function has returned.
  */
 export async function undoStep(
   { step, undo }: UndoableStep,
@@ -82,13 +81,8 @@ export async function undoStep(
   const stepKey = step.idempotencyKey;
   const runWithKey: UndoStepRunner = (name, run, options) =>
     runStep(name, (execution) => run(Object.assign(execution, { stepKey })), options);
-  try {
-    await runUndo(step, undo, readResult, runWithKey);
-    return undefined;
-  } catch (error) {
-    if (asTerminalError(error)?.code === OUTCOME_UNKNOWN_CODE) return "unknown";
-    throw error;
-  }
+  await runUndo(step, undo, readResult, runWithKey);
+  return undefined;
 }
 
 function runUndo(

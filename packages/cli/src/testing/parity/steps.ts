@@ -68,23 +68,27 @@ const orders = object("orders", {
   ),
 });
 
-const trips = object("trips", {
-  plan: async (ctx, peer: string) => {
-    const reserve = (item: string): Promise<string> =>
-      ctx.call(orders.reserve, peer, item, { undo: (id, call) => call(orders.release, peer, id) });
-    await reserve("flight");
-    ctx.discardUndos();
-    await reserve("hotel");
-    await ctx.run("car", (step) => once(step.signal, "abort").then(() => step.idempotencyKey), {
-      timeout: "10ms",
-      retry: { attempts: 1 },
-      undo: (lateResult, step) => {
-        record(ctx, lateResult === step.stepKey);
-        throw new OutcomeUnknownError();
-      },
-    });
+const trips = object(
+  "trips",
+  { cancellation: "strict" },
+  {
+    plan: async (ctx, peer: string) => {
+      const reserve = (item: string): Promise<string> =>
+        ctx.call(orders.reserve, peer, item, { undo: (id, call) => call(orders.release, peer, id) });
+      await reserve("flight");
+      ctx.discardUndos();
+      await reserve("hotel");
+      await ctx.run("car", (step) => once(step.signal, "abort").then(() => step.idempotencyKey), {
+        timeout: "10ms",
+        retry: { attempts: 1 },
+        undo: (lateResult, step) => {
+          record(ctx, lateResult === step.stepKey);
+          throw new OutcomeUnknownError();
+        },
+      });
+    },
   },
-});
+);
 
 export const services: readonly Servable[] = [orders, trips];
 

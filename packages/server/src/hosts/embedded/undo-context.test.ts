@@ -161,6 +161,11 @@ describe("ctx.discardUndos", () => {
     });
   }
 
+  it("requires the strict rule", async () => {
+    await using run = await start(async (ctx) => ctx.discardUndos(), { cancellation: "once" });
+    assert.match(rowOf(run.engine, run.id).lastFailure.message, /requires cancellation: "strict"/);
+  });
+
   it("works in a cleanup after the cancellation", async () => {
     const { events, step } = recorder();
     await using run = await start(async (ctx) => {
