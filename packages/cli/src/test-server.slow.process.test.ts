@@ -104,7 +104,8 @@ test("an advance fires the short step retries of a fetchHandler", async (t) => {
       return (await ctx.date.now()) - START;
     },
   });
-  const endpoint = createServer(toNodeHandler(fetchHandler([app], { log: () => {} }))).listen(0, "127.0.0.1");
+  const handle = toNodeHandler(fetchHandler([app], { log: () => {} }));
+  const endpoint = createServer((request, response) => void handle(request, response)).listen(0, "127.0.0.1");
   t.after(() => endpoint.close());
   await once(endpoint, "listening");
   await client.admin.deployments.register({ url: `http://127.0.0.1:${endpoint.address().port}` });

@@ -318,7 +318,7 @@ export class Engine implements EngineAccess {
     if (links !== undefined && isConfigurationRecord(body) && !("dryRun" in body && body.dryRun))
       outcome = outcome.then((own) => whenPartitionsConfigured(links, own));
     if (body.kind === "change-limit-rules")
-      outcome = outcome.finally(() => this.#inFlightCounter.whenCounted());
+      outcome = outcome.then((own) => this.#inFlightCounter.whenCounted().then(() => own));
     return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
   }
 
