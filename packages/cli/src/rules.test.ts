@@ -9,7 +9,10 @@ import { QueryHarness } from "../../server/src/sql/testing/query-harness.ts";
 import { runInProcess } from "./testing/run-in-process.ts";
 
 const mail = service("mail", { send: async () => "sent" });
-const builds = service("builds", { build: (ctx) => ctx.sleep("1d") });
+const builds = service("builds", {
+  build: (ctx) => ctx.sleep("1d"),
+  nested: (ctx) => ctx.call(builds.nested),
+});
 const cart = object("cart", { add: async () => {} });
 
 async function shell(t) {
@@ -114,5 +117,20 @@ test("an in-flight limit reports its usage, its queue and its sleeping holder", 
     /IN FLIGHT +WAITING.*\nhandler:builds\/build +1 in flight +1[ -]+1 +1/,
   );
   for (const flags of ["--in-flight 0", "--in-flight 1.5", "--in-flight 1 --unlimited"])
-    assert.equal((await run(`rules set acme ${flags}`)).code, 2);
+    assert.equal((await run(`rules set --handler builds/build ${flags}`)).code, 2);
+  assert.match((await run("rules set acme --in-flight 1")).stderr, /inFlight applies to a single handler/);
+});
+
+test("a handler that exhausts its own in-flight limit reports the rule and the holder", async (t) => {
+  const { text } = await shell(t);
+  await text("rules set --handler builds/nested --in-flight 1");
+  const { invocationId: caller } = JSON.parse(await text("send builds/nested --json"));
+  const listReady = () => text("invocations list --status ready --json");
+  await until(async () => (await listReady()).includes("in flight"));
+  const callee = JSON.parse(await listReady()).id;
+  assert.match(await text(`invocations describe ${callee}`), new RegExp(`Slot holders\\n.*\\n${caller}`));
+  for (const id of [caller, callee]) {
+    const described = await text(`invocations describe ${id}`);
+    assert.match(described, /queue of rule "builds\/nested" \(1 in flight\)/);
+  }
 });

@@ -192,7 +192,7 @@ export {
   inFlightLimitBucket,
   isInFlightBucket,
 } from "./rules/limits/limit-rules.ts";
-export { heldInFlightBuckets, uncountedInFlightSlots } from "./rules/limits/in-flight-slots.ts";
+export { heldInFlightBuckets, uncountedInFlightSlot } from "./rules/limits/in-flight-slots.ts";
 export { estimateQueueWait, type QueueWaitEstimate } from "./rules/limits/queue-wait-estimate.ts";
 export { isUnackedRemoteCall } from "./rules/partitions/remote-tasks.ts";
 export { diffStateKeys, digestStateKeys, digestStateValue } from "./rules/restarts/state-validation.ts";

@@ -181,10 +181,8 @@ export type InvocationExtras = OptionalCallFields & {
    * invocation is waiting for an in-flight limit, this is the slot bucket of that limit.
    */
   readonly handlerBucket?: string;
-  /** The slot buckets in which the invocation holds a slot until it completes. See `limits/in-flight-slots.ts`. */
-  readonly inFlightSlots?: readonly string[];
-  /** The in-flight slots of its direct and indirect callers, which the invocation shares. */
-  readonly callerSlots?: readonly string[];
+  /** The slot bucket in which the invocation holds a slot until it completes. See `limits/in-flight-slots.ts`. */
+  readonly inFlightSlot?: string;
   readonly claim?: QueueClaim;
   /** Set while the invocation is in the backlog. See `dispatch/backlog.ts`. */
   readonly backlog?: BacklogPosition;

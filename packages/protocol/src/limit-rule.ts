@@ -9,7 +9,7 @@ export type LimitRuleOptions = Omit<QueueOptions, "group" | "timeout"> & {
   readonly concurrency?: number;
   /**
    * The maximum number of invocations that have started and not completed, including sleeping, retrying and paused ones. Use
-   * it as a semaphore. The calls that an invocation waits for share its slot.
+   * it as a semaphore. Valid only in the rule of one handler, such as "handler:builds/build".
    */
   readonly inFlight?: number;
   /** The maximum number of attempts that start per period, such as "100/1s" or "5/m". Starts are spread evenly. */
@@ -22,7 +22,7 @@ export type LimitRuleOptions = Omit<QueueOptions, "group" | "timeout"> & {
   /** The number of consecutive starts per round-robin turn, from 1 to 100. Defaults to 1. */
   readonly weight?: number;
   /**
-   * Prevents the rule from inheriting a concurrency, in-flight or rate limit from a less specific rule. A rule without any
+   * Prevents the rule from inheriting a concurrency or rate limit from a less specific rule. A rule without any
    * settings has the same effect.
    */
   readonly unlimited?: boolean;
@@ -87,6 +87,8 @@ export function parseRuleLimits(pattern: string, input: RawRule): RuleLimits | s
   const isOfHandler = pattern.startsWith(HANDLER_RULE_PREFIX);
   if (!isOfHandler && (queueing?.debounceMs ?? queueing?.debounceMaxMs ?? queueing?.singleton) !== undefined)
     return "debounce and singleton can be set only on handler rules and on individual calls";
+  if (inFlight !== undefined && (!isOfHandler || pattern.endsWith("/*")))
+    return 'inFlight applies to a single handler: set it on a pattern of the form "handler:SERVICE/HANDLER"';
   if (weight !== undefined && isOfHandler && /^[^/]*\/\*$/.test(pattern))
     return "a service-wide rule cannot have a weight: set the weight on a scope or a single handler";
   const isPause = concurrency === 0 || rate?.limit === 0;
@@ -123,7 +125,7 @@ function readRate({ rate, burst }: RawRule): RateLimit | string | undefined {
   return { limit, periodMs, burst: burst ?? defaultBurst };
 }
 
-/** Returns true if the rule is exempt from the concurrency, in-flight and rate limits of less specific rules. */
+/** Returns true if the rule is exempt from the concurrency and rate limits of less specific rules. */
 export function isUnlimitedRule({
   concurrency,
   inFlight,

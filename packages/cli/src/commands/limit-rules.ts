@@ -60,14 +60,17 @@ export const list: CliCommand = defineCommand({
 
 const limitOptions = {
   concurrency: stringFlag("N", "maximum number of running invocations; 0 pauses them"),
-  "in-flight": stringFlag("N", "maximum number of started invocations, including sleeping and paused ones"),
+  "in-flight": stringFlag(
+    "N",
+    "maximum number of started invocations of one handler, including sleeping ones",
+  ),
   rate: stringFlag("N/TIME", "maximum rate at which attempts start, spread evenly, e.g. 100/1s or 5/m"),
   burst: stringFlag(
     "N",
     "maximum number of attempts that start together; default: the rate per 100 ms, at least 1",
   ),
   weight: stringFlag("N", "number of starts per round of fair scheduling, up to 100; default 1"),
-  unlimited: { type: "boolean", help: "override the limits of less specific rules" },
+  unlimited: { type: "boolean", help: "override the concurrency and rate limits of less specific rules" },
   refuse: {
     type: "boolean",
     help: "with a limit of 0, reject calls with 503 and the description instead of queuing them",

@@ -59,15 +59,15 @@ describe("limits in the console", IN_BROWSER, () => {
 
   test("an in-flight limit can be edited, and shows its usage", async () => {
     const { limitRules } = harness.holdfast.admin;
-    await limitRules.set({ pattern: "tenant-3", inFlight: 1 });
+    await limitRules.set({ handler: "builds/queued", inFlight: 1 });
     const page = await harness.open("/limits");
     await page.getByText("0 in flight, 0 waiting").waitFor();
-    await press(page, "Edit rule tenant-3");
+    await press(page, "Edit rule builds/queued");
     await page.getByRole("form").getByLabel("In flight").fill("2");
     await press(page, "Save");
-    await page.getByText("Saved rule tenant-3.").waitFor();
+    await page.getByText("Saved rule builds/queued.").waitFor();
     assert.equal((await limitRules.list())[0]?.inFlight, 2);
-    await limitRules.delete("tenant-3");
+    await limitRules.delete("handler:builds/queued");
   });
 
   test("editing a limit keeps the line breaks of the description", async () => {

@@ -84,7 +84,7 @@ export function LimitRuleForm({ rule: first, onDone, onCancel }: RuleFormProps):
 const NUMBERS = ["concurrency", "inFlight", "burst", "weight", "priority"];
 const LIMITS = [
   ["concurrency", "Concurrency", "No limit; 0 pauses calls"],
-  ["inFlight", "In flight", "Includes sleeping calls"],
+  ["inFlight", "In flight", "For one handler only"],
   ["rate", "Rate", "For example, 100/1s or 5/m"],
 ] as const;
 const ADVANCED = [

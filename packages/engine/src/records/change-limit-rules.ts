@@ -39,7 +39,7 @@ import { LIMIT_RULES_MAX } from "../settings.ts";
 import { inFlightLimitName } from "../tables/bucket-names.ts";
 import { compareCodeUnits } from "../tables/key-order.ts";
 import { SERVICE_RULE_ROOT, SCOPES_BUCKET, type Tables } from "../tables/tables.ts";
-import { requestInFlightCount, serveInFlightQueues } from "./count-in-flight.ts";
+import { requestInFlightCount } from "./count-in-flight.ts";
 
 export function applyChangeLimitRules(
   context: ApplyContext,
@@ -57,24 +57,36 @@ export function applyChangeLimitRules(
   if (isSmall) dropClaims(context);
   const moved = new Set(changes.filter((change) => movesCalls(tables, change)).map(({ pattern }) => pattern));
   const { hasQueueing: hadQueueing, services: servicesBefore } = tables.limits;
-  const before = new Map(changes.map(({ pattern }) => [pattern, tables.limitRules.get(pattern)]));
   const known = tables.editLimitRules();
   known.version += 1;
   const rules = changes.map((change) => changeRule(known, change, context.at));
   tables.refreshLimitRules();
-  for (const [pattern, rule] of before) requestInFlightCount(tables, pattern, rule);
   const ofHandlers = changes.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE_PREFIX));
   if (ofHandlers.length > 0 && (hadQueueing || tables.limits.hasQueueing))
     tables.partitions.recordRegrouping(context.at);
   syncPermitRules(context, new Set(ofHandlers.map(({ pattern }) => serviceOfLimitPattern(pattern))));
-  const inFlightNames = ofHandlers.map(({ pattern }) => inFlightLimitName(pattern));
-  syncPermitRules(
-    context,
-    inFlightNames.filter((name) => servicesBefore.has(name) || tables.hasRulesFor(name)),
-  );
+  const inFlightBuckets = updateInFlightLimits(context, ofHandlers, servicesBefore);
   if (isSmall) updateQueues(context, changes, moved);
   else updateQueuesInSlices(context, changes, moved);
+  startQueuedCalls(context, inFlightBuckets);
   return { ok: true, detail: { rules: rules.filter((rule) => rule !== undefined) } };
+}
+
+/** Updates the counts and permits of the changed in-flight limits, and returns their buckets. */
+function updateInFlightLimits(
+  context: ApplyContext,
+  changes: readonly LimitRuleChange[],
+  namesBefore: ReadonlySet<string>,
+): string[] {
+  const names: string[] = [];
+  for (const { pattern } of changes) {
+    const name = inFlightLimitName(pattern);
+    const isNew = !namesBefore.has(name) && context.tables.hasRulesFor(name);
+    if (isNew) requestInFlightCount(context.tables, pattern);
+    if (isNew || namesBefore.has(name)) names.push(name);
+  }
+  syncPermitRules(context, names);
+  return names.map((name) => `${SERVICE_RULE_ROOT}/${name}`);
 }
 
 /** Returns an upper bound on the number of invocations that `updateQueues` reads. */
@@ -119,7 +131,6 @@ function updateQueuesInSlices(
   // Leave the root to its sweep. While a bucket is draining, new calls queue, and the root contains every scope.
   tops.delete(SCOPES_BUCKET);
   startQueuedCalls(context, [...tops]);
-  serveInFlightQueues(context);
 }
 
 function queuedBuckets(tables: Tables): string[] {

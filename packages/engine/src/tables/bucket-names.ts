@@ -12,10 +12,7 @@ export function unescapeBucketPart(part: string): string {
   return part.replaceAll(/%(.{4})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
 }
 
-/**
- * Returns the name that an in-flight limit has in place of a service name. Its *subject* is the pattern of a handler rule, or
- * a scope with an optional limit key.
- */
-export function inFlightLimitName(subject: string): string {
-  return IN_FLIGHT_MARK + escapeBucketPart(subject);
+/** Returns the name that the in-flight limit of a rule has in place of a service name. */
+export function inFlightLimitName(pattern: string): string {
+  return IN_FLIGHT_MARK + escapeBucketPart(pattern);
 }

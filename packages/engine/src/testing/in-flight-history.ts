@@ -1,7 +1,7 @@
 /** Extends the histories of `rates-history.ts` with in-flight limits, and with the counts that the server would propose. */
 import { pendingInFlightCounts } from "../rules/limits/limit-buckets.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
-import { ratesHistory, RULE_PATTERNS } from "./rates-history.ts";
+import { ratesHistory } from "./rates-history.ts";
 import type { World } from "./test-world.ts";
 
 export const inFlightHistory: HistoryTheme = {
@@ -17,7 +17,7 @@ export const inFlightHistory: HistoryTheme = {
 };
 
 function setInFlightLimit(world: World, draws: Draws): void {
-  const pattern = draws.oneOf(RULE_PATTERNS);
+  const pattern = draws.oneOf(["handler:mail/send", "handler:cart/add"]);
   const limits = { inFlight: draws.oneOf([1, 2, 4]), concurrency: draws.oneOf([undefined, undefined, 1, 0]) };
   const running = [...world.tables.invocations.all()].flatMap(([id, { status }]) =>
     status === "running" ? [id] : [],

@@ -7,7 +7,7 @@ import { sessionMessage } from "./attempt.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
 import type { World } from "./test-world.ts";
 
-export const RULE_PATTERNS = [
+const RULE_PATTERNS = [
   ...["mail/*", "mail/*", "mail/*", "mail/send", "cart/*", "cart/add", "cart/ada/*"].map(
     (name) => `handler:${name}`,
   ),

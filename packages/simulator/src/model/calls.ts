@@ -32,7 +32,6 @@ import { continuedAs } from "./continuations.ts";
 import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { engineFailure, failure } from "./formatting.ts";
-import { usableSlots } from "./in-flight-limits.ts";
 import { inheritedCall, consumeInherited } from "./inheritance.ts";
 import { entryOf, pendingCommands } from "./journal.ts";
 import { completeCommand, cancel, complete } from "./lifecycle.ts";
@@ -130,7 +129,7 @@ function submitCall(
   const queueing = isCancelled ? undefined : queueingOfCallee(command);
   const submission = { id, target, idempotencyKey, inputHash, startAt, source, sentBy };
   const cancelKey = cancelKeyOfCallee(state, target, queueing?.group, caller, command);
-  const own = { ...(queueing && { queueing }), ...(cancelKey && { cancelKey }), ...slotsOf(caller, command) };
+  const own = { ...(queueing && { queueing }), ...(cancelKey && { cancelKey }) };
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {
     record();
@@ -342,10 +341,4 @@ export function rescheduleResult(state: ModelState, id: string, startAt: number)
     if (!(error instanceof Refused)) throw error;
     return engineFailure(error.code === "invocation-not-found" ? 404 : 409, error.code);
   }
-}
-
-/** A call shares the caller's in-flight slots, but a send does not. */
-function slotsOf(caller: ModelInvocation, command: Calling): { readonly callerSlots?: readonly string[] } {
-  const callerSlots = command.type === MessageType.Call ? usableSlots(caller) : [];
-  return callerSlots.length === 0 ? {} : { callerSlots };
 }

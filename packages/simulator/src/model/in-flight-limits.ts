@@ -1,31 +1,16 @@
-/** Models which in-flight slots an invocation needs and holds (docs/reference/flow-control.md "In-flight limits"). */
+/** Models which in-flight slot an invocation needs and holds (docs/reference/flow-control.md "In-flight limits"). */
 
 import type { RecordBody } from "@holdfast/engine";
 
-import { openCalls } from "./call-state.ts";
 import { areOpen } from "./limit-buckets.ts";
-import { handlerBucketFor, inFlightBucket, limitsOf, prefixes, scopeBuckets, SCOPES } from "./limit-rules.ts";
+import { handlerBucketFor, inFlightBucket, limitsOf, prefixes, scopeBuckets } from "./limit-rules.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 
-/** Returns the slots that the rules require, in the order in which they are taken. */
-function requiredSlots(state: ModelState, { target }: ModelInvocation): string[] {
-  const limited = (subject: string): string[] =>
-    limitsOf(state, inFlightBucket(subject)).concurrency < Infinity ? [`${inFlightBucket(subject)}/*`] : [];
-  const named = (name: string): string[] => limited(`handler:${target.service}/${name}`);
-  if (target.kind === "shared") return named(target.handler);
-  return [
-    ...scopeBuckets(target).flatMap((bucket) => limited(bucket.slice(SCOPES.length + 1))),
-    ...named("*"),
-    ...[...named(`${target.key}/*`), ...named(target.handler)].slice(0, 1),
-  ];
-}
-
-export function usableSlots({ callerSlots = [], inFlightSlots = [] }: ModelInvocation): string[] {
-  return [...callerSlots, ...inFlightSlots];
-}
-
-function missingSlots(state: ModelState, invocation: ModelInvocation): string[] {
-  return requiredSlots(state, invocation).filter((slot) => !usableSlots(invocation).includes(slot));
+function missingSlot(state: ModelState, { target, inFlightSlot }: ModelInvocation): string | undefined {
+  const bucket = inFlightBucket(`handler:${target.service}/${target.handler}`);
+  return inFlightSlot === undefined && limitsOf(state, bucket).concurrency < Infinity
+    ? `${bucket}/*`
+    : undefined;
 }
 
 function isNew({ attempt, unreachedAttempts = 0 }: ModelInvocation): boolean {
@@ -35,35 +20,23 @@ function isNew({ attempt, unreachedAttempts = 0 }: ModelInvocation): boolean {
 /** Returns the slot for which the invocation must wait. A started invocation never waits, and a pause comes first. */
 export function neededSlot(state: ModelState, invocation: ModelInvocation): string | undefined {
   const { target } = invocation;
-  const [slot] = isNew(invocation) ? missingSlots(state, invocation) : [];
+  const slot = isNew(invocation) ? missingSlot(state, invocation) : undefined;
   if (slot === undefined) return undefined;
   const buckets = [...prefixes(handlerBucketFor(state, target)), ...scopeBuckets(target)];
   return buckets.some((bucket) => limitsOf(state, bucket).concurrency === 0) ? undefined : slot;
 }
 
-export function takeSlot(invocation: ModelInvocation, slot: string): void {
-  (invocation.inFlightSlots ??= []).push(slot);
-}
-
-export function takeFreeSlots(state: ModelState, invocation: ModelInvocation): void {
+export function takeFreeSlot(state: ModelState, invocation: ModelInvocation): void {
   const slot = neededSlot(state, invocation);
   if (slot === undefined || !areOpen(state, prefixes(slot))) return;
   if ([...state.invocations.values()].some(({ handlerBucket }) => handlerBucket === slot)) return;
-  takeSlot(invocation, slot);
-  takeFreeSlots(state, invocation);
+  invocation.inFlightSlot = slot;
 }
 
-export function keepSlotsBefore(state: ModelState, invocation: ModelInvocation, slot: string): void {
-  const required = requiredSlots(state, invocation);
-  const earlier = required.slice(0, required.indexOf(slot));
-  invocation.inFlightSlots = (invocation.inFlightSlots ?? []).filter((each) => earlier.includes(each));
-}
-
-/** An invocation that started before a rule takes its slot regardless of the limit, but not during a call. */
+/** An invocation that started before a rule takes its slot regardless of the limit. */
 export function countIfStarted(state: ModelState, invocation: ModelInvocation): void {
   if (isNew(invocation) || invocation.status === "completed") return;
-  for (const slot of missingSlots(state, invocation))
-    if (openCalls(invocation).length === 0) takeSlot(invocation, slot);
+  invocation.inFlightSlot ??= missingSlot(state, invocation);
 }
 
 export function countInFlightRecord(

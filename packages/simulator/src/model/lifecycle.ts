@@ -41,7 +41,7 @@ import { endingOfCancel, recordEnding } from "./endings.ts";
 import { createFailureHandler, takePosition } from "./failure-handlers.ts";
 import { isNeededForRestart, keepOriginals } from "./failure-retention.ts";
 import { failure, messageText, resultText } from "./formatting.ts";
-import { countIfStarted, neededSlot, takeFreeSlots } from "./in-flight-limits.ts";
+import { countIfStarted, neededSlot, takeFreeSlot } from "./in-flight-limits.ts";
 import { completionType, entryOf, pendingCommands, signalsNamed } from "./journal.ts";
 import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
 import { handlerBucketFor } from "./limit-rules.ts";
@@ -107,7 +107,7 @@ export function startAttempt(state: ModelState, invocation: ModelInvocation): vo
     return;
   }
   countIfStarted(state, invocation);
-  takeFreeSlots(state, invocation);
+  takeFreeSlot(state, invocation);
   if (neededSlot(state, invocation) !== undefined) {
     stopRunning(state, invocation, "ready");
     joinInFlightQueue(state, invocation);
@@ -258,7 +258,10 @@ function recordOutcome(
     forget(state.invocations.get(waitedFor)?.waiters ?? [], id);
   for (const promise of state.object(target).promises.values()) forget(promise.waiters, id);
   stopRunning(state, invocation, "completed");
-  if ((invocation.inFlightSlots?.splice(0).length ?? 0) > 0) startReady(state);
+  if (invocation.inFlightSlot !== undefined) {
+    invocation.inFlightSlot = undefined;
+    startReady(state);
+  }
   withdraw(state, ({ task }) => task.subject === id);
   defer(state, leaves);
   invocation.awaiting = undefined;

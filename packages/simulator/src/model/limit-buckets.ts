@@ -30,8 +30,8 @@ function holdersIn(state: ModelState, bucket: string): number {
   return holders.filter(({ target }) => scopeBuckets(target).includes(bucket)).length;
 }
 
-export function inFlightBucketsOf({ inFlightSlots = [] }: ModelInvocation): string[] {
-  return inFlightSlots.flatMap(prefixes);
+export function inFlightBucketsOf({ inFlightSlot }: ModelInvocation): string[] {
+  return prefixes(inFlightSlot);
 }
 
 export function slotsTakenIn(state: ModelState, bucket: string): number {

@@ -16,47 +16,12 @@ export const SCOPES = "lanes";
 export const SERVICES = "shares";
 export const IN_FLIGHT = `${SERVICES}/~`;
 
-/** Returns the bucket of the in-flight limit for a handler rule's pattern, or for a scope and its limit key. */
-export function inFlightBucket(subject: string): string {
-  return IN_FLIGHT + subject.replaceAll(/[:/*]/g, (mark) => `%00${mark.charCodeAt(0).toString(16)}`);
+export function inFlightBucket(pattern: string): string {
+  return IN_FLIGHT + pattern.replace(":", "%003a").replace("/", "%002f");
 }
 
-function subjectOf(bucket: string): string {
-  return bucket
-    .slice(IN_FLIGHT.length)
-    .replaceAll("%003a", ":")
-    .replaceAll("%002f", "/")
-    .replaceAll("%002a", "*");
-}
-
-function matches(pattern: string, subject: string): boolean {
-  if (subject.startsWith("handler:")) return pattern === subject;
-  const [expected, parts] = [pattern.split("/"), subject.split("/")];
-  return (
-    expected.length === parts.length && expected.every((part, index) => part === "*" || part === parts[index])
-  );
-}
-
-function liftsLimits({ unlimited, concurrency, inFlight, rate, weight, queueing }: LimitRule): boolean {
-  return (
-    unlimited === true || [concurrency, inFlight, rate, weight, queueing].every((each) => each === undefined)
-  );
-}
-
-/** All handler rules of a service are counted together. */
-function countedPattern(pattern: string): string {
-  return pattern.replace(/^(handler:[^/]+).*/s, "$1");
-}
-
-/** Requests a count for each rule that has begun or ceased to set or lift an in-flight limit. */
-export function requestCounts(state: ModelState, before: ReadonlyMap<string, LimitRule>): void {
-  const after = state.limitRules;
-  const sets = (rule?: LimitRule): boolean => rule?.disabled === false && rule.inFlight !== undefined;
-  const lifts = (rule?: LimitRule): boolean => rule?.disabled === false && liftsLimits(rule);
-  if (![...after.values()].some(sets)) return;
-  for (const pattern of [...before.keys(), ...after.keys()])
-    if ([sets, lifts].some((does) => does(before.get(pattern)) !== does(after.get(pattern))))
-      state.pendingCounts.set(countedPattern(pattern), state.limitChanges);
+export function inFlightRules({ limitRules }: ModelState): LimitRule[] {
+  return [...limitRules.values()].filter(({ disabled, inFlight }) => !disabled && inFlight !== undefined);
 }
 
 /** For "a/b/c/d", returns "a/b", "a/b/c" and "a/b/c/d". The top level is omitted because it has no limit. */
@@ -81,15 +46,16 @@ export function scopeBuckets({ scope, limitKey }: Flow): string[] {
 function rulesOf({ limitRules }: ModelState, bucket: string): LimitRule[] {
   const [top, ...parts] = bucket.split("/");
   const inForce = [...limitRules.values()].filter(({ disabled }) => !disabled);
-  const isInFlight = bucket.startsWith(IN_FLIGHT);
-  if (isInFlight && parts.length > 1) return [];
-  if (top === SERVICES && !isInFlight) {
+  if (top === SERVICES) {
     const [service, name] = parts;
     const wanted = name === undefined ? "*" : name.startsWith("=") ? `${name.slice(1)}/*` : name;
     return name === "*" ? [] : inForce.filter(({ pattern }) => pattern === `handler:${service}/${wanted}`);
   }
-  const subject = isInFlight ? subjectOf(bucket) : parts.join("/");
-  const matching = inForce.filter(({ pattern }) => matches(pattern, subject));
+  const matching = inForce.filter(({ pattern }) => {
+    const wanted = pattern.split("/");
+    const isMatch = wanted.every((part, index) => part === "*" || part === parts[index]);
+    return isMatch && wanted.length === parts.length;
+  });
   const generality = ({ pattern }: LimitRule): string => pattern.replaceAll(/[^*/]+/g, "!");
   return matching.sort((a, b) => (generality(a) < generality(b) ? -1 : 1));
 }
@@ -100,16 +66,17 @@ function rulesOf({ limitRules }: ModelState, bucket: string): LimitRule[] {
  * applies regardless of the more specific rules.
  */
 export function limitsOf(state: ModelState, bucket: string) {
-  const rules = rulesOf(state, bucket);
-  const lifts = rules.findIndex(liftsLimits);
-  const limiting = lifts < 0 ? rules : rules.slice(0, lifts);
   if (bucket.startsWith(IN_FLIGHT)) {
-    const limit = limiting.find((rule) => rule.inFlight !== undefined)?.inFlight ?? Infinity;
-    const subject = countedPattern(subjectOf(bucket));
-    const isCounting =
-      limit < Infinity && [...state.pendingCounts.keys()].some((each) => matches(each, subject));
-    return { concurrency: isCounting ? 0 : limit, rate: undefined, weight: 1 };
+    const rule = inFlightRules(state).find(({ pattern }) => inFlightBucket(pattern) === bucket);
+    const isCounting = rule !== undefined && state.pendingCounts.has(rule.pattern);
+    return { concurrency: isCounting ? 0 : (rule?.inFlight ?? Infinity), rate: undefined, weight: 1 };
   }
+  const rules = rulesOf(state, bucket);
+  const lifts = rules.findIndex(
+    ({ unlimited, concurrency, rate, weight, queueing }) =>
+      unlimited === true || [concurrency, rate, weight, queueing].every((each) => each === undefined),
+  );
+  const limiting = lifts < 0 ? rules : rules.slice(0, lifts);
   const isPaused = rules.some(({ afterPause }) => afterPause !== undefined);
   const slots = limiting.find((rule) => rule.concurrency !== undefined)?.concurrency ?? Infinity;
   return {

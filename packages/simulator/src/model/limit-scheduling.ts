@@ -2,7 +2,7 @@
 
 import type { RecordBody } from "@holdfast/engine";
 
-import { keepSlotsBefore, neededSlot, takeFreeSlots, takeSlot } from "./in-flight-limits.ts";
+import { neededSlot } from "./in-flight-limits.ts";
 import { areOpen, bucketsOf, isOpen, setTimers } from "./limit-buckets.ts";
 import {
   byAge,
@@ -18,8 +18,8 @@ import {
   changeRule,
   handlerBucketFor,
   IN_FLIGHT,
+  inFlightRules,
   prefixes,
-  requestCounts,
   requireVersions,
   scopeBuckets,
 } from "./limit-rules.ts";
@@ -43,19 +43,16 @@ export function joinQueue(state: ModelState, invocation: ModelInvocation): void 
 export function joinInFlightQueue(state: ModelState, invocation: ModelInvocation): boolean {
   const slot = neededSlot(state, invocation);
   if (slot === undefined) return false;
-  keepSlotsBefore(state, invocation, slot);
   invocation.handlerBucket = slot;
   joinQueue(state, invocation);
   return true;
 }
 
 /** Serves an invocation at the front of an in-flight limit's queue. Returns true if no other limit stops it. */
-function passInFlightLimit(state: ModelState, invocation: ModelInvocation, slot: string): boolean {
-  if (neededSlot(state, invocation) === slot) takeSlot(invocation, slot);
+function passInFlightLimit(state: ModelState, invocation: ModelInvocation): boolean {
+  invocation.inFlightSlot = neededSlot(state, invocation);
   leaveQueue(state, invocation, true);
   invocation.handlerBucket = handlerBucketFor(state, invocation.target);
-  takeFreeSlots(state, invocation);
-  if (joinInFlightQueue(state, invocation)) return false;
   if (areOpen(state, bucketsOf(invocation))) return true;
   joinQueue(state, invocation);
   setTimers(state, bucketsOf(invocation));
@@ -101,8 +98,7 @@ function takeTurn(state: ModelState, ticket: Ticket): boolean {
   const { invocation, places } = ticket;
   const { claim, target, handlerBucket } = invocation;
   const isLate = isOverdue(state, invocation);
-  if (!isLate && handlerBucket?.startsWith(IN_FLIGHT) === true)
-    return passInFlightLimit(state, invocation, handlerBucket);
+  if (!isLate && handlerBucket?.startsWith(IN_FLIGHT) === true) return passInFlightLimit(state, invocation);
   if (!isLate && neededSlot(state, invocation) !== undefined) {
     endClaim(state, invocation, true);
     leaveQueue(state, invocation, claim === undefined);
@@ -146,9 +142,10 @@ export function changeLimitRules(
   const all = [...state.invocations.values()];
   for (const invocation of all.toSorted(byAge)) endClaim(state, invocation, false);
   state.limitChanges += 1;
-  const before = new Map(state.limitRules);
+  const before = new Set(inFlightRules(state).map(({ pattern }) => pattern));
   const rules = record.changes.flatMap((change) => changeRule(state, change) ?? []);
-  requestCounts(state, before);
+  for (const { pattern } of inFlightRules(state))
+    if (!before.has(pattern)) state.pendingCounts.set(pattern, state.limitChanges);
   const named = record.changes.flatMap(({ running = [] }) => running);
   for (const invocation of all.filter(({ id, status }) => status === "running" && named.includes(id)))
     invocation.handlerBucket = handlerBucketFor(state, invocation.target);

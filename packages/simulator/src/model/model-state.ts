@@ -93,9 +93,8 @@ export type ModelInvocation = {
   linePosition?: number;
   /** The bucket of the handler rule that applies. Set only while the invocation holds a concurrency slot or waits for one. */
   handlerBucket?: string | undefined;
-  /** The in-flight slots that the invocation holds, and those that it shares with its callers. */
-  inFlightSlots?: string[];
-  callerSlots?: readonly string[] | undefined;
+  /** The bucket in which the invocation holds an in-flight slot. */
+  inFlightSlot?: string | undefined;
   claim?: ModelClaim | undefined;
   attempt: number;
   deployment: string | undefined;

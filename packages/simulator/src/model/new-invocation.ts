@@ -17,7 +17,6 @@ export type Submission = {
   readonly source: InvocationSource;
   readonly journal: ModelEntry[];
   readonly queueing?: Queueing | undefined;
-  readonly callerSlots?: ModelInvocation["callerSlots"];
   readonly cancelKey?: ModelInvocation["cancelKey"];
   readonly seedId?: string;
   readonly sentBy?: string | undefined;
@@ -58,7 +57,6 @@ export function newInvocation(state: ModelState, submission: Submission): ModelI
     retryCount: 0,
     failuresSinceCommand: 0,
     lostAttempts: 0,
-    callerSlots: submission.callerSlots,
     isRetriedSoon: false,
     lastFailure: undefined,
     awaiting: undefined,

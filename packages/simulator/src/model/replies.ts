@@ -33,7 +33,6 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
       // The callee of a cancelled caller must not start. The sender's clock can lag, so its start time is not used.
       startAt: isCancelled ? state.now + 1 : message.startAt,
       journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
-      callerSlots: message.extras?.callerSlots,
       cancelKey: message.extras?.cancelKey,
       queueing: message.extras?.queueing,
     });

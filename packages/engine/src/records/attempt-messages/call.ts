@@ -38,7 +38,6 @@ import {
   type NewInvocation,
   type SubmitInvocationResult,
 } from "../../rules/lifecycle/submit.ts";
-import { withCallerSlots } from "../../rules/limits/in-flight-slots.ts";
 import { rejectFullOutbox } from "../../rules/partitions/partition-outbox.ts";
 import { findInheritedCall } from "../../rules/restarts/restart-keys-and-lineage.ts";
 import { markHandledAtCreation } from "../../rules/restarts/unhandled-failures.ts";
@@ -137,9 +136,16 @@ function submitCallee(
   const digest = cachedInputDigest(callee.parameter);
   if (digest !== undefined) setInputDigest(input, digest);
   const isCompared = callee.idempotencyKey !== undefined && context.tables.hasBehavior("jsonInputHash");
+  const queueing = calleeQueueOptions(callee);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
   const isJoinableSend = isNamedSend || (callee.type === MessageType.OneWayCall && target.kind === "run");
-  const extras = withCancelOnKey(context.tables, target, row, callee, calleeExtras(attempt, callee));
+  const extras = withCancelOnKey(
+    context.tables,
+    target,
+    row,
+    callee,
+    inheritedExtras(context.tables, row, queueing && { queueing }),
+  );
   const submission: NewInvocation = {
     id,
     target,
@@ -172,15 +178,6 @@ function submitCallee(
   if (submitted.kind === "refused") return submitted.rejection;
   consumeInherited(row, earlier?.call);
   return submitted;
-}
-
-function calleeExtras(
-  { context, row }: CommandContext,
-  callee: CallCommand | OneWayCallCommand,
-): NewInvocation["extras"] {
-  const queueing = calleeQueueOptions(callee);
-  const extras = inheritedExtras(context.tables, row, queueing && { queueing });
-  return callee.type === MessageType.Call ? withCallerSlots(row, extras) : extras;
 }
 
 function prepareRemote(

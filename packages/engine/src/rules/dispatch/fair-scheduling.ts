@@ -22,10 +22,9 @@ import {
 } from "../limits/deferred-queue-work.ts";
 import {
   countStartedInvocation,
+  hasFreeInFlightSlot,
   joinInFlightQueue,
-  nextInFlightSlot,
-  returnInFlightSlots,
-  takeFreeInFlightSlots,
+  neededInFlightSlot,
   takeInFlightSlot,
 } from "../limits/in-flight-slots.ts";
 import {
@@ -69,10 +68,13 @@ type OpenedBuckets = string[];
 /** Starts the attempt of an invocation that has a scope or a rule for its service, or queues the invocation. */
 export function startWithinLimits(context: ApplyContext, row: Invocation): void {
   const { tables } = context;
-  if (!tables.limits.hasInFlight) return startWithinAttemptLimits(context, row);
   countStartedInvocation(tables, row);
-  takeFreeInFlightSlots(tables, row);
-  if (nextInFlightSlot(tables, row) === undefined) return startWithinAttemptLimits(context, row);
+  const bucket = neededInFlightSlot(tables, row);
+  if (bucket === undefined) return startWithinAttemptLimits(context, row);
+  if (hasFreeInFlightSlot(tables, bucket)) {
+    takeInFlightSlot(tables, row, bucket);
+    return startWithinAttemptLimits(context, row);
+  }
   releaseSlot(context, row);
   const opened: OpenedBuckets = [];
   joinInFlightQueue(tables, row, opened);
@@ -174,10 +176,13 @@ export function releaseSlot(context: ApplyContext, row: Invocation): void {
   startQueuedCalls(context, opened);
 }
 
-/** Releases the in-flight slots of an invocation that is completing. */
-export function releaseInFlightSlots(context: ApplyContext, row: Invocation): void {
-  if (row.extras?.inFlightSlots !== undefined)
-    startQueuedCalls(context, returnInFlightSlots(context.tables, row));
+/** Releases the in-flight slot of an invocation that is completing. */
+export function releaseInFlightSlot(context: ApplyContext, row: Invocation): void {
+  const bucket = row.extras?.inFlightSlot;
+  if (bucket === undefined) return;
+  returnSlots(context.tables, bucketAncestry(bucket));
+  setExtras(row, { inFlightSlot: undefined });
+  startQueuedCalls(context, [bucket]);
 }
 
 function releaseHeldSlots(tables: Tables, row: Invocation, opened: OpenedBuckets): void {
@@ -228,7 +233,7 @@ export function requeueForNewRules(
   opened: OpenedBuckets,
 ): void {
   const { tables } = context;
-  if (!isInWrongQueue(tables, row) && nextInFlightSlot(tables, row) === undefined) {
+  if (!isInWrongQueue(tables, row) && neededInFlightSlot(tables, row) === undefined) {
     dropQueueClaim(context, row, opened, costsTurn);
     return;
   }
@@ -250,7 +255,7 @@ function isOutdated(tables: Tables, row: Invocation): boolean {
   return (
     hasOutdatedClaim(tables, row) ||
     isInWrongQueue(tables, row) ||
-    nextInFlightSlot(tables, row) !== undefined
+    neededInFlightSlot(tables, row) !== undefined
   );
 }
 
@@ -357,13 +362,12 @@ function serveHandlerQueue(context: ApplyContext, row: Invocation, opened: Opene
 
 function serveInFlightQueue(context: ApplyContext, row: Invocation, opened: OpenedBuckets): void {
   const { tables } = context;
-  const bucket = nextInFlightSlot(tables, row);
+  const bucket = neededInFlightSlot(tables, row);
   // The rules may have changed while the invocation was waiting.
-  if (bucket !== undefined && bucket === row.extras?.handlerBucket) takeInFlightSlot(tables, row, bucket);
+  if (bucket !== undefined) takeInFlightSlot(tables, row, bucket);
   removeFromQueues(context, row, true, opened);
   row.modifiedAt = context.at;
-  takeFreeInFlightSlots(tables, row);
-  if (!joinInFlightQueue(tables, row, opened)) startWithinAttemptLimits(context, row);
+  startWithinAttemptLimits(context, row);
 }
 
 function startClaimed(

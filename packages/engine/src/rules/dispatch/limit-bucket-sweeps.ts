@@ -31,7 +31,7 @@ import {
   queuePositionOf,
   type LimitQueuePosition,
 } from "../limits/limit-queues.ts";
-import { findHandlerBucket, inFlightSubject, isHandlerBucket } from "../limits/limit-rules.ts";
+import { findHandlerBucket, isHandlerBucket } from "../limits/limit-rules.ts";
 import { scheduleRateTimer } from "../limits/rate-limits.ts";
 import { requeueForNewRules, startQueuedCalls } from "./fair-scheduling.ts";
 
@@ -103,7 +103,6 @@ function visit(context: ApplyContext, top: string, sweep: BucketSweepProgress): 
       scheduleRateTimer(context, bucket);
       // The code that requested the sweep starts the invocations of `top`. For a service, that covers all descendants.
       if (bucket !== top && !isHandlerBucket(bucket)) startQueuedCalls(context, [bucket]);
-      if (inFlightSubject(bucket) !== undefined) startQueuedCalls(context, [bucket]);
       return true;
     }
     if (claimant === undefined && !isInWrongQueue(tables, row)) continue;

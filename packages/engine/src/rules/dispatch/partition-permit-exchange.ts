@@ -28,7 +28,7 @@ import {
 } from "../limits/coordinator-permit-ledger.ts";
 import { scheduleBucketDrain } from "../limits/deferred-queue-work.ts";
 import { awaitsInFlightCount } from "../limits/limit-buckets.ts";
-import { bucketOfRule, inFlightSubject } from "../limits/limit-rules.ts";
+import { bucketOfRule, inFlightPattern } from "../limits/limit-rules.ts";
 import {
   isRateLimited,
   reusesPermits,
@@ -53,7 +53,7 @@ export function syncPermitRules(context: ApplyContext, services: Iterable<string
   const byService = Map.groupBy(ofHandlers, ({ pattern }) => serviceOfLimitPattern(pattern));
   for (const service of services) {
     const rules = byService.get(service) ?? [];
-    const inFlightRule = limitRules.get(inFlightSubject(`${SERVICE_RULE_ROOT}/${service}`) ?? "");
+    const inFlightRule = limitRules.get(inFlightPattern(`${SERVICE_RULE_ROOT}/${service}`) ?? "");
     // A new or changed rule raises the highest version, and a removal lowers the count.
     const identity = `${Math.max(inFlightRule?.version ?? 0, ...rules.map(({ version }) => version))}/${rules.length}`;
     const before = partitions.permits(service);

@@ -17,7 +17,7 @@ import { clearQueueExpiryTimer, clearRowTimer, clearTimer, recordTimePlus } from
 import { spendWorkBudget } from "../core/work-budget.ts";
 import { countReleaseOutcome } from "../deployments/release-outcomes.ts";
 import { leaveCallGroup, unwatchReplacements } from "../dispatch/call-groups.ts";
-import { releaseInFlightSlots, releaseSlot } from "../dispatch/fair-scheduling.ts";
+import { releaseInFlightSlot, releaseSlot } from "../dispatch/fair-scheduling.ts";
 import { advanceHeldRestarts } from "../dispatch/held-restarts.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "../dispatch/object-locks.ts";
 import { failUnsettledPromises, latestWorkflowRun } from "../journal/durable-promises.ts";
@@ -67,7 +67,7 @@ export function recordOutcome(
   if (result.kind === "failure") recordEnding(context.tables, row, result.failure, imposed);
   endStreams(context, row, result);
   releaseSlot(context, row);
-  releaseInFlightSlots(context, row);
+  releaseInFlightSlot(context, row);
   const deliveries = activeCallWaiters(context.tables, row).map(({ kind, id, completionId }): Task => ({
     kind,
     subject: id,

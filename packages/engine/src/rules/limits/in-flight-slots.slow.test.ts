@@ -8,9 +8,9 @@ import { object, service } from "../../testing/manifest-builders.ts";
 import { Partitions } from "../../testing/partitions.ts";
 import { playHistory } from "../../testing/random-history.ts";
 import { World } from "../../testing/test-world.ts";
-import { nextInFlightSlot } from "./in-flight-slots.ts";
+import { neededInFlightSlot } from "./in-flight-slots.ts";
 
-const BUILDS = "handler:builds/*";
+const BUILDS = "handler:builds/build";
 
 function setLimit(world: World, pattern: string, inFlight: number | undefined): void {
   const rule = inFlight && { concurrency: undefined, inFlight, description: "", disabled: false };
@@ -67,7 +67,7 @@ test("removing a limit starts the waiting calls of every partition", () => {
   assert.equal(inFlight().length, 3);
 });
 
-test("a callee in another partition shares its caller's slot", () => {
+test("a callee in another partition needs its own slot", () => {
   const { all, ids, invoke, settle } = partitioned();
   setLimit(all.at(0), BUILDS, 1);
   settle();
@@ -77,36 +77,28 @@ test("a callee in another partition shares its caller's slot", () => {
   settle();
   assert.deepEqual(
     [...all.at(2).tables.invocations.all()].map(([, { status }]) => status),
-    ["running"],
+    ["ready"],
   );
 });
 
-test("a caller that started before the rule does not take the slot that its callee needs", () => {
-  const w = new World({ services: [service("builds", ["build"]), service("relay", ["forward"])] });
-  const relay = w.attempt(w.invoke("builds/build")).call("relay/forward");
-  setLimit(w, BUILDS, 1);
-  finishInFlightCounts(w);
-  assert.equal(w.tables.invocations.get(w.attempt(relay.id).call("builds/build").id).status, "running");
-});
-
-test("raising the limit of all scopes starts their calls in slices", () => {
+test("raising a limit starts the waiting calls in slices", () => {
   const w = new World({ services: [service("builds", ["build"])], settings: { sliceSize: 2 } });
-  setLimit(w, "*", 1);
+  setLimit(w, BUILDS, 1);
   finishInFlightCounts(w);
   const ids = Array.from({ length: 30 }, (_, index) => w.invoke("builds/build", { scope: `s${index % 10}` }));
   const countRunning = () => ids.filter((id) => w.tables.invocations.get(id).status === "running").length;
-  setLimit(w, "*", 2);
-  assert.ok(countRunning() <= 12);
+  setLimit(w, BUILDS, 20);
+  assert.ok(countRunning() <= 3);
   w.finishSlices();
   assert.equal(countRunning(), 20);
 });
 
-test("in random histories with slices and a backlog, no call starts without its slots, and no slot leaks", () => {
+test("in random histories with slices and a backlog, no call starts without its slot, and no slot leaks", () => {
   const applied = (_record, { effects }, tables) => {
     for (const { kind, id, attempt } of effects) {
       const row = kind === "start-attempt" && attempt === 1 ? tables.invocations.get(id) : undefined;
       if (row?.status === "running")
-        assert.equal(nextInFlightSlot(tables, { ...row, attempt: 0 }), undefined);
+        assert.equal(neededInFlightSlot(tables, { ...row, attempt: 0 }), undefined);
     }
   };
   const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });

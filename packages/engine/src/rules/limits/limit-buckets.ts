@@ -19,9 +19,7 @@ import {
   findHandlerBucket,
   bucketRate,
   findBucketRule,
-  inFlightCountPattern,
-  inFlightPatterns,
-  inFlightSubject,
+  inFlightPattern,
 } from "./limit-rules.ts";
 import {
   countStartAgainstPermits,
@@ -78,10 +76,9 @@ export function pendingInFlightCounts(tables: Tables): NonNullable<BucketRow["pe
 
 /** Returns true if this is the bucket of an in-flight limit that may not include all started invocations yet. */
 export function awaitsInFlightCount(tables: Tables, bucket: string): boolean {
-  const subject = inFlightSubject(bucket);
-  if (subject === undefined || findBucketRule(tables.limitRules, bucket) === undefined) return false;
-  const patterns = inFlightPatterns(subject).map(inFlightCountPattern);
-  return pendingInFlightCounts(tables).some(([pattern]) => patterns.includes(pattern));
+  const pattern = inFlightPattern(bucket);
+  if (pattern === undefined || findBucketRule(tables.limitRules, bucket) === undefined) return false;
+  return pendingInFlightCounts(tables).some(([pending]) => pending === pattern);
 }
 
 /** Returns true if this bucket allows an attempt to start. */

@@ -80,7 +80,7 @@ export function findBucketRule(
 ): LimitRule | undefined {
   if (rules.size === 0) return undefined;
   if (isInFlightBucket(bucket))
-    return limit === "concurrency" ? findInFlightRule(rules, inFlightSubject(bucket)) : undefined;
+    return limit === "concurrency" ? findInFlightRule(rules, inFlightPattern(bucket)) : undefined;
   let found: LimitRule | undefined;
   for (const pattern of bucketPatterns(bucket)) {
     const rule = enabledRule(rules, pattern);
@@ -196,52 +196,27 @@ export function isInFlightBucket(bucket: string | undefined): boolean {
   return bucket?.startsWith(IN_FLIGHT_PREFIX) === true;
 }
 
-export function inFlightLimitBucket(subject: string): string {
-  return `${SERVICE_RULE_ROOT}/${inFlightLimitName(subject)}`;
+export function inFlightLimitBucket(pattern: string): string {
+  return `${SERVICE_RULE_ROOT}/${inFlightLimitName(pattern)}`;
 }
 
 /** The inverse of `inFlightLimitBucket`. Returns undefined for any other bucket, including its descendants. */
-export function inFlightSubject(bucket: string): string | undefined {
+export function inFlightPattern(bucket: string): string | undefined {
   if (!isInFlightBucket(bucket) || bucket.includes("/", IN_FLIGHT_PREFIX.length)) return undefined;
   return unescapeBucketPart(bucket.slice(IN_FLIGHT_PREFIX.length));
 }
 
-/** Returns the patterns that match the subject of an in-flight limit, most specific first. */
-export function inFlightPatterns(subject: string | undefined): string[] {
-  if (subject === undefined) return [];
-  return subject.startsWith(HANDLER_RULE_PREFIX) ? [subject] : matchingPatterns(subject.split("/"));
+function findInFlightRule(rules: Rules, pattern: string | undefined): LimitRule | undefined {
+  const rule = pattern === undefined ? undefined : enabledRule(rules, pattern);
+  return rule?.inFlight === undefined ? undefined : rule;
 }
 
-function findInFlightRule(rules: Rules, subject: string | undefined): LimitRule | undefined {
-  for (const pattern of inFlightPatterns(subject)) {
-    const rule = enabledRule(rules, pattern);
-    if (rule?.inFlight !== undefined) return rule;
-    if (rule !== undefined && isUnlimitedRule(rule)) break;
-  }
-  return undefined;
-}
-
-/** Returns the pattern under which a rule is counted. A key's rule affects its handlers, so a service is counted as a whole. */
-export function inFlightCountPattern(pattern: string): string {
-  if (!pattern.startsWith(HANDLER_RULE_PREFIX)) return pattern;
-  return `${HANDLER_RULE_PREFIX}${serviceOfLimitPattern(pattern)}/${ANY_PART}`;
-}
-
-/**
- * Returns the slot buckets of a call's in-flight limits, in the order in which it takes them. Broad limits come first, so a
- * call that waits for one holds no slot that the callees of its holders need. A shared handler is limited only by its own
- * rule, because it may deliver the signal that the holders are waiting for.
- */
-export function inFlightSlotBuckets({ limitRules }: Tables, target: HandlerTarget): string[] {
-  const { service, handler, key, kind, scope, limitKey } = target;
-  const isLimited = (subject: string): boolean => findInFlightRule(limitRules, subject) !== undefined;
-  const named = (name: string): string => `${HANDLER_RULE_PREFIX}${service}/${name}`;
-  const parts = scope === undefined ? [] : [scope, ...(limitKey?.split("/") ?? [])];
-  const ofScope = parts.map((_, last) => parts.slice(0, last + 1).join("/"));
-  const ofKey = named(`${key}/${ANY_PART}`);
-  const subjects =
-    kind === "shared"
-      ? [named(handler)]
-      : [...ofScope, named(ANY_PART), isLimited(ofKey) ? ofKey : named(handler)];
-  return subjects.filter(isLimited).map((subject) => `${inFlightLimitBucket(subject)}/${ANY_PART}`);
+/** Returns the slot bucket of a handler that has an in-flight limit. No other rule overrides that limit. */
+export function findInFlightSlotBucket(
+  tables: Tables,
+  { service, handler }: HandlerTarget,
+): string | undefined {
+  if (!tables.limits.hasInFlight) return undefined;
+  const rule = findInFlightRule(tables.limitRules, `${HANDLER_RULE_PREFIX}${service}/${handler}`);
+  return rule && `${inFlightLimitBucket(rule.pattern)}/${ANY_PART}`;
 }

@@ -3,8 +3,6 @@
  * bounded number of rows.
  */
 
-import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
-
 import type { BucketRow, Invocation, LimitRule } from "../../rows.ts";
 import { CONSECUTIVE_RESUMES_MAX } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
@@ -32,7 +30,6 @@ import {
   isHandlerBucket,
   bucketWeight,
   findBucketRule,
-  inFlightSubject,
   isInFlightBucket,
 } from "./limit-rules.ts";
 import { lacksPermit, rulesNeedingPermits } from "./partition-permits.ts";
@@ -112,9 +109,16 @@ function estimateInFlightWait(tables: Tables, row: Readonly<Invocation>): QueueW
   const rule = findBucketRule(tables.limitRules, bucket);
   const position = queuePositions(tables, row, queuePositionOf(row)).get(bucket);
   if (rule === undefined || position === undefined) return undefined;
-  const scope = rule.pattern.startsWith(HANDLER_RULE_PREFIX) ? undefined : inFlightSubject(bucket);
   const inFlight = awaitsInFlightCount(tables, bucket) ? "counting" : "reached";
-  return { rule, bucket, scope, inFlight, isFull: inFlight === "reached", ...position, startAt: undefined };
+  return {
+    rule,
+    bucket,
+    scope: undefined,
+    inFlight,
+    isFull: inFlight === "reached",
+    ...position,
+    startAt: undefined,
+  };
 }
 
 /** `closed` is the bucket that this partition's own use has closed, if any. */

@@ -21,21 +21,17 @@ async function harness(t, rules, work = (ctx) => ctx.sleep("10m")) {
   };
   const builds = service("builds", {
     build,
-    viaRelay: (ctx, name) => ctx.call(relay.forward, name),
     all: (ctx, names) => Promise.all(names.map((name) => ctx.call(builds.build, name))),
-    later: async (ctx, name) => {
-      await ctx.send(builds.build, name);
-      await ctx.sleep("5m");
-    },
   });
-  const relay = service("relay", { forward: (ctx, name) => ctx.call(builds.build, name) });
-  const apps = object("apps", { build, status: shared(async () => "building") });
-  const engine = await createTestEngine({ services: [builds, relay, apps], log: () => {} });
+  const machines = service("machines", { wait: (ctx) => ctx.sleep("10m") });
+  const apps = object("apps", { build, preview: shared(build) });
+  const engine = await createTestEngine({ services: [builds, machines, apps], log: () => {} });
   const origin = engine.clock.now();
   const ids = {};
   const h = {
     engine,
     builds,
+    machines,
     apps,
     ids,
     async send(names, options = {}) {
@@ -112,34 +108,49 @@ describe("an in-flight slot", () => {
     assert.deepEqual(await h.finish(), { a: 0, b: 0, c: 20 });
   });
 
-  it("is shared with an indirect callee, but not with a send", async (t) => {
-    const h = await harness(t, { "handler:builds/*": { inFlight: 1 } });
-    await h.engine.send(h.builds.viaRelay, "a");
-    await h.engine.send(h.builds.later, "b");
-    assert.deepEqual(await h.finish(), { a: 0, b: 15 });
+  it("is not shared with a callee of the same handler", async (t) => {
+    const h = await harness(t, { [BUILD]: { inFlight: 2 } }, (ctx, name) =>
+      name === "a" ? ctx.call(h.builds.all, ["b", "c"]) : ctx.sleep("10m"),
+    );
+    await h.send("a");
+    assert.deepEqual(await h.finish(), { a: 0, b: 0, c: 10 });
   });
 
-  it("does not exempt callees from their other limits", async (t) => {
-    const h = await harness(t, { "handler:builds/*": { inFlight: 1 }, [BUILD]: { inFlight: 2 } });
-    await h.engine.send(h.builds.all, ["a", "b", "c"]);
-    await h.send("d");
-    assert.deepEqual(await h.finish(), { a: 0, b: 0, c: 10, d: 20 });
-  });
-
-  it("is not taken by a shared handler, or while waiting for a lock", async (t) => {
-    const h = await harness(t, { "handler:apps/*": { inFlight: 2 } });
+  it("is not taken by another handler, or while waiting for a lock", async (t) => {
+    const h = await harness(t, { "handler:apps/build": { inFlight: 2 } });
     for (const [key, name] of ["xa", "xb", "yc"]) await h.engine.send(h.apps.build, key, name);
-    assert.equal(await h.engine.call(h.apps.status, "x"), "building");
-    assert.deepEqual(await h.finish(), { a: 0, c: 0, b: 10 });
+    await h.engine.send(h.apps.preview, "x", "d");
+    assert.deepEqual(await h.finish(), { a: 0, c: 0, d: 0, b: 10 });
   });
 });
 
 describe("an in-flight limit", () => {
-  it("applies to each scope, is inherited, and can be lifted", async (t) => {
-    const h = await harness(t, { "*": { inFlight: 1 }, x: { concurrency: 5 }, z: { unlimited: true } });
-    for (const [scope, ...names] of ["xab", "ycd", "zef"]) await h.send(names, { scope });
-    assert.deepEqual(await h.finish(), { a: 0, b: 10, c: 0, d: 10, e: 0, f: 0 });
+  it("is rejected unless its pattern names one handler", async (t) => {
+    const h = await harness(t, {});
+    for (const pattern of [
+      "*",
+      "x",
+      "builds/build",
+      "handler:builds",
+      "handler:builds/*",
+      "handler:apps/x/*",
+    ])
+      await assert.rejects(async () => h.engine.setLimitRules({ [pattern]: { inFlight: 1 } }), {
+        code: "limit-rule-invalid",
+        message: /handler:SERVICE\/HANDLER/,
+      });
   });
+
+  for (const handler of ["build", "preview"])
+    it(`on apps/${handler} is not overridden by the rule of a key`, async (t) => {
+      const h = await harness(t, {
+        [`handler:apps/${handler}`]: { inFlight: 1 },
+        "handler:apps/y/*": { concurrency: 5 },
+        "handler:apps/z/*": { unlimited: true },
+      });
+      for (const key of "xyz") await h.engine.send(h.apps[handler], key, key);
+      assert.deepEqual(await h.finish(), { x: 0, y: 10, z: 20 });
+    });
 
   it("serves scopes round-robin, and applies priorities and expiry", async (t) => {
     const h = await harness(t, { [BUILD]: { inFlight: 1 } });
@@ -150,15 +161,17 @@ describe("an in-flight limit", () => {
     assert.deepEqual(await h.finish(), { a: 0, c: 10, d: 20, b: 30 });
   });
 
-  for (const pattern of [BUILD, "*"])
-    it(`for ${pattern} counts the invocations that were already asleep`, async (t) => {
-      const h = await harness(t, {});
+  for (const awaited of ["timer", "callee"])
+    it(`counts the invocations that were already waiting for a ${awaited}`, async (t) => {
+      const h = await harness(t, {}, (ctx) =>
+        awaited === "timer" ? ctx.sleep("10m") : ctx.call(h.machines.wait),
+      );
       await h.send(
         Array.from({ length: 105 }, (_, index) => index),
         { scope: "x" },
       );
       await h.engine.advance("2m");
-      await h.engine.setLimitRules({ [pattern]: { inFlight: 106 } });
+      await h.engine.setLimitRules({ [BUILD]: { inFlight: 106 } });
       await h.send("ab", { scope: "x" });
       assert.partialDeepStrictEqual(await h.finish(), { a: 2, b: 10 });
     });

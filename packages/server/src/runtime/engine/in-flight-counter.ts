@@ -1,6 +1,6 @@
 /** Lists the invocations that started before an in-flight limit was set. See `records/count-in-flight.ts` in the engine. */
-import { pendingInFlightCounts, uncountedInFlightSlots, type Tables } from "@holdfast/engine";
-import { HANDLER_RULE_PREFIX, serviceOfLimitPattern } from "@holdfast/protocol";
+import { pendingInFlightCounts, uncountedInFlightSlot, type Tables } from "@holdfast/engine";
+import { formatLimitPattern } from "@holdfast/protocol";
 import { sortCursor, type InvocationCursor } from "@holdfast/storage";
 
 import type { Clock } from "../../base/index.ts";
@@ -76,16 +76,23 @@ export class InFlightCounter {
     if (this.#isClosed) return;
     // The store must have every invocation that started before the change.
     await engine.checkpoint();
-    if (patterns.some((pattern) => !pattern.startsWith(HANDLER_RULE_PREFIX))) await this.#countAmong({});
-    else for (const pattern of patterns) await this.#countAmong({ service: serviceOfLimitPattern(pattern) });
+    for (const pattern of patterns) await this.#countHandler(pattern);
     if (!this.#isClosed) await engine.propose({ kind: "count-in-flight", ids: [], finishedVersion });
   }
 
-  async #countAmong(filter: { readonly service?: string }): Promise<void> {
+  async #countHandler(pattern: string): Promise<void> {
+    const [service = "", handler = ""] = formatLimitPattern(pattern).split("/");
     const engine = this.#engine;
     // Without an end, the search might never catch up with the new calls that queue while it runs.
     const createdBefore = engine.now() + 1;
-    const query = { ...filter, createdBefore, status: STATUSES, order: "oldest", limit: PAGE_SIZE } as const;
+    const query = {
+      service,
+      handler,
+      createdBefore,
+      status: STATUSES,
+      order: "oldest",
+      limit: PAGE_SIZE,
+    } as const;
     for (let after: InvocationCursor | undefined; !this.#isClosed;) {
       const page = engine.store.findInvocations(after === undefined ? query : { ...query, after });
       const ids = page.map(({ id }) => id).filter((id) => this.#isUncounted(id));
@@ -99,6 +106,6 @@ export class InFlightCounter {
   #isUncounted(id: string): boolean {
     const { tables } = this.#engine;
     const row = tables.invocations.get(id);
-    return row !== undefined && uncountedInFlightSlots(tables, row).length > 0;
+    return row !== undefined && uncountedInFlightSlot(tables, row) !== undefined;
   }
 }

@@ -54,7 +54,7 @@ export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: nu
   if (wait.inFlight !== undefined) {
     const limit = `${rule.inFlight} in flight${wait.inFlight === "counting" ? ", still counting the started invocations" : ""}`;
     return {
-      detail: `an in-flight slot in ${scope ?? name}: the rule "${name}" allows ${limit}`,
+      detail: `an in-flight slot: the rule "${name}" allows ${limit}`,
       sentence: `${place} (${limit})`,
     };
   }

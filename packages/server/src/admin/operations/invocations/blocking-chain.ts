@@ -189,8 +189,8 @@ export async function limitSlotHolders(
     "backing-off",
     ...(isInFlight ? (["suspended", "paused"] as const) : []),
   ] as const;
-  const { service, scope = "" } = row.target;
-  const among = wait.scope === undefined ? { service } : { scope };
+  const { service, handler, scope = "" } = row.target;
+  const among = wait.scope === undefined ? { service, ...(isInFlight && { handler }) } : { scope };
   const holders: Array<Readonly<Invocation>> = [];
   let left = ROWS_SEEN_MAX;
   for await (const matches of matchingCalls(engine, { ...among, status })) {
