@@ -183,7 +183,7 @@ it("plans the restart of an edited input regardless of the notation of its numbe
     assert.match(await plan('{"weight":5}'), /restart-unsafe/);
     assert.match(
       await plan('{"price":19.900,"weight":2.500,"card":"new"}'),
-      /^ship +succeeded +keep its result$/m,
+      /^ship 2\.5 +succeeded +keep its result$/m,
     );
   }
 });

@@ -108,7 +108,7 @@ function finish({ layout, sources }: Grown, kills: number, removed: readonly str
     const { timers, meta, partitions: links } = partitions[number].tables;
     for (const record of pendingPermitRecounts(partitions[number].tables)) apply(number, record);
     const keys = [...timers.all()].filter(
-      ([key, { kind }]) => isContinuationTimer(kind) && timerDueAt(key) <= meta.now,
+      ([key, { kind }]) => (isContinuationTimer(kind) || kind === "expiry") && timerDueAt(key) <= meta.now,
     );
     if (keys.length > 0) apply(number, { kind: "timers-fired", keys: keys.map(([key]) => key) });
     const sender = links.others.find(
