@@ -1,6 +1,7 @@
 /**
  * Finds invocations that completed with a step that could not be undone, such as a refund that the bank rejected. Those undo
- * steps are never retried, so the incident keeps collecting invocations until an operator acknowledges it. Steps with
+ * steps are never retried, so the incident keeps collecting invocations until an operator acknowledges it or
+ * restarts have repaired them. Steps with
  * an unknown outcome that were not undone form a separate incident, which can also be resolved (`skipped-undos.ts`).
  *
  * The engine collects these invocations in memory as they complete. After startup, the store is searched once for any that
@@ -8,7 +9,7 @@
  * twice.
  */
 
-import type { DocumentChange } from "@holdfast/engine";
+import { endingOf, newestContinuation, type DocumentChange } from "@holdfast/engine";
 import {
   countNoun,
   HoldfastError,
@@ -72,7 +73,10 @@ export class FailedUndoWatch {
     await this.#searchStoreOnce(scan);
     const about = (problem: UndoProblem): Finding[] =>
       open.filter(({ identity }) => identity.startsWith(`${problem} `));
-    this.#open = [...about("failed-undo"), ...(await this.#skipped.review(scan, about("skipped-undo")))];
+    this.#open = [
+      ...(await withoutRepaired(scan, about("failed-undo"))),
+      ...(await this.#skipped.review(scan, about("skipped-undo"))),
+    ];
   }
 
   async #searchStoreOnce(scan: InvocationScan): Promise<void> {
@@ -118,6 +122,46 @@ export class FailedUndoWatch {
   }
 }
 
+/** A restart from the failed step relies on the step that was not undone. Once it has succeeded, that step must stay in effect. */
+async function withoutRepaired(scan: InvocationScan, findings: readonly Finding[]): Promise<Finding[]> {
+  const remaining: Finding[] = [];
+  for (const finding of findings) {
+    const { page: _page, invocations = [], ...kept } = finding;
+    const repaired = new Set<string>();
+    for await (const row of scan.rowsOf(invocations)) {
+      const newest = newestContinuation(scan.engine.tables, row);
+      if (newest.id !== row.id && endingOf(newest) === "succeeded") repaired.add(row.id);
+    }
+    const calls = finding.calls - repaired.size;
+    if (calls > 0)
+      remaining.push({
+        ...kept,
+        ...invocationFields(
+          calls,
+          invocations.filter((id) => !repaired.has(id)),
+        ),
+      });
+  }
+  return remaining;
+}
+
+function invocationFields(
+  calls: number,
+  invocations: readonly string[],
+): Pick<Finding, "impact" | "calls" | "invocations" | "page" | "actions"> {
+  const [first] = invocations;
+  return {
+    impact: `${countNoun(calls, "call")} ended with a step that was not undone`,
+    calls,
+    invocations,
+    ...(calls === 1 && first !== undefined ? { page: consoleHref(["invocations", first]) } : {}),
+    actions:
+      first === undefined
+        ? []
+        : [inspectCallLink(calls === 1 ? "Inspect the call" : "Inspect the first call", first)],
+  };
+}
+
 function findingOf(
   engine: Engine,
   identity: string,
@@ -132,7 +176,6 @@ function findingOf(
     FAILED_UNDOS_MAX,
   );
   const failures = { service, handler, result: "failure" };
-  const [first] = invocations;
   return {
     identity,
     kind: "undo",
@@ -142,18 +185,11 @@ function findingOf(
     handler,
     since: before?.since ?? listed[0]?.at ?? lastAt,
     title: `An undo step or cleanup of ${formatHandler(undos)} failed permanently`,
-    impact: `${countNoun(calls, "call")} ended with a step that was not undone`,
     cause: shortenText(listed.at(-1)?.cause ?? before?.cause ?? ""),
     outlook:
-      "The undo step or cleanup is not retried. For each call, check whether the step is still in effect. If it is, reverse it manually and record it as undone. Then acknowledge this incident",
-    calls,
-    invocations,
+      "The undo step or cleanup is not retried. For each call that you have not restarted, check whether the step is still in effect. If it is, reverse it manually and record it as undone. Then acknowledge this incident",
     tags: mergeTopTagValues(before?.tags ?? [], affectedTags(listed, failures)),
-    ...(calls === 1 && first !== undefined ? { page: consoleHref(["invocations", first]) } : {}),
-    actions:
-      first === undefined
-        ? []
-        : [inspectCallLink(calls === 1 ? "Inspect the call" : "Inspect the first call", first)],
+    ...invocationFields(calls, invocations),
     ...(undos.problem === "skipped-undo" && skippedUndoFindingFields(engine, undos, calls, invocations)),
   };
 }

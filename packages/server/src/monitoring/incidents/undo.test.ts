@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { handler, service, TerminalError } from "@holdfast/sdk";
 
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
 /** Every booking fails after its deposit, so `refund` runs. */
@@ -88,3 +89,28 @@ for (const ending of ["succeeds", "is killed"]) {
     assert.deepEqual(later, isDown ? ["An undo step or cleanup of bookings/book failed permanently"] : []);
   });
 }
+
+test("a failed undo leaves its incident when a restart has completed the work", async (t) => {
+  let ship: () => void = rejected;
+  const shop = service("shop", {
+    order: async (ctx) => {
+      await ctx.run("charge", () => 1, { undo: rejected });
+      await ctx.run("ship", () => ship());
+    },
+  });
+  const harness = await WatchHarness.start(t, [shop]);
+  const { engine, client } = harness.past;
+  const ids = [(await client.send(shop.order)).invocationId, (await client.send(shop.order)).invocationId];
+  assert.equal((await harness.after(0)).open[0].calls, 2);
+  ship = () => {};
+  while (ids.length > 0) {
+    await runCallAction(engine, engine.tables.invocations.get(ids.shift()), {
+      action: "restart",
+      fromCommand: "failed",
+    });
+    assert.deepEqual(
+      (await harness.after(5)).open.flatMap(({ invocations }) => invocations),
+      ids,
+    );
+  }
+});
