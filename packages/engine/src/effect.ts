@@ -111,6 +111,8 @@ export type ApplyOutcomeDetail = {
    */
   readonly pending?: boolean;
   readonly unchanged?: boolean;
+  /** cancel: the invocation had already failed, so the cancellation only prevents its repair. */
+  readonly hadFailed?: true;
   readonly notes?: readonly string[];
   readonly version?: number;
   /** change-schedule: the occurrences that a backfill omitted. */

@@ -2,7 +2,8 @@
 import type { ApplyOutcome } from "../effect.ts";
 import type { OperatorRecords } from "../log-record.ts";
 import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
-import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { hasFailedPermanently } from "../rules/core/endings.ts";
 import { rejectCompleted, rejectNoSuchCall, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { neverReachedHandler } from "../rules/dispatch/undelivered-attempts.ts";
 import { endCalleeWait } from "../rules/journal/journal.ts";
@@ -15,20 +16,24 @@ import type { Tables } from "../tables/tables.ts";
 export function cancelInvocation(context: ApplyContext, id: string, by = ""): ApplyOutcome {
   const outcome = previewCancel(context.tables, id);
   if (!outcome.ok) return outcome;
-  cancelCallTree(context, cancelTargetId(context.tables, id), by);
+  const target = cancelTargetId(context.tables, id);
+  if (outcome.detail?.hadFailed === true)
+    setExtras(context.tables.invocations.edit(target), { isCancelRequested: true });
+  else cancelCallTree(context, target, by);
   return outcome;
 }
 
 function cancelTargetId(tables: Tables, id: string): string {
   const known = tables.invocations.get(id);
-  const newest = known && newestContinuation(tables, known);
-  return newest === undefined || newest.status === "completed" ? id : newest.id;
+  return known === undefined ? id : newestContinuation(tables, known).id;
 }
 
 export function previewCancel(tables: Tables, requested: string): ApplyOutcome {
   const id = cancelTargetId(tables, requested);
   const outcome = previewKill(tables, id);
   const row = tables.invocations.get(id);
+  if (row !== undefined && hasFailedPermanently(row) && tables.hasBehavior("recordedEndings"))
+    return { ok: true, detail: { hadFailed: true } };
   const hasStarted = row === undefined || !neverReachedHandler(row);
   return outcome.ok && hasStarted ? { ok: true, detail: { pending: true } } : outcome;
 }

@@ -56,3 +56,4 @@ export {
 } from "./webhook-deliveries.ts";
 export { WebhookQueueWorker } from "./webhook-queue-worker.ts";
 export { WEBHOOK_QUEUE_BYTES_MAX, WebhookQueue, type WebhookQueueEntry } from "./webhook-queue.ts";
+export { throwIfCancelWasLate } from "./late-cancel.ts";

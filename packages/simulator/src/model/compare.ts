@@ -142,9 +142,32 @@ function outcomeText(outcome: ModelOutcome | ApplyOutcome): string {
   if (!outcome.ok) return `refused ${outcome.code}`;
   const { detail } = outcome;
   if (detail === undefined) return "ok";
-  const { id, existed, result, removed, pending, unchanged, notes, version, rules, leftOut, started } =
-    detail;
-  const shown = { id, existed, removed, pending, unchanged, notes: notes?.length, version, rules, leftOut };
+  const {
+    hadFailed,
+    id,
+    existed,
+    result,
+    removed,
+    pending,
+    unchanged,
+    notes,
+    version,
+    rules,
+    leftOut,
+    started,
+  } = detail;
+  const shown = {
+    hadFailed,
+    id,
+    existed,
+    removed,
+    pending,
+    unchanged,
+    notes: notes?.length,
+    version,
+    rules,
+    leftOut,
+  };
   return `ok ${textOf({ ...shown, started })} ${result === undefined ? "" : resultText(result)}`;
 }
 

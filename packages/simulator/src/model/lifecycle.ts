@@ -266,6 +266,8 @@ function recordOutcome(
   defer(state, leaves);
   invocation.awaiting = undefined;
   invocation.result = result;
+  if (result.kind === "failure")
+    invocation.handledBy = invocation.waiters.find(({ kind }) => kind === "call")?.id;
   if (result.kind === "failure") startFailureHandler(state, invocation, result.failure);
   if (target.kind === "exclusive") releaseLock(state, invocation);
   leaveGroup(state, invocation);

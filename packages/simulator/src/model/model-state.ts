@@ -82,6 +82,8 @@ export type ModelInvocation = {
   seenReplacement?: number;
   /** True if the active call of its group sent it. */
   isNextRun?: boolean;
+  /** The first caller that received its failure. */
+  handledBy?: string | undefined;
   /** The invocation's role in its call group. `seriesSince` is the arrival time of the first call in its debounced series. */
   role?: "debounced" | "active" | "next" | undefined;
   seriesSince?: number;

@@ -8,6 +8,7 @@ import type { RecordBody } from "@holdfast/engine";
 import { CANCEL_SIGNAL_INDEX, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
 
 import { continuedAs, findContinuation } from "./continuations.ts";
+import { summarizeEnding } from "./endings.ts";
 import { findSuccessor } from "./inheritance.ts";
 import { remainingCapacity } from "./journal-limits.ts";
 import { hasSignal } from "./journal.ts";
@@ -41,7 +42,8 @@ export function applySignal(state: ModelState, message: MessageOf<"signal">): vo
   const target = state.invocations.get(receiverOf(state, id, index));
   if (target === undefined) return;
   if (index === CANCEL_SIGNAL_INDEX) {
-    if (target.status === "completed") target.isCancelRequested = true;
+    if (state.invocation(id).handledBy === sender) return;
+    if (target.status === "completed") cancelFailure(target);
     else if (!isPassedOn(message, state.invocation(id))) cancel(state, target, sender);
   } else if (target.status !== "completed" && !isFull(state, target))
     deliverSignal(state, target, index, name, result, sender);
@@ -105,9 +107,17 @@ function toNewest({ deployments }: ModelState, { deployment }: ModelInvocation):
 
 /** Cancels an invocation. The result is `pending` unless the invocation completes immediately. */
 export function cancelOne(state: ModelState, id: string, by = "") {
+  if (cancelFailure(state.invocation(continuedAs(state, id)))) return { hadFailed: true as const };
   const invocation = state.live(continuedAs(state, id));
   cancel(state, invocation, by);
   return invocation.status === "completed" ? undefined : { pending: true };
+}
+
+/** Returns true if the invocation has failed. The cancellation then only prevents its repair. */
+function cancelFailure(invocation: ModelInvocation): boolean {
+  const hasFailed = invocation.status === "completed" && summarizeEnding(invocation) === "failed";
+  if (hasFailed) invocation.isCancelRequested = true;
+  return hasFailed;
 }
 
 export function signal(state: ModelState, record: SignalRecord) {

@@ -11,7 +11,6 @@ import type { RemoteSignal } from "../../partition-rows.ts";
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
 import { sdkCancelsCallees } from "../../rules/deployments/restate-compatibility.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
-import { recordLateCancel } from "../../rules/restarts/unhandled-failures.ts";
 import { sendSignal } from "../signal.ts";
 import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 
@@ -44,7 +43,9 @@ function signal(context: ApplyContext, message: RemoteSignal): void {
 
 export function applyRemoteSignalMessage(context: ApplyContext, message: RemoteSignal): void {
   const { id, index, name, result, sender } = message;
-  if (index === CANCEL_SIGNAL_INDEX) recordLateCancel(context.tables, id);
+  // A caller that cancels its failed callee while it cleans up has not withdrawn the work.
+  if (index === CANCEL_SIGNAL_INDEX && context.tables.invocations.get(id)?.extras?.handledBy === sender)
+    return;
   if (!wasForwarded(context, message)) sendSignal(context, { id, index, name }, result, sender);
 }
 

@@ -7,7 +7,7 @@ import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { hasFailedPermanently, listsFailedUndos } from "../core/endings.ts";
-import { latestRestartId, newestContinuation } from "./restart-keys-and-lineage.ts";
+import { latestRestartId } from "./restart-keys-and-lineage.ts";
 
 /** Call when the invocation has its result. `caller` is a handler whose call receives that result. */
 export function markUnhandledFailure(
@@ -55,14 +55,6 @@ export function markAttachedSender(
 ): void {
   if (row?.extras?.endedAs !== undefined && row.source.kind === "invocation" && row.source.id === reader)
     setExtras(invocations.edit(row.id), { attachedBy: reader });
-}
-
-/** A handler does not learn that the invocation it cancels has already failed, so the cancellation must prevent a repair. */
-export function recordLateCancel(tables: Tables, id: string): void {
-  const known = tables.invocations.get(id);
-  const newest = known && newestContinuation(tables, known);
-  if (newest?.extras?.isUnhandledFailure === true && tables.hasBehavior("recordedEndings"))
-    setExtras(tables.invocations.edit(newest.id), { isCancelRequested: true });
 }
 
 /** Call before `original` is restarted. The new restart replaces an outdated one, whose mark returns to the original. */

@@ -53,6 +53,7 @@ import {
   requireIngressCallable,
   validateCall,
   workflowNotFound,
+  throwIfCancelWasLate,
 } from "../../ingress/index.ts";
 import {
   cancelStreamWriters,
@@ -157,7 +158,8 @@ export const OPERATIONS: { readonly [Name in OperationName]: Operation<Name> } =
   },
   cancel: {
     recovery: "replay",
-    run: async ({ propose }, id) => void requireAccepted(await propose({ kind: "cancel", id })),
+    run: async ({ propose }, id) =>
+      throwIfCancelWasLate(id, requireAccepted(await propose({ kind: "cancel", id }))),
   },
   resume: {
     recovery: "replay",

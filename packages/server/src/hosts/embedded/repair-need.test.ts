@@ -329,3 +329,11 @@ for (const edition of [7, 8])
     await restartFailures(engine);
     assert.deepEqual(outage.done, ["sent"]);
   });
+
+it("skips a failure that a client has tried to cancel", async (t) => {
+  const outage = new Outage();
+  const shop = service("shop", { order: (ctx) => outage.step(ctx, "ship") });
+  const { engine, send } = await outage.start(t, [shop]);
+  await assert.rejects(engine.handle(await send(shop.order)).cancel(), { code: "invocation-completed" });
+  assert.deepEqual(reasonsOf(await restartFailures(engine)), ["it was cancelled"]);
+});

@@ -18,7 +18,7 @@ import {
 } from "@holdfast/protocol";
 
 import { EPOCH_MS_MAX, truncateForList } from "../../../base/index.ts";
-import { rejectionToError } from "../../../ingress/index.ts";
+import { rejectionToError, throwIfCancelWasLate } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { resolveDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
@@ -110,7 +110,9 @@ export function previewInvocationAction(
   const done = noopMoveResponse(engine, row, request);
   if (done !== undefined) return done;
   const { record, reason } = PREPARE[request.action](engine, row, request);
-  const response = toResponse(row, request, previewAdminAction(engine.tables, record), reason);
+  const outcome = previewAdminAction(engine.tables, record);
+  throwIfCancelWasLate(row.id, outcome, true);
+  const response = toResponse(row, request, outcome, reason);
   return request.dryRun === true ? { ...response, outcome: "unchanged", dryRun: true } : response;
 }
 
@@ -125,6 +127,7 @@ function toResponse(
       invocationId: id,
       ...(deployment === undefined ? {} : { deploymentId: deployment }),
     });
+  throwIfCancelWasLate(id, outcome);
   const { pending, unchanged } = outcome.detail ?? {};
   return {
     id,
