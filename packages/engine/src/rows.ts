@@ -501,6 +501,8 @@ export type CallGroupRow = {
   delayed?: string;
   /** The latest call that replaced the earlier ones. It may have completed. Replacements are numbered from 1. */
   replacement?: { readonly id: string; readonly number: number };
+  /** The acceptance number of the latest debounced call that became due and was not dropped. */
+  lastDebounced?: number;
   /** The number of invocations that have `seenReplacement`, including failures. Never 0. */
   watchers?: number;
   /** The held restarts, oldest first. Never empty. */

@@ -248,10 +248,10 @@ export function encodeCallGroup(row: CallGroupRow): Uint8Array {
   begin();
   for (const id of [row.debounced, row.active, row.next]) writer.string(id);
   writer.uint(row.since);
-  const { delayed, replacement, watchers, restarts } = row;
-  const hasExtras = (replacement ?? watchers ?? restarts) !== undefined;
+  const { delayed, replacement, lastDebounced, watchers, restarts } = row;
+  const hasExtras = (replacement ?? lastDebounced ?? watchers ?? restarts) !== undefined;
   if (delayed !== undefined || hasExtras) writer.string(delayed ?? "");
-  if (hasExtras) writer.json({ replacement, watchers, restarts });
+  if (hasExtras) writer.json({ replacement, lastDebounced, watchers, restarts });
   return writer.takeShared();
 }
 

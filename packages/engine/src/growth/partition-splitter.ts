@@ -227,7 +227,7 @@ export class PartitionSplitter {
     if (++this.#exceptions > EXCEPTIONS_MAX)
       throw new GrowthError(
         `More than ${EXCEPTIONS_MAX} invocations must stay with their original or their debounce or singleton group`,
-        "Purge completed restarts and failed singletons, let the grouped calls finish, and repeat the command.",
+        "Purge completed restarts and failed grouped calls, let the grouped calls finish, and repeat the command.",
       );
     layout.exceptions[row.id] = to;
     return to;

@@ -9,16 +9,20 @@ export function recordReplacement(state: ModelState, invocation: ModelInvocation
   state.replacements.set(groupOf(invocation), latestReplacement(state, invocation) + 1);
 }
 
-/** Call this when an invocation becomes due or completes. A singleton stays a member while it could need a restart. */
+/** Call this when an invocation becomes due or completes. A grouped call stays a member while it could need a restart. */
 export function updateMembership(state: ModelState, invocation: ModelInvocation): void {
   const { queueing, endedAs = "" } = invocation;
-  if (queueing.singleton === undefined || ["succeeded", "replaced", "dropped"].includes(endedAs))
+  if (
+    (queueing.singleton === undefined && (queueing.debounceMs ?? 0) === 0) ||
+    ["succeeded", "replaced", "dropped"].includes(endedAs)
+  )
     delete invocation.seenReplacement;
   else invocation.seenReplacement ??= latestReplacement(state, invocation);
 }
 
 export function hasNewerReplacement(state: ModelState, invocation: ModelInvocation): boolean {
-  const { seenReplacement } = invocation;
+  const { seenReplacement, queueing } = invocation;
+  if (queueing.singleton === undefined) return false;
   return seenReplacement !== undefined && seenReplacement !== latestReplacement(state, invocation);
 }
 

@@ -1,7 +1,7 @@
 /**
  * Groups of calls with `debounce` or `singleton`. `admission.ts` adds calls to groups.
  *
- * A group has a row while one of its calls is in flight, or *watches* for replacements. A failed singleton watches until it is
+ * A group has a row while one of its calls is in flight, or *watches* for replacements. A failed call watches until it is
  * removed, so that a repair can tell whether a newer call has replaced it, even if that call is no longer retained.
  */
 
@@ -46,27 +46,36 @@ export function recordReplacement(tables: Tables, group: CallGroupRow, { id }: R
 
 /** Returns the ID of the latest call that has replaced the invocation's work, if there is one. */
 export function replacementOf(tables: Tables, row: Readonly<Invocation>): string | undefined {
-  if (row.extras?.seenReplacement === undefined) return undefined;
+  if (row.extras?.seenReplacement === undefined || row.extras.queueing?.singleton === undefined)
+    return undefined;
   const replacement = tables.groups.get(callGroupKey(row) ?? "")?.replacement;
   return replacement?.number === row.extras.seenReplacement ? undefined : replacement?.id;
 }
 
+export function recordDebounceEnd(tables: Tables, group: CallGroupRow, row: Readonly<Invocation>): void {
+  if (isDebounced(row) && tables.hasBehavior("continuations")) group.lastDebounced = row.acceptanceNumber;
+}
+
+export function hasNewerDebouncedCall({ groups }: Tables, row: Readonly<Invocation>): boolean {
+  return isDebounced(row) && (groups.get(callGroupKey(row) ?? "")?.lastDebounced ?? 0) > row.acceptanceNumber;
+}
+
+function isDebounced({ extras }: Readonly<Invocation>): boolean {
+  return (extras?.queueing?.debounceMs ?? 0) > 0;
+}
+
 export function watchReplacements(tables: Tables, row: Invocation): void {
-  const { queueing, seenReplacement } = row.extras ?? {};
-  if (
-    queueing?.singleton === undefined ||
-    seenReplacement !== undefined ||
-    !tables.hasBehavior("continuations")
-  )
+  const key = callGroupKey(row);
+  if (key === undefined || row.extras?.seenReplacement !== undefined || !tables.hasBehavior("continuations"))
     return;
-  const group = editCallGroup(tables, must(callGroupKey(row), "group of a singleton"));
+  const group = editCallGroup(tables, key);
   group.watchers = (group.watchers ?? 0) + 1;
   setExtras(row, { seenReplacement: group.replacement?.number ?? 0 });
 }
 
 export function unwatchReplacements(tables: Tables, row: Readonly<Invocation>): void {
   if (row.extras?.seenReplacement === undefined) return;
-  const key = must(callGroupKey(row), "group of a singleton");
+  const key = must(callGroupKey(row), "group of a watcher");
   const group = tables.groups.edit(key);
   group.watchers = must(group.watchers, "watchers of a group") - 1;
   if (group.watchers === 0) delete group.watchers;

@@ -20,6 +20,7 @@ import {
   replacementOf,
   watchReplacements,
   markNextRun,
+  recordDebounceEnd,
 } from "../dispatch/call-groups.ts";
 import { holdRestart } from "../dispatch/held-restarts.ts";
 import { startOrQueueForLock } from "../dispatch/object-locks.ts";
@@ -175,7 +176,10 @@ function enterGroup(context: ApplyContext, row: Invocation, key: string, { singl
   // A restart is older than the calls that it could replace. The next run of a series does not replace the runs that have failed.
   const isNewer = row.source.kind !== "restart" && (row.extras?.isNextRun !== true || active !== "");
   if (singleton === "replace" && isNewer) recordReplacement(context.tables, group, row);
-  if (singleton === "replace" || active === "") watchReplacements(context.tables, row);
+  if (singleton !== "drop" || active === "") {
+    recordDebounceEnd(context.tables, group, row);
+    watchReplacements(context.tables, row);
+  }
   dropEmptyCallGroup(context.tables, key, group);
   if (singleton === undefined || active === "") startOrQueueForLock(context, row);
   else if (singleton === "drop")

@@ -6,7 +6,7 @@ import type { Invocation } from "../../rows.ts";
 import { EXPIRED_EVENT_PREFIX, topicKey } from "../../tables/event-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { endingOf, isStopEnding, type StopEnding } from "../core/endings.ts";
-import { replacementOf } from "../dispatch/call-groups.ts";
+import { replacementOf, hasNewerDebouncedCall } from "../dispatch/call-groups.ts";
 import { cancellingEvent } from "../events/cancel-on-filters.ts";
 import {
   findSuccessorRestartId,
@@ -16,7 +16,7 @@ import {
 import { hasUnreportedCleanupFailure } from "../restarts/unhandled-failures.ts";
 
 /** The exclusions for which the recorded facts do not decide whether a restart is right. */
-const UNDECIDED = ["abandoned", "attached", "maybe-replaced", "original-overtaken"] as const;
+const UNDECIDED = ["abandoned", "attached", "debounced", "maybe-replaced", "original-overtaken"] as const;
 
 /**
  * A reason not to restart an invocation. `by` is the name of an event, or the ID of an invocation.
@@ -25,6 +25,7 @@ const UNDECIDED = ["abandoned", "attached", "maybe-replaced", "original-overtake
  * - `handled`: a caller received the failure, so the caller's own outcome decides.
  * - `abandoned`: its caller stopped waiting, and may have used a fallback.
  * - `attached`: its sender received the failure, and may have used a fallback. Restarting the sender would not repeat it.
+ * - `debounced`: a newer debounced call has followed it. A restart may overwrite that call's work, or complete its own.
  * - `maybe-replaced`: it failed before replacements were recorded.
  * - `original-overtaken`: it is the failure handler of work that is no longer wanted, but it may be needed as cleanup.
  * - `original-restarted`: it is a failure handler, and would report a failure that no longer holds.
@@ -44,7 +45,7 @@ export function repairExclusions(tables: Tables, row: Readonly<Invocation>): Rep
       ? [
           overtakingStop(tables, row),
           callerExclusion(row),
-          unknownReplacement(row),
+          possibleReplacement(tables, row),
           failureHandlerExclusion(tables, row),
         ]
       : [];
@@ -96,7 +97,9 @@ function callerExclusion(row: Readonly<Invocation>): RepairExclusion | undefined
     : undefined;
 }
 
-function unknownReplacement({ extras }: Readonly<Invocation>): RepairExclusion | undefined {
+function possibleReplacement(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {
+  if (hasNewerDebouncedCall(tables, firstOfRestarts(tables, row))) return { kind: "debounced" };
+  const { extras } = row;
   return extras?.queueing?.singleton === "replace" && extras.endedAs === undefined
     ? { kind: "maybe-replaced" }
     : undefined;

@@ -337,3 +337,17 @@ it("skips a failure that a client has tried to cancel", async (t) => {
   await assert.rejects(engine.handle(await send(shop.order)).cancel(), { code: "invocation-completed" });
   assert.deepEqual(reasonsOf(await restartFailures(engine)), ["it was cancelled"]);
 });
+
+it("restarts only the newest debounced failure, and reports the older one", async (t) => {
+  const outage = new Outage();
+  const docs = service("docs", { save: (ctx, version) => outage.step(ctx, version) });
+  const { engine, send } = await outage.start(t, [docs]);
+  const older = await send(docs.save, "older", { debounce: "100ms" });
+  await send(docs.save, "newer", { debounce: "100ms" });
+  outage.end();
+  await restartFailures(engine);
+  await engine.advance("3d");
+  await restartFailures(engine);
+  assert.deepEqual(outage.done, ["newer"]);
+  assert.ok(needsAttention(engine.engine.tables, rowOf(engine, older)));
+});

@@ -119,6 +119,8 @@ export function describeExclusion({ kind, by }: RepairExclusion, subject = "it")
       return `its caller ${by} had stopped waiting for it`;
     case "attached":
       return `its sender ${by} received the failure, and may have used a fallback`;
+    case "debounced":
+      return `${subject} was followed by a newer debounced call, whose work it could overwrite`;
     case "maybe-replaced":
       return `${subject} failed before the upgrade to 0.6, so it is unknown whether a newer call has replaced it`;
     case "original-overtaken":
