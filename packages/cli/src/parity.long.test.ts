@@ -10,11 +10,11 @@ import { Holdfast } from "@holdfast/server";
 import { evenLayout, routeToPartition } from "@holdfast/server/internals";
 import { EngineProcess, TemporaryDirectory } from "@holdfast/testkit";
 
-import { unusedMembers } from "./testing/unused-members.ts";
 import { scenarios, services } from "./testing/parity/application.ts";
 import { LIMITS } from "./testing/parity/calls.ts";
 import { endpointOptions } from "./testing/parity/integrations.ts";
 import type { Caller } from "./testing/parity/scenario.ts";
+import { unusedMembers } from "./testing/unused-members.ts";
 
 const PARTITIONS = [0, 1, 2];
 const LAYOUT = evenLayout(PARTITIONS.length);
