@@ -24,6 +24,7 @@ export const GATE_FILES: readonly string[] = [
   "tools/package/tutorial.long.test.ts",
   "tools/go/parity/programs.long.test.ts",
   "packages/console/src/console.long.test.ts",
+  "packages/console/src/restart/repair-orders.long.test.ts",
   "apps/slipway/src/web/dashboard/dashboard.long.test.ts",
   "apps/slipway/src/platform/kill.long.test.ts",
   "apps/slipway/src/platform/upgrade/canary-upgrade.long.test.ts",

@@ -18,8 +18,6 @@ const POLL_MS = 50;
 const PREVIEWS_MAX = 10;
 /** The instruction with which a restart is rejected if a call's idempotency key refers to a failed callee. */
 const RESTART_CALLEE_FIRST = /old failure of (inv_\w+).*Restart that invocation first/;
-/** The warning about a step that keeps its key, although it followed an undone step. */
-const MARK_AS_UNDONE = /^step `(.+?)` keeps its idempotency key.*mark it as undone/;
 
 export class Operator {
   readonly #scenario: Scenario;
@@ -107,9 +105,8 @@ export class Operator {
       void (choices[list] = [...new Set(choices[list]).add(name)]);
     for (let previews = 0; previews < PREVIEWS_MAX; previews++) {
       const { questions = [], table } = await this.#bulk({ ...request, ...choices, dryRun: true });
-      for (const warning of table?.warnings ?? []) {
-        const [, step = ""] = MARK_AS_UNDONE.exec(warning) ?? [];
-        if (this.#mustRerun(step)) choose("undone", `${step}:unknown`);
+      for (const { name, selector = name, reusesKeyAfterUndo } of table?.rows ?? []) {
+        if (reusesKeyAfterUndo && this.#mustRerun(name)) choose("undone", selector);
       }
       for (const question of questions) {
         const answer = await this.#answer(question);

@@ -98,12 +98,12 @@ test("a group's questions are counted, and one command answers them all", NEEDS_
   );
   const { code, stderr } = await run(...words, "--yes");
   assert.equal(code, 1);
-  assert.match(stderr, /^mail +2 +succeeded +need your choice$/m);
+  assert.match(stderr, /^mail +2 +succeeded \(after the failure\) +need your choice$/m);
   const [job] = await invocations.bulkActions();
   assert.match((await run("jobs", "describe", job.id)).stderr, /--keep mail [^]*--rerun text /);
   const misspelled = await run(...words, "--yes", "--rerun", "mial", "--others", "keep");
   assert.deepEqual([misspelled.code, misspelled.stdout], [1, "0 of 3 restarted.\n"]);
-  assert.match(misspelled.stderr, /names "mial"/);
+  assert.match(misspelled.stderr, /names "mial".*--repeat-step/);
   assert.match(await text(...commandsIn(stderr)[0]), /^3 of 3 restarted/);
   await settled();
   assert.deepEqual(notified, []);

@@ -249,6 +249,7 @@ export {
   RESTART_OUTCOME_LABELS,
   restartRowCount,
   restartRowKey,
+  REUSED_KEY_WARNING,
   restartRowQuestions,
   RestartTableBuilder,
   restartTableOf,

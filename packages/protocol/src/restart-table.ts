@@ -12,8 +12,15 @@ const ROWS_MAX = 100;
 const WARNINGS_MAX = 10;
 
 /** Identifies a row in all previews of a restart. */
-export function restartRowKey({ name, outcome, selector, commandIndex }: RestartRow): string {
-  return JSON.stringify([name, outcome, selector === undefined, commandIndex]);
+export function restartRowKey({
+  name,
+  handler,
+  outcome,
+  isAfterFailure,
+  selector,
+  commandIndex,
+}: RestartRow): string {
+  return JSON.stringify([name, handler, outcome, isAfterFailure, selector, commandIndex]);
 }
 
 export class RestartTableBuilder {
@@ -58,7 +65,7 @@ export class RestartTableBuilder {
   }
 }
 
-function mergeRows({ handler, ...first }: RestartRow, second: RestartRow): RestartRow {
+function mergeRows(first: RestartRow, second: RestartRow): RestartRow {
   const actions = { ...first.actions };
   for (const [action, count] of actionCounts(second)) actions[action] = (actions[action] ?? 0) + count;
   const questions = new Map(first.questions.map((question) => [question.kind, question]));
@@ -68,7 +75,7 @@ function mergeRows({ handler, ...first }: RestartRow, second: RestartRow): Resta
   }
   return {
     ...first,
-    ...(handler !== undefined && handler === second.handler && { handler }),
+    ...(second.reusesKeyAfterUndo && { reusesKeyAfterUndo: true }),
     position: Math.max(first.position, second.position),
     actions,
     changes: [...new Set([...first.changes, ...second.changes])],
@@ -101,11 +108,18 @@ export function isRestartRowOpen({ questions }: RestartRow): boolean {
   return questions.some(({ isOpen }) => isOpen);
 }
 
-/** Returns the questions to show. A step has one answer, so a question that allows only one answer replaces the others. */
-export function restartRowQuestions({ outcome, questions }: RestartRow): readonly RestartRowQuestion[] {
-  const forced = questions.filter(({ answers }) => answers.length === 1);
-  return outcome === undefined || forced.length === 0 ? questions : forced;
+/**
+ * Returns the questions to show. For a single step, a question that allows only one answer replaces the others. In a row with
+ * several steps, the others can belong to a different step.
+ */
+export function restartRowQuestions(row: RestartRow): readonly RestartRowQuestion[] {
+  const forced = row.questions.filter(({ answers }) => answers.length === 1);
+  return restartRowCount(row) === 1 && forced.length > 0 ? forced : row.questions;
 }
+
+/** Completes a sentence whose subject is a step with `reusesKeyAfterUndo`. */
+export const REUSED_KEY_WARNING =
+  "followed an undone step, and keeps its idempotency key. If the undo also removed its effect, the provider may skip it";
 
 function actionCounts({ actions }: RestartRow): Array<[RestartRowAction, number]> {
   return Object.entries(actions) as Array<[RestartRowAction, number]>;

@@ -6,7 +6,6 @@ import {
   capitalize,
   readRestartTable,
   RESTART_CHOICE_LISTS,
-  readRestartQuestions,
   escapeLine,
   type BulkRequest,
   type InvocationAction,
@@ -94,7 +93,7 @@ function showQuestions({ command, out }: Action, error: unknown): ExitCode {
     ...errorReportLines(failure, out.paintNote),
     "",
     ...restartTableLines(table),
-    ...answerCommandLines(readRestartQuestions(error), command),
+    ...answerCommandLines(table, command),
   ]);
   return failure.exitCode;
 }

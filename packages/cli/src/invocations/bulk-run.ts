@@ -1,5 +1,5 @@
 /** Runs a bulk action on the server, and reports its result. */
-import type { Client } from "@holdfast/client";
+import { HoldfastClientError, type Client } from "@holdfast/client";
 import {
   countNoun,
   groupRestartQuestions,
@@ -31,7 +31,7 @@ export async function runBulkActions(
 ): Promise<BulkReport> {
   const done: BulkProgress[] = [];
   for (const request of requests)
-    done.push(await untilFinished(client, out, await client.admin.invocations.bulk(request)));
+    done.push(await untilFinished(client, out, await startBulkAction(client, request)));
   const sum = (of: (progress: BulkProgress) => number): number =>
     done.reduce((total, progress) => total + of(progress), 0);
   const [first] = requests;
@@ -66,6 +66,18 @@ export async function runBulkActions(
     finished: true,
     ...(stopped === undefined ? {} : { stopped }),
   };
+}
+
+/** A server of release 0.5 rejects `includeSkipped`. If the field is false, that server applies its own rules instead. */
+async function startBulkAction({ admin }: Client, request: BulkRequest): Promise<BulkProgress> {
+  const { includeSkipped, ...compatible } = request;
+  try {
+    return await admin.invocations.bulk(request);
+  } catch (error) {
+    const isUnsupported = error instanceof HoldfastClientError && error.details["field"] === "includeSkipped";
+    if (!isUnsupported || includeSkipped !== false) throw error;
+    return admin.invocations.bulk(compatible);
+  }
 }
 
 async function untilFinished(client: Client, out: CliOutput, started: BulkProgress): Promise<BulkProgress> {
@@ -136,10 +148,14 @@ export function printBulkReport(report: BulkReport, out: CliOutput, command?: En
     );
   }
   const table = restartTableOf(report);
+  // A server of release 0.5 sends no table of steps.
+  if (table?.rows.some(({ outcome }) => outcome !== undefined) !== true)
+    for (const { name, kept, again, sameKey } of report.steps ?? [])
+      out.print(`${escapeLine(name)}: ${kept} kept, ${again} repeated, ${sameKey} with the same key`);
   if (table === undefined) return;
   const lines = ["", ...restartTableLines(table)];
   if (questions === undefined) for (const line of [...lines, ""]) out.print(line);
-  else for (const line of [...lines, ...answerCommandLines(questions, command)]) out.note(line);
+  else for (const line of [...lines, ...answerCommandLines(table, command)]) out.note(line);
 }
 
 function printNotes(lines: readonly string[], out: CliOutput): void {

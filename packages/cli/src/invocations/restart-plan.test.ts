@@ -43,3 +43,38 @@ test("a restart warns about a step that may have been reversed and keeps its res
   assert.equal(warningsFor([], [{ ...pay, succeeded: false, sameKey: true, undo: "failed" }]).length, 1);
   assert.deepEqual(warningsFor([pay], [{ ...pay, undo: "succeeded" }]), []);
 });
+
+test("a row with several steps shows all questions, and an ambiguous name is replaced by its selector", () => {
+  const questions = [
+    { kind: "after-undo", reason: "first", answers: ["keep", "rerun"], isOpen: true },
+    { kind: "cannot-keep", reason: "second", answers: ["rerun"], isOpen: true },
+  ];
+  const rows = [
+    { ...row, selector: "a/b:pay:done", actions: { keep: 2 }, questions },
+    { ...row, selector: "a/c:pay:done", changes: ["undone"] },
+  ];
+  assert.match(
+    restartTableLines({ rows }).join("\n"),
+    /First\.\n +--keep a\/b:pay:done .*Second.*Select with a\/c:pay:done/s,
+  );
+});
+
+test("the confirmation warns about a key that is reused after an undo", () => {
+  const plan = { kept: [], again: [], table: { rows: [{ ...row, reusesKeyAfterUndo: true }] } };
+  assert.match(formatRestartPlan({ plan }, false).join("\n"), /may skip it\.\n +--undone pay /);
+});
+
+test("a plan without a table lists its steps", () => {
+  const plan = {
+    kept: [pay],
+    keptCount: 1,
+    again: [{ commandIndex: 2, name: "ship", sameKey: true }],
+    againCount: 1,
+  };
+  assert.deepEqual(formatRestartPlan({ plan }, true), [
+    "Keeps:",
+    "  1  pay",
+    "Runs again:",
+    "  2  ship (same key)",
+  ]);
+});

@@ -8,6 +8,8 @@ import {
   RESTART_OUTCOME_LABELS,
   restartRowCount,
   restartRowQuestions,
+  REUSED_KEY_WARNING,
+  shellQuote,
   type InvocationActionResponse,
   type RestartRow,
   type RestartStep,
@@ -15,12 +17,14 @@ import {
 } from "@holdfast/protocol";
 
 import { formatCliTable } from "../output/table.ts";
-import { answerOption } from "./restart-questions.ts";
+import { formatStepArgument } from "./action-options.ts";
+import { answerOption, rowArgument } from "./restart-questions.ts";
 
 const WARNINGS_MAX = 10;
 const TABLE_WIDTH = 120;
 
-export function restartTableLines({ rows, isTruncated }: RestartTable): string[] {
+export function restartTableLines(table: RestartTable): string[] {
+  const { rows, isTruncated } = table;
   if (rows.length === 0) return [];
   const hasHandlers = new Set(rows.flatMap(({ handler }) => handler ?? [])).size > 1;
   const hasCounts = rows.some((row) => restartRowCount(row) > 1);
@@ -37,7 +41,7 @@ export function restartTableLines({ rows, isTruncated }: RestartTable): string[]
   const [header = "", ...lines] = formatCliTable(columns, cells, { width: TABLE_WIDTH });
   return [
     header,
-    ...rows.flatMap((row, at) => [lines[at] ?? "", ...questionLines(row)]),
+    ...rows.flatMap((row, at) => [lines[at] ?? "", ...detailLines(row, rowArgument(row, table))]),
     ...(isTruncated ? ["… and more steps"] : []),
     ...(rows.some(({ changes }) => changes.length > 0)
       ? [
@@ -52,10 +56,10 @@ function nameText({ name, commandIndex }: RestartRow): string {
   return commandIndex === undefined ? name : `${name} (command ${commandIndex})`;
 }
 
-function outcomeText({ outcome, failure }: RestartRow): string {
-  return outcome === undefined
-    ? ""
-    : RESTART_OUTCOME_LABELS[outcome] + (failure === undefined ? "" : `: ${failure}`);
+function outcomeText({ outcome, failure, isAfterFailure }: RestartRow): string {
+  if (outcome === undefined) return "";
+  const label = RESTART_OUTCOME_LABELS[outcome] + (isAfterFailure ? " (after the failure)" : "");
+  return failure === undefined ? label : `${label}: ${failure}`;
 }
 
 function actionText(row: RestartRow): string {
@@ -63,11 +67,24 @@ function actionText(row: RestartRow): string {
   return describeRestartActions(row) || "follow your answer";
 }
 
-function questionLines(row: RestartRow): string[] {
+/** Returns the lines below a row. They show how to select the row if its name is ambiguous. */
+function detailLines(row: RestartRow, argument: string): string[] {
+  const lines = questionLines(row, argument);
+  if (row.reusesKeyAfterUndo)
+    lines.push(
+      `  ! This step ${REUSED_KEY_WARNING}.`,
+      `    ${answerOption("undone", argument)}  It is no longer in effect, and runs with a new key.`,
+    );
+  const needsSelector =
+    lines.length === 0 && row.changes.length > 0 && argument !== formatStepArgument(row.name);
+  return needsSelector ? [`  Select with ${shellQuote(argument)}`] : lines;
+}
+
+function questionLines(row: RestartRow, argument: string): string[] {
   return restartRowQuestions(row).flatMap(({ kind, reason, answers, isOpen, needsReread }) => {
     if (!isOpen && needsReread !== true) return [];
     const options = answers.map(
-      (answer) => (needsReread ? "--reread-state " : "") + answerOption(answer, row.name),
+      (answer) => (needsReread ? "--reread-state " : "") + answerOption(answer, argument),
     );
     const width = Math.max(...options.map(({ length }) => length));
     return [
@@ -92,15 +109,31 @@ export function formatRestartPlan(
   const warnings = [...kept, ...again.filter(({ sameKey }) => sameKey)]
     .flatMap(warningText)
     .slice(0, WARNINGS_MAX);
-  if (!isDryRun && !again.some(({ succeeded }) => succeeded)) return warnings;
+  const reusesKey = table?.rows.some((row) => row.reusesKeyAfterUndo) === true;
+  if (!isDryRun && !reusesKey && !again.some(({ succeeded }) => succeeded)) return warnings;
   return [
     ...(reason === undefined
       ? []
       : [`Restarts${plan.fromCommand === 0 && keptCount === 0 ? " from the beginning" : ""}: ${reason}`]),
     ...(changes.length === 0 ? [] : ["Input:"]),
     ...changes.map(({ path, before = "(none)", after = "(none)" }) => `  ${path}  ${before} → ${after}`),
-    ...(table === undefined ? [] : restartTableLines(table)),
+    ...(table === undefined
+      ? [...stepListLines("Keeps", kept, keptCount), ...stepListLines("Runs again", again, plan.againCount)]
+      : restartTableLines(table)),
     ...warnings,
+  ];
+}
+
+/** Lists the steps for a server of release 0.5, which sends no table. */
+function stepListLines(title: string, steps: readonly RestartStep[], count: number): string[] {
+  if (count === 0) return [];
+  return [
+    `${title}:`,
+    ...steps.map(
+      ({ commandIndex, choiceName, name, type, sameKey }) =>
+        `  ${commandIndex}  ${choiceName ?? name ?? type}${sameKey ? " (same key)" : ""}`,
+    ),
+    ...(count > steps.length ? [`  … and ${count - steps.length} more`] : []),
   ];
 }
 

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { restartTableOf } from "@holdfast/protocol";
+
 import { answerCommandLines } from "./restart-questions.ts";
 
 const question = (name, more = {}) => ({
@@ -16,7 +18,7 @@ const question = (name, more = {}) => ({
 
 function commandsFor(questions, options = {}, args = ["inv_1"]) {
   const command = { name: "invocations restart", args, options };
-  return answerCommandLines(questions, command)
+  return answerCommandLines(restartTableOf({ questions }), command)
     .filter((line) => line.startsWith("  holdfast"))
     .map((line) => line.slice("  holdfast invocations restart ".length));
 }
@@ -24,7 +26,7 @@ function commandsFor(questions, options = {}, args = ["inv_1"]) {
 test("a question has a command for each answer", () => {
   const options = { from: "failed", yes: true, repeat: false, keep: [], patch: undefined };
   const command = { name: "invocations restart", args: ["inv_1"], options };
-  assert.deepEqual(answerCommandLines([question("notify")], command), [
+  assert.deepEqual(answerCommandLines(restartTableOf({ questions: [question("notify")] }), command), [
     "",
     "Add one option for each question to the command.",
     "With the first option:",
@@ -67,7 +69,23 @@ test("a command hides the password of an address, and protects an argument that 
 
 test("a long list names the option that answers the rest", () => {
   const many = Array.from({ length: 30 }, (_, index) => question(`pay ${index}`));
-  const text = answerCommandLines(many, { name: "invocations restart", args: [], options: {} }).join("\n");
+  const text = answerCommandLines(restartTableOf({ questions: many }), {
+    name: "invocations restart",
+    args: [],
+    options: {},
+  }).join("\n");
   assert.doesNotMatch(text, /pay 10/);
   assert.match(text, /--others keep or --others rerun/);
+});
+
+test("a command selects a row with an ambiguous name by its selector, or else by its number", () => {
+  const questions = [question("send", { isOpen: true })];
+  const rows = ["a/b:send:done", "a/b:send:done", "a/b:send:done:after-failure"].map((selector, at) => ({
+    name: "send",
+    selector,
+    commandIndex: at + 1,
+    questions,
+  }));
+  const lines = answerCommandLines({ rows }, { name: "invocations restart", args: [], options: {} });
+  assert.match(lines.join("\n"), /restart --keep 1 --keep 2 --keep a\/b:send:done:after-failure$/m);
 });

@@ -150,6 +150,10 @@ describe("events, streams and lists in the console", IN_BROWSER, () => {
     assert.equal(items[0].key, "19-999");
     const page = await harness.open("/events");
     await page.getByText("too many keys").waitFor();
+    const poll = await page.waitForRequest((request) => new URL(request.url()).pathname.endsWith("/events"), {
+      timeout: 60_000,
+    });
+    assert.doesNotMatch(poll.url(), /sort=time/);
     await page.getByRole("link", { name: "Next page" }).click();
     await page.getByText("0-150", { exact: true }).waitFor();
   });

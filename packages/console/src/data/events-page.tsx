@@ -3,6 +3,7 @@ import { HoldfastClientError, type AdminClient, type EventInfo, type ServiceInfo
 import { countNoun } from "@holdfast/protocol";
 import { SafeText, type UiRoute } from "@holdfast/ui";
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 
 import { ScopeLabel, TimestampLabel } from "../components/inline-labels.tsx";
 import { StoredValueView } from "../components/stored-value.tsx";
@@ -17,7 +18,7 @@ import {
   type ResourcePageSpec,
 } from "./resource-list-page.tsx";
 
-const EVENTS: Omit<ResourcePageSpec<EventInfo>, "changesOf"> = {
+const EVENTS: Omit<ResourcePageSpec<EventInfo>, "changesOf" | "read"> = {
   title: "Events",
   noun: "event",
   section: "events",
@@ -31,7 +32,6 @@ const EVENTS: Omit<ResourcePageSpec<EventInfo>, "changesOf"> = {
     "--newest",
     ...queryToFlags(rest),
   ],
-  read: readEvents,
   fixedQuery: { sort: "time" },
   keyOf: ({ name, scope, key, id, acceptedAt }) => JSON.stringify([scope, name, key, id, acceptedAt]),
   show: (event, now) => (
@@ -57,22 +57,30 @@ export function EventsPage({ query }: { readonly query: UiRoute["query"] }): JSX
     ...deliveriesOf(event, services),
     deletionChange(event),
   ];
-  return <ResourceListPage kind={{ ...EVENTS, changesOf }} query={query} />;
+  const [unsortable] = useState(() => new Set<string>());
+  const read: ResourcePageSpec<EventInfo>["read"] = (client, request) =>
+    readEvents(client, request, unsortable);
+  return <ResourceListPage kind={{ ...EVENTS, changesOf, read }} query={query} />;
 }
 
 /** Marks the cursors of a list by key, so that its later pages keep that order. */
 const BY_KEY = "key:";
 
+/** `unsortable` collects the filters that match too many keys, so that polling does not repeat the failed scan. */
 async function readEvents(
   admin: AdminClient,
   { cursor, missed, ...rest }: UiRoute["query"],
+  unsortable: Set<string>,
 ): Promise<ResourcePage<EventInfo>> {
   const filter = { ...rest, missed: missed === "true" || undefined };
   const keyCursor = cursor?.startsWith(BY_KEY) === true ? cursor.slice(BY_KEY.length) : undefined;
+  const filterKey = JSON.stringify(filter);
   try {
-    if (keyCursor === undefined) return await admin.events.list({ ...filter, sort: "time" }, { cursor });
+    if (keyCursor === undefined && !unsortable.has(filterKey))
+      return await admin.events.list({ ...filter, sort: "time" }, { cursor });
   } catch (error) {
     if (!(error instanceof HoldfastClientError && error.code === "limit-exceeded")) throw error;
+    unsortable.add(filterKey);
   }
   const { items, nextCursor } = await admin.events.list(filter, { cursor: keyCursor });
   const notice =

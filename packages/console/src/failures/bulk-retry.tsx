@@ -4,18 +4,17 @@
  */
 import type { AdminClient, BulkProgress } from "@holdfast/client";
 import { countNoun, bulkRetryRequests, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
-import { Dialog, DismissButton, errorText, Form, formatCount } from "@holdfast/ui";
+import { Dialog, errorText, Form, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 
 import { limitToDryRunMatches } from "../components/bulk-actions.ts";
 import { bulkRestartWarningText } from "../components/bulk-job-labels.ts";
 import { FilterSubject } from "../components/dialog-subjects.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
+import { BulkConfirmationButtons, useBulkDryRun } from "../restart/bulk-confirmation.tsx";
 import { BulkRestartPlan, type BulkRestartChoices } from "../restart/bulk-plan.tsx";
-import { RestartPlanStatus } from "../restart/plan-table.tsx";
 import { restartSentence } from "../restart/restart-text.ts";
-import { useDryRun } from "../restart/use-dry-run.ts";
 import { useHasMinRole, useSession } from "../session/session.ts";
 
 const POLL_MS = 300;
@@ -39,7 +38,7 @@ export function BulkRetryButton({ filter, count, onDone }: BulkRetryProps): JSX.
     setIsBusy(true);
     try {
       const onProgress = (done: number): void => setMessage(`${formatCount(done)} of ${formatCount(total)}…`);
-      setMessage(outcomeText(await runEach(admin, requests, { onProgress })));
+      setMessage(outcomeText(await runEach(admin, requests, onProgress)));
     } catch (error) {
       setMessage(errorText(error));
     } finally {
@@ -68,17 +67,11 @@ type RetryDialogProps = {
 };
 
 function RetryDialog({ filter, onConfirm, onClose }: RetryDialogProps): JSX.Element {
-  const { admin } = useSession();
   const [choices, setChoices] = useState<BulkRestartChoices>({});
-  const {
-    result = [],
-    problem,
-    isPending,
-  } = useDryRun(choices, () => runEach(admin, bulkRetryRequests(filter, choices), { dryRun: true }));
-  const [restart, resume] = result;
-  const ready = sum(result, ({ done }) => done);
+  const dryRun = useBulkDryRun(useMemo(() => bulkRetryRequests(filter, choices), [choices]));
+  const { plans, ready, total, problem } = dryRun;
+  const [restart, resume] = plans;
   const resumes = resume?.done ?? 0;
-  const total = ready + (restart?.needsChoiceCount ?? 0);
   const confirm = (): void =>
     void onConfirm(bulkRetryRequests(limitToDryRunMatches(filter, restart), choices), ready);
   return (
@@ -100,17 +93,10 @@ function RetryDialog({ filter, onConfirm, onClose }: RetryDialogProps): JSX.Elem
         )}
         {restart !== undefined && <BulkRestartPlan plan={restart} choices={choices} onChange={setChoices} />}
         <ErrorAlert text={problem} />
-        <div class="actions">
-          <button class="main" disabled={isPending || problem !== undefined || ready === 0}>
-            {total === 0 ? "Retry" : `Retry ${formatCount(ready || total)}`}
-          </button>
-          <DismissButton>Cancel</DismissButton>
-          <RestartPlanStatus
-            table={restart?.table}
-            isPending={isPending}
-            waiting={restart?.needsChoiceCount}
-          />
-        </div>
+        <BulkConfirmationButtons
+          dryRun={dryRun}
+          label={(count) => (count === undefined ? "Retry" : `Retry ${count}`)}
+        />
       </Form>
     </Dialog>
   );
@@ -139,24 +125,20 @@ function sum(plan: readonly BulkProgress[], of: (progress: BulkProgress) => numb
   return plan.reduce((total, each) => total + of(each), 0);
 }
 
-type RunOptions = { readonly dryRun?: boolean; readonly onProgress?: (done: number) => void };
-
 /** Runs the requests sequentially, waiting for each to finish. */
 async function runEach(
   { invocations }: AdminClient,
   requests: readonly BulkRequest[],
-  { dryRun = false, onProgress }: RunOptions,
+  onProgress: (done: number) => void,
 ): Promise<readonly BulkProgress[]> {
   const ended: BulkProgress[] = [];
   for (const request of requests) {
     // An action without matches would add an empty job. The dry run cannot decide this, because statuses change.
-    if (!dryRun) {
-      const { items, nextCursor } = await invocations.list({ ...request.filter, limit: 1 });
-      if (items.length === 0 && nextCursor === undefined) continue;
-    }
-    let progress = await invocations.bulk({ ...request, dryRun });
+    const { items, nextCursor } = await invocations.list({ ...request.filter, limit: 1 });
+    if (items.length === 0 && nextCursor === undefined) continue;
+    let progress = await invocations.bulk(request);
     while (!progress.finished) {
-      onProgress?.(sum(ended, ({ done }) => done) + progress.done);
+      onProgress(sum(ended, ({ done }) => done) + progress.done);
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
       progress = await invocations.bulkProgress(progress.id);
     }

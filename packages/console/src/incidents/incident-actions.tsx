@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { BULK_CANCEL, BULK_RESUME, BULK_MOVE, BULK_RETRY } from "../components/bulk-actions.ts";
-import { useBulkAction, type BulkActionState } from "../components/use-bulk-action.tsx";
+import { useBulkAction, type BulkActionState } from "../jobs/use-bulk-action.tsx";
 import { PauseServiceButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
 
 const OFFERS = { retry: BULK_RETRY, resume: BULK_RESUME, move: BULK_MOVE, cancel: BULK_CANCEL };

@@ -32,7 +32,7 @@ import { ColumnHeader, TableCell, TableHeaderRow } from "../components/list-tabl
 import { ConsolePage } from "../components/page-layout.tsx";
 import { TagLink, TopTagValuesList } from "../components/tags.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
-import { useBulkAction } from "../components/use-bulk-action.tsx";
+import { useBulkAction } from "../jobs/use-bulk-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch, type FetchState } from "../session/use-fetch.ts";
 import { FilterBar } from "./filter-bar.tsx";

@@ -4,7 +4,7 @@ import { formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { BULK_ACTIONS } from "../components/bulk-actions.ts";
-import type { BulkActionState } from "../components/use-bulk-action.tsx";
+import type { BulkActionState } from "../jobs/use-bulk-action.tsx";
 
 /** The selected ids, or "all" for every invocation that matches the list's filters. */
 export type RowSelection = ReadonlySet<string> | "all";

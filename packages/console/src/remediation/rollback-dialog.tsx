@@ -29,7 +29,7 @@ import { useState } from "preact/hooks";
 import { BULK_RESTART_AFTER_ROLLBACK } from "../components/bulk-actions.ts";
 import { IncompatibleGroupList } from "../components/incompatible-group-list.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
-import { useBulkAction } from "../components/use-bulk-action.tsx";
+import { useBulkAction } from "../jobs/use-bulk-action.tsx";
 import { ResumeServiceButton } from "../limits/resume-button.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";

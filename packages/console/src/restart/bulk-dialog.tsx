@@ -1,18 +1,16 @@
 /** Confirms the restart of a selection, with the operator's choices and edits. */
 import type { BulkProgress, BulkRequest } from "@holdfast/client";
 import { countNoun } from "@holdfast/protocol";
-import { Dialog, DismissButton, Form, formatCount, formValue, REASON_KEY, ReasonField } from "@holdfast/ui";
+import { Dialog, Form, formValue, REASON_KEY, ReasonField } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
 import type { BulkActionSpec } from "../components/bulk-actions.ts";
 import { FilterSubject } from "../components/dialog-subjects.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
-import { useSession } from "../session/session.ts";
+import { BulkConfirmationButtons, useBulkDryRun } from "./bulk-confirmation.tsx";
 import { BulkRestartPlan, type BulkRestartChoices } from "./bulk-plan.tsx";
 import { RestartEditForm, type RestartInputOrResultEdit } from "./edit-form.tsx";
-import { RestartPlanStatus } from "./plan-table.tsx";
-import { useDryRun } from "./use-dry-run.ts";
 
 const EDITED_RESULT_WARNING =
   "New invocations keep all steps up to this one and repeat the later steps, including those that succeeded. The original invocations are not changed.";
@@ -30,28 +28,19 @@ export function BulkRestartDialog({
   onConfirm,
   onClose,
 }: BulkDialogProps): JSX.Element {
-  const { invocations } = useSession().admin;
   const [isTyped, setIsTyped] = useState(false);
   const [edit, setEdit] = useState<RestartInputOrResultEdit>({});
   const [choices, setChoices] = useState<BulkRestartChoices>({});
-  const request = useMemo(() => ({ ...withEdit(initial, edit), ...choices }), [initial, edit, choices]);
-  const {
-    result: plan,
-    problem,
-    isPending,
-  } = useDryRun(request, async () => {
-    let last = await invocations.bulk({ ...request, dryRun: true });
-    for await (const progress of invocations.followBulk(last)) last = progress;
-    return last;
-  });
+  const request = { ...withEdit(initial, edit), ...choices };
+  const dryRun = useBulkDryRun(useMemo(() => [request], [initial, edit, choices]));
+  const { plans, total, problem } = dryRun;
+  const [plan] = plans;
   const onEdit = (typed: RestartInputOrResultEdit): void => {
     // With an edited result, the restart has other rows.
     if (typed.result !== undefined || edit.result !== undefined) setChoices({});
     setIsTyped(false);
     setEdit(typed);
   };
-  const { done = 0, needsChoiceCount } = plan ?? {};
-  const total = done + (needsChoiceCount ?? 0);
   return (
     <Dialog isFinal class="restart-dialog" aria-labelledby="bulk-question" onClose={onClose}>
       <h2 id="bulk-question">
@@ -66,13 +55,11 @@ export function BulkRestartDialog({
       <ErrorAlert text={problem} />
       <Form onSubmit={(event) => plan && onConfirm(request, plan, formValue(event, REASON_KEY))}>
         <ReasonField />
-        <div class="actions">
-          <button class="main" disabled={isPending || isTyped || problem !== undefined || done === 0}>
-            {total === 0 ? "Restart" : offer.toDo(formatCount(done || total))}
-          </button>
-          <DismissButton>Cancel</DismissButton>
-          <RestartPlanStatus table={plan?.table} isPending={isPending} waiting={needsChoiceCount} />
-        </div>
+        <BulkConfirmationButtons
+          dryRun={dryRun}
+          label={(count) => (count === undefined ? "Restart" : offer.toDo(count))}
+          isDisabled={isTyped}
+        />
       </Form>
     </Dialog>
   );

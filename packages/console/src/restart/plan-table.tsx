@@ -10,6 +10,7 @@ import {
   restartRowCount,
   restartRowKey,
   restartRowQuestions,
+  REUSED_KEY_WARNING,
   type RestartRowOutcome,
 } from "@holdfast/protocol";
 import { Badge, formatCount, SafeText, StatusIcon, type BadgeState } from "@holdfast/ui";
@@ -90,6 +91,7 @@ function PlanRow({ showsHandler, ...props }: RowProps & { readonly showsHandler:
           <Badge word={capitalize(RESTART_OUTCOME_LABELS[outcome])} mark={MARKS[outcome]} />
         )}
         {count > 1 && <span class="restart-count"> × {formatCount(count)}</span>}
+        {row.isAfterFailure && <small>After the failure</small>}
         {failure !== undefined && (
           <small>
             <SafeText>{failure}</SafeText>
@@ -104,6 +106,12 @@ function PlanRow({ showsHandler, ...props }: RowProps & { readonly showsHandler:
           {showsAction && <span>{!isRestartRowOpen(row) && capitalize(describeRestartActions(row))}</span>}
           <RowChange {...props} />
         </div>
+        {row.reusesKeyAfterUndo && (
+          <p class="restart-warning">
+            <StatusIcon mark="warn" /> This step {REUSED_KEY_WARNING}. In that case, mark it as undone, so
+            that it gets a new key.
+          </p>
+        )}
       </td>
     </tr>
   );

@@ -27,6 +27,20 @@ export function withChoice(choices: RestartChoices, row: RestartRow, chosen?: Ch
   return { ...choices, ...Object.fromEntries(lists) };
 }
 
+/** Withdrawing "undone" also withdraws the answers that repeat work after an undo, because their questions can disappear. */
+export function withChange(
+  choices: RestartChoices,
+  rows: readonly RestartRow[],
+  row: RestartRow,
+  chosen?: ChoiceList,
+): RestartChoices {
+  let changed = choices;
+  for (const other of choiceFor(choices, row) === "undone" ? rows : [])
+    if (choiceFor(choices, other) === "rerun" && other.questions.some(({ kind }) => kind === "after-undo"))
+      changed = withChoice(changed, other);
+  return withChoice(changed, row, chosen);
+}
+
 /** Also removes the answers about state, because their meaning depends on whether the state is reread. */
 export function withRereading(
   choices: RestartChoices,

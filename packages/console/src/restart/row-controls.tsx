@@ -8,6 +8,7 @@ import { useId } from "preact/hooks";
 import { restartSentence } from "./restart-text.ts";
 import {
   choiceFor,
+  withChange,
   withChoice,
   withRereading,
   type ChoiceList,
@@ -70,7 +71,7 @@ export function RowQuestion({
   );
 }
 
-export function RowChange({ row, choices, onChange }: RowProps): JSX.Element | null {
+export function RowChange({ row, rows, choices, onChange }: RowProps): JSX.Element | null {
   const choice = choiceFor(choices, row);
   // For a successful step, `keep` and `rerun` only answer questions.
   const isAnswer =
@@ -84,8 +85,9 @@ export function RowChange({ row, choices, onChange }: RowProps): JSX.Element | n
       value={chosen ?? ""}
       onChange={({ currentTarget: { value } }) =>
         onChange(
-          withChoice(
+          withChange(
             choices,
+            rows,
             row,
             offered.find((list) => list === value),
           ),

@@ -79,11 +79,18 @@ export type RestartTable = {
   readonly isTruncated: boolean;
 };
 
-/** The steps with the same name and outcome, or the subject of a question, such as a state entry. */
+/**
+ * The steps of one handler that have the same name and outcome, and all preceded or all followed the failure. A row can also be the
+ * subject of a question, such as a state entry.
+ */
 export type RestartRow = {
   readonly name: string;
-  /** "service/handler". Absent unless the row's steps belong to one handler. */
+  /** "service/handler". Can be absent if the row is not a step. */
   readonly handler?: string;
+  /** Set if the steps followed the invocation's last failure or its cancellation. Choices do not change this field. */
+  readonly isAfterFailure?: true;
+  /** Set if a step keeps its idempotency key although it followed an undone step. `undone` gives it a new key. */
+  readonly reusesKeyAfterUndo?: true;
   /** Selects the row in `keep`, `rerun`, `repeatSteps` and `undone`. Absent for a wait. */
   readonly selector?: string;
   /** Set if steps with the same name have separate rows. This number then selects the row. */

@@ -38,9 +38,10 @@ async function open(outer: Body, { inner, onFailure }: { inner?: Body; onFailure
   return {
     engine,
     executed,
-    async failAt(name: string): Promise<string> {
+    helpers,
+    async failAt(name: string, handler = shop.order): Promise<string> {
       broken = name;
-      const { invocationId: id } = await engine.send(shop.order);
+      const { invocationId: id } = await engine.send(handler);
       await engine.advance("1m");
       [broken, executed.length] = ["", 0];
       return id;
@@ -55,7 +56,7 @@ async function open(outer: Body, { inner, onFailure }: { inner?: Body; onFailure
 
 function rowsOf({ rows }: RestartTable): unknown[] {
   return rows.map(({ selector, actions, questions }) => [
-    selector,
+    selector.replace("shop/order:", ""),
     questions.find(({ isOpen }) => isOpen)?.kind ?? actions,
   ]);
 }
@@ -82,7 +83,7 @@ it("the first response has the whole plan, and every combination of its answers 
         ["reserve:undone", { repeat: 1 }],
         ["charge:done", "after-undo"],
         ["ship:failed", { repeat: 1 }],
-        ["notify:done", "after-failure"],
+        ["notify:done:after-failure", "after-failure"],
         ["earlier steps", "reversed"],
       ]);
       const choices = { keep: ["earlier steps"], rerun: [] };
@@ -142,7 +143,7 @@ it("in bulk, a partial answer is accepted, and an answer about a successful step
     ["charge:done", "after-undo"],
     ["charge:failed", { repeat: 1 }],
     ["ship:failed", { repeat: 2 }],
-    ["notify:done", { "if-reached": 2 }],
+    ["notify:done:after-failure", { "if-reached": 2 }],
     ["earlier steps", "reversed"],
   ]);
   await site.restartAll({ rerun: ["notify"], keep: ["charge", "earlier steps"] });
@@ -228,19 +229,6 @@ it("keeping a call whose callee has succeeded since does not keep the call's old
   assert.deepEqual(site.executed, ["migrate", "create", "publish"]);
 });
 
-it("warns that an unknown step keeps its key after an undone step, unless it is marked as undone", async () => {
-  await using site = await open(async ({ ctx, step }) => {
-    await step("create", UNDO);
-    await ctx.run("migrate", () => Promise.reject(new Error("timeout")), { retry: { attempts: 1 } });
-  });
-  await site.failAt("");
-  assert.deepEqual((await site.restartAll({}, true)).table.warnings, [
-    "step `migrate` keeps its idempotency key. If it depends on the undone step `create`, mark it as undone",
-  ]);
-  const { table } = await site.restartAll({ undone: ["migrate:unknown"] }, true);
-  assert.deepEqual([table.warnings, rowsOf(table).at(-1)], [[], ["migrate:unknown", { repeat: 1 }]]);
-});
-
 it("rejects a restart whose keyed callee has failed again in its own restart", async () => {
   const payments = service("payments", { charge: () => Promise.reject(new TerminalError("down")) });
   const shop = service("shop", {
@@ -256,4 +244,81 @@ it("rejects a restart whose keyed callee has failed again in its own restart", a
   await restart(engine, callee.id, FROM_FAILED);
   await engine.settle();
   await assert.rejects(restart(engine, invocationId, FROM_FAILED), /Restart that invocation first/);
+});
+
+it("steps with one name before and after the failure have separate rows, and the name does not repeat the first", async () => {
+  await using site = await open(async ({ step }) => {
+    await step("reserve", UNDO);
+    await step("notify");
+    await step("ship").catch((error) => step("notify").then(() => Promise.reject(error)));
+  });
+  const id = await site.failAt("ship");
+  const choices = { rerun: ["notify"], keep: ["earlier steps"] };
+  assert.deepEqual(await questionsOf(site.restart(id, choices)), ["after-undo: notify"]);
+  assert.deepEqual(rowsOf((await site.restartAll(choices)).table).slice(1, 4), [
+    ["notify:done", "after-undo"],
+    ["ship:failed", { repeat: 1 }],
+    ["notify:done:after-failure", { "if-reached": 1 }],
+  ]);
+  await site.restartAll({ ...choices, keep: ["earlier steps", "shop/order:notify:done"] });
+  assert.deepEqual(site.executed, ["reserve", "ship"]);
+});
+
+it("the selectors of one handler answer no question of another handler", async () => {
+  await using site = await open(order, { inner: order });
+  await site.failAt("ship");
+  await site.failAt("ship", site.helpers.inner);
+  const { done, questions } = await site.restartAll({
+    rerun: ["shop/order:charge:done", "shop/order:notify:done:after-failure"],
+    keep: ["shop/order:earlier steps"],
+  });
+  assert.deepEqual([done, ...questions.map(({ name }) => name)], [1, "charge", "notify", "earlier steps"]);
+  assert.deepEqual(site.executed, ["reserve", "charge", "ship"]);
+});
+
+it("keeping the failure changes no selector", async () => {
+  await using site = await open(order);
+  await site.failAt("ship");
+  const { table } = await site.restartAll({ keep: ["ship"] }, true);
+  assert.equal(
+    table.rows.find(({ name }) => name === "notify").selector,
+    "shop/order:notify:done:after-failure",
+  );
+});
+
+it("asks about the work that followed a step that is declared undone", async () => {
+  await using site = await open(async ({ step }) => {
+    for (const name of ["create", "migrate", "publish"]) await step(name);
+  });
+  const id = await site.failAt("publish");
+  assert.match((await site.restartAll({ rerun: ["migrate"] })).stopped, /use --repeat-step/);
+  assert.deepEqual(await questionsOf(site.restart(id, { undone: ["create"], others: "rerun" })), [
+    "after-undo: migrate",
+  ]);
+  await site.restart(id, { undone: ["create"], rerun: ["migrate"] });
+  assert.deepEqual(site.executed, ["create", "migrate", "publish"]);
+});
+
+it("warns about an unknown outcome after an undone step, and changes its key only on request", async () => {
+  for (const isInCallee of [false, true])
+    for (const undone of [[], ["charge ada"]]) {
+      const bank = new Bank();
+      await using site = await open(
+        ({ ctx, step, callInner }) =>
+          step("create", UNDO).then(() => (isInCallee ? callInner() : bank.charge(ctx))),
+        { inner: ({ ctx }) => bank.charge(ctx) },
+      );
+      bank.silent.add("ada");
+      const id = await site.failAt("");
+      bank.clearFailures();
+      const warned = (await site.restartAll({}, true)).table.rows.filter((row) => row.reusesKeyAfterUndo);
+      assert.deepEqual(
+        warned.map(({ name, changes }) => [name, changes.includes("undone")]),
+        [["charge ada", true]],
+      );
+      const { reason } = await site.engine.handle(id).act("restart", { fromCommand: "failed", undone });
+      await site.engine.advance("1m");
+      assert.equal(reason.includes("the provider may skip it"), undone.length === 0);
+      assert.equal(bank.charged.length, 1 + undone.length);
+    }
 });

@@ -31,7 +31,7 @@ import {
   type BulkJob,
   type BulkTargets,
 } from "./bulk-job.ts";
-import { planBulkAction, ignoredExclusions } from "./bulk-plan.ts";
+import { planBulkAction, ignoredExclusions, type BulkPlan } from "./bulk-plan.ts";
 import {
   topBulkReasons,
   tallyBulkPreview,
@@ -39,6 +39,7 @@ import {
   tallyBulkResults,
   BULK_RESULTS_MAX,
   RestartStepTally,
+  type BulkPreviewTotals,
 } from "./bulk-progress.ts";
 import { newestRestart, rejectUnmatchedStepNames, type BulkSliceOptions } from "./bulk-slice.ts";
 import { loadCallGraph } from "./call-graph.ts";
@@ -251,6 +252,34 @@ export class BulkJobManager {
     const leftovers = partialBulkPlanDeletions(tables, progress.id);
     if (leftovers.length > 0) await this.#store(leftovers);
     if (progress.stopped !== undefined) return { alone: [], through: [] };
+    const { plan, previews } = await this.#preview(job, executor);
+    const { reasons, tally } = previews;
+    const table = previews.table.build();
+    const narrowed = narrowRestartAnswers(order.request, table);
+    if (narrowed !== undefined) {
+      job.order = { ...order, request: { ...order.request, ...narrowed } };
+      return this.#stepsOf(job, executor);
+    }
+    if (table.rows.length > 0 && (order.dryRun || "questions" in progress)) progress.table = table;
+    if (reasons.size > 0) progress.reasons = topBulkReasons(reasons);
+    if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
+    progress.leftOutCount += plan.leftOut.length;
+    progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, BULK_RESULTS_MAX)];
+    if (plan.alone.length > 0) rejectUnmatchedStepNames(previews.unmatched, order.request);
+    const steps = { alone: plan.alone, through: plan.through };
+    if (order.dryRun) return steps;
+    for (const part of bulkPlanDocuments(progress.id, steps)) await this.#store([part]);
+    job.isPlanned = true;
+    await this.#store([bulkJobDocument(job)]);
+    return steps;
+  }
+
+  /** Previews the action for each match, and counts the rejections in the job's progress. */
+  async #preview(
+    job: BulkJob,
+    executor: PartitionedBulkJob,
+  ): Promise<{ readonly plan: BulkPlan; readonly previews: BulkPreviewTotals }> {
+    const { order } = job;
     const found = await executor.find();
     const reasons = new Map<string, number>();
     const tally = order.dryRun ? new RestartStepTally() : undefined;
@@ -286,24 +315,7 @@ export class BulkJobManager {
         return order.request.action === "restart" ? this.#engine.pause("urgent") : undefined;
       },
     });
-    const table = previews.table.build();
-    const narrowed = narrowRestartAnswers(order.request, table);
-    if (narrowed !== undefined) {
-      job.order = { ...order, request: { ...order.request, ...narrowed } };
-      return this.#stepsOf(job, executor);
-    }
-    if (table.rows.length > 0 && (order.dryRun || "questions" in progress)) progress.table = table;
-    if (reasons.size > 0) progress.reasons = topBulkReasons(reasons);
-    if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
-    progress.leftOutCount += plan.leftOut.length;
-    progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, BULK_RESULTS_MAX)];
-    if (plan.alone.length > 0) rejectUnmatchedStepNames(previews.unmatched);
-    const steps = { alone: plan.alone, through: plan.through };
-    if (order.dryRun) return steps;
-    for (const part of bulkPlanDocuments(progress.id, steps)) await this.#store([part]);
-    job.isPlanned = true;
-    await this.#store([bulkJobDocument(job)]);
-    return steps;
+    return { plan, previews };
   }
 
   async #follow(job: BulkJob, executor: PartitionedBulkJob, { alone, through }: BulkTargets): Promise<void> {

@@ -269,13 +269,17 @@ async function withOwnChoices(
 }
 
 /** Throws if there is an unmatched name, because a misspelled name would leave its step to the default or to `others`. */
-export function rejectUnmatchedStepNames([name]: ReadonlySet<string | number>): void {
+export function rejectUnmatchedStepNames(
+  [name]: ReadonlySet<string | number>,
+  { rerun }: ActionRequest,
+): void {
   if (name === undefined) return;
+  const hint = rerun?.includes(name) === true ? ". To repeat a successful step, use --repeat-step" : "";
   throw new HoldfastError(
     "restart-point-invalid",
     {},
     {
-      message: `Nothing was restarted, because a choice names ${truncateForList(JSON.stringify(name))}, but none of the invocations has such a step or question`,
+      message: `Nothing was restarted, because a choice names ${truncateForList(JSON.stringify(name))}, but none of the invocations has such a step or question${hint}`,
     },
   );
 }

@@ -226,7 +226,8 @@ it("shows the steps and questions of a caller and of its callee in another parti
     questions.map(({ name }) => name),
     ["log", "notify"],
   );
-  assert.equal((await bulk({ ...order, keep: ["log:done", "notify:done"] })).done, 1);
+  const keep = table.rows.filter((row) => row.questions.length > 0).map(({ selector }) => selector);
+  assert.equal((await bulk({ ...order, keep })).done, 1);
 });
 
 it("skips an invocation of another partition that was restarted while the job was planning", async (t) => {

@@ -96,11 +96,12 @@ export function* planRestartInheritance(
       calls.push({ ...fingerprintsOf(command, row), takesAnyInput: isOrdered(step), ...call });
   }
   askAboutUnreached(decisions);
-  yield* addPlanRows(decisions, (step) => {
+  const fateOf = (step: Step): RestartStepFate => {
     if (step.index >= cut.before)
       return keepOrRerunStepName(step) === undefined ? "repeat" : (fates.get(step) ?? "repeat");
     return fates.get(step) ?? (step.doneAt < Infinity ? "keep" : "retry");
-  });
+  };
+  yield* addPlanRows(decisions, fateOf, (step) => undoneStepBefore(decisions, step) !== undefined);
   const mixedUp = edit?.whyMixedUp(work, (step) => fates.get(step) !== "repeat");
   if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
   // A step may have started although its command had not reached the journal when the handler was stopped.

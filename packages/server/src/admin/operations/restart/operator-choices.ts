@@ -24,7 +24,7 @@ const NEED_NAME: ReadonlySet<RestartQuestion["kind"]> = new Set([
 type Answer = "keep" | "rerun";
 type StepName = string | number;
 
-/** `row` is absent if the subject is not a step, such as a state entry. */
+/** Without `row`, the subject shares a row with all subjects of its name. */
 export type RestartQuestionCommand = Pick<RestartQuestion, "invocationId" | "commandIndex" | "name"> & {
   readonly row?: RestartRow;
 };
@@ -74,7 +74,8 @@ export class RestartAnswers {
   /** Returns the subject's names, the most specific one first. A subject other than a step shares its number with a step. */
   #namesOf({ invocationId, commandIndex, name, row }: RestartQuestionCommand): readonly StepName[] {
     const index = invocationId === this.rootId ? commandIndex : -1;
-    return row?.selector === undefined ? [name, index] : [index, row.selector, name];
+    const names = row?.selector === undefined ? [name] : [row.selector, name];
+    return row?.outcome === undefined ? [...names, index] : [index, ...names];
   }
 
   /**
@@ -218,27 +219,36 @@ export function restartChoicesForCallees(choices: RestartChoices): RestartChoice
 }
 
 /**
- * A step can be in question after an undo in one place, and have failed in another. The answer must not also keep or repeat
- * that failure. Returns answers that select only the rows in question, or undefined if no name is ambiguous.
+ * Restricts a plain name that matches both an "after-undo" question and a row in which the answer means something else. The name
+ * then neither keeps nor repeats a failure, and discarding error handling does not repeat the work that followed the undone step.
+ * Returns undefined if no name is ambiguous.
  */
 export function narrowRestartAnswers(
-  { keep = [], rerun = [] }: RestartChoices,
+  choices: RestartChoices,
   { rows }: RestartTable,
 ): RestartChoices | undefined {
-  const selectors = new Map<StepName, readonly string[]>();
-  for (const [name, namesakes] of Map.groupBy(rows, (row) => row.name)) {
-    const asked = namesakes.filter(({ questions }) => questions.length > 0);
-    const isAmbiguous =
-      asked.some(({ questions }) => questions.some(({ kind }) => kind === "after-undo")) &&
-      asked.every(({ selector }) => selector !== name) &&
-      namesakes.some(({ questions, failure }) => questions.length === 0 && failure !== undefined);
-    if (isAmbiguous)
-      selectors.set(
-        name,
-        asked.flatMap(({ selector }) => selector ?? []),
-      );
-  }
-  if (![...keep, ...rerun].some((name) => selectors.has(name))) return undefined;
-  const narrow = (name: StepName): readonly StepName[] => selectors.get(name) ?? [name];
-  return { keep: keep.flatMap(narrow), rerun: rerun.flatMap(narrow) };
+  const byName = Map.groupBy(rows, (row): StepName => row.name);
+  const named = new Set(stepsNamedInRestart(choices));
+  let isNarrowed = false;
+  const narrow = (answer: Answer): readonly StepName[] =>
+    (choices[answer] ?? []).flatMap((name) => {
+      const answered = rowsAnsweredByName(byName.get(name) ?? [], answer);
+      isNarrowed ||= answered !== undefined;
+      // A row's own selector takes precedence over its name.
+      return answered?.flatMap(({ selector }) => selector ?? []).filter((each) => !named.has(each)) ?? [name];
+    });
+  const narrowed = { keep: narrow("keep"), rerun: narrow("rerun") };
+  return isNarrowed ? narrowed : undefined;
+}
+
+/** Returns undefined if the answer applies to all of the rows, which have the same name. */
+function rowsAnsweredByName(rows: readonly RestartRow[], answer: Answer): readonly RestartRow[] | undefined {
+  const asked = rows.filter(({ questions }) => questions.length > 0);
+  const others = asked.filter(({ questions }) => questions.every(({ kind }) => kind !== "after-undo"));
+  if (others.length === asked.length || asked.some(({ name, selector }) => selector === name))
+    return undefined;
+  if (answer === "rerun" && others.length > 0) return others;
+  return rows.some(({ questions, failure }) => questions.length === 0 && failure !== undefined)
+    ? asked
+    : undefined;
 }

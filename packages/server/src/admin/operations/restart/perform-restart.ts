@@ -15,6 +15,7 @@ import {
   type RestartPlan,
   type RestartStep,
   HoldfastError,
+  REUSED_KEY_WARNING,
   type InvocationActionResponse,
 } from "@holdfast/protocol";
 
@@ -127,7 +128,7 @@ async function startRestart(
     const restarts = restartsWithPreconditions(engine.tables, tree, choices, options.mustBeWanted);
     // The preconditions name the latest restart as of this check, so the state machine rejects the slice if another one follows.
     if (restarts === undefined || latestRestartOf(engine.tables, id) !== checked) continue;
-    const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root) };
+    const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root, choices) };
     const proposal = engine.propose({ kind: "restart-slice", restarts }, documents);
     if (!tree.isLarge) onProposed?.();
     const first = await proposal;
@@ -248,7 +249,12 @@ export async function checkRestart(
   await restartCallees(engine, remoteCalleesOf(prepared), forCallees(id, choices, true, callers), choices);
   const respond = (): InvocationActionResponse => {
     const { root } = acceptedRestartTree(prepared);
-    const response = { id, action: "restart", outcome: "done", ...reasonOf(explanationOf(root)) } as const;
+    const response = {
+      id,
+      action: "restart",
+      outcome: "done",
+      ...reasonOf(explanationOf(root, choices)),
+    } as const;
     if (lists === undefined) return response;
     const warning = keptPromiseResultWarning(root.history, root.record);
     if (warning !== undefined) choices.table.addWarning(truncateForList(warning));
@@ -267,9 +273,14 @@ function rejectUnused(invocationId: string, [name]: ReadonlySet<string | number>
   throw new HoldfastError("restart-point-invalid", { invocationId }, { message, hint });
 }
 
-function explanationOf(restart: RestartSpec): string | undefined {
+function explanationOf(restart: RestartSpec, choices: RestartAnswers): string | undefined {
   const warning = keptPromiseResultWarning(restart.history, restart.record);
-  const parts = [restart.reason, warning && `Warning: ${warning}`].filter((part) => part !== undefined);
+  const reused = choices.table.build().rows.find((row) => row.reusesKeyAfterUndo);
+  const parts = [
+    restart.reason,
+    warning && `Warning: ${warning}`,
+    reused && `Warning: step \`${reused.name}\` ${REUSED_KEY_WARNING}`,
+  ].filter((part) => part !== undefined);
   return parts.length === 0 ? undefined : parts.map((part) => truncateForList(part)).join(". ");
 }
 

@@ -10,7 +10,7 @@ import {
 import { truncateForList } from "../../../base/index.ts";
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { isStepDone, keepOrRerunStepName, mayOverrideEffect, type Step } from "../journal/journal-step.ts";
-import type { CallFailureCause } from "./failure-cause.ts";
+import { findRestartFailureCause, type CallFailureCause } from "./failure-cause.ts";
 import type { RestartAnswers, RestartQuestionCommand } from "./operator-choices.ts";
 
 type RowContext = {
@@ -25,6 +25,20 @@ const NAMESAKES_MAX = 10;
 /** The outcomes that rows show instead of `Step.outcome`. A step that a request declares undone must not change its selector. */
 const rowOutcomes = new WeakMap<Step, RestartRowOutcome>();
 const nameCounts = new WeakMap<JournalAnalysis, ReadonlyMap<string | undefined, number>>();
+const recordedCauses = new WeakMap<JournalAnalysis, CallFailureCause>();
+
+/** Finds the failure that separates the rows. It ignores the operator's choices, so that a choice changes no selector. */
+export function* locateFailureForRows(history: JournalAnalysis): PausableWork<void> {
+  recordedCauses.set(history, yield* findRestartFailureCause(history, false, () => undefined));
+}
+
+function followsFailure(step: Step, cause: CallFailureCause | undefined): boolean {
+  return cause !== undefined && step.index >= cause.end && !cause.failed.has(step);
+}
+
+function handlerOf({ row: { target } }: JournalAnalysis): string {
+  return `${target.service}/${target.handler}`;
+}
 
 function outcomeOf(step: Step): RestartRowOutcome {
   const recorded = rowOutcomes.get(step);
@@ -59,12 +73,15 @@ export function stepSubject(
   step: Step,
   name: string,
 ): Required<RestartQuestionCommand> {
-  const { id, target } = history.row;
+  const { id } = history.row;
+  const handler = handlerOf(history);
+  const isAfterFailure = followsFailure(step, recordedCauses.get(history));
   const outcome = outcomeOf(step);
   const row = {
     name,
-    handler: `${target.service}/${target.handler}`,
-    selector: `${name}:${outcome}`,
+    handler,
+    selector: `${handler}:${name}:${outcome}${isAfterFailure ? ":after-failure" : ""}`,
+    ...(isAfterFailure && { isAfterFailure }),
     ...(id === choices.rootId && hasOwnRow(history, name) && { commandIndex: step.index }),
     depth,
     position: step.index,
@@ -79,6 +96,22 @@ export function stepSubject(
   return { invocationId: id, commandIndex: step.index, name, row };
 }
 
+/** Returns the subject of a question that concerns a handler but no single step, such as a state entry. */
+export function handlerSubject(
+  history: JournalAnalysis,
+  commandIndex: number,
+  name: string,
+): RestartQuestionCommand {
+  const handler = handlerOf(history);
+  const row = { name, handler, selector: `${handler}:${name}`, depth: 0, position: commandIndex };
+  return {
+    invocationId: history.row.id,
+    commandIndex,
+    name,
+    row: { ...row, actions: {}, changes: [], questions: [] },
+  };
+}
+
 /** Separates a failed call whose callee has continued from the calls that remain failed, because their choices differ. */
 export function markContinuedCall(step: Step, hasSucceeded: boolean): void {
   rowOutcomes.set(step, hasSucceeded ? "done" : "unfinished");
@@ -89,14 +122,13 @@ function canBeUndone(step: Step): boolean {
   return isInEffect && mayOverrideEffect(step) && step.outcome !== "undone";
 }
 
-/** Applies the request's `undone` to a step of the analysis, which belongs to one plan. Returns true if it names the step. */
-export function applyDeclaredUndo(context: RowContext, step: Step): boolean {
+/** Applies the request's `undone` to a step of the analysis, which belongs to one plan. */
+export function applyDeclaredUndo(context: RowContext, step: Step): void {
   const name = keepOrRerunStepName(step);
-  if (name === undefined || !context.choices.isUndone(stepSubject(context, step, name))) return false;
-  if (!canBeUndone(step)) return false;
+  if (name === undefined || !context.choices.isUndone(stepSubject(context, step, name))) return;
+  if (!canBeUndone(step)) return;
   rowOutcomes.set(step, outcomeOf(step));
   [step.outcome, step.isUndoUnknown, step.undoFailed] = ["undone", false, false];
-  return true;
 }
 
 /** Returns the lists of a request that would change what happens to a step without a question. */
@@ -111,6 +143,7 @@ function changesOf(step: Step, action: RestartRowAction): RestartRow["changes"] 
 export function* addPlanRows(
   context: RowContext & { readonly cause?: CallFailureCause },
   fateOf: (step: Step) => "keep" | "retry" | "repeat" | "replace",
+  followsUndo?: (step: Step) => boolean,
 ): PausableWork<void> {
   const { history, choices, cause } = context;
   for (const step of history.work) {
@@ -121,16 +154,19 @@ export function* addPlanRows(
     const subject = stepSubject(context, step, choiceName ?? truncateForList(name));
     let action: RestartRowAction = fateOf(step);
     if (action === "keep") action = step.failure === undefined || isStepDone(step) ? "keep" : "keep-failure";
-    else if (cause !== undefined && step.index >= cause.end && !cause.failed.has(step)) action = "if-reached";
+    else if (followsFailure(step, cause)) action = "if-reached";
     else if (action === "retry" && step.role === undefined) action = "resume";
     if (action !== "keep" && action !== "keep-failure" && action !== "if-reached")
       choices.runsRecordedWork = true;
     const { selector: _, ...fixed } = subject.row;
     const canChange = cause !== undefined && choiceName !== undefined && !choices.hasAsked(subject);
+    const keepsKey = fateOf(step) === "retry" && step.role !== undefined && step.command.isCleanup !== true;
+    const reusesKeyAfterUndo = keepsKey && canBeUndone(step) && followsUndo?.(step) === true;
     choices.table.addRow({
       ...(choiceName === undefined ? fixed : subject.row),
       actions: { [action]: 1 },
-      changes: canChange ? changesOf(step, action) : [],
+      changes: canChange ? changesOf(step, action) : reusesKeyAfterUndo ? ["undone"] : [],
+      ...(reusesKeyAfterUndo && { reusesKeyAfterUndo }),
     });
   }
 }

@@ -8,8 +8,6 @@ import { hasStepSucceeded, mayOverrideEffect, stepLabel, type Step } from "../jo
 import type { RestartStatePlan } from "./state-plan.ts";
 import { undoneStepBefore, type RestartPlanContext } from "./step-decisions.ts";
 
-const OLD_KEY_WARNINGS_MAX = 5;
-
 /** Adds the warnings to the table. Returns them for the response's `reason`, where they also name the option to use. */
 export function addRestartPlanWarnings(
   decisions: RestartPlanContext,
@@ -49,7 +47,6 @@ export function addRestartPlanWarnings(
       : undefined,
   ].filter((warning) => warning !== undefined);
   const others = [
-    ...oldKeyWarnings(decisions),
     isExpired
       ? `the last sleep or timeout remains expired. To wait again, restart from command ${last.index - 1}`
       : undefined,
@@ -60,22 +57,6 @@ export function addRestartPlanWarnings(
   ].filter((warning) => warning !== undefined);
   for (const warning of [...others, ...aboutKept]) choices.table.addWarning(truncateForList(warning));
   return [...others, ...aboutKept.map((warning) => `${warning}. To repeat a step, use --repeat-step`)];
-}
-
-/** A provider that knows the old key repeats its old response, even if the request now refers to a new resource. */
-function oldKeyWarnings(decisions: RestartPlanContext): readonly string[] {
-  const warnings = new Set<string>();
-  for (const [step, fate] of decisions.fates) {
-    const undone = undoneStepBefore(decisions, step);
-    const keepsKey =
-      fate === "retry" && step.outcome === "unknown" && step.role !== undefined && mayOverrideEffect(step);
-    if (undone === undefined || !keepsKey || step.command.isCleanup === true) continue;
-    warnings.add(
-      `${stepLabel(step)} keeps its idempotency key. If it depends on the undone ${stepLabel(undone)}, mark it as undone`,
-    );
-    if (warnings.size === OLD_KEY_WARNINGS_MAX) break;
-  }
-  return [...warnings];
 }
 
 /**

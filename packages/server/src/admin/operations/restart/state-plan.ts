@@ -19,6 +19,7 @@ import {
   type RestartStateUsage,
 } from "./journaled-state-accesses.ts";
 import type { RestartAnswers, RestartQuestionCommand } from "./operator-choices.ts";
+import { handlerSubject } from "./plan-rows.ts";
 import { inheritsResults, mayDependOnState, type RestartPlanContext } from "./step-decisions.ts";
 
 /** The state machine filters the earlier values at each write, so their number must be small. */
@@ -38,16 +39,12 @@ export type RestartStatePlan = RestartStateUsage & {
 };
 
 function subjectOf(
-  { row }: JournalAnalysis,
+  history: JournalAnalysis,
   { uses }: RestartStateUsage,
   name: string,
 ): RestartQuestionCommand {
   const commandIndex = uses.get(name)?.[0]?.index ?? 0;
-  return {
-    invocationId: row.id,
-    commandIndex,
-    name: name === "" ? "state keys" : truncateForList(`state ${name}`),
-  };
+  return handlerSubject(history, commandIndex, name === "" ? "state keys" : truncateForList(`state ${name}`));
 }
 
 function entryName(name: string): string {

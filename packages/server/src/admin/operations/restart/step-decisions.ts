@@ -17,7 +17,6 @@ import {
   UnsafeRestart,
   type JournalAnalysis,
 } from "../journal/command-history.ts";
-import { filterCooperatively } from "../journal/cooperative-work.ts";
 import {
   keepOrRerunStepName,
   stepHasSideEffect,
@@ -31,7 +30,13 @@ import {
 import { findRestartFailureCause, type CallFailureCause } from "./failure-cause.ts";
 import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
-import { applyDeclaredUndo, markContinuedCall, stepSubject } from "./plan-rows.ts";
+import {
+  applyDeclaredUndo,
+  handlerSubject,
+  locateFailureForRows,
+  markContinuedCall,
+  stepSubject,
+} from "./plan-rows.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
 export const CALL_DEPTH_MAX = 100;
@@ -98,11 +103,12 @@ export function* decideRestartSteps(
   const deployment = options.deployment ?? tables.service(row.target.service)?.deployment ?? "";
   const canKeep = tables.deployments.get(deployment)?.manifest.takesKeptCommands === true;
   const context = { ...options, history };
+  yield* locateFailureForRows(history);
+  for (const step of options.choices.given.undone?.length ? work : []) {
+    yield 1;
+    applyDeclaredUndo(context, step);
+  }
   const continued = yield* continuedCallsAfterUndo(tables, history, options);
-  const candidates = options.choices.given.undone?.length ? work : [];
-  const declared = new Set(
-    yield* filterCooperatively(candidates, 1, (step) => applyDeclaredUndo(context, step)),
-  );
   const cause = yield* findRestartFailureCause(history, options.choices.takesAll, (step) => {
     const answer = answerFor(context, step);
     return answer === "keep" && continued.has(step) ? undefined : answer;
@@ -120,9 +126,7 @@ export function* decideRestartSteps(
     const undone = undoneStepBefore({ undoneInCaller: options.undoneInCaller, firstUndone }, step);
     if (decision === "keep" && undone !== undefined && isUnconfirmedWork(context, step))
       decision = keepsAfterUndo({ ...context, cause }, step, undone) ? "keep" : "repeat";
-    // An operator who declares a step undone has the table, and changes the later rows there.
-    const isUndone =
-      decision === "repeat" && (step.outcome === "undone" || step.isUndoUnknown) && !declared.has(step);
+    const isUndone = decision === "repeat" && (step.outcome === "undone" || step.isUndoUnknown);
     if (isUndone && step.doneAt < (firstUndone?.doneAt ?? Infinity)) firstUndone = step;
     if (decision === "repeat" && step.callee !== undefined) rejectRepeatedKey(tables, step);
     fates.set(step, decision);
@@ -245,10 +249,11 @@ export function askToRerunAtMostOnceStep(
 /** Error handling may have reversed kept work. The operator must say that it has not, or which steps it has reversed. */
 function* askAboutReversal(
   tables: Tables,
-  { choices, history: { row } }: RestartQuestionArgs,
+  { choices, history }: RestartQuestionArgs,
   cause: CallFailureCause,
   fates: RestartPlanContext["fates"],
 ): PausableWork<void> {
+  const { row } = history;
   const steps = [...fates].filter(
     ([step]) => mayOverrideEffect(step) && (isStepDone(step) || step.outcome === "unknown"),
   );
@@ -260,7 +265,7 @@ function* askAboutReversal(
       !cause.failed.has(step) &&
       step.outcome !== "undone",
   )?.[0];
-  const subject = { invocationId: row.id, commandIndex: kept?.index ?? 0, name: "earlier steps" };
+  const subject = handlerSubject(history, kept?.index ?? 0, "earlier steps");
   // The confirmation is accepted even if it is not needed.
   choices.named(subject);
   if (kept === undefined || row.extras?.outcomes?.some(({ outcome }) => outcome === "undone") === true)

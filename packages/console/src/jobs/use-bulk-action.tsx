@@ -18,13 +18,13 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { type BulkActionSpec, limitToDryRunMatches, toBulkRequest } from "../components/bulk-actions.ts";
+import { bulkRestartWarningText } from "../components/bulk-job-labels.ts";
+import { FilterSubject } from "../components/dialog-subjects.tsx";
+import { BulkRejectionList } from "../components/inline-labels.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { BulkRestartDialog } from "../restart/bulk-dialog.tsx";
 import { useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
-import { type BulkActionSpec, limitToDryRunMatches, toBulkRequest } from "./bulk-actions.ts";
-import { bulkRestartWarningText } from "./bulk-job-labels.ts";
-import { FilterSubject } from "./dialog-subjects.tsx";
-import { BulkRejectionList } from "./inline-labels.tsx";
-import { ErrorAlert, useAsyncAction } from "./use-async-action.tsx";
 
 const REJECTIONS_SHOWN = 10;
 
