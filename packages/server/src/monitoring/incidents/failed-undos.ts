@@ -18,6 +18,7 @@ import {
   FAILED_UNDOS_KEY,
 } from "@holdfast/protocol";
 
+import { readJournalSteps } from "../../admin/index.ts";
 import {
   FAILED_UNDOS_MAX,
   type HandlerFailedUndos,
@@ -27,7 +28,7 @@ import {
 } from "../../base/index.ts";
 import { readDocument, type Engine } from "../../runtime/index.ts";
 import { formatHandler, consoleHref, shortenText, type Finding } from "./finding.ts";
-import { affectedTags, type InvocationScan } from "./invocation-scan.ts";
+import { affectedTags, type InvocationScan, type IncidentCall } from "./invocation-scan.ts";
 import { skippedUndoFindingFields, SkippedUndoReview } from "./skipped-undos.ts";
 import { inspectCallLink } from "./suggested-actions.ts";
 
@@ -128,10 +129,8 @@ async function withoutRepaired(scan: InvocationScan, findings: readonly Finding[
   for (const finding of findings) {
     const { page: _page, invocations = [], ...kept } = finding;
     const repaired = new Set<string>();
-    for await (const row of scan.rowsOf(invocations)) {
-      const newest = newestContinuation(scan.engine.tables, row);
-      if (newest.id !== row.id && endingOf(newest) === "succeeded") repaired.add(row.id);
-    }
+    for await (const row of scan.rowsOf(invocations))
+      if (await isRepaired(scan.engine, row)) repaired.add(row.id);
     const calls = finding.calls - repaired.size;
     if (calls > 0)
       remaining.push({
@@ -143,6 +142,21 @@ async function withoutRepaired(scan: InvocationScan, findings: readonly Finding[
       });
   }
   return remaining;
+}
+
+/** The verdicts on succeeded restarts, so that their journals are not read in every check. */
+const verdicts = new WeakMap<IncidentCall, boolean>();
+
+/** A step that the restart ran with a new key has taken effect twice, so its first effect must still be reversed. */
+async function isRepaired(engine: Engine, row: IncidentCall): Promise<boolean> {
+  const newest = newestContinuation(engine.tables, row);
+  if (newest.id === row.id || endingOf(newest) !== "succeeded") return false;
+  if (!verdicts.has(row)) {
+    const remaining = (await readJournalSteps(engine, row.id)).filter(({ undoFailed }) => undoFailed);
+    const kept = new Set((await readJournalSteps(engine, newest.id)).map(({ key, callee }) => callee ?? key));
+    verdicts.set(row, remaining.length > 0 && remaining.every(({ key, callee }) => kept.has(callee ?? key)));
+  }
+  return verdicts.get(row) === true;
 }
 
 function invocationFields(
@@ -187,7 +201,7 @@ function findingOf(
     title: `An undo step or cleanup of ${formatHandler(undos)} failed permanently`,
     cause: shortenText(listed.at(-1)?.cause ?? before?.cause ?? ""),
     outlook:
-      "The undo step or cleanup is not retried. For each call that you have not restarted, check whether the step is still in effect. If it is, reverse it manually and record it as undone. Then acknowledge this incident",
+      "The undo step or cleanup is not retried. For each call, check whether the step is still in effect. If it is, and no restart has kept it, reverse it manually and record it as undone. Then acknowledge this incident",
     tags: mergeTopTagValues(before?.tags ?? [], affectedTags(listed, failures)),
     ...invocationFields(calls, invocations),
     ...(undos.problem === "skipped-undo" && skippedUndoFindingFields(engine, undos, calls, invocations)),

@@ -90,10 +90,11 @@ for (const ending of ["succeeds", "is killed"]) {
   });
 }
 
-test("a failed undo leaves its incident when a restart has completed the work", async (t) => {
+test("a failed undo leaves its incident when a restart has kept the step and succeeded", async (t) => {
   let ship: () => void = rejected;
   const shop = service("shop", {
     order: async (ctx) => {
+      await ctx.run("reserve", () => 1, { undo() {} });
       await ctx.run("charge", () => 1, { undo: rejected });
       await ctx.run("ship", () => ship());
     },
@@ -103,14 +104,11 @@ test("a failed undo leaves its incident when a restart has completed the work", 
   const ids = [(await client.send(shop.order)).invocationId, (await client.send(shop.order)).invocationId];
   assert.equal((await harness.after(0)).open[0].calls, 2);
   ship = () => {};
-  while (ids.length > 0) {
-    await runCallAction(engine, engine.tables.invocations.get(ids.shift()), {
+  for (const [index, choice] of [{ keep: ["charge"] }, { rerun: ["charge"] }].entries())
+    await runCallAction(engine, engine.tables.invocations.get(ids[index]), {
       action: "restart",
       fromCommand: "failed",
+      ...choice,
     });
-    assert.deepEqual(
-      (await harness.after(5)).open.flatMap(({ invocations }) => invocations),
-      ids,
-    );
-  }
+  assert.deepEqual((await harness.after(5)).open[0].invocations, [ids[1]]);
 });
