@@ -126,6 +126,7 @@ export { displacedEnding, isInputRejection } from "./rules/core/ending-adapter.t
 export { hasUnreportedCleanupFailure } from "./rules/restarts/unhandled-failures.ts";
 export { restartBlocker } from "./rules/dispatch/held-restarts.ts";
 export {
+  isObsolete,
   needsAttention,
   overtakingStop,
   type RepairExclusion,

@@ -95,8 +95,8 @@ export type RemoteLookupMessage = {
   readonly id: string;
   /** If set, the message refers to the latest run of this workflow. */
   readonly workflow?: Pick<HandlerTarget, "service" | "key" | "scope"> | undefined;
-  /** Set if `id` is derived from an idempotency key, which also reaches a restart. */
-  readonly isByKey?: true | undefined;
+  /** If set, the message refers to the restart that continues the invocation, if there is one. */
+  readonly wantsNewest?: true | undefined;
   readonly startAt?: number | undefined;
 };
 

@@ -9,6 +9,8 @@ export type RestartInheritance = {
   readonly seedId?: string;
   /** If set, awakeables and signals addressed to the earlier invocation are delivered to this one. */
   readonly takesSignals?: true;
+  /** For a call that a restart makes again: the failed callee, if its work was still wanted when the restart was planned. */
+  readonly repeats?: string;
   /** Unlike `calls`, these remain after the handler has reached them. */
   readonly kept?: readonly InheritedCommand[];
   readonly state?: RestartStateBasis;

@@ -208,6 +208,8 @@ export type InvocationExtras = OptionalCallFields & {
   /** Set with every failure since the ninth edition. Read it with `endingOf`. */
   readonly endedAs?: InvocationEnding;
   readonly hasFailedCleanup?: true;
+  /** Set if the invocation failed after `ctx.discardUndos`. */
+  readonly hasDiscardedUndos?: true;
   /** The caller that received the failure. */
   readonly handledBy?: string;
   /** The sender, if it received the failure through an attach. */
@@ -501,7 +503,7 @@ export type CallGroupRow = {
   delayed?: string;
   /** The latest call that replaced the earlier ones. It may have completed. Replacements are numbered from 1. */
   replacement?: { readonly id: string; readonly number: number };
-  /** The acceptance number of the latest debounced call that became due and was not dropped. */
+  /** The acceptance number of the latest debounced call. */
   lastDebounced?: number;
   /** The number of invocations that have `seenReplacement`, including failures. Never 0. */
   watchers?: number;

@@ -53,9 +53,11 @@ export function orders(scenario: Scenario): Application {
     scenario.trace(`${subject} is placed as ${invocationId}`);
     await scenario.sleepUpTo(`${subject}.delay`, scenario.pick(`${subject}.pace`, [8 * SECOND, 2 * MINUTE]));
     if (scenario.has(`${subject}.cancellation`, 0.3)) {
+      const isComplete = providers.status.entries(subject).at(-1)?.value === "complete";
       const isAccepted = await cancel(client, invocationId);
       scenario.trace(`${subject} is cancelled`, { isAccepted });
-      if (isAccepted) cancelledAt.set(subject, scenario.now);
+      // The customer's wish also counts if the order has failed.
+      if (isAccepted || !isComplete) cancelledAt.set(subject, scenario.now);
     } else if (scenario.has(`${subject}.duplicate`, 0.3)) await send();
   }
 

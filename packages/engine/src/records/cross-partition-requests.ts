@@ -84,7 +84,7 @@ export function applyPartitionLookup(
   const { requester, workflow, startAt = 0 } = message;
   const found =
     workflow === undefined ? tables.invocations.get(message.id) : latestWorkflowRun(tables, workflow);
-  const row = found !== undefined && message.isByKey === true ? newestContinuation(tables, found) : found;
+  const row = found !== undefined && message.wantsNewest === true ? newestContinuation(tables, found) : found;
   const id = row?.id ?? message.id;
   const waits =
     (requester.kind === "attach" || requester.kind === "join") &&

@@ -3,12 +3,17 @@
  * singleton rule, and then the deadline by which it must start.
  */
 
-import { holdIfBlocked } from "./continuations.ts";
+import { holdIfBlocked, isOvertaken } from "./continuations.ts";
 import { setDeadline } from "./deadlines.ts";
 import { engineFailure } from "./formatting.ts";
 import { cancel, complete, start } from "./lifecycle.ts";
 import { clampDueTime, findGroupMember, type ModelInvocation, type ModelState } from "./model-state.ts";
-import { hasNewerReplacement, recordReplacement, updateMembership } from "./replacements.ts";
+import {
+  hasNewerReplacement,
+  recordReplacement,
+  updateMembership,
+  markEarlierDebounced,
+} from "./replacements.ts";
 
 /**
  * Returns the time at which a new call is due. If the call is debounced, it supersedes the debounced call that is waiting in
@@ -16,7 +21,8 @@ import { hasNewerReplacement, recordReplacement, updateMembership } from "./repl
  */
 export function debounced(state: ModelState, invocation: ModelInvocation, startAt: number): number {
   const { debounceMs = 0, debounceMaxMs = Infinity } = invocation.queueing;
-  if (debounceMs === 0) return startAt;
+  if (debounceMs === 0 || invocation.source.kind === "restart") return startAt;
+  markEarlierDebounced(state, invocation);
   let older = findGroupMember(state, invocation, "debounced");
   // Once the series has lasted `debounceMax`, a call with a delay starts a new series. The call that is already waiting
   // keeps its start time.
@@ -68,7 +74,8 @@ export function replaceEarlier(state: ModelState, invocation: ModelInvocation, i
 
 export function becomeDue(state: ModelState, invocation: ModelInvocation): void {
   if (invocation.isContinuation === true) {
-    if (hasNewerReplacement(state, invocation)) return cancel(state, invocation);
+    if (hasNewerReplacement(state, invocation) || invocation.hasNewerDebounced === true)
+      return cancel(state, invocation);
     if (holdIfBlocked(state, invocation)) return;
   }
   setDeadline(state, invocation, invocation.queueing.timeoutMs);
@@ -100,6 +107,15 @@ export function becomeDue(state: ModelState, invocation: ModelInvocation): void 
   const due = clampDueTime(state.now + expireAfterMs);
   invocation.expiresAt = due;
   state.setTimer({ kind: "expiry", id: invocation.id, completionId: 0, due: [due, due] });
+}
+
+/** Supersedes a call that a restart makes again, if the original call is no longer wanted. Returns true if it did. */
+export function supersedeIfRepeatedLate(state: ModelState, invocation: ModelInvocation): boolean {
+  const original = state.invocations.get(invocation.inherited?.repeats ?? "");
+  const isLate =
+    original !== undefined && (isOvertaken(state, original) || original.hasNewerDebounced === true);
+  if (isLate) supersede(state, invocation);
+  return isLate;
 }
 
 function supersede(state: ModelState, invocation: ModelInvocation): void {

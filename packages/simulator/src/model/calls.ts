@@ -230,13 +230,21 @@ export function attach(
   { type, completionId, target: wanted }: AttachInvocationCommand | GetInvocationOutputCommand,
   proposed: string,
 ): void {
-  const isByKey = wanted.kind === "idempotent" || undefined;
-  const id = isByKey ? continuedAs(state, proposed) : proposed;
+  const wantsNewest =
+    wanted.kind === "idempotent" ||
+    (wanted.kind === "invocation" && caller.inherited !== undefined) ||
+    undefined;
+  const id = wantsNewest ? continuedAs(state, proposed) : proposed;
   const workflow = wanted.kind === "workflow" ? wanted : undefined;
   const kind = type === MessageType.AttachInvocation ? "attach" : "output";
   const to = workflow === undefined ? remoteOwnerOf(state, id) : remoteOwnerOfKey(state, workflow);
   if (to !== undefined)
-    return sendRequest(state, caller, { to, kind, completionId }, { kind: "lookup", id, workflow, isByKey });
+    return sendRequest(
+      state,
+      caller,
+      { to, kind, completionId },
+      { kind: "lookup", id, workflow, wantsNewest },
+    );
   const target = state.invocations.get((workflow && state.object(workflow).runId) ?? id);
   if (target !== undefined && kind === "attach") waitForKnown(state, caller, completionId, target);
   else completeCommand(state, caller, completionId, outputOf(target));

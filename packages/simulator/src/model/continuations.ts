@@ -12,7 +12,7 @@ import { hasCancelEvent } from "./cancel-keys.ts";
 import { findSuccessor } from "./inheritance.ts";
 import { remoteOwnerOf, send } from "./links.ts";
 import { findGroupMember, groupOf, type ModelInvocation, type ModelState } from "./model-state.ts";
-import { hasNewerReplacement, updateMembership } from "./replacements.ts";
+import { hasNewerReplacement, updateMembership, isGrouped } from "./replacements.ts";
 import { topicName } from "./stream-state.ts";
 
 /** The completion id under which a restart waits for a failure handler. */
@@ -24,11 +24,16 @@ export function continueWork(
   restart: ModelInvocation,
   handlerId: string | undefined,
 ): void {
-  const { singleton, group } = original.queueing;
+  const { singleton, debounceMs = 0, group } = original.queueing;
   restart.isContinuation = true;
   if (hasIdempotencyKey(original)) restart.inheritsKey = true;
-  if (singleton !== undefined)
-    restart.queueing = { ...restart.queueing, singleton, ...(group !== undefined && { group }) };
+  if (isGrouped(original))
+    restart.queueing = {
+      ...restart.queueing,
+      ...(singleton && { singleton }),
+      ...(debounceMs > 0 && { debounceMs }),
+      ...(group !== undefined && { group }),
+    };
   updateMembership(state, restart);
   if (handlerId === undefined) return;
   const waiter = { kind: "attach", id: restart.id, completionId: HANDLER_WAIT } as const;
@@ -62,6 +67,16 @@ export function findContinuation(state: ModelState, original: ModelInvocation): 
 
 /** Returns true if a failed invocation would have been stopped by now, had it still been in flight. */
 export function isOvertaken(state: ModelState, failed: ModelInvocation): boolean {
+  let first = failed;
+  while (first.source.kind === "restart" && state.invocations.has(first.source.id))
+    first = state.invocation(first.source.id);
+  return (
+    hasStop(state, failed) ||
+    (failed.source.kind === "restart" && hasStop(state, state.invocation(continuedAs(state, first.id))))
+  );
+}
+
+function hasStop(state: ModelState, failed: ModelInvocation): boolean {
   if (failed.result?.kind !== "failure") return false;
   const { key = "", events = [], appliedUpTo = 0 } = failed.cancelKey ?? {};
   const hasExpiredEvent = events.some(
@@ -81,7 +96,7 @@ export function isOvertaken(state: ModelState, failed: ModelInvocation): boolean
 
 function queueOf(invocation: ModelInvocation): string {
   if (invocation.target.kind === "exclusive") return objectName(invocation.target);
-  return invocation.queueing.singleton === undefined ? invocation.id : groupOf(invocation);
+  return isGrouped(invocation) ? groupOf(invocation) : invocation.id;
 }
 
 function firstHeld(state: ModelState, invocation: ModelInvocation): ModelInvocation | undefined {

@@ -82,6 +82,7 @@ export type ModelInvocation = {
   seenReplacement?: number;
   /** True if the active call of its group sent it. */
   isNextRun?: boolean;
+  hasNewerDebounced?: true;
   /** The first caller that received its failure. */
   handledBy?: string | undefined;
   /** The invocation's role in its call group. `seriesSince` is the arrival time of the first call in its debounced series. */

@@ -11,11 +11,8 @@ export function recordReplacement(state: ModelState, invocation: ModelInvocation
 
 /** Call this when an invocation becomes due or completes. A grouped call stays a member while it could need a restart. */
 export function updateMembership(state: ModelState, invocation: ModelInvocation): void {
-  const { queueing, endedAs = "" } = invocation;
-  if (
-    (queueing.singleton === undefined && (queueing.debounceMs ?? 0) === 0) ||
-    ["succeeded", "replaced", "dropped"].includes(endedAs)
-  )
+  const { endedAs = "" } = invocation;
+  if (!isGrouped(invocation) || ["succeeded", "replaced", "dropped"].includes(endedAs))
     delete invocation.seenReplacement;
   else invocation.seenReplacement ??= latestReplacement(state, invocation);
 }
@@ -28,4 +25,15 @@ export function hasNewerReplacement(state: ModelState, invocation: ModelInvocati
 
 function latestReplacement(state: ModelState, invocation: ModelInvocation): number {
   return state.replacements.get(groupOf(invocation)) ?? 0;
+}
+
+export function isGrouped({ queueing }: ModelInvocation): boolean {
+  return queueing.singleton !== undefined || (queueing.debounceMs ?? 0) > 0;
+}
+
+/** Call this when a debounced call is accepted. */
+export function markEarlierDebounced(state: ModelState, invocation: ModelInvocation): void {
+  for (const each of state.invocations.values())
+    if (each !== invocation && (each.queueing.debounceMs ?? 0) > 0 && groupOf(each) === groupOf(invocation))
+      each.hasNewerDebounced = true;
 }

@@ -61,7 +61,7 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
 
 export function serveLookup(state: ModelState, from: number, message: MessageOf<"lookup">): void {
   const { requester, workflow, startAt = 0 } = message;
-  const addressed = message.isByKey === true ? continuedAs(state, message.id) : message.id;
+  const addressed = message.wantsNewest === true ? continuedAs(state, message.id) : message.id;
   const wanted = workflow === undefined ? addressed : state.object(workflow).runId;
   const target = state.invocations.get(wanted ?? "");
   const id = target?.id ?? message.id;

@@ -8,7 +8,13 @@ import { matchesJsonHash, type RecordBody } from "@holdfast/engine";
 import { decodeMessage, MessageType, ProtocolError, type InputCommand } from "@holdfast/protocol";
 
 import type { ObjectAddress } from "../object-name.ts";
-import { becomeDue, debounced, replaceEarlier, supersedeIfObsolete } from "./admission.ts";
+import {
+  becomeDue,
+  debounced,
+  replaceEarlier,
+  supersedeIfObsolete,
+  supersedeIfRepeatedLate,
+} from "./admission.ts";
 import { cancelKeyFor } from "./cancel-keys.ts";
 import { cancelIfMatched } from "./cancel-on.ts";
 import { continuedAs } from "./continuations.ts";
@@ -119,7 +125,7 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
   state.invocations.set(id, invocation);
   if (target.kind === "run") state.object(target).runId = id;
   submission.prepare?.(invocation);
-  if (cancelIfMatched(state, invocation)) return invocation;
+  if (cancelIfMatched(state, invocation) || supersedeIfRepeatedLate(state, invocation)) return invocation;
   if (source.kind === "invocation" && invocation.queueing.singleton === "replace")
     invocation.isNextRun = findGroupMember(state, invocation, "active")?.id === source.id;
   const replaces = submission.queueing?.singleton === "replace";

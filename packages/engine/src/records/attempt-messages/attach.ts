@@ -30,10 +30,18 @@ const NOT_FOUND: Failure = failureOfCode(404, "invocation-not-found", "not found
 function resolveTargetId(attempt: CommandContext, target: AttachTarget): string {
   const { tables } = attempt.context;
   const proposed = takePreassignedId(attempt);
-  const holder = target.kind === "idempotent" ? tables.invocations.get(proposed) : undefined;
+  const holder = followsRestarts(attempt, target) ? tables.invocations.get(proposed) : undefined;
   if (holder !== undefined) return newestContinuation(tables, holder).id;
   if (target.kind !== "workflow" || !tables.hasBehavior("attachToCurrentRun")) return proposed;
   return latestWorkflowRun(tables, target)?.id ?? proposed;
+}
+
+/** An ID normally refers to one outcome. A restart, however, would only receive the failure that ended its original. */
+function followsRestarts({ context, row }: CommandContext, { kind }: AttachTarget): boolean {
+  return (
+    context.tables.hasBehavior("continuations") &&
+    (kind === "idempotent" || (kind === "invocation" && row.inherited !== undefined))
+  );
 }
 
 /** Sends the command to the partition of its target. Returns false if that is this partition. */
@@ -50,10 +58,9 @@ function forward(
     workflow === undefined
       ? partitions.remoteOwnerOf(id)
       : partitions.remoteOwnerAt(callRoutingKey(partitions.placement, workflow));
-  const isByKey =
-    (target.kind === "idempotent" && attempt.context.tables.hasBehavior("continuations")) || undefined;
+  const wantsNewest = followsRestarts(attempt, target) || undefined;
   if (to !== undefined)
-    sendPartitionRequest(attempt, to, { kind, completionId }, { kind: "lookup", id, workflow, isByKey });
+    sendPartitionRequest(attempt, to, { kind, completionId }, { kind: "lookup", id, workflow, wantsNewest });
   return to !== undefined;
 }
 

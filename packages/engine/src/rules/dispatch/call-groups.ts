@@ -52,16 +52,15 @@ export function replacementOf(tables: Tables, row: Readonly<Invocation>): string
   return replacement?.number === row.extras.seenReplacement ? undefined : replacement?.id;
 }
 
-export function recordDebounceEnd(tables: Tables, group: CallGroupRow, row: Readonly<Invocation>): void {
-  if (isDebounced(row) && tables.hasBehavior("continuations")) group.lastDebounced = row.acceptanceNumber;
-}
-
 export function hasNewerDebouncedCall({ groups }: Tables, row: Readonly<Invocation>): boolean {
-  return isDebounced(row) && (groups.get(callGroupKey(row) ?? "")?.lastDebounced ?? 0) > row.acceptanceNumber;
+  return (
+    (row.extras?.queueing?.debounceMs ?? 0) > 0 &&
+    (groups.get(callGroupKey(row) ?? "")?.lastDebounced ?? 0) > row.acceptanceNumber
+  );
 }
 
-function isDebounced({ extras }: Readonly<Invocation>): boolean {
-  return (extras?.queueing?.debounceMs ?? 0) > 0;
+export function hasNewerCall(tables: Tables, row: Readonly<Invocation>): boolean {
+  return replacementOf(tables, row) !== undefined || hasNewerDebouncedCall(tables, row);
 }
 
 export function watchReplacements(tables: Tables, row: Invocation): void {

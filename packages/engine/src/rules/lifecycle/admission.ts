@@ -17,10 +17,9 @@ import {
   editCallGroup,
   callGroupKey,
   recordReplacement,
-  replacementOf,
   watchReplacements,
   markNextRun,
-  recordDebounceEnd,
+  hasNewerCall,
 } from "../dispatch/call-groups.ts";
 import { holdRestart } from "../dispatch/held-restarts.ts";
 import { startOrQueueForLock } from "../dispatch/object-locks.ts";
@@ -30,6 +29,7 @@ import { needsLimitPermits } from "../limits/partition-permits.ts";
 import { applyCancelEvents } from "./cancel-on-event.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 import { completeInvocation } from "./completion.ts";
+import { isObsolete } from "./repair-need.ts";
 
 /** The shortest time that a call waits for a permit before it expires, in ms. A free slot can be in another partition. */
 const PERMIT_WAIT_MS = 500;
@@ -42,10 +42,17 @@ export function startOrScheduleCall(
   own?: Queueing,
 ): void {
   const queueing = row.extras?.queueing;
-  const isDebounced = queueing !== undefined && (queueing.debounceMs ?? 0) > 0;
+  const isDebounced =
+    queueing !== undefined && (queueing.debounceMs ?? 0) > 0 && row.source.kind !== "restart";
   // Change the status from "queued" first. If the invocation completed during this record while still "queued", the
   // completion would try to remove it from an object inbox that it never joined.
   if (queueing !== undefined) setCallStatus(context, row, "scheduled");
+  // A call that a restart makes again is as old as the original call, so it must not displace a newer one.
+  if (row.inherited?.repeats !== undefined && isObsolete(context.tables, row.inherited.repeats)) {
+    if (queueing === undefined) setCallStatus(context, row, "scheduled");
+    const message = `Superseded by a call or a cancellation that followed ${row.inherited.repeats}`;
+    return end(context, row, "replaced", failureOfCode(409, "superseded", message));
+  }
   if (queueing?.singleton === "replace") markNextRun(context.tables, row);
   const replaces = own?.singleton === "replace" && context.tables.hasBehavior("replaceDelayedCalls");
   // A debounced call supersedes its predecessor in `debounce`, as far as `debounceMax` allows.
@@ -80,6 +87,7 @@ function debounce(context: ApplyContext, row: Invocation, queueing: Queueing, de
   const older = isSeriesOver ? "" : group.debounced;
   if (older === "") group.since = context.at;
   group.debounced = row.id;
+  if (context.tables.hasBehavior("continuations")) group.lastDebounced = row.acceptanceNumber;
   const latest = group.since + debounceMaxMs;
   if (older !== "") supersede(context, older, row);
   return Math.min(recordTimePlus(context, debounceMs), latest);
@@ -129,7 +137,7 @@ export function startDueInvocation(context: ApplyContext, row: Invocation): void
   // A call that an event has cancelled must not replace a newer one.
   if (isPendingCancelOnSweep(context.tables, row)) return applyCancelEvents(context, row);
   if (row.extras?.isContinuation === true) {
-    if (replacementOf(context.tables, row) !== undefined) return cancelCallTree(context, row.id, "");
+    if (hasNewerCall(context.tables, row)) return cancelCallTree(context, row.id, "");
     if (holdRestart(context, row)) return;
   }
   const queueing = row.extras?.queueing;
@@ -176,10 +184,7 @@ function enterGroup(context: ApplyContext, row: Invocation, key: string, { singl
   // A restart is older than the calls that it could replace. The next run of a series does not replace the runs that have failed.
   const isNewer = row.source.kind !== "restart" && (row.extras?.isNextRun !== true || active !== "");
   if (singleton === "replace" && isNewer) recordReplacement(context.tables, group, row);
-  if (singleton !== "drop" || active === "") {
-    recordDebounceEnd(context.tables, group, row);
-    watchReplacements(context.tables, row);
-  }
+  if (singleton !== "drop" || active === "") watchReplacements(context.tables, row);
   dropEmptyCallGroup(context.tables, key, group);
   if (singleton === undefined || active === "") startOrQueueForLock(context, row);
   else if (singleton === "drop")

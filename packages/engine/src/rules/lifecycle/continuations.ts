@@ -1,12 +1,12 @@
 /**
- * A restart from the failed step *continues* its original, and is the same work. It joins the original's singleton group, and
+ * A restart from the failed step *continues* its original, and is the same work. It joins the original's call group, and
  * starts after the original's failure handler. `newestContinuation` finds it for cancellations, signals and idempotency keys.
  */
 import type { RestartContinuation } from "../../log-record.ts";
 import type { Invocation } from "../../rows.ts";
 import { addCallWaiter } from "../calls/waiters.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { watchReplacements } from "../dispatch/call-groups.ts";
+import { watchReplacements, callGroupKey } from "../dispatch/call-groups.ts";
 import { FAILURE_HANDLER_WAIT_ID } from "../dispatch/held-restarts.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
 import { holdsIdempotencyKey } from "../restarts/failure-retention.ts";
@@ -19,11 +19,14 @@ export function continueOriginal(
   { startsAfter }: RestartContinuation,
 ): void {
   setExtras(row, { isContinuation: true, inheritsKey: holdsIdempotencyKey(original) || undefined });
-  const { singleton, group } = original.extras?.queueing ?? {};
-  if (singleton !== undefined) {
-    setExtras(row, {
-      queueing: { ...row.extras?.queueing, singleton, ...(group !== undefined && { group }) },
-    });
+  if (callGroupKey(original) !== undefined) {
+    const { singleton, debounceMs, group } = original.extras?.queueing ?? {};
+    const options = {
+      ...(singleton && { singleton }),
+      ...(debounceMs && { debounceMs }),
+      ...(group !== undefined && { group }),
+    };
+    setExtras(row, { queueing: { ...row.extras?.queueing, ...options } });
     watchReplacements(context.tables, row);
   }
   if (startsAfter !== undefined) awaitFailureHandler(context, row, startsAfter);

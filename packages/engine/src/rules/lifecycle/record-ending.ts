@@ -8,6 +8,8 @@ import {
   tryDecodeJournalEntry,
   type Command,
   isUndoStep,
+  failureHasStepOutcome,
+  UNDO_DISCARD_NOTE_PREFIX,
 } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
@@ -37,6 +39,7 @@ export function recordEnding(
   const ending = isUnfinished ? cancelled : reported;
   setExtras(row, {
     endedAs: ending === "cancelled" && replacementOf(tables, row) !== undefined ? "replaced" : ending,
+    hasDiscardedUndos: (failureHasStepOutcome(failure) && hasDiscardNote(tables, row)) || undefined,
     hasFailedCleanup: isUnfinished || listsFailedUndos({ result: { kind: "failure", failure } }) || undefined,
   });
 }
@@ -94,6 +97,16 @@ function followsHandler(entry: JournalMessage): entry is Command {
   if (entry.type === MessageType.Run) return isUndoStep(entry);
   if (entry.type === MessageType.Call) return entry.undoes !== undefined;
   return entry.type === MessageType.Output || entry.type === MessageType.EndCalls;
+}
+
+function hasDiscardNote(tables: Tables, row: Readonly<Invocation>): boolean {
+  for (const [entry] of recentEntries(tables, row))
+    if (
+      entry.type === MessageType.Signal &&
+      entry.note?.subject.startsWith(UNDO_DISCARD_NOTE_PREFIX) === true
+    )
+      return true;
+  return false;
 }
 
 function* recentEntries(

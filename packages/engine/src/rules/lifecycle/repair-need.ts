@@ -12,6 +12,7 @@ import {
   findSuccessorRestartId,
   firstOfRestarts,
   latestRestartId,
+  newestContinuation,
 } from "../restarts/restart-keys-and-lineage.ts";
 import { hasUnreportedCleanupFailure } from "../restarts/unhandled-failures.ts";
 
@@ -24,7 +25,7 @@ const UNDECIDED = ["abandoned", "attached", "debounced", "maybe-replaced", "orig
  * - `cancel-event`: a `cancelOn` event arrived too late to cancel it.
  * - `handled`: a caller received the failure, so the caller's own outcome decides.
  * - `abandoned`: its caller stopped waiting, and may have used a fallback.
- * - `attached`: its sender received the failure, and may have used a fallback. Restarting the sender would not repeat it.
+ * - `attached`: its sender received the failure, and may have used a fallback.
  * - `debounced`: a newer debounced call has followed it. A restart may overwrite that call's work, or complete its own.
  * - `maybe-replaced`: it failed before replacements were recorded.
  * - `original-overtaken`: it is the failure handler of work that is no longer wanted, but it may be needed as cleanup.
@@ -55,6 +56,8 @@ export function repairExclusions(tables: Tables, row: Readonly<Invocation>): Rep
 /** Returns true if an incident lists the invocation: it needs repair, or only an operator can tell what it needs. */
 export function needsAttention(tables: Tables, row: Readonly<Invocation>): boolean {
   if (row.extras?.isUnhandledFailure !== true) return false;
+  // Beyond a point of no return, a stop leaves work half done.
+  if (row.extras.hasDiscardedUndos === true) return true;
   return (
     hasUnreportedCleanupFailure(row) ||
     repairExclusions(tables, row).every(({ kind }) => UNDECIDED.some((each) => each === kind))
@@ -63,6 +66,24 @@ export function needsAttention(tables: Tables, row: Readonly<Invocation>): boole
 
 /** Returns what would have stopped a failed invocation if it had still been in flight. */
 export function overtakingStop(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {
+  const addressee = addresseeOf(tables, row);
+  return ownStop(tables, row) ?? (addressee === row ? undefined : ownStop(tables, addressee));
+}
+
+/** Returns true if a stop or a newer debounced call has followed the failure of this invocation. */
+export function isObsolete(tables: Tables, id: string): boolean {
+  const row = tables.invocations.get(id);
+  return (
+    row !== undefined && (overtakingStop(tables, row) !== undefined || hasNewerDebouncedCall(tables, row))
+  );
+}
+
+/** A restart from the beginning or from a command is in no group, and a cancellation of its original does not reach it. */
+function addresseeOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+  return row.source.kind === "restart" ? newestContinuation(tables, firstOfRestarts(tables, row)) : row;
+}
+
+function ownStop(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {
   if (row.result?.kind !== "failure") return undefined;
   const replacement = replacementOf(tables, row);
   if (replacement !== undefined) return { kind: "replaced", by: replacement };
@@ -98,11 +119,11 @@ function callerExclusion(row: Readonly<Invocation>): RepairExclusion | undefined
 }
 
 function possibleReplacement(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {
-  if (hasNewerDebouncedCall(tables, firstOfRestarts(tables, row))) return { kind: "debounced" };
-  const { extras } = row;
-  return extras?.queueing?.singleton === "replace" && extras.endedAs === undefined
-    ? { kind: "maybe-replaced" }
-    : undefined;
+  const addressee = addresseeOf(tables, row);
+  if (hasNewerDebouncedCall(tables, addressee)) return { kind: "debounced" };
+  const { endedAs, queueing: { singleton, debounceMs = 0 } = {} } = addressee.extras ?? {};
+  const isUnrecorded = endedAs === undefined && addressee.result?.kind === "failure";
+  return isUnrecorded && (singleton === "replace" || debounceMs > 0) ? { kind: "maybe-replaced" } : undefined;
 }
 
 function failureHandlerExclusion(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {

@@ -351,3 +351,72 @@ it("restarts only the newest debounced failure, and reports the older one", asyn
   assert.deepEqual(outage.done, ["newer"]);
   assert.ok(needsAttention(engine.engine.tables, rowOf(engine, older)));
 });
+
+for (const options of [{ debounce: "100ms" }, { singleton: "replace" }] as const)
+  for (const start of ["save", "edit"])
+    it(`lets a newer call with ${Object.keys(options).join()} win against a waiting restart of ${start}`, async (t) => {
+      const outage = new Outage();
+      const docs = service("docs", {
+        save: handler({ onFailure: "report" }, (ctx, version) => outage.step(ctx, version)),
+        edit: handler({ onFailure: "report" }, (ctx, version) => ctx.call(docs.save, version, options)),
+        report: (ctx) => ctx.sleep("1h"),
+      });
+      const { engine, send } = await outage.start(t, [docs]);
+      await send(docs[start], "older", options);
+      outage.end();
+      assert.equal((await restartFailures(engine)).done, 1);
+      await send(docs.save, "newer", options);
+      await engine.advance("3h");
+      await restartFailures(engine);
+      assert.deepEqual(outage.done, ["newer"]);
+    });
+
+it("skips a failed restart from the beginning if its original is replaced or cancelled", async (t) => {
+  const outage = new Outage();
+  const docs = service("docs", { save: (ctx, version) => outage.step(ctx, version) });
+  const { engine, send } = await outage.start(t, [docs]);
+  const ids = [await send(docs.save, "cancelled"), await send(docs.save, "older", { singleton: "replace" })];
+  for (const id of ids) await restart(engine, id, { action: "restart" });
+  outage.end();
+  await assert.rejects(engine.handle(ids[0]).cancel());
+  await send(docs.save, "newer", { singleton: "replace" });
+  await restartFailures(engine);
+  assert.deepEqual(outage.done, ["newer"]);
+});
+
+it("repairs a sender together with the sends whose failures it rethrew", async (t) => {
+  const outage = new Outage();
+  const shop = service("shop", {
+    pack: (ctx, wait) => ctx.sleep(wait).then(() => outage.step(ctx, "pack")),
+    order: async (ctx) => {
+      const sent = [await ctx.send(shop.pack, "10s"), await ctx.send(shop.pack, "20s")];
+      await Promise.all(sent.map(({ invocationId }) => ctx.attach(invocationId)));
+      await outage.step(ctx, "ship");
+    },
+  });
+  const { engine, send } = await outage.start(t, [shop]);
+  await send(shop.order);
+  await engine.advance("1m");
+  outage.end();
+  await restartFailures(engine);
+  assert.deepEqual(outage.done, ["pack", "pack", "ship"]);
+});
+
+it("reports a failure beyond a point of no return, even after its cancellation", async (t) => {
+  const outage = new Outage();
+  const shop = service(
+    "shop",
+    { cancellation: "strict" },
+    {
+      order: async (ctx) => {
+        await ctx.run("charge", () => {}, { undo() {} });
+        ctx.discardUndos();
+        await outage.step(ctx, "ship");
+      },
+    },
+  );
+  const { engine, send } = await outage.start(t, [shop]);
+  const id = await send(shop.order);
+  await assert.rejects(engine.handle(id).cancel());
+  assert.ok(needsAttention(engine.engine.tables, rowOf(engine, id)));
+});

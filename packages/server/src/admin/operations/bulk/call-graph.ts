@@ -59,6 +59,8 @@ export type BulkCallGraph = {
   hasSent(sender: string, id: string): boolean;
   /** Returns the reason if the invocation needs no repair. */
   skipReason(id: string): string | undefined;
+  /** Returns true if the restart of another selected invocation waits for this one. */
+  isPrerequisite(id: string): boolean;
 };
 
 export type IgnoredExclusions = "all" | ReadonlyArray<RepairExclusion["kind"]>;
@@ -172,26 +174,29 @@ export async function loadCallGraph(
       cache.size += 1 + sends.size;
     }
   });
-  const reasons = await findSkipReasons(isRestart ? ids : new Set(), options);
   return {
     node: (id) => nodes.get(id),
     hasSent: (sender, id) => sent.get(sender)?.has(id) === true,
-    skipReason: (id) => reasons.get(id),
+    ...(await findSkipReasons(isRestart ? ids : new Set(), options)),
   };
 }
 
-/** A workflow that a restarted caller needs is restarted too, although that caller has received its failure. */
+/** A workflow or a send that a restarted caller needs is restarted too, although that caller has received its failure. */
 async function findSkipReasons(
   ids: ReadonlySet<string>,
   { engine, ignored, keepsEarlierFailures = false }: CallGraphOptions,
-): Promise<ReadonlyMap<string, string>> {
+): Promise<Pick<BulkCallGraph, "skipReason" | "isPrerequisite">> {
   const reasons = new Map<string, string>();
-  if (ignored === "all") return reasons;
   const needed = new Set<string>();
+  const result = {
+    skipReason: (id: string) => reasons.get(id),
+    isPrerequisite: (id: string) => needed.has(id),
+  };
+  if (ignored === "all") return result;
   for (const id of ids) {
     await engine.pause("urgent");
     const seen = new Set([id]);
-    const workflows: Array<readonly string[]> = [];
+    const prerequisites: Array<readonly string[]> = [];
     for (const from of seen) {
       const found = await rpcToOwner(engine, from, FIND_RESTART_EXCLUSION_RPC, {
         id,
@@ -204,12 +209,12 @@ async function findSkipReasons(
         break;
       }
       for (const callee of found.remote) seen.add(callee);
-      workflows.push(found.workflows ?? []);
+      prerequisites.push(found.prerequisites ?? []);
     }
-    if (!reasons.has(id)) for (const workflow of workflows.flat()) needed.add(workflow);
+    if (!reasons.has(id)) for (const each of prerequisites.flat()) needed.add(each);
   }
-  for (const workflow of needed) reasons.delete(workflow);
-  return reasons;
+  for (const each of needed) reasons.delete(each);
+  return result;
 }
 
 /** `read` may add to `ids`. */

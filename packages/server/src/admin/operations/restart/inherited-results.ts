@@ -10,6 +10,7 @@ import {
   type InheritedCall,
   type Tables,
   type PausableWork,
+  isObsolete,
 } from "@holdfast/engine";
 import { ALL_STEPS_ID, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
 
@@ -288,7 +289,12 @@ function* inheritedCall(
   const { inherited } = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
   if (renamed !== undefined && (inheritsResults(inherited) || inherited.keys.steps.length > 0))
     cannotKeep(decisions, step, `its key contains ${renamed}, which the edit changes`);
-  return { inherited };
+  // If the work is already obsolete, the operator has chosen to run it anyway.
+  const canBeStopped = (callee.extras?.seenReplacement ?? callee.extras?.cancelKey) !== undefined;
+  return {
+    inherited:
+      canBeStopped && !isObsolete(tables, callee.id) ? { ...inherited, repeats: callee.id } : inherited,
+  };
 }
 
 function calleeCut({ budget }: RestartCutoff): RestartCutoff {
