@@ -75,7 +75,8 @@ export const BULK_KILL: BulkActionSpec = {
 };
 export const BULK_RESTART: BulkActionSpec = {
   name: "Restart",
-  request: { action: "restart" },
+  // A selection is sent as IDs, for which the server would otherwise also restart stopped and replaced work.
+  request: { action: "restart", includeSkipped: false },
   statuses: callActionInfo("restart").appliesTo,
   toDo: (what) => `Restart ${what}`,
   done: "restarted",
@@ -86,14 +87,9 @@ export const BULK_RESTART: BulkActionSpec = {
 export const BULK_RESTART_ACTION_SPEC: BulkActionSpec = {
   ...BULK_RESTART,
   name: "Restart from failed step",
-  request: { action: "restart", fromCommand: "failed" },
+  request: { ...BULK_RESTART.request, fromCommand: "failed" },
   warning:
     "New invocations on the latest deployment keep the steps that succeeded and run the remaining steps. The original invocations are not changed.",
-};
-/** Explicit IDs would otherwise include work that has been superseded since it was listed. */
-export const BULK_RESTART_AFTER_ROLLBACK: BulkActionSpec = {
-  ...BULK_RESTART_ACTION_SPEC,
-  request: { ...BULK_RESTART_ACTION_SPEC.request, includeSkipped: false },
 };
 export const BULK_MOVE: BulkActionSpec = {
   name: "Move to latest deployment",

@@ -6,6 +6,7 @@ import {
   invocationStatusNote,
   toSingleLine,
   truncateText,
+  type InvocationEnding,
   type WaitReason,
 } from "@holdfast/protocol";
 import type { BadgeState } from "@holdfast/ui";
@@ -28,16 +29,32 @@ const BY_REASON: Readonly<Record<WaitReason, BadgeState>> = {
 export const SUCCEEDED_BADGE: BadgeState = { word: "Succeeded", mark: "done" };
 export const FAILED_BADGE: BadgeState = { word: "Failed", mark: "fail" };
 export const CANCELLED_BADGE: BadgeState = { word: "Cancelled", mark: "cancelled" };
-const KILLED: BadgeState = { word: "Killed", mark: "stopped" };
+const BY_ENDING: Readonly<Record<InvocationEnding, BadgeState>> = {
+  succeeded: SUCCEEDED_BADGE,
+  failed: FAILED_BADGE,
+  "timed-out": { word: "Timed out", mark: "fail" },
+  cancelled: CANCELLED_BADGE,
+  killed: { word: "Killed", mark: "stopped" },
+  replaced: { word: "Replaced", mark: "cancelled" },
+  dropped: { word: "Dropped", mark: "cancelled" },
+};
 
 export function invocationBadge({
   status,
   result,
+  ending,
+  cleanupFailed,
   endedBy,
   reason,
   waitingFor,
-}: Pick<InvocationSummary, "status" | "result" | "endedBy" | "reason" | "waitingFor">): BadgeState {
-  if (endedBy !== undefined) return endedBy === "kill" ? KILLED : CANCELLED_BADGE;
+}: Pick<
+  InvocationSummary,
+  "status" | "result" | "ending" | "cleanupFailed" | "endedBy" | "reason" | "waitingFor"
+>): BadgeState {
+  if (ending !== undefined)
+    return cleanupFailed === true ? { ...BY_ENDING[ending], mark: "fail" } : BY_ENDING[ending];
+  // The nodes of a call tree have no `ending`.
+  if (endedBy !== undefined) return endedBy === "kill" ? BY_ENDING.killed : CANCELLED_BADGE;
   if (status === "completed") return result === "failure" ? FAILED_BADGE : SUCCEEDED_BADGE;
   // Promises and events share one wait reason.
   const wait = waitingFor?.find(({ kind }) => kind === "event" || kind === "promise" || kind === "awakeable");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
-import { service, TerminalError } from "@holdfast/sdk";
+import { handler, service, TerminalError } from "@holdfast/sdk";
 
 import { press, summary } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
@@ -22,9 +22,14 @@ const work = service("work", {
   },
 });
 const caller = service("caller", { call: async (ctx) => ctx.call(work.wait) });
+const payouts = service("payouts", {
+  latest: handler({ singleton: "replace" }, async (ctx) => ctx.sleep("1h")),
+  first: handler({ singleton: "drop" }, async (ctx) => ctx.sleep("1h")),
+  late: handler({ timeout: "20ms" }, async (ctx) => ctx.sleep("1h")),
+});
 
 describe("cancelled invocations", IN_BROWSER, () => {
-  const harness = new ConsoleHarness([work, caller]);
+  const harness = new ConsoleHarness([work, caller, payouts]);
 
   test("a cancelled delayed call has no primary action, and its restart warns", async () => {
     const { admin } = harness.holdfast;
@@ -40,28 +45,67 @@ describe("cancelled invocations", IN_BROWSER, () => {
     await page.getByRole("dialog").getByText("This invocation was cancelled.").waitFor();
   });
 
-  test("a failed cleanup is shown as Failed regardless of its message, and its restart warns", async () => {
+  test("a failed cleanup is shown with its error, and its restart warns", async () => {
     const id = await harness.send(["work", "book"]);
     const page = await harness.open(`/invocations/${id}`);
     await summary(page, /^Sleeping/);
     await harness.holdfast.admin.invocations.cancel(id);
-    await summary(page, /^Failed after/);
+    await summary(page, /^Cancelled after .*Could not cancel the booking/);
+    await page.getByText("The cleanup failed.").waitFor();
     assert.equal(await page.locator("button.main").count(), 0);
     await press(page, "Restart from failed step…");
     await page.getByRole("dialog").getByText("This invocation was cancelled.").waitFor();
+  });
+
+  for (const button of ["Restart…", "Restart from failed step…"])
+    test(`"${button}" skips the killed invocations of a selection unless they are included`, async () => {
+      const { invocations } = harness.holdfast.admin;
+      const killed = await harness.send(["work", "wait"]);
+      await invocations.kill(killed);
+      const failed = await harness.send(["work", "fail"], "declined");
+      await summary(await harness.open(`/invocations/${failed}`), /^Failed after/);
+      const page = await harness.open("/invocations");
+      await page.locator(".badge", { hasText: "Killed" }).waitFor();
+      await page.getByRole("checkbox").first().check();
+      await press(page, button);
+      const dialog = page.getByRole("dialog");
+      await dialog.getByText(/it was killed/i).waitFor();
+      await dialog.getByLabel("Include skipped invocations").check();
+      await dialog.getByText("Restart 2 invocations?").waitFor();
+      await dialog.getByLabel("Include skipped invocations").click();
+      await press(dialog, "Restart 1");
+      await page.getByText("1 restarted.").waitFor();
+      assert.equal((await invocations.get(killed)).restartedAs, undefined);
+    });
+
+  for (const [name, index, word, warning] of [
+    ["latest", 0, "Replaced", "This invocation was replaced by a newer call."],
+    ["first", 1, "Dropped", "This invocation was dropped"],
+  ])
+    test(`a singleton call is shown as ${word}, and its restart warns`, async () => {
+      const ids = [await harness.send(["payouts", name]), await harness.send(["payouts", name])];
+      const page = await harness.open(`/invocations/${ids[index]}`);
+      await summary(page, new RegExp(`^${word} `));
+      await press(page, "Restart…");
+      await page.getByRole("dialog").getByText(warning).waitFor();
+    });
+
+  test("a missed deadline is shown as Timed out", async () => {
+    const id = await harness.send(["payouts", "late"]);
+    await summary(await harness.open(`/invocations/${id}`), /^Timed out after/);
   });
 
   for (const [action, word] of [
     ["cancel", "Cancelled"],
     ["kill", "Killed"],
   ]) {
-    test(`a running callee is shown as ${word}, and its caller as Failed`, async () => {
+    test(`a running callee is shown as ${word}, and its caller as Cancelled`, async () => {
       const page = await harness.open(`/invocations/${await harness.send(["caller", "call"])}`);
       await summary(page, 'Waiting for the result of "work/wait"');
       await page.getByRole("link", { name: harness.handlers.url }).waitFor();
       const { id } = await harness.find("work", "wait");
       await harness.holdfast.admin.invocations[action](id);
-      await summary(page, /^Failed after/);
+      await summary(page, /^Cancelled after/);
       await page.locator(".journal em", { hasText: word }).waitFor();
       await summary(await harness.open(`/invocations/${id}`), `${word} after`);
       assert.equal(await page.locator(".journal em.stop").count(), 0);

@@ -96,6 +96,9 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
         <RestartDialog detail={value} requested={restart} onClose={() => setRestart(undefined)} />
       )}
       {value.status === "scheduled" && <RescheduleForm detail={value} onDone={refetch} />}
+      {value.cleanupFailed === true && (
+        <p class="notice stop">The cleanup failed. Some work may not have been undone.</p>
+      )}
       <Failure detail={value} />
       <InvocationInputOutputView key={value.id} detail={value} />
       <InvocationPromisesPanel decisions={value.decisions ?? []} invocation={value} onDone={refetch} />
@@ -147,9 +150,10 @@ function summarize(detail: InvocationDetail): string {
   const sentence = waitOrFailureText(detail);
   if (status === "completed") {
     const took = formatElapsed(Date.parse(completedAt ?? createdAt) - Date.parse(createdAt));
+    const { word } = invocationBadge(detail);
     if (detail.endedBy !== undefined)
-      return `${invocationBadge(detail).word} ${detail.attempt === 0 ? "before it started" : `after ${took}`}`;
-    return result === "failure" ? `Failed after ${took}: ${sentence}` : `Succeeded after ${took}`;
+      return `${word} ${detail.attempt === 0 ? "before it started" : `after ${took}`}`;
+    return result === "failure" ? `${word} after ${took}: ${sentence}` : `Succeeded after ${took}`;
   }
   return sentence === "" ? "Running" : sentence;
 }

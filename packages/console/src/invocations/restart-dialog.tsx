@@ -9,7 +9,12 @@ import type {
   RestartRow,
   RestartTable,
 } from "@holdfast/client";
-import { readRestartTable, restartRowCount, type InvocationActionRequest } from "@holdfast/protocol";
+import {
+  readRestartTable,
+  restartRowCount,
+  type InvocationActionRequest,
+  type InvocationEnding,
+} from "@holdfast/protocol";
 import {
   Dialog,
   DismissButton,
@@ -135,15 +140,21 @@ function withEditedResult(table: RestartTable, { result, fromCommand }: RestartD
   };
 }
 
-function Consequences({ endedBy, cancelRequested }: InvocationDetail): JSX.Element {
+const ENDING_WARNINGS: Readonly<Partial<Record<InvocationEnding, string>>> = {
+  cancelled: "This invocation was cancelled. A restart performs the work that was stopped.",
+  killed: "This invocation was killed. A restart performs the work that was stopped.",
+  replaced:
+    "This invocation was replaced by a newer call. A restart may repeat or overwrite that call's work.",
+  dropped:
+    "This invocation was dropped, because another call of its group was in flight. A restart may repeat that call's work.",
+};
+
+function Consequences({ ending, cancelRequested }: InvocationDetail): JSX.Element {
+  const warning =
+    (ending && ENDING_WARNINGS[ending]) ?? (cancelRequested === true ? ENDING_WARNINGS.cancelled : undefined);
   return (
     <>
-      {(endedBy !== undefined || cancelRequested === true) && (
-        <p class="notice retry">
-          This invocation was {endedBy === "kill" ? "killed" : "cancelled"}. A restart performs the work that
-          was stopped.
-        </p>
-      )}
+      {warning !== undefined && <p class="notice retry">{warning}</p>}
       <p>
         A restart creates a new invocation on the latest deployment. The original invocation is not changed.
       </p>

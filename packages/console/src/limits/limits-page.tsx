@@ -124,6 +124,7 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
           </code>
         </span>
         <span>
+          {rule.concurrency !== 0 && "Limit: "}
           {formatLimitRule(
             afterPause === undefined ? rule : { concurrency: 0, refuse: rule.refuse === true },
           )}
@@ -134,7 +135,7 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
             "disabled"
           ) : (
             <>
-              {waiting > 0 && <StatusIcon {...waitReasonBadge("limit")} />}{" "}
+              {waiting > 0 && <StatusIcon {...waitReasonBadge("limit")} />} Now:{" "}
               {countsRunningInvocations(rule) && `${formatCount(running)} running, `}
               {rule.inFlightCount !== undefined && `${formatCount(rule.inFlightCount)} in flight, `}
               {formatCount(waiting)} waiting

@@ -61,7 +61,8 @@ describe("limits in the console", IN_BROWSER, () => {
     const { limitRules } = harness.holdfast.admin;
     await limitRules.set({ handler: "builds/queued", inFlight: 1 });
     const page = await harness.open("/limits");
-    await page.getByText("0 in flight, 0 waiting").waitFor();
+    await page.getByText(/Now: .*0 in flight, 0 waiting/).waitFor();
+    await page.getByText(/^Limit: .*\d in flight/).waitFor();
     await press(page, "Edit rule builds/queued");
     await page.getByRole("form").getByLabel("In flight").fill("2");
     await press(page, "Save");

@@ -26,7 +26,7 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { BULK_RESTART_AFTER_ROLLBACK } from "../components/bulk-actions.ts";
+import { BULK_RESTART_ACTION_SPEC } from "../components/bulk-actions.ts";
 import { IncompatibleGroupList } from "../components/incompatible-group-list.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../jobs/use-bulk-action.tsx";
@@ -231,7 +231,7 @@ function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">):
         {count > ids.length && " After these have been restarted, repeat the rollback to restart the rest."}
       </p>
       <div class="actions">
-        <button disabled={bulk.isBusy} onClick={() => bulk.begin(BULK_RESTART_AFTER_ROLLBACK, { ids }, true)}>
+        <button disabled={bulk.isBusy} onClick={() => bulk.begin(BULK_RESTART_ACTION_SPEC, { ids }, true)}>
           Restart {formatCount(ids.length)} from failed step…
         </button>
       </div>

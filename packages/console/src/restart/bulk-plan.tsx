@@ -21,7 +21,7 @@ type BulkPlanProps = {
 };
 
 export function BulkRestartPlan({ plan, choices, onChange }: BulkPlanProps): JSX.Element {
-  const { leftOut, leftOutCount, failed, failedCount, needsChoiceCount = 0, stopped, filter } = plan;
+  const { leftOut, leftOutCount, failed, failedCount, needsChoiceCount = 0, stopped } = plan;
   const { includeSkipped = false } = choices;
   return (
     <>
@@ -36,7 +36,7 @@ export function BulkRestartPlan({ plan, choices, onChange }: BulkPlanProps): JSX
         count={leftOutCount}
         items={leftOut.map(({ id, reason }) => ({ id, message: reason }))}
       />
-      {(includeSkipped || (leftOutCount > 0 && filter?.ids === undefined)) && (
+      {(includeSkipped || leftOutCount > 0) && (
         <label>
           <input
             type="checkbox"
