@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { service, TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
+import { handler, service, TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
@@ -59,6 +59,16 @@ function again(engine: TestEngine, id: string, request: ActionRequest = FAILED) 
 }
 
 describe("restarting from the failed step", () => {
+  it("names a timeout as the cause", async () => {
+    const slow = service("slow", { wait: handler({ timeout: "1h" }, (ctx) => ctx.sleep("1d")) });
+    await using engine = await createTestEngine({ services: [slow] });
+    const first = await engine.send(slow.wait);
+    await engine.advance("2h");
+    await assert.rejects(first.attach());
+    const { reason } = await first.act("restart", { fromCommand: "failed" });
+    assert.match(reason, /^the invocation timed out and resumes/);
+  });
+
   const cases: ReadonlyArray<{
     readonly name: string;
     readonly broken: readonly string[];

@@ -460,6 +460,23 @@ test("restarting all failures skips callees that a restarted caller calls again,
   assert.deepEqual([all.matched, all.done, all.leftOutCount], [2, 2, 0]);
 });
 
+test("skips that another restart covers are listed last", async () => {
+  const engine = await shop();
+  const [order, payment] = await ordered(engine);
+  fail(engine, payment);
+  fail(engine, order);
+  const restart = { request: parseCallAction("restart", {}), filter: { result: "failure" } } as const;
+  await finished(engine, restart);
+  engine.time += 1;
+  const killed = await ordered(engine);
+  await finished(engine, { request: parseCallAction("kill", {}), filter: { ids: killed } });
+  const ids = (await finished(engine, restart)).leftOut.map(({ id }) => id);
+  assert.deepEqual(
+    [new Set(ids.slice(0, 2)), new Set(ids.slice(2))],
+    [new Set(killed), new Set([order, payment])],
+  );
+});
+
 test("a callee that is cancelled together with its caller receives one cancellation", async () => {
   const engine = await shop();
   const [order, payment] = await ordered(engine);

@@ -25,6 +25,7 @@ export type BulkPlan = {
   readonly alone: string[];
   /** The invocations to which the action propagates from a caller, each with the id of that caller (`top`). */
   readonly through: Array<{ readonly id: string; readonly top: string }>;
+  /** Routine skips come last, because only the start of this list is stored and shown. */
   readonly leftOut: Array<{ readonly id: string; readonly reason: string }>;
 };
 
@@ -51,6 +52,7 @@ export async function planBulkAction(
   /** These sends precede the senders that attach to them, unless they would overtake a restart that has one of the `locks`. */
   const sends: string[] = [];
   const locks = new Set<string | undefined>();
+  const routineSkips: BulkPlan["leftOut"] = [];
   const reached = await reachedThrough(ids, graph, options);
   /** For each object key, the first restart that needs a choice. Later ones must not overtake it. */
   const undecided = new Map<string | undefined, string>();
@@ -59,11 +61,10 @@ export async function planBulkAction(
     const lock = graph.node(id)?.lock;
     const earlier = undecided.get(lock);
     const top = reached.get(id);
-    const reason =
-      action === "restart"
-        ? await runYielding(engine, () => exclusionReason(options, graph, ids, id))
-        : undefined;
-    if (reason !== undefined) plan.leftOut.push({ id, reason });
+    const skip =
+      action === "restart" ? await runYielding(engine, () => findSkip(options, graph, ids, id)) : undefined;
+    if (skip !== undefined)
+      (skip.kind === "routine" ? routineSkips : plan.leftOut).push({ id, reason: skip.reason });
     else if (await isRefused(id)) {
       if (lock !== undefined && options.needsChoice?.(id) === true) undecided.set(lock, earlier ?? id);
     } else if (earlier !== undefined)
@@ -80,10 +81,20 @@ export async function planBulkAction(
   // stopped.
   if (action === "cancel" || action === "kill" || action === "pause") plan.alone.reverse();
   // Restart the newest workflow first, because the others may call it.
-  return { ...plan, alone: [...joined.toReversed(), ...sends, ...plan.alone] };
+  return {
+    ...plan,
+    alone: [...joined.toReversed(), ...sends, ...plan.alone],
+    leftOut: [...plan.leftOut, ...routineSkips],
+  };
 }
 
 // -- restarting ------------------------------------------------------------------------------------------------------
+
+/** A skip is routine if another restart covers the work. An operator should review the other skips. */
+type Skip = { readonly kind: "routine" | "review"; readonly reason: string };
+
+const routineSkip = (reason: string): Skip => ({ kind: "routine", reason });
+const skipToReview = (reason: string): Skip => ({ kind: "review", reason });
 
 type ExclusionOptions = Pick<
   BulkPlanOptions,
@@ -126,37 +137,42 @@ export async function currentExclusionReason(
   const check = async (keepsSends: boolean): Promise<string | undefined> => {
     const options = { ...rules, engine, action: "restart", ignored, keepsSends } as const;
     const graph = await loadCallGraph(ids, options);
-    return runYielding(engine, () => exclusionReason(options, graph, ids, id));
+    return (await runYielding(engine, () => findSkip(options, graph, ids, id)))?.reason;
   };
   // A send can only remove a reason, so the callers' journals are read only if there is one.
   const reason = await check(false);
   return reason !== undefined && rules.keepsSends ? check(true) : reason;
 }
 
-function* exclusionReason(
+function* findSkip(
   options: ExclusionOptions,
   graph: BulkCallGraph,
   ids: ReadonlySet<string>,
   id: string,
-): PausableWork<string | undefined> {
+): PausableWork<Skip | undefined> {
   const { repeat, ignored, keepsSends } = options;
   const original = graph.node(id)?.original;
   if (original !== undefined && original.restart !== id)
-    return `it did not run, and its original was restarted again as ${original.restart}`;
+    return routineSkip(`it did not run, and its original was restarted again as ${original.restart}`);
   if (original !== undefined && ids.has(original.id)) {
-    const isIncluded = (yield* exclusionReason(options, graph, ids, original.id)) === undefined;
-    if (isIncluded) return `it did not run, and its original ${original.id} is restarted instead`;
+    const isIncluded = (yield* findSkip(options, graph, ids, original.id)) === undefined;
+    if (isIncluded)
+      return routineSkip(`it did not run, and its original ${original.id} is restarted instead`);
   }
-  const reason =
-    (repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends)) ?? graph.skipReason(id);
+  const repeated = repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends);
+  if (repeated !== undefined) return repeated;
+  const reason = graph.skipReason(id);
+  if (reason !== undefined) return skipToReview(reason);
   const failed = graph.node(id)?.failed;
-  if (reason !== undefined || failed === undefined || ignored === "all") return reason;
+  if (failed === undefined || ignored === "all") return undefined;
   // The original of a failure handler can be in another partition, or be restarted by this action, also through its caller.
   if (graph.node(failed)?.isOvertaken === true)
-    return describeExclusion({ kind: "original-overtaken", by: failed });
-  if (isRestarted(graph, ids, failed)) return describeExclusion({ kind: "original-restarted", by: failed });
+    return skipToReview(describeExclusion({ kind: "original-overtaken", by: failed }));
+  if (isRestarted(graph, ids, failed))
+    return routineSkip(describeExclusion({ kind: "original-restarted", by: failed }));
   const caller = yield* findCaller(graph, failed, keepsSends, (each) => isRestarted(graph, ids, each));
-  return caller && `it is the failure handler of ${failed}, whose caller ${caller} is restarted`;
+  if (caller === undefined) return undefined;
+  return routineSkip(`it is the failure handler of ${failed}, whose caller ${caller} is restarted`);
 }
 
 /** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */
@@ -165,11 +181,12 @@ function* whyRepeated(
   ids: ReadonlySet<string>,
   id: string,
   keepsSends: boolean,
-): PausableWork<string | undefined> {
+): PausableWork<Skip | undefined> {
   const node = graph.node(id);
-  if (node?.outdatedRestart?.isEdited === true) return lostInputEditReason(node.outdatedRestart);
+  if (node?.outdatedRestart?.isEdited === true)
+    return skipToReview(lostInputEditReason(node.outdatedRestart));
   if (node?.restart !== undefined && node.outdatedRestart === undefined)
-    return `it was already restarted as ${node.restart}`;
+    return routineSkip(`it was already restarted as ${node.restart}`);
   if (node?.isRun === true) return undefined;
   const caller = yield* findCaller(graph, id, keepsSends, (each) => isRestarted(graph, ids, each));
   if (caller === undefined) return undefined;
@@ -179,8 +196,10 @@ function* whyRepeated(
       ? "is also being restarted, and repeats this call if it needs it"
       : `was already restarted as ${callersRestart}`;
   const reason = `its upstream caller ${caller} ${does}`;
-  if (keepsSends || node?.hasIdempotencyKey !== true) return reason;
-  return `${reason}. A call with the same idempotency key returns the old outcome until this invocation is purged`;
+  if (keepsSends || node?.hasIdempotencyKey !== true) return routineSkip(reason);
+  return skipToReview(
+    `${reason}. A call with the same idempotency key returns the old outcome until this invocation is purged`,
+  );
 }
 
 /** Returns true if the invocation was restarted, or is selected and needs repair. */

@@ -2,7 +2,7 @@
  * Finds the failures that ended an invocation, and the commands that followed them. The journal does not show whether such a
  * command reported the failure, replaced the failed step, or reversed an earlier one. `step-decisions.ts` asks the operator.
  */
-import { wasTerminated, type PausableWork } from "@holdfast/engine";
+import { hasTimedOut, wasTerminated, type PausableWork } from "@holdfast/engine";
 
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { filterCooperatively, journalScanCost } from "../journal/cooperative-work.ts";
@@ -56,7 +56,7 @@ export function* findRestartFailureCause(
       "cancelled",
       failed,
       cancelledAt,
-      "the invocation was cancelled and resumes where it stopped",
+      `the invocation ${hasTimedOut(history.row) ? "timed out" : "was cancelled"} and resumes where it stopped`,
     );
   }
   const unwanted = yield* filterCooperatively(
