@@ -249,7 +249,7 @@ test("cancel, kill, pause, resume and purge one invocation", async () => {
   assert.equal((await json("invocations", "resume", cancelled, "--on", "keep")).outcome, "done");
   await json("invocations", "cancel", cancelled);
   await untilStatus(cancelled, "completed");
-  assert.match(await text("invocations", "list", cancelled), /failed/);
+  assert.match(await text("invocations", "list", cancelled), / {2}cancelled {2}/);
   assert.equal(await text("invocations", "kill", killed), `${killed} killed\n`);
   await refused(4, "invocation-completed", "invocations", "kill", killed);
   assert.equal((await json("invocations", "purge", killed, "--journal-only")).outcome, "done");

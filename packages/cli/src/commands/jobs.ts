@@ -65,10 +65,12 @@ export const stop: CliCommand = defineCommand({
 
 /** Formats a job's progress, such as "412 of 500 done, 3 failed". Includes the reason if the job stopped early. */
 function formatJobProgress(job: BulkProgress): string {
-  const { matched, done, failedCount, leftOutCount, finished, stopped } = job;
+  const { matched, done, failedCount, needsChoiceCount = 0, leftOutCount, finished, stopped } = job;
+  const failed = failedCount - needsChoiceCount;
   const parts = [
     `${done} of ${matched} done`,
-    ...(failedCount === 0 ? [] : [`${failedCount} failed`]),
+    ...(failed === 0 ? [] : [`${failed} failed`]),
+    ...(needsChoiceCount === 0 ? [] : [`${needsChoiceCount} with open questions`]),
     ...(leftOutCount === 0 ? [] : [`${leftOutCount} skipped`]),
     ...(finished ? [] : ["in progress"]),
     ...(stopped === undefined ? [] : [stopped]),

@@ -60,10 +60,14 @@ const STYLES: Readonly<Record<InvocationStatus, AnsiStyle>> = {
   completed: "green",
 };
 
+/** Older servers send no `ending`, so all of their failures appear as "failed". */
 export function invocationStatusCell({
   status,
   result,
-}: Pick<InvocationSummary, "status" | "result">): Extract<CliCell, object> {
-  if (status === "completed" && result === "failure") return { text: "failed", style: "red" };
-  return { text: status, style: STYLES[status] };
+  ending = "failed",
+  cleanupFailed = false,
+}: Pick<InvocationSummary, "status" | "result" | "ending" | "cleanupFailed">): Extract<CliCell, object> {
+  if (status !== "completed" || result !== "failure") return { text: status, style: STYLES[status] };
+  const isError = ending === "failed" || ending === "timed-out" || cleanupFailed;
+  return { text: ending, style: isError ? "red" : "dim" };
 }

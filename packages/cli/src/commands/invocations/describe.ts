@@ -134,6 +134,7 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: CliOu
   out.print();
   out.fields([
     ["Status", invocationStatusCell(detail)],
+    ["Cleanup", detail.cleanupFailed === true ? "failed; some work may not have been undone" : undefined],
     ["Reason", detail.reason === undefined ? undefined : escapeLine(detail.reason.text)],
     ["Cause", detail.blockedBy === undefined ? undefined : escapeLine(detail.blockedBy.text)],
     ["Created", `${formatTimeWithRelative(detail.createdAt, now)} by ${callerText(detail.invokedBy)}`],
