@@ -165,7 +165,7 @@ describe("the framework guides", () => {
       await app.says(/aborted/);
       // The app logs the abort before the server has recorded it.
       await until(async () =>
-        /^Status +failed/m.test(await holdfast(`invocations describe ${invocationId}`)),
+        /^Status +cancelled/m.test(await holdfast(`invocations describe ${invocationId}`)),
       );
     });
   }

@@ -23,13 +23,27 @@ const work = service("work", {
 });
 const caller = service("caller", { call: async (ctx) => ctx.call(work.wait) });
 const payouts = service("payouts", {
-  latest: handler({ singleton: "replace" }, async (ctx) => ctx.sleep("1h")),
-  first: handler({ singleton: "drop" }, async (ctx) => ctx.sleep("1h")),
+  pay: async (ctx) => ctx.sleep("1h"),
   late: handler({ timeout: "20ms" }, async (ctx) => ctx.sleep("1h")),
+});
+const selections = ["Restart…", "Restart from failed step…"].map((button, index) => {
+  const name = `selection${index}`;
+  const definition = service(name, {
+    wait: async (ctx) => ctx.sleep("1h"),
+    fail: async () => {
+      throw new TerminalError("declined");
+    },
+  });
+  return { button, name, definition };
 });
 
 describe("cancelled invocations", IN_BROWSER, () => {
-  const harness = new ConsoleHarness([work, caller, payouts]);
+  const harness = new ConsoleHarness([
+    work,
+    caller,
+    payouts,
+    ...selections.map(({ definition }) => definition),
+  ]);
 
   test("a cancelled delayed call has no primary action, and its restart warns", async () => {
     const { admin } = harness.holdfast;
@@ -57,14 +71,14 @@ describe("cancelled invocations", IN_BROWSER, () => {
     await page.getByRole("dialog").getByText("This invocation was cancelled.").waitFor();
   });
 
-  for (const button of ["Restart…", "Restart from failed step…"])
+  for (const { button, name } of selections)
     test(`"${button}" skips the killed invocations of a selection unless they are included`, async () => {
       const { invocations } = harness.holdfast.admin;
-      const killed = await harness.send(["work", "wait"]);
+      const killed = await harness.send([name, "wait"]);
       await invocations.kill(killed);
-      const failed = await harness.send(["work", "fail"], "declined");
+      const failed = await harness.send([name, "fail"]);
       await summary(await harness.open(`/invocations/${failed}`), /^Failed after/);
-      const page = await harness.open("/invocations");
+      const page = await harness.open(`/invocations?service=${name}`);
       await page.locator(".badge", { hasText: "Killed" }).waitFor();
       await page.getByRole("checkbox").first().check();
       await press(page, button);
@@ -78,13 +92,14 @@ describe("cancelled invocations", IN_BROWSER, () => {
       assert.equal((await invocations.get(killed)).restartedAs, undefined);
     });
 
-  for (const [name, index, word, warning] of [
-    ["latest", 0, "Replaced", "This invocation was replaced by a newer call."],
-    ["first", 1, "Dropped", "This invocation was dropped"],
+  for (const [singleton, index, word, warning] of [
+    ["replace", 0, "Replaced", "This invocation was replaced by a newer call."],
+    ["drop", 1, "Dropped", "This invocation was dropped"],
   ])
     test(`a singleton call is shown as ${word}, and its restart warns`, async () => {
-      const ids = [await harness.send(["payouts", name]), await harness.send(["payouts", name])];
-      const page = await harness.open(`/invocations/${ids[index]}`);
+      const send = () => harness.holdfast.send(payouts.pay, undefined, { singleton, group: singleton });
+      const calls = [await send(), await send()];
+      const page = await harness.open(`/invocations/${calls[index].invocationId}`);
       await summary(page, new RegExp(`^${word} `));
       await press(page, "Restart…");
       await page.getByRole("dialog").getByText(warning).waitFor();

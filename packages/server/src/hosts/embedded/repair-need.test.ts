@@ -192,8 +192,8 @@ it("restarts a failure handler only if its original stays failed", async (t) => 
   await engine.advance("1m");
   outage.end();
   assert.deepEqual(reasonsOf(await restartFailures(engine)), [
-    "it is the failure handler of ID, which is restarted",
     "it was killed",
+    "it is the failure handler of ID, which is restarted",
   ]);
   assert.equal((await restartFailures(engine)).done, 0);
   assert.deepEqual(outage.done, ["work", "report"]);
