@@ -114,7 +114,7 @@ export function supersedeIfRepeatedLate(state: ModelState, invocation: ModelInvo
   const original = state.invocations.get(invocation.inherited?.repeats ?? "");
   const isLate =
     original !== undefined && (isOvertaken(state, original) || original.hasNewerDebounced === true);
-  if (isLate) supersede(state, invocation);
+  if (isLate) complete(state, invocation, engineFailure(412, "restart-unsafe"), "replaced");
   return isLate;
 }
 

@@ -26,7 +26,11 @@ export function createFailureHandler(
   const original = failed.journal[0]?.message;
   if (onFailure === undefined || original?.type !== MessageType.Input) return undefined;
   if (failed.isOutdated === true) return undefined;
-  if (failed.isContinuation === true && failed.attempt === 0 && summarizeEnding(failed) === "cancelled")
+  if (
+    (failed.isContinuation ?? failed.inherited?.repeats) !== undefined &&
+    failed.attempt === 0 &&
+    summarizeEnding(failed) === "cancelled"
+  )
     return undefined;
   if (original.headers.some(([name]) => name === FAILURE_INFO_HEADER)) return undefined;
   if (failed.attempt === 0 && ["superseded", "dropped"].includes(failure.metadata?.[0]?.[1] ?? ""))

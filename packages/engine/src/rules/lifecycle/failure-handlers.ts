@@ -38,7 +38,11 @@ export function startFailureHandler(context: ApplyContext, row: Invocation, fail
     return;
   // The original invocation has already reported this failure.
   const { isOutdated, isContinuation, endedAs } = row.extras ?? {};
-  if (isOutdated === true || (isContinuation === true && row.attempt === 0 && isStopEnding(endedAs))) return;
+  if (
+    isOutdated === true ||
+    ((isContinuation ?? row.inherited?.repeats) !== undefined && row.attempt === 0 && isStopEnding(endedAs))
+  )
+    return;
   const input = readInput(tables, row);
   if (hasFailureHeader(input)) return;
   chargeCopyCost(context, input.value);

@@ -58,6 +58,13 @@ export function needsAttention(tables: Tables, row: Readonly<Invocation>): boole
   if (row.extras?.isUnhandledFailure !== true) return false;
   // Beyond a point of no return, a stop leaves work half done.
   if (row.extras.hasDiscardedUndos === true) return true;
+  // The operator may have restarted it from the beginning despite a stop of its original.
+  if (
+    row.source.kind === "restart" &&
+    row.extras.isContinuation !== true &&
+    ownStop(tables, row) === undefined
+  )
+    return true;
   return (
     hasUnreportedCleanupFailure(row) ||
     repairExclusions(tables, row).every(({ kind }) => UNDECIDED.some((each) => each === kind))

@@ -364,9 +364,10 @@ for (const options of [{ debounce: "100ms" }, { singleton: "replace" }] as const
       const { engine, send } = await outage.start(t, [docs]);
       await send(docs[start], "older", options);
       outage.end();
-      assert.equal((await restartFailures(engine)).done, 1);
+      const [{ newInvocationId }] = (await restartFailures(engine)).restarted;
       await send(docs.save, "newer", options);
       await engine.advance("3h");
+      assert.equal(needsAttention(engine.engine.tables, rowOf(engine, newInvocationId)), start === "edit");
       await restartFailures(engine);
       assert.deepEqual(outage.done, ["newer"]);
     });
@@ -384,7 +385,7 @@ it("skips a failed restart from the beginning if its original is replaced or can
   assert.deepEqual(outage.done, ["newer"]);
 });
 
-it("repairs a sender together with the sends whose failures it rethrew", async (t) => {
+it("lets a restarted sender attach to the restarts of its sends", async (t) => {
   const outage = new Outage();
   const shop = service("shop", {
     pack: (ctx, wait) => ctx.sleep(wait).then(() => outage.step(ctx, "pack")),
@@ -398,6 +399,7 @@ it("repairs a sender together with the sends whose failures it rethrew", async (
   await send(shop.order);
   await engine.advance("1m");
   outage.end();
+  await restartFailures(engine, { filter: { handler: "pack" }, includeSkipped: true });
   await restartFailures(engine);
   assert.deepEqual(outage.done, ["pack", "pack", "ship"]);
 });
@@ -419,4 +421,19 @@ it("reports a failure beyond a point of no return, even after its cancellation",
   const id = await send(shop.order);
   await assert.rejects(engine.handle(id).cancel());
   assert.ok(needsAttention(engine.engine.tables, rowOf(engine, id)));
+});
+
+it("does not ship a refunded order through a workflow or a send that the order awaited", async (t) => {
+  const outage = new Outage();
+  const ship = workflow("ship", (ctx) => outage.step(ctx, "ship"));
+  const shop = service("shop", {
+    order: async (ctx, how) => {
+      await ctx.run("charge", () => {}, { undo() {} });
+      await (how === "call" ? ctx.call(ship, how) : ctx.attach((await ctx.send(ship, how)).invocationId));
+    },
+  });
+  const { engine, send } = await outage.start(t, [shop, ship]);
+  for (const how of ["call", "send"]) await send(shop.order, how);
+  outage.end();
+  assert.deepEqual([(await restartFailures(engine)).failedCount, outage.done], [2, []]);
 });

@@ -49,9 +49,6 @@ export async function planBulkAction(
   const { engine, action, isRefused, pause } = options;
   const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
   const joined: string[] = [];
-  /** These sends precede the senders that attach to them, unless they would overtake a restart that has one of the `locks`. */
-  const sends: string[] = [];
-  const locks = new Set<string | undefined>();
   const routineSkips: BulkPlan["leftOut"] = [];
   const reached = await reachedThrough(ids, graph, options);
   /** For each object key, the first restart that needs a choice. Later ones must not overtake it. */
@@ -71,11 +68,7 @@ export async function planBulkAction(
       plan.leftOut.push({ id, reason: `it follows ${earlier}, which has the same key and needs a choice` });
     else if (top !== undefined) plan.through.push({ id, top });
     else if (action === "restart" && isJoined(graph, ids, id)) joined.push(id);
-    else if (graph.isPrerequisite(id) && !locks.has(lock)) sends.push(id);
-    else {
-      plan.alone.push(id);
-      if (lock !== undefined) locks.add(lock);
-    }
+    else plan.alone.push(id);
   }
   // Handle the newest invocations first. Otherwise each queued invocation would start as soon as its predecessor was
   // stopped.
@@ -83,7 +76,7 @@ export async function planBulkAction(
   // Restart the newest workflow first, because the others may call it.
   return {
     ...plan,
-    alone: [...joined.toReversed(), ...sends, ...plan.alone],
+    alone: [...joined.toReversed(), ...plan.alone],
     leftOut: [...plan.leftOut, ...routineSkips],
   };
 }
@@ -132,7 +125,7 @@ export async function currentExclusionReason(
   rules: ExclusionOptions,
 ): Promise<string | undefined> {
   const ids = new Set([id]);
-  // Only the plan knows which failures their callers need.
+  // Only the plan knows which workflows their callers need.
   const ignored = rules.ignored === "all" ? rules.ignored : [...rules.ignored, ...CALLER_EXCLUSIONS];
   const check = async (keepsSends: boolean): Promise<string | undefined> => {
     const options = { ...rules, engine, action: "restart", ignored, keepsSends } as const;

@@ -59,8 +59,6 @@ export type BulkCallGraph = {
   hasSent(sender: string, id: string): boolean;
   /** Returns the reason if the invocation needs no repair. */
   skipReason(id: string): string | undefined;
-  /** Returns true if the restart of another selected invocation waits for this one. */
-  isPrerequisite(id: string): boolean;
 };
 
 export type IgnoredExclusions = "all" | ReadonlyArray<RepairExclusion["kind"]>;
@@ -174,29 +172,29 @@ export async function loadCallGraph(
       cache.size += 1 + sends.size;
     }
   });
+  const reasons = await findSkipReasons(isRestart ? ids : new Set(), options);
   return {
     node: (id) => nodes.get(id),
     hasSent: (sender, id) => sent.get(sender)?.has(id) === true,
-    ...(await findSkipReasons(isRestart ? ids : new Set(), options)),
+    skipReason: (id) => reasons.get(id),
   };
 }
 
-/** A workflow or a send that a restarted caller needs is restarted too, although that caller has received its failure. */
+/**
+ * A restart from the failed step restarts its own callees. A caller that restarts from the beginning only joins the newest run of a
+ * workflow, so that workflow is restarted too, although the caller has received its failure.
+ */
 async function findSkipReasons(
   ids: ReadonlySet<string>,
-  { engine, ignored, keepsEarlierFailures = false }: CallGraphOptions,
-): Promise<Pick<BulkCallGraph, "skipReason" | "isPrerequisite">> {
+  { engine, ignored, keepsSends, keepsEarlierFailures = false }: CallGraphOptions,
+): Promise<ReadonlyMap<string, string>> {
   const reasons = new Map<string, string>();
+  if (ignored === "all") return reasons;
   const needed = new Set<string>();
-  const result = {
-    skipReason: (id: string) => reasons.get(id),
-    isPrerequisite: (id: string) => needed.has(id),
-  };
-  if (ignored === "all") return result;
   for (const id of ids) {
     await engine.pause("urgent");
     const seen = new Set([id]);
-    const prerequisites: Array<readonly string[]> = [];
+    const workflows: Array<readonly string[]> = [];
     for (const from of seen) {
       const found = await rpcToOwner(engine, from, FIND_RESTART_EXCLUSION_RPC, {
         id,
@@ -209,12 +207,12 @@ async function findSkipReasons(
         break;
       }
       for (const callee of found.remote) seen.add(callee);
-      prerequisites.push(found.prerequisites ?? []);
+      workflows.push(found.workflows ?? []);
     }
-    if (!reasons.has(id)) for (const each of prerequisites.flat()) needed.add(each);
+    if (!keepsSends && !reasons.has(id)) for (const workflow of workflows.flat()) needed.add(workflow);
   }
-  for (const each of needed) reasons.delete(each);
-  return result;
+  for (const workflow of needed) reasons.delete(workflow);
+  return reasons;
 }
 
 /** `read` may add to `ids`. */

@@ -28,18 +28,18 @@ export type ExclusionSearchResult = {
   readonly reason: string | undefined;
   /** The callees in other partitions, at which the search must continue. */
   readonly remote: readonly string[];
-  /** The failures that must be restarted before it: workflows, and sends to which it attaches. Absent in results from older servers. */
-  readonly prerequisites?: readonly string[];
+  /** The failed workflows among the callees. Absent in results from older servers. */
+  readonly workflows?: readonly string[];
 };
 
 /** The exclusions that do not apply to a callee that is restarted for its caller. */
-export const CALLER_EXCLUSIONS: ReadonlyArray<RepairExclusion["kind"]> = ["handled", "abandoned", "attached"];
+export const CALLER_EXCLUSIONS: ReadonlyArray<RepairExclusion["kind"]> = ["handled", "abandoned"];
 
 export function* findRestartExclusion(
   tables: Tables,
   { id, from, ignored = [], keepsEarlierFailures = false }: ExclusionSearch,
 ): PausableWork<ExclusionSearchResult> {
-  const [remote, prerequisites]: [string[], string[]] = [[], []];
+  const [remote, workflows]: [string[], string[]] = [[], []];
   const seen = new Set([from]);
   for (const next of seen) {
     yield ROW_READ_COST;
@@ -57,14 +57,10 @@ export function* findRestartExclusion(
         remote: [],
       };
     if (callFailureOf(row) === undefined) continue;
-    if (next !== id && row.target.kind === "run") prerequisites.push(row.id);
-    for (const { callee, isSent } of yield* calleesToRepeat(tables, row, keepsEarlierFailures)) {
-      seen.add(callee);
-      const sent = isSent ? tables.invocations.get(callee) : undefined;
-      if (isSent) prerequisites.push(sent === undefined ? callee : newestSuccessor(tables, sent).id);
-    }
+    if (next !== id && row.target.kind === "run") workflows.push(row.id);
+    for (const callee of yield* calleesToRepeat(tables, row, keepsEarlierFailures)) seen.add(callee);
   }
-  return { reason: undefined, remote, prerequisites };
+  return { reason: undefined, remote, workflows };
 }
 
 /** For a failure from an earlier edition, only the sender's journal shows that it was sent instead of called. */
@@ -87,32 +83,22 @@ function* calleesToRepeat(
   tables: Tables,
   row: Readonly<Invocation>,
   keepsEarlierFailures: boolean,
-): PausableWork<ReadonlyArray<{ readonly callee: string; readonly isSent: boolean }>> {
+): PausableWork<readonly string[]> {
   const history = yield* analyzeJournal(tables, row);
   const cause = keepsEarlierFailures
     ? yield* findRestartFailureCause(history, false, () => undefined)
     : undefined;
-  const sends = new Set(
-    cause &&
-      history.work.flatMap(({ command, callee }) => (command.type === MessageType.OneWayCall ? callee : [])),
-  );
   return history.work.flatMap((step) => {
-    const { command, failure, doneAt } = step;
-    const attached =
-      command.type === MessageType.AttachInvocation && command.target.kind === "invocation"
-        ? command.target.id
-        : undefined;
-    const isSent = attached !== undefined && sends.has(attached);
-    const callee = isSent ? attached : command.type === MessageType.Call ? step.callee : undefined;
-    if (callee === undefined || history.cancelled.has(callee)) return [];
+    const { command, callee, failure, doneAt } = step;
+    if (command.type !== MessageType.Call || callee === undefined || history.cancelled.has(callee)) return [];
     // Without a cancellation rule, a callee does not record that its caller's cancellation has reached it.
-    if (!isSent && command.cancellation === undefined && row.extras?.cancelReason !== undefined) return [];
+    if (command.cancellation === undefined && row.extras?.cancelReason !== undefined) return [];
     const isKept =
       cause !== undefined &&
       failure !== undefined &&
       (doneAt < cause.since || failure.isDisplaced === true) &&
       !cause.failed.has(step);
-    return isKept ? [] : [{ callee, isSent }];
+    return isKept ? [] : [callee];
   });
 }
 
