@@ -74,6 +74,10 @@ func DiscardUndos(ctx Context) error {
 	if s.lastDiscardedID(s.notes[subject]) >= int64(s.lastCompletionID) {
 		return nil
 	}
+	// After a pause, a replay can arrive here on results that precede an old cancellation.
+	if !c.isCleanup && s.isCancelDue() {
+		s.stop()
+	}
 	if err := c.rejection(); err != nil {
 		s.reportRejected("discardUndos")
 		return err

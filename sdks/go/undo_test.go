@@ -144,6 +144,9 @@ func TestDiscardKeepsItsOrderWithACancellationOnReplay(t *testing.T) {
 			return testSignal.Get(ctx)
 		})
 		e.open().until(wire.TypeProposeRunCompletion)
+		if !isCancelledFirst {
+			e.until(wire.TypeProposeSchemaNote)
+		}
 		e.cancel()
 		for _, failure := range []*wire.Failure{e.output().Failure, e.replayFailure()} {
 			expectEqual(t, strings.Contains(failure.Message, "discardUndos"), isCancelledFirst)
@@ -151,6 +154,20 @@ func TestDiscardKeepsItsOrderWithACancellationOnReplay(t *testing.T) {
 		}
 		expectEqual(t, strings.Join(e.commands()[1:], ", "), want)
 	}
+}
+
+func TestDiscardFailsIfTheJournalAlreadyHasACancellation(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_ = Do(ctx, "a", noop, undoNothing)
+		_ = Sleep(ctx, time.Hour)
+		return "shipped", DiscardUndos(ctx)
+	})
+	e.open().until(wire.TypeSuspension)
+	e.notify(&wire.Notification{Type: wire.TypeSleepCompletion, CompletionID: 2})
+	e.cancel()
+	e.open()
+	expectEqual(t, e.failure().CancelReason, CancelRequest)
+	expectCommands(t, e, `run "a"`, "sleep", `run "undo a"`, "return")
 }
 
 func TestWrappedCancellationNamesItsReasonAndRejectedOperations(t *testing.T) {

@@ -112,6 +112,7 @@ export {
   LATE_RESULT_NOTE_PREFIX,
   STEP_START_NOTE_PREFIX,
   UNDO_DISCARD_NOTE_PREFIX,
+  REJECTED_DISCARD_NOTE_PREFIX,
   stepStartNoteKey,
   type SuspensionFlags,
   type SuspensionMessage,

@@ -246,6 +246,8 @@ export type ProposeSchemaNoteMessage = {
 export const LATE_RESULT_NOTE_PREFIX = "late result of step ";
 /** The number of the `ctx.discardUndos` call follows. `schema` has the invocation id, a space, and the last completion id used. */
 export const UNDO_DISCARD_NOTE_PREFIX = "undo discard ";
+/** The prefix of the note that records a discard which a cancellation rejected before its delivery. */
+export const REJECTED_DISCARD_NOTE_PREFIX = "rejected discard ";
 export const STEP_START_NOTE_PREFIX = "start of step ";
 
 /** Returns the subject of the note that records the start of a step that waits until its command is durable. */

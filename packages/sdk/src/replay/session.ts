@@ -812,6 +812,15 @@ export class HandlerSession implements SdkSessionPort {
 
   discardUndos(entry: StackCutoffFn): void {
     this.undos.discard(this.#lastCompletionId, () => {
+      // After a pause, a replay can arrive here on results that precede an old cancellation.
+      const isCancelDue =
+        this.isCancelAhead &&
+        this.strict !== undefined &&
+        !this.isInCleanup &&
+        !this.isStopped &&
+        !this.#ending.hasBegun;
+      if (isCancelDue && this.undos.rejectEarly(this.#commands.remaining === 0))
+        this.cancellations.interrupt();
       if (this.refuses()) this.#rejectCommand("discardUndos");
       // The invocation began before its handler became strict.
       if (this.strict === undefined && this.isCancelDelivered)

@@ -10,6 +10,7 @@ import {
   UNDO_DISCARD_NOTE_PREFIX,
   type Result,
   type SchemaNote,
+  REJECTED_DISCARD_NOTE_PREFIX,
 } from "@holdfast/protocol";
 
 import { asTerminalError, OUTCOME_UNKNOWN_CODE } from "../errors.ts";
@@ -86,6 +87,20 @@ export class UndoStack {
     // If a crash loses the note, the undos can still run. Steps must therefore wait until it is durable.
     notes.add({ subject, schema: `${start.invocationId} ${lastId}` }, { kind: "void" }, true);
     notes.flush();
+  }
+
+  /**
+   * Returns true if a cancellation that has not been delivered yet rejects the current discard. The next commands do not count that
+   * cancellation, so a note tells a replay.
+   */
+  rejectEarly(isNew: boolean): boolean {
+    const { notes, start } = this.#host;
+    const subject = REJECTED_DISCARD_NOTE_PREFIX + this.#discards;
+    if (notes.get(subject)?.note.schema === start.invocationId) return true;
+    if (!isNew) return false;
+    notes.add({ subject, schema: start.invocationId }, { kind: "void" }, false);
+    notes.flush();
+    return true;
   }
 
   /** Returns -1 unless this invocation recorded the note. */

@@ -6,6 +6,7 @@ import { CancelledError, object, OutcomeUnknownError, service, TerminalError } f
 
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, questionsOf, restart } from "./testing/bank.ts";
+import { Outage } from "./testing/outage.ts";
 import { Gate, rowOf } from "./testing/semantics-harness.ts";
 
 async function start(go, options = {}) {
@@ -228,4 +229,34 @@ describe("the failure of a cancelled invocation", () => {
       );
     }
   });
+});
+
+it("rejects a discard after a cancellation that arrived while the service was paused", async (t) => {
+  const outage = new Outage();
+  const shop = service(
+    "shop",
+    { cancellation: "strict" },
+    {
+      order: async (ctx) => {
+        await ctx.run("charge", () => {}, { undo: () => outage.retryable("refund") });
+        await ctx.sleep("1m");
+        ctx.discardUndos();
+        await ctx.cleanup((c) => c.run("ship", () => outage.retryable("ship")));
+      },
+    },
+  );
+  const { engine, send } = await outage.start(t, [shop]);
+  const id = await send(shop.order);
+  await engine.setLimitRules({ "handler:shop/*": { concurrency: 0 } });
+  await engine.advance("1h");
+  await engine.handle(id).cancel();
+  await engine.setLimitRules({ "handler:shop/*": { concurrency: 1 } });
+  // The refund fails at first, so the decision must also hold in a replay.
+  await engine.advance("1m");
+  outage.end();
+  await engine.advance("5m");
+  assert.deepEqual(outage.done, ["refund"]);
+  await restart(engine, id);
+  await engine.advance("5m");
+  assert.deepEqual(outage.done, ["refund", "ship"]);
 });

@@ -27,6 +27,7 @@ import {
   STEP_START_NOTE_PREFIX,
   UNDO_DISCARD_NOTE_PREFIX,
   tryDecodeJournalEntry,
+  REJECTED_DISCARD_NOTE_PREFIX,
 } from "@holdfast/protocol";
 
 import { toIso, truncateForList } from "../../../base/index.ts";
@@ -216,6 +217,8 @@ function formatNote(note: SchemaNote): EntryFields {
     return { name: "late result", detail: `from the aborted step with the key ${note.schema}` };
   if (note.subject.startsWith(UNDO_DISCARD_NOTE_PREFIX))
     return { name: "undos discarded", detail: "the earlier steps and calls are not undone" };
+  if (note.subject.startsWith(REJECTED_DISCARD_NOTE_PREFIX))
+    return { name: "undos kept", detail: "the cancellation preceded the point of no return" };
   const name = parseVersionMarkerName(note);
   if (name === undefined) return { name: "schema", detail: note.subject };
   const state = note.schema === "known" ? "in the code, not reached yet" : note.schema;
