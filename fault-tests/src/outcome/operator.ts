@@ -110,7 +110,10 @@ export class Operator {
       }
       for (const question of questions) {
         const answer = await this.#answer(question);
-        if (answer !== undefined) choose(answer, question.name);
+        if (answer === undefined) continue;
+        for (const { name, selector = name, questions: own } of table?.rows ?? [])
+          if (name === question.name && own.some(({ kind }) => kind === question.kind))
+            choose(answer, selector);
       }
       if (questions.length === 0) break;
     }

@@ -73,7 +73,8 @@ export function orders(scenario: Scenario): Application {
       }
       await scenario.spread(subjects, (subject) => placeOrder(client, subject));
     },
-    audit: () => subjects.flatMap((subject) => [...auditOrder(providers, subject, cancelledAt.get(subject))]),
+    audit: () =>
+      subjects.flatMap((subject) => [...auditOrder(scenario, providers, subject, cancelledAt.get(subject))]),
   };
 }
 
@@ -174,6 +175,7 @@ async function cancel(client: Client, invocationId: string): Promise<boolean> {
 }
 
 function* auditOrder(
+  scenario: Scenario,
   providers: Providers,
   subject: string,
   cancelledAt: number | undefined,
@@ -197,6 +199,12 @@ function* auditOrder(
     yield* expectOnce(receipts, subject);
     if (status.entries(subject).at(-1)?.value !== "complete")
       yield { subject, problem: "the order was shipped, but is not marked as complete" };
-  } else if (!carrier.requests.some(({ key, at }) => key === shipment.key && at <= cancelledAt))
-    yield { subject, problem: "the shipment was requested after the cancellation" };
+    return;
+  }
+  // A protected shipment follows its charge even if a cancellation arrives in between, for example during a pause.
+  const lastCancellable = scenario.has("point-of-no-return") ? [card, invoice] : [carrier];
+  const wasRequested = (provider: Provider): boolean =>
+    provider.requests.some(({ key, at }) => key === provider.entries(subject)[0]?.key && at <= cancelledAt);
+  if (!lastCancellable.some(wasRequested))
+    yield { subject, problem: "the order was shipped despite its cancellation" };
 }
