@@ -101,8 +101,9 @@ export const serverMutants: readonly Mutant[] = [
     name: "callee-restarted-with-its-caller",
     breaks: "A bulk restart restarts a callee together with the caller that calls it again.",
     file: "packages/server/src/admin/operations/bulk/bulk-plan.ts",
-    find: "(repeat ? undefined : yield* whyRepeated(graph, ids, id, keepsSends)) ?? graph.skipReason(id);",
-    replace: 'isRestarted(graph, ids, graph.node(id)?.firstSource ?? "") ? undefined : graph.skipReason(id);',
+    find: "if (repeated !== undefined) return repeated;",
+    replace:
+      "if (repeated !== undefined) return graph.node(id)?.restart === undefined ? undefined : repeated;",
   },
   {
     name: "failed-step-kept",
