@@ -111,6 +111,8 @@ export class Operator {
       for (const question of questions) {
         const answer = await this.#answer(question);
         if (answer === undefined) continue;
+        // Release 0.5 has no table.
+        if (table === undefined) choose(answer, question.name);
         for (const { name, selector = name, questions: own } of table?.rows ?? [])
           if (name === question.name && own.some(({ kind }) => kind === question.kind))
             choose(answer, selector);
