@@ -218,7 +218,8 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
       /orders\/pay/,
     );
     await machine.run("touch /run/bank");
-    await follow("Recover after an outage");
+    for (const commands of page.take("Recover after an outage"))
+      await machine.run(commands.replaceAll(" shop", " orders"));
     await until(async () => (await statuses())["completed"] === 5);
   });
 
