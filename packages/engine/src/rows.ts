@@ -208,7 +208,7 @@ export type InvocationExtras = OptionalCallFields & {
   /** Set with every failure since the ninth edition. Read it with `endingOf`. */
   readonly endedAs?: InvocationEnding;
   readonly hasFailedCleanup?: true;
-  /** Set if the invocation failed after `ctx.discardUndos`. */
+  /** Set once the handler has called `ctx.discardUndos`. */
   readonly hasDiscardedUndos?: true;
   /** The caller that received the failure. */
   readonly handledBy?: string;

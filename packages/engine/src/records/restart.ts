@@ -32,6 +32,7 @@ import { startOrScheduleCall } from "../rules/lifecycle/admission.ts";
 import { watchCancelEvents } from "../rules/lifecycle/cancel-on-event.ts";
 import { continueOriginal } from "../rules/lifecycle/continuations.ts";
 import { newInvocation } from "../rules/lifecycle/new-invocation.ts";
+import { recordDiscard } from "../rules/lifecycle/record-ending.ts";
 import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { unmarkOutdatedRestart } from "../rules/restarts/unhandled-failures.ts";
 import { retainListForJournal } from "../rules/streams/state-lists.ts";
@@ -145,7 +146,7 @@ export function copyJournalEntries(
     if (isCommandType(entry.type)) row.commandCount += 1;
     // In `settledSignals`, a cancellation would count as held back, and would be delivered again.
     else if (!isCancelSignal(entry) || !context.tables.hasBehavior("restartDeliversCancelOnce"))
-      countSignal(row, entry);
+      countSignal(context, row, entry);
     if (isCancelSignal(entry)) countCancelSignal(context, row);
     if (entry.deployment !== "") row.recordedOn = entry.deployment;
   }
@@ -296,7 +297,9 @@ function withInput(
 }
 
 /** Counts a kept signal as if it had been sent to the new invocation. */
-function countSignal(row: Invocation, entry: JournalEntry): void {
+function countSignal({ tables }: ApplyContext, row: Invocation, entry: JournalEntry): void {
   const message = decodeMessage(entry.type, entry.body);
-  if (message.type === MessageType.Signal) markSignalInRow(row, message);
+  if (message.type !== MessageType.Signal) return;
+  markSignalInRow(row, message);
+  recordDiscard(tables, row, message);
 }

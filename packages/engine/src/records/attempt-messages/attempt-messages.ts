@@ -60,6 +60,7 @@ import {
 import { completeInvocation } from "../../rules/lifecycle/completion.ts";
 import { failInvalidBatchedEvents } from "../../rules/lifecycle/invalid-events.ts";
 import { killAheadOfPropagation } from "../../rules/lifecycle/kill-tree.ts";
+import { recordDiscard } from "../../rules/lifecycle/record-ending.ts";
 import { isInvalidKeyRejection } from "../../rules/lifecycle/submit.ts";
 import { closeStepOutput } from "../../rules/streams/streams.ts";
 import { isBehaviorOn } from "../../versions.ts";
@@ -381,6 +382,7 @@ function recordSchemaNote(
   if (row.journalLength >= entries || row.journalBytes >= bytes) return journalFullError(settings, row);
   const signal = { type: MessageType.Signal, index: SCHEMA_SIGNAL_INDEX, note, result } as const;
   markSignalInRow(row, signal);
+  recordDiscard(context.tables, row, signal);
   appendNotification(context, row, signal, "handler");
   return undefined;
 }

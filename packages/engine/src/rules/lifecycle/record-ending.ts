@@ -8,8 +8,8 @@ import {
   tryDecodeJournalEntry,
   type Command,
   isUndoStep,
-  failureHasStepOutcome,
   UNDO_DISCARD_NOTE_PREFIX,
+  type SignalNotification,
 } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
@@ -39,7 +39,6 @@ export function recordEnding(
   const ending = isUnfinished ? cancelled : reported;
   setExtras(row, {
     endedAs: ending === "cancelled" && replacementOf(tables, row) !== undefined ? "replaced" : ending,
-    hasDiscardedUndos: (failureHasStepOutcome(failure) && hasDiscardNote(tables, row)) || undefined,
     hasFailedCleanup: isUnfinished || listsFailedUndos({ result: { kind: "failure", failure } }) || undefined,
   });
 }
@@ -99,14 +98,10 @@ function followsHandler(entry: JournalMessage): entry is Command {
   return entry.type === MessageType.Output || entry.type === MessageType.EndCalls;
 }
 
-function hasDiscardNote(tables: Tables, row: Readonly<Invocation>): boolean {
-  for (const [entry] of recentEntries(tables, row))
-    if (
-      entry.type === MessageType.Signal &&
-      entry.note?.subject.startsWith(UNDO_DISCARD_NOTE_PREFIX) === true
-    )
-      return true;
-  return false;
+/** Call for each signal that a handler records or a restart copies. */
+export function recordDiscard(tables: Tables, row: Invocation, { note }: SignalNotification): void {
+  if (note?.subject.startsWith(UNDO_DISCARD_NOTE_PREFIX) === true && tables.hasBehavior("recordedEndings"))
+    setExtras(row, { hasDiscardedUndos: true });
 }
 
 function* recentEntries(

@@ -1,3 +1,5 @@
+import { failureHasStepOutcome } from "@holdfast/protocol";
+
 /**
  * Defines the failures that need repair: those to which no exclusion applies. Incidents, rollbacks and bulk restarts use this
  * definition. See docs/operations/repair.md#which-failures-need-repair.
@@ -57,7 +59,8 @@ export function repairExclusions(tables: Tables, row: Readonly<Invocation>): Rep
 export function needsAttention(tables: Tables, row: Readonly<Invocation>): boolean {
   if (row.extras?.isUnhandledFailure !== true) return false;
   // Beyond a point of no return, a stop leaves work half done.
-  if (row.extras.hasDiscardedUndos === true) return true;
+  const hasFailedStep = row.result?.kind === "failure" && failureHasStepOutcome(row.result.failure);
+  if (row.extras.hasDiscardedUndos === true && hasFailedStep) return true;
   // The operator may have restarted it from the beginning despite a stop of its original.
   if (
     row.source.kind === "restart" &&

@@ -413,14 +413,16 @@ it("reports a failure beyond a point of no return, even after its cancellation",
       order: async (ctx) => {
         await ctx.run("charge", () => {}, { undo() {} });
         ctx.discardUndos();
+        for (let item = 0; item < 510; item++) await ctx.run("pack", () => {});
         await outage.step(ctx, "ship");
       },
     },
   );
   const { engine, send } = await outage.start(t, [shop]);
-  const id = await send(shop.order);
-  await assert.rejects(engine.handle(id).cancel());
-  assert.ok(needsAttention(engine.engine.tables, rowOf(engine, id)));
+  for (const id of [await send(shop.order), await restart(engine, await send(shop.order))]) {
+    await assert.rejects(engine.handle(id).cancel());
+    assert.ok(needsAttention(engine.engine.tables, rowOf(engine, id)));
+  }
 });
 
 it("does not ship a refunded order through a workflow or a send that the order awaited", async (t) => {
