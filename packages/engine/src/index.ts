@@ -122,7 +122,7 @@ export {
 } from "./rules/core/input-digest.ts";
 export { type PausableWork, ROW_READ_COST, runToCompletion } from "./rules/core/pausable-work.ts";
 export { wasTerminated, endingOf, hasFailedCleanup, hasTimedOut } from "./rules/core/endings.ts";
-export { displacedEnding, isInputRejection } from "./rules/core/ending-adapter.ts";
+export { displacedEnding, inferErrorCode, isInputRejection } from "./rules/core/ending-adapter.ts";
 export { hasUnreportedCleanupFailure } from "./rules/restarts/unhandled-failures.ts";
 export { restartBlocker } from "./rules/dispatch/held-restarts.ts";
 export {

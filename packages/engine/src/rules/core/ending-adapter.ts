@@ -44,6 +44,17 @@ export function inferEnding(
   return detectKillOrCancel(failure) ?? displacedEnding(failure) ?? (isCancelled ? "cancelled" : "failed");
 }
 
+/** Returns the error code that a client receives for a failure without one. `name` is the recorded class of the error. */
+export function inferErrorCode(
+  { code, message }: Failure,
+  name: string | undefined,
+): "invocation-failed" | "cancelled" | "killed" {
+  const isFromEngine = code === STOPPED_STATUS && name === undefined;
+  if (isFromEngine && message === "killed") return "killed";
+  if (name === "CancelledError" || (isFromEngine && /^cancell?ed$/i.test(message))) return "cancelled";
+  return "invocation-failed";
+}
+
 /** The engine's own failures have only a code in their metadata, whereas a user's error with the same code also has a name. */
 export function displacedEnding({ metadata = [] }: Failure): InvocationEnding | undefined {
   const [key, code = ""] = metadata[0] ?? [];

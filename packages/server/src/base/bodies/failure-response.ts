@@ -1,7 +1,7 @@
 /** Builds the response to a call whose invocation has failed. */
 
+import { inferErrorCode } from "@holdfast/engine";
 import {
-  errorCatalogue,
   errorDocsLink,
   type Failure,
   HoldfastError,
@@ -33,7 +33,7 @@ export function failureResponse(
   if (hasData) internal.set("data", new TextDecoder().decode(data));
   const details = { ...failureDetails(internal), ...toCancellationDetails(failure) };
   const chosen = internal.get("code");
-  const kind = chosen === undefined ? kindOf(failure, internal.get("name")) : "invocation-failed";
+  const kind = chosen === undefined ? inferErrorCode(failure, internal.get("name")) : "invocation-failed";
   const problem: ErrorBody = {
     code: httpStatusOf(failure),
     error: chosen ?? kind,
@@ -111,12 +111,4 @@ function problemsOf(data: unknown): readonly SchemaProblem[] {
 /** Escapes a segment of a JSON pointer (RFC 6901). */
 function pointerPart(part: unknown): string {
   return `/${String(part).replaceAll("~", "~0").replaceAll("/", "~1")}`;
-}
-
-/** Classifies a failure that has no code of its own: either an engine failure or a handler's plain error. */
-function kindOf(failure: Failure, name: string | undefined): "invocation-failed" | "cancelled" | "killed" {
-  const isEngines = failure.code === errorCatalogue.cancelled.status && name === undefined;
-  if (isEngines && failure.message === "killed") return "killed";
-  if (name === "CancelledError" || (isEngines && /^cancell?ed$/i.test(failure.message))) return "cancelled";
-  return "invocation-failed";
 }
