@@ -97,6 +97,8 @@ export type RemoteLookupMessage = {
   readonly workflow?: Pick<HandlerTarget, "service" | "key" | "scope"> | undefined;
   /** If set, the message refers to the restart that continues the invocation, if there is one. */
   readonly wantsNewest?: true | undefined;
+  /** The invocations whose work the requester continues. If one of them sent the target, `wantsNewest` is implied. */
+  readonly originals?: readonly string[] | undefined;
   readonly startAt?: number | undefined;
 };
 

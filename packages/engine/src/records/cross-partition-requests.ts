@@ -13,9 +13,8 @@ import { cancelLocalCallee, taskCancelReason } from "../rules/lifecycle/cancel-t
 import { submitInvocation, type SubmitInvocationResult } from "../rules/lifecycle/submit.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { addInvocationAlias } from "../rules/partitions/remote-tasks.ts";
-import { newestContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { markHandledAtCreation, markAttachedSender } from "../rules/restarts/unhandled-failures.ts";
-import { invocationOutputResult } from "./attempt-messages/attach.ts";
+import { invocationOutputResult, followRestarts } from "./attempt-messages/attach.ts";
 import { runRescheduleCommand } from "./attempt-messages/reschedule.ts";
 
 export function applyPartitionInvoke(
@@ -84,7 +83,7 @@ export function applyPartitionLookup(
   const { requester, workflow, startAt = 0 } = message;
   const found =
     workflow === undefined ? tables.invocations.get(message.id) : latestWorkflowRun(tables, workflow);
-  const row = found !== undefined && message.wantsNewest === true ? newestContinuation(tables, found) : found;
+  const row = found && followRestarts(tables, found, message);
   const id = row?.id ?? message.id;
   const waits =
     (requester.kind === "attach" || requester.kind === "join") &&

@@ -28,7 +28,7 @@ import { becomeDue } from "./admission.ts";
 import { markCancelled, waitedFor } from "./call-state.ts";
 import { breakChain, cancelCall } from "./callees.ts";
 import { cancelKeyOfCallee } from "./cancel-keys.ts";
-import { continuedAs } from "./continuations.ts";
+import { lookupTarget, originalsOf } from "./continuations.ts";
 import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { engineFailure, failure } from "./formatting.ts";
@@ -230,11 +230,9 @@ export function attach(
   { type, completionId, target: wanted }: AttachInvocationCommand | GetInvocationOutputCommand,
   proposed: string,
 ): void {
-  const wantsNewest =
-    wanted.kind === "idempotent" ||
-    (wanted.kind === "invocation" && caller.inherited !== undefined) ||
-    undefined;
-  const id = wantsNewest ? continuedAs(state, proposed) : proposed;
+  const wantsNewest = wanted.kind === "idempotent" || undefined;
+  const originals = wanted.kind === "invocation" ? caller.inherited && originalsOf(state, caller) : undefined;
+  const id = lookupTarget(state, { id: proposed, wantsNewest, originals });
   const workflow = wanted.kind === "workflow" ? wanted : undefined;
   const kind = type === MessageType.AttachInvocation ? "attach" : "output";
   const to = workflow === undefined ? remoteOwnerOf(state, id) : remoteOwnerOfKey(state, workflow);
@@ -243,7 +241,7 @@ export function attach(
       state,
       caller,
       { to, kind, completionId },
-      { kind: "lookup", id, workflow, wantsNewest },
+      { kind: "lookup", id, workflow, wantsNewest, originals },
     );
   const target = state.invocations.get((workflow && state.object(workflow).runId) ?? id);
   if (target !== undefined && kind === "attach") waitForKnown(state, caller, completionId, target);

@@ -12,6 +12,7 @@ import { hasCancelEvent } from "./cancel-keys.ts";
 import { findSuccessor } from "./inheritance.ts";
 import { remoteOwnerOf, send } from "./links.ts";
 import { findGroupMember, groupOf, type ModelInvocation, type ModelState } from "./model-state.ts";
+import type { MessageOf } from "./partition-state.ts";
 import { hasNewerReplacement, updateMembership, isGrouped } from "./replacements.ts";
 import { topicName } from "./stream-state.ts";
 
@@ -57,6 +58,24 @@ export function continuedAs(state: ModelState, id: string): string {
   return next.isContinuation === true || next.inherited?.takesSignals === true
     ? continuedAs(state, next.id)
     : id;
+}
+
+/** Returns the IDs of the invocations whose sends a restart regards as its own. */
+export function originalsOf(state: ModelState, restart: ModelInvocation): string[] {
+  const ids = restart.seedId.split(".", 1);
+  let source: ModelInvocation["source"] | undefined = restart.source;
+  for (; source?.kind === "restart"; source = state.invocations.get(source.id)?.source) ids.push(source.id);
+  return ids;
+}
+
+/** Returns the invocation whose outcome an attach receives. */
+export function lookupTarget(
+  state: ModelState,
+  { id, wantsNewest, originals = [] }: Pick<MessageOf<"lookup">, "id" | "wantsNewest" | "originals">,
+): string {
+  const source = state.invocations.get(id)?.source;
+  if (source?.kind === "invocation" && originals.includes(source.id)) return continuedAs(state, id);
+  return wantsNewest === true ? continuedAs(state, id) : id;
 }
 
 /** Returns the unfinished restart that continues a completed invocation, if there is one. */

@@ -8,7 +8,7 @@
 
 import { cancelNow } from "./callees.ts";
 import { conflictOf, outputOf, rescheduleResult } from "./calls.ts";
-import { continuedAs } from "./continuations.ts";
+import { lookupTarget } from "./continuations.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { entryOf } from "./journal.ts";
 import { cancel } from "./lifecycle.ts";
@@ -61,7 +61,7 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
 
 export function serveLookup(state: ModelState, from: number, message: MessageOf<"lookup">): void {
   const { requester, workflow, startAt = 0 } = message;
-  const addressed = message.wantsNewest === true ? continuedAs(state, message.id) : message.id;
+  const addressed = lookupTarget(state, message);
   const wanted = workflow === undefined ? addressed : state.object(workflow).runId;
   const target = state.invocations.get(wanted ?? "");
   const id = target?.id ?? message.id;

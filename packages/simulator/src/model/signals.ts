@@ -42,7 +42,7 @@ export function applySignal(state: ModelState, message: MessageOf<"signal">): vo
   const target = state.invocations.get(receiverOf(state, id, index));
   if (target === undefined) return;
   if (index === CANCEL_SIGNAL_INDEX) {
-    if (state.invocation(id).handledBy === sender) return;
+    if (state.invocation(id).handledBy === sender && target.status === "completed") return;
     if (target.status === "completed") cancelFailure(target);
     else if (!isPassedOn(message, state.invocation(id))) cancel(state, target, sender);
   } else if (target.status !== "completed" && !isFull(state, target))

@@ -8,14 +8,17 @@ import type {
 } from "@holdfast/protocol";
 
 import { callRoutingKey } from "../../partition-placement.ts";
+import type { RemoteLookupMessage } from "../../partition-rows.ts";
 import type { Invocation } from "../../rows.ts";
+import { restartAncestors } from "../../rules/calls/duplicate-call-conflicts.ts";
 import { addCallWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { failureOfCode } from "../../rules/core/rejections.ts";
 import { latestWorkflowRun } from "../../rules/journal/durable-promises.ts";
 import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
-import { newestContinuation } from "../../rules/restarts/restart-keys-and-lineage.ts";
+import { newestContinuation, seedInvocationId } from "../../rules/restarts/restart-keys-and-lineage.ts";
 import { markAttachedSender } from "../../rules/restarts/unhandled-failures.ts";
+import type { Tables } from "../../tables/tables.ts";
 import { takePreassignedId } from "./call.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
 import { sendPartitionRequest } from "./cross-partition-call.ts";
@@ -30,18 +33,29 @@ const NOT_FOUND: Failure = failureOfCode(404, "invocation-not-found", "not found
 function resolveTargetId(attempt: CommandContext, target: AttachTarget): string {
   const { tables } = attempt.context;
   const proposed = takePreassignedId(attempt);
-  const holder = followsRestarts(attempt, target) ? tables.invocations.get(proposed) : undefined;
-  if (holder !== undefined) return newestContinuation(tables, holder).id;
+  const found = target.kind === "workflow" ? undefined : tables.invocations.get(proposed);
+  if (found !== undefined) return followRestarts(tables, found, restartLookup(attempt, target)).id;
   if (target.kind !== "workflow" || !tables.hasBehavior("attachToCurrentRun")) return proposed;
   return latestWorkflowRun(tables, target)?.id ?? proposed;
 }
 
-/** An ID normally refers to one outcome. A restart, however, would only receive the failure that ended its original. */
-function followsRestarts({ context, row }: CommandContext, { kind }: AttachTarget): boolean {
-  return (
-    context.tables.hasBehavior("continuations") &&
-    (kind === "idempotent" || (kind === "invocation" && row.inherited !== undefined))
-  );
+type RestartLookup = Pick<RemoteLookupMessage, "wantsNewest" | "originals">;
+
+/** An ID refers to one outcome, unless a restart reads its own kept send. It would otherwise receive the same failure again. */
+function restartLookup({ context: { tables }, row }: CommandContext, { kind }: AttachTarget): RestartLookup {
+  if (!tables.hasBehavior("continuations")) return {};
+  if (kind === "idempotent") return { wantsNewest: true };
+  if (kind === "workflow" || row.inherited === undefined) return {};
+  return { originals: [seedInvocationId(row.seedId), ...restartAncestors(tables, row)] };
+}
+
+export function followRestarts(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  { wantsNewest, originals }: RestartLookup,
+): Readonly<Invocation> {
+  const isOwnSend = row.source.kind === "invocation" && originals?.includes(row.source.id) === true;
+  return wantsNewest === true || isOwnSend ? newestContinuation(tables, row) : row;
 }
 
 /** Sends the command to the partition of its target. Returns false if that is this partition. */
@@ -58,9 +72,13 @@ function forward(
     workflow === undefined
       ? partitions.remoteOwnerOf(id)
       : partitions.remoteOwnerAt(callRoutingKey(partitions.placement, workflow));
-  const wantsNewest = followsRestarts(attempt, target) || undefined;
   if (to !== undefined)
-    sendPartitionRequest(attempt, to, { kind, completionId }, { kind: "lookup", id, workflow, wantsNewest });
+    sendPartitionRequest(
+      attempt,
+      to,
+      { kind, completionId },
+      { kind: "lookup", id, workflow, ...restartLookup(attempt, target) },
+    );
   return to !== undefined;
 }
 

@@ -11,6 +11,7 @@ import type { RemoteSignal } from "../../partition-rows.ts";
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
 import { sdkCancelsCallees } from "../../rules/deployments/restate-compatibility.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
+import { inFlightContinuation } from "../../rules/restarts/restart-keys-and-lineage.ts";
 import { sendSignal } from "../signal.ts";
 import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 
@@ -43,10 +44,14 @@ function signal(context: ApplyContext, message: RemoteSignal): void {
 
 export function applyRemoteSignalMessage(context: ApplyContext, message: RemoteSignal): void {
   const { id, index, name, result, sender } = message;
-  // A caller that cancels its failed callee while it cleans up has not withdrawn the work.
-  if (index === CANCEL_SIGNAL_INDEX && context.tables.invocations.get(id)?.extras?.handledBy === sender)
-    return;
+  if (index === CANCEL_SIGNAL_INDEX && isFailedCallee(context, message)) return;
   if (!wasForwarded(context, message)) sendSignal(context, { id, index, name }, result, sender);
+}
+
+/** A caller that cancels its failed callee while it cleans up has not withdrawn the work, but does stop a restart. */
+function isFailedCallee({ tables }: ApplyContext, { id, sender }: RemoteSignal): boolean {
+  const callee = tables.invocations.get(id);
+  return callee?.extras?.handledBy === sender && inFlightContinuation(tables, callee) === undefined;
 }
 
 /**

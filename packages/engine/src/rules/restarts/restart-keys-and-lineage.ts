@@ -56,6 +56,11 @@ export function deriveRandomSeedId(
   return id + SUFFIX_MARK + (sentBy === undefined ? inputHash : hashText(sentBy)).toString(36);
 }
 
+/** Returns the ID of the first invocation that had this seed. */
+export function seedInvocationId(seedId: string): string {
+  return seedId.split(SUFFIX_MARK)[0] ?? seedId;
+}
+
 /** Returns the inherited or seed-based step keys. Returns undefined if all step keys are based on the invocation's id. */
 export function inheritedStepKeys({
   id,
@@ -105,7 +110,7 @@ export function stableCallFingerprint(
   command: CallCommand | OneWayCallCommand,
   { id, seedId }: Pick<Invocation, "id" | "seedId">,
 ): InheritedCall["neutral"] {
-  const ids = [id, seedId.split(SUFFIX_MARK)[0] ?? id].flatMap((each) => restartSpecificIds(each));
+  const ids = [id, seedInvocationId(seedId)].flatMap((each) => restartSpecificIds(each));
   const neutral = (text: string): string => ids.reduce((rest, each) => rest.replaceAll(each, "\0"), text);
   const { key, idempotencyKey, parameter } = command;
   const input = new TextDecoder().decode(parameter);
@@ -189,7 +194,8 @@ export function inFlightContinuation(
 export function firstOfRestarts({ invocations }: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
   for (let current = row; ;) {
     const original = current.source.kind === "restart" ? invocations.get(current.source.id) : undefined;
-    if (original === undefined) return current;
+    // After the original has expired, a later call with the same idempotency key can have its ID.
+    if (original === undefined || original.acceptanceNumber > current.acceptanceNumber) return current;
     current = original;
   }
 }

@@ -164,3 +164,57 @@ it("restarts a called workflow after the failure handler of its caller", async (
   await engine.advance("2h");
   assert.deepEqual(outage.done, ["report", "ship"]);
 });
+
+it("returns the original by its ID to a restart of an unrelated handler", async (t) => {
+  const outage = new Outage();
+  const shop = service("shop", {
+    charge: (ctx) => outage.step(ctx, "charge"),
+    audit: async (ctx, id) => {
+      await ctx.run("open", () => {});
+      await outage.step(ctx, "audit");
+      return ctx.attach(id).catch((error) => error.message);
+    },
+  });
+  const { engine, send } = await outage.start(t, [shop]);
+  const charge = await send(shop.charge);
+  const audit = await send(shop.audit, charge);
+  outage.end();
+  await restart(engine, charge);
+  assert.equal(await engine.handle(await restart(engine, audit)).attach(), "unavailable");
+});
+
+it("is cancelled by the caller that received the original's failure", async (t) => {
+  const outage = new Outage();
+  let callee;
+  const shop = service("shop", {
+    ship: async (ctx) => {
+      callee ??= ctx.invocationId;
+      await outage.step(ctx, "pack");
+      await ctx.sleep("2d");
+    },
+    order: async (ctx) => {
+      await ctx.call(shop.ship).catch(() => ctx.sleep("1d"));
+      ctx.cancel(callee);
+    },
+  });
+  const { engine, send } = await outage.start(t, [shop]);
+  await send(shop.order);
+  outage.end();
+  const id = await restart(engine, callee);
+  await engine.advance("1d");
+  assert.equal(endingOf(rowOf(engine, id)), "cancelled");
+});
+
+it("is unrelated to a later call that reuses the idempotency key of its purged original", async (t) => {
+  const outage = new Outage();
+  const shop = service("shop", { charge: (ctx, name) => outage.step(ctx, name) });
+  const { engine, send } = await outage.start(t, [shop]);
+  const original = await send(shop.charge, "first", { idempotencyKey: "k" });
+  await restart(engine, original, { action: "restart" });
+  await engine.handle(original).act("purge");
+  assert.equal(await send(shop.charge, "second", { idempotencyKey: "k" }), original);
+  await assert.rejects(engine.handle(original).cancel());
+  outage.end();
+  await restartFailures(engine);
+  assert.deepEqual(outage.done, ["first"]);
+});
