@@ -212,7 +212,7 @@ export type InvocationExtras = OptionalCallFields & {
   readonly hasDiscardedUndos?: true;
   /** The caller that received the failure. */
   readonly handledBy?: string;
-  /** The sender, if it received the failure through an attach. */
+  /** For a send, a handler that received the failure through an attach. */
   readonly attachedBy?: string;
   /** Set if the active call of its own singleton group sent the invocation. */
   readonly isNextRun?: true;

@@ -13,7 +13,7 @@ import { cancelLocalCallee, taskCancelReason } from "../rules/lifecycle/cancel-t
 import { submitInvocation, type SubmitInvocationResult } from "../rules/lifecycle/submit.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { addInvocationAlias } from "../rules/partitions/remote-tasks.ts";
-import { markHandledAtCreation, markAttachedSender } from "../rules/restarts/unhandled-failures.ts";
+import { markHandledAtCreation, markAttachedSend } from "../rules/restarts/unhandled-failures.ts";
 import { invocationOutputResult, followRestarts } from "./attempt-messages/attach.ts";
 import { runRescheduleCommand } from "./attempt-messages/reschedule.ts";
 
@@ -90,7 +90,7 @@ export function applyPartitionLookup(
     row !== undefined &&
     row.result === undefined;
   if (waits) addRemoteWaiter(context, row, requester);
-  else if (requester.kind === "attach") markAttachedSender(tables, row, requester.id);
+  else if (requester.kind === "attach") markAttachedSend(tables, row, requester.id);
   const result = waits
     ? undefined
     : requester.kind === "reschedule"

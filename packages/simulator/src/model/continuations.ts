@@ -87,7 +87,10 @@ export function findContinuation(state: ModelState, original: ModelInvocation): 
 /** Returns true if a failed invocation would have been stopped by now, had it still been in flight. */
 export function isOvertaken(state: ModelState, failed: ModelInvocation): boolean {
   let first = failed;
-  while (first.source.kind === "restart" && state.invocations.has(first.source.id))
+  while (
+    first.source.kind === "restart" &&
+    (state.invocations.get(first.source.id)?.acceptanceNumber ?? Infinity) <= first.acceptanceNumber
+  )
     first = state.invocation(first.source.id);
   return (
     hasStop(state, failed) ||

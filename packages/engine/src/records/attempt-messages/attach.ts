@@ -17,7 +17,7 @@ import { failureOfCode } from "../../rules/core/rejections.ts";
 import { latestWorkflowRun } from "../../rules/journal/durable-promises.ts";
 import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
 import { newestContinuation, seedInvocationId } from "../../rules/restarts/restart-keys-and-lineage.ts";
-import { markAttachedSender } from "../../rules/restarts/unhandled-failures.ts";
+import { markAttachedSend } from "../../rules/restarts/unhandled-failures.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { takePreassignedId } from "./call.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
@@ -100,7 +100,7 @@ export function applyAttachCommand(
   if (forward(attempt, "attach", command, id)) return undefined;
   const target = context.tables.invocations.get(id);
   if (target === undefined || target.result !== undefined) {
-    markAttachedSender(context.tables, target, row.id);
+    markAttachedSend(context.tables, target, row.id);
     completeCommandNow(attempt, command, invocationOutputResult(target));
     return undefined;
   }

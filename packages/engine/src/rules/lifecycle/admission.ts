@@ -50,8 +50,8 @@ export function startOrScheduleCall(
   // A call that a restart makes again is as old as the original call, so it must not displace a newer one.
   if (row.inherited?.repeats !== undefined && isObsolete(context.tables, row.inherited.repeats)) {
     if (queueing === undefined) setCallStatus(context, row, "scheduled");
-    // With the status 409, the caller would count as cancelled, although the rest of its work is undone.
-    const message = `The call was not repeated, because a newer call or a cancellation followed ${row.inherited.repeats}`;
+    // With the status 409, the caller would count as cancelled, although the rest of its work is unfinished.
+    const message = `The call was not repeated, because a newer call or a cancellation followed ${row.inherited.repeats}. Another restart of the caller repeats it. To skip it, give it a result with --edit`;
     return end(context, row, "replaced", failureOfCode(412, "restart-unsafe", message));
   }
   if (queueing?.singleton === "replace") markNextRun(context.tables, row);

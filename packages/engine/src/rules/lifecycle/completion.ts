@@ -28,7 +28,7 @@ import { deleteWorkflowState } from "../journal/unclaimed-promises.ts";
 import { isUnackedRemoteCall, removeInvocationAliases } from "../partitions/remote-tasks.ts";
 import { journalRetention, extendInheritedKey, holdsIdempotencyKey } from "../restarts/failure-retention.ts";
 import { isAbortedRestart } from "../restarts/restart-keys-and-lineage.ts";
-import { markUnhandledFailure, markAttachedSender } from "../restarts/unhandled-failures.ts";
+import { markUnhandledFailure, markAttachedSend } from "../restarts/unhandled-failures.ts";
 import { endScheduledRun } from "../schedules/schedules.ts";
 import { dropInvocationListRefs } from "../streams/state-lists.ts";
 import { endStreams } from "../streams/streams.ts";
@@ -84,7 +84,7 @@ export function recordOutcome(
   row.completedAt = context.at;
   markUnhandledFailure(context, row, deliveries.find(isCall)?.subject);
   for (const { kind, subject } of deliveries)
-    if (kind === "attach") markAttachedSender(context.tables, row, subject);
+    if (kind === "attach") markAttachedSend(context.tables, row, subject);
   setCallStatus(context, row, "completed");
   countReleaseOutcome(context, row);
   row.modifiedAt = context.at;

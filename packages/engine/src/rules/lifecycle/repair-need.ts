@@ -1,9 +1,9 @@
-import { failureHasStepOutcome } from "@holdfast/protocol";
-
 /**
  * Defines the failures that need repair: those to which no exclusion applies. Incidents, rollbacks and bulk restarts use this
  * definition. See docs/operations/repair.md#which-failures-need-repair.
  */
+import { failureHasStepOutcome } from "@holdfast/protocol";
+
 import type { Invocation } from "../../rows.ts";
 import { EXPIRED_EVENT_PREFIX, topicKey } from "../../tables/event-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
@@ -27,7 +27,7 @@ const UNDECIDED = ["abandoned", "attached", "debounced", "maybe-replaced", "orig
  * - `cancel-event`: a `cancelOn` event arrived too late to cancel it.
  * - `handled`: a caller received the failure, so the caller's own outcome decides.
  * - `abandoned`: its caller stopped waiting, and may have used a fallback.
- * - `attached`: its sender received the failure, and may have used a fallback.
+ * - `attached`: it is a send, and a handler that attached to it may have used a fallback.
  * - `debounced`: a newer debounced call has followed it. A restart may overwrite that call's work, or complete its own.
  * - `maybe-replaced`: it failed before replacements were recorded.
  * - `original-overtaken`: it is the failure handler of work that is no longer wanted, but it may be needed as cleanup.

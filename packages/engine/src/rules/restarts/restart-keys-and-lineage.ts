@@ -190,12 +190,20 @@ export function inFlightContinuation(
   return newest.status === "completed" ? currentRestartOrSelf(tables, row) : newest;
 }
 
+/** Returns the retained invocation of which this one is a restart. A later call with its idempotency key can reuse its ID. */
+export function originalOfRestart(
+  { invocations }: Tables,
+  row: Readonly<Invocation>,
+): Readonly<Invocation> | undefined {
+  const original = row.source.kind === "restart" ? invocations.get(row.source.id) : undefined;
+  return original !== undefined && original.acceptanceNumber <= row.acceptanceNumber ? original : undefined;
+}
+
 /** Returns the oldest retained invocation from which this one was restarted, or the invocation itself. */
-export function firstOfRestarts({ invocations }: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+export function firstOfRestarts(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
   for (let current = row; ;) {
-    const original = current.source.kind === "restart" ? invocations.get(current.source.id) : undefined;
-    // After the original has expired, a later call with the same idempotency key can have its ID.
-    if (original === undefined || original.acceptanceNumber > current.acceptanceNumber) return current;
+    const original = originalOfRestart(tables, current);
+    if (original === undefined) return current;
     current = original;
   }
 }

@@ -7,7 +7,7 @@ import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { hasFailedPermanently, listsFailedUndos } from "../core/endings.ts";
-import { latestRestartId } from "./restart-keys-and-lineage.ts";
+import { latestRestartId, firstOfRestarts, originalOfRestart } from "./restart-keys-and-lineage.ts";
 
 /** Call when the invocation has its result. `caller` is a handler whose call receives that result. */
 export function markUnhandledFailure(
@@ -24,11 +24,16 @@ export function markUnhandledFailure(
   // Stopping a restart stops the original's work only if the restart continues that work.
   if (isFailure && !hasFailed && (row.extras?.isContinuation !== true || row.extras.partial !== undefined))
     return;
-  for (let original: Readonly<Invocation> | undefined = row; original?.source.kind === "restart";) {
-    original = tables.invocations.get(original.source.id);
-    if (original?.extras?.isUnhandledFailure === true)
+  for (
+    let original = originalOfRestart(tables, row);
+    original;
+    original = originalOfRestart(tables, original)
+  ) {
+    // Beyond a point of no return, a restart that is stopped before it runs leaves the work half done.
+    if (!hasFailed && row.attempt === 0 && original.extras?.hasDiscardedUndos === true) return;
+    if (original.extras?.isUnhandledFailure === true)
       return setExtras(tables.invocations.edit(original.id), { isUnhandledFailure: undefined });
-    if (original !== undefined && hasFailedPermanently(original)) return;
+    if (hasFailedPermanently(original)) return;
   }
 }
 
@@ -47,14 +52,15 @@ export function markHandledAtCreation(
     setExtras(invocations.edit(callee.id), { handledBy: caller, isUnhandledFailure: undefined });
 }
 
-/** Call when an attach of `reader` receives the outcome of `row`. */
-export function markAttachedSender(
-  { invocations }: Tables,
+/** Call when an attach of `reader` receives the outcome of `row`. The reader of a failed send may use a fallback. */
+export function markAttachedSend(
+  tables: Tables,
   row: Readonly<Invocation> | undefined,
   reader: string,
 ): void {
-  if (row?.extras?.endedAs !== undefined && row.source.kind === "invocation" && row.source.id === reader)
-    setExtras(invocations.edit(row.id), { attachedBy: reader });
+  if (row?.extras?.endedAs === undefined || row.extras.failureHandler === reader) return;
+  if (firstOfRestarts(tables, row).source.kind === "invocation")
+    setExtras(tables.invocations.edit(row.id), { attachedBy: reader });
 }
 
 /** Call before `original` is restarted. The new restart replaces an outdated one, whose mark returns to the original. */

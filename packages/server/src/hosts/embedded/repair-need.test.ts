@@ -423,6 +423,10 @@ it("reports a failure beyond a point of no return, even after its cancellation",
     await assert.rejects(engine.handle(id).cancel());
     assert.ok(needsAttention(engine.engine.tables, rowOf(engine, id)));
   }
+  const original = await send(shop.order);
+  await engine.setLimitRules({ "handler:shop/*": { concurrency: 0 } });
+  await engine.handle(await restart(engine, original)).cancel();
+  assert.ok(needsAttention(engine.engine.tables, rowOf(engine, original)));
 });
 
 it("does not ship a refunded order through a workflow or a send that the order awaited", async (t) => {
@@ -438,4 +442,24 @@ it("does not ship a refunded order through a workflow or a send that the order a
   for (const how of ["call", "send"]) await send(shop.order, how);
   outage.end();
   assert.deepEqual([(await restartFailures(engine)).failedCount, outage.done], [2, []]);
+});
+
+it("skips a send after its restarted sender has used a fallback, but not after its failure handler has read it", async (t) => {
+  const outage = new Outage();
+  const shop = service("shop", {
+    pack: handler({ onFailure: "report" }, (ctx, name) => outage.step(ctx, name)),
+    report: (ctx, { invocationId }) => ctx.attach(invocationId).catch(() => {}),
+    order: async (ctx) => {
+      await ctx.send(shop.pack, "gift");
+      const { invocationId } = await ctx.send(shop.pack, "parcel");
+      await outage.step(ctx, "bill");
+      await ctx.attach(invocationId).catch(() => outage.step(ctx, "fallback"));
+    },
+  });
+  const { engine, send } = await outage.start(t, [shop]);
+  const id = await send(shop.order);
+  outage.end();
+  await restart(engine, id);
+  await restartFailures(engine);
+  assert.deepEqual(outage.done, ["bill", "fallback", "gift"]);
 });

@@ -118,7 +118,7 @@ export function describeExclusion({ kind, by }: RepairExclusion, subject = "it")
     case "abandoned":
       return `its caller ${by} had stopped waiting for it`;
     case "attached":
-      return `its sender ${by} received the failure, and may have used a fallback`;
+      return `${by} received the failure through an attach, and may have used a fallback`;
     case "debounced":
       return `${subject} was followed by a newer debounced call, whose work it could overwrite`;
     case "maybe-replaced":
