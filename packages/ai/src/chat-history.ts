@@ -92,7 +92,7 @@ function checkLaterMessages(
  * the last complete answer or tool call can be removed, because a model that does not see a tool call can repeat it.
  */
 function afterRemovals(
-  { message, removedIds }: PromptSubmission,
+  { message, removedIds, hiddenIds = [] }: PromptSubmission,
   history: readonly UIMessage[],
   isUnfinished: boolean,
   added: readonly UIMessage[],
@@ -105,12 +105,28 @@ function afterRemovals(
   const failed = earlier.slice(earlier.findLastIndex(isPermanent) + 1);
   // A partial answer is removed with its question.
   const isRemoved = ({ id, role }: UIMessage, index: number): boolean =>
-    removed.has(role === "user" ? id : (failed[index - 1]?.id ?? id));
+    hiddenIds.includes(id) || removed.has(role === "user" ? id : (failed[index - 1]?.id ?? id));
   const start = failed.findIndex(isRemoved);
   const replaces = failed[start]?.id;
   if (replaces === undefined) return [...added];
   const retained = failed.filter((each, index) => index > start && !isRemoved(each, index));
   return [...retained, ...added].map((each, index) => (index === 0 ? { ...each, replaces } : each));
+}
+
+/**
+ * Throws if the model would receive a message that the page has removed. The history keeps it, because a page also drops messages
+ * when it mounts again with outdated data. `restored` is an answer that the page is about to receive again.
+ */
+export function rejectHiddenMessages(
+  { hiddenIds }: ChatSubmission,
+  entries: readonly UIMessage[],
+  restored: UIMessage | undefined,
+): void {
+  const hidden = new Set(hiddenIds);
+  if (hidden.size > 0 && toUiMessages(entries).some(({ id }) => hidden.has(id) && id !== restored?.id))
+    throw conflictError(
+      "Nothing was sent, because the chat still has a message that this page has removed. To replace that message, edit it or an earlier one",
+    );
 }
 
 /** Warns if the model receives other messages than the page shows. `entries` includes the submission. */
@@ -124,7 +140,7 @@ export function warnOfChatMismatch(submission: ChatSubmission, entries: readonly
   const removed = new Set(removedIds);
   if (removed.size > 0 && toUiMessages(entries).some(({ id }) => removed.has(id)))
     warnOnce(
-      "A page has removed a message that has an answer or a tool call. The message stays in the chat's history. To replace it, edit it or an earlier message.",
+      "A page does not show a message that it has loaded. The message stays in the chat's history. To replace it, edit it or an earlier message.",
     );
 }
 

@@ -6,8 +6,9 @@ import { until } from "@holdfast/testkit";
 import { tool } from "ai";
 import { z } from "zod";
 
-import { ChatHarness } from "./testing/chat-harness.ts";
+import { ChatHarness, Tab } from "./testing/chat-harness.ts";
 import { finish, hang, scriptedModel, toolCall } from "./testing/scripted-model.ts";
+import { HoldfastChatTransport } from "./transport.ts";
 
 const inputSchema = z.object({});
 const REJECTED = [{ type: "error", error: { statusCode: 400 } }] as const;
@@ -25,7 +26,6 @@ describe("a page that removes messages", () => {
       ["1", "A", "New", "Done."],
     ],
     "an earlier failed message": [[["A"], REJECTED, REJECTED], ["2"], ["1", "A", "3", "New", "Done."]],
-    "a message with a complete answer": [[["A"]], ["1"], ["1", "A", "New", "Done."]],
   };
   for (const [name, [responses, removed, expected]] of Object.entries(CASES))
     for (const isReloaded of [false, true])
@@ -51,7 +51,51 @@ describe("a page that removes messages", () => {
       tab.messages = [];
       await tab.sendMessage({ text });
     }
-    assert.deepEqual(await stored(harness), ["2", "[pay output-available]", "3", "Done."]);
+    assert.deepEqual(await stored(harness), ["2", "[pay output-available]"]);
+    assert.match(tab.error.message, /has removed/);
+  });
+
+  it("removes a partial answer without its question", async () => {
+    await using harness = await open(scriptedModel(["Wait.", hang], ["Done."]));
+    const tab = await harness.tab();
+    const sent = tab.sendMessage({ text: "1" });
+    await until(() => tab.shown[1] === "Wait.");
+    await Promise.all([tab.holdfast.stop("c1"), sent]);
+    tab.messages = tab.messages.slice(0, 1);
+    await tab.sendMessage({ text: "2" });
+    assert.deepEqual(await stored(harness), ["1", "2", "Done."]);
+  });
+
+  const send = (tab) => tab.sendMessage({ text: "New" });
+  for (const [name, removed, submit] of [
+    ["the last exchange", [2, 3], send],
+    ["the last answer", [3], send],
+    ["every message", [0, 1, 2, 3], send],
+    ["a question, and regenerating", [0], (tab) => tab.regenerate()],
+    ["an answer, and continuing the last one", [1], (tab) => tab.sendMessage()],
+  ])
+    it(`gets an error after removing ${name}`, async () => {
+      const model = scriptedModel(["A"], ["B"], ["Done."]);
+      await using harness = await open(model);
+      const first = await harness.tab();
+      for (const text of ["1", "2"]) await first.sendMessage({ text });
+      for (const tab of [first, await harness.renderedTab()]) {
+        tab.messages = tab.messages.filter((_, index) => !removed.includes(index));
+        await submit(tab);
+        assert.match(tab.error.message, /has removed/);
+      }
+      assert.equal(model.doStreamCalls.length, 2);
+      await send(await harness.tab());
+      assert.deepEqual(await stored(harness), ["1", "A", "2", "B", "New", "Done."]);
+    });
+
+  it("can show only the end of the history that it has loaded", async (t) => {
+    t.mock.method(console, "warn", () => {});
+    await using harness = await open(scriptedModel(["A"], ["Done."]));
+    await (await harness.tab()).sendMessage({ text: "1" });
+    const transport = new HoldfastChatTransport({ fetch: harness.fetch });
+    await send(new Tab(transport, (await transport.messages("c1")).slice(1), {}));
+    assert.deepEqual(await stored(harness), ["1", "A", "New", "Done."]);
   });
 
   it("does not remove the failed message of another tab", async () => {

@@ -19,7 +19,11 @@ export interface UserToolResponses {
 }
 
 /** Starts an answer. Submissions with the same `id` share one invocation. */
-export type ChatSubmission = { readonly id: string } & (
+export type ChatSubmission = {
+  readonly id: string;
+  /** The IDs of the messages of any role that the page has shown, and does not show now. They must not reach the model. */
+  readonly hiddenIds?: readonly string[];
+} & (
   | {
       /**
        * "regenerate" removes the stored message with the same ID and all later messages. "replace" does so only if the message

@@ -13,7 +13,13 @@ import {
 } from "@holdfast/sdk";
 import { convertToModelMessages, type UIMessage } from "ai";
 
-import { newChatEntries, toUiMessages, findStoredChatReply, warnOfChatMismatch } from "./chat-history.ts";
+import {
+  newChatEntries,
+  toUiMessages,
+  findStoredChatReply,
+  warnOfChatMismatch,
+  rejectHiddenMessages,
+} from "./chat-history.ts";
 import { chatStreamName, type ChatTail, type ChatSubmission } from "./chat-protocol.ts";
 import {
   appendChatMessages,
@@ -127,6 +133,10 @@ export function chat(
   return definition;
 }
 
+function writeStoredMessage(ctx: ObjectContext, stream: string, message: UIMessage): void {
+  for (const chunk of messageToChunks(message)) writeUiChunk(ctx.stream(stream), chunk);
+}
+
 async function generateResponse(
   ctx: ObjectContext,
   name: string,
@@ -138,9 +148,7 @@ async function generateResponse(
   const stream = chatStreamName(name, ctx.key);
   const entries = await recoverChatHistory(ctx);
   const unfinished = await ctx.state.get<RetryableChatResponse>(RETRYABLE_CHAT_RESPONSE_KEY);
-  const show = (message: UIMessage): void => {
-    for (const chunk of messageToChunks(message)) writeUiChunk(ctx.stream(stream), chunk);
-  };
+  const show = (message: UIMessage): void => writeStoredMessage(ctx, stream, message);
   let stored: UIMessage | undefined;
   let retry: ChatRetryStartPoint | undefined;
   try {
@@ -150,10 +158,11 @@ async function generateResponse(
       stored === undefined
         ? findChatResponseRetry(submission, entries, unfinished)
         : prepareChatRetry(stored);
-    if (retry === undefined) {
-      const isLastUnfinished = unfinished?.version === entries.length;
-      appendChatMessages(ctx, entries, newChatEntries(submission, entries, isLastUnfinished));
-    } else if (retry.isChanged) appendChatMessages(ctx, entries, [retry.message]);
+    const changed = retry?.isChanged === true ? [retry.message] : [];
+    const isLastUnfinished = unfinished?.version === entries.length;
+    const added = retry ? changed : newChatEntries(submission, entries, isLastUnfinished);
+    rejectHiddenMessages(submission, [...entries, ...added], stored);
+    appendChatMessages(ctx, entries, added);
   } catch (error) {
     if (error instanceof TerminalError) ctx.stream(stream).write({ type: "error", errorText: error.message });
     throw error;

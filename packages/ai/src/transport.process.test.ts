@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { chat, chatRoute } from "./index.ts";
-import { ChatHarness } from "./testing/chat-harness.ts";
+import { ChatHarness, Tab } from "./testing/chat-harness.ts";
 import { scriptedModel } from "./testing/scripted-model.ts";
 import { HoldfastChatTransport } from "./transport.ts";
 
@@ -28,9 +28,10 @@ it("warns once about each option that has no effect", async (t) => {
     include: { rawChunks: true },
   };
   await using harness = await ChatHarness.open({ model: scriptedModel(), ...settings });
-  const tab = await harness.tab();
   for (const text of ["1", "2"]) {
-    tab.messages = [{ ...message, role: "assistant" }];
+    const transport = new HoldfastChatTransport({ fetch: harness.fetch });
+    await transport.messages("c1");
+    const tab = new Tab(transport, [{ ...message, role: "assistant" }], {});
     await tab.sendMessage({ text }, { body: { a: 1 }, metadata: 1 });
   }
   assert.ok(new HoldfastChatTransport({ credentials: "include" }));
@@ -44,7 +45,7 @@ it("warns once about each option that has no effect", async (t) => {
     "metadata",
     "credentials",
   ];
-  for (const subject of [...quoted.map((name) => `"${name}"`), "initial messages", "has removed a message"])
+  for (const subject of [...quoted.map((name) => `"${name}"`), "initial messages", "does not show a message"])
     assert.equal(warnings().filter((text) => text.includes(subject)).length, 1, subject);
 });
 

@@ -52,6 +52,9 @@ type ChatState = {
   readonly known: Map<string, readonly UIMessage[]>;
   /** The IDs of the user messages whose submission the route has not confirmed. */
   readonly unsent: Set<string>;
+  /** The IDs of the messages that the page has shown, and of those that were loaded for it. */
+  readonly shown: Set<string>;
+  readonly loaded: Set<string>;
 };
 
 type Caller = ChatRequestOptions & {
@@ -99,8 +102,9 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   /** Returns the stored messages. An answer that is in flight arrives when `useChat` resumes. */
   async messages(chatId: string): Promise<Message[]> {
     const { messages } = await this.#json<{ messages: Message[] }>({ chatId }, { type: "messages" });
-    const { known } = this.#chatState(chatId);
+    const { known, loaded } = this.#chatState(chatId);
     for (const message of messages) {
+      loaded.add(message.id);
       const versions = known.get(message.id) ?? [];
       if (message.role === "user" && !versions.some((each) => isStoredChatMessage(each, message)))
         known.set(message.id, [...versions, message]);
@@ -117,6 +121,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     const state = this.#chatState(page.id);
     state.page = page;
     for (const message of page.messages) {
+      state.shown.add(message.id);
       if (message.role !== "user") continue;
       const versions = state.known.get(message.id);
       // Keep only the loaded version that the page shows. Any other version can be an edit that is about to be submitted.
@@ -142,7 +147,11 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
     const state = this.#chatState(options.chatId);
-    const submission = toSubmission(options, state.unsent, state.known, state.page !== undefined);
+    const submission = {
+      ...toSubmission(options, state.unsent, state.known, state.page !== undefined),
+      ...hiddenMessages(state, options.messages),
+    };
+    for (const { id } of options.messages) state.shown.add(id);
     const messages = submission.type === "respond" ? [] : [...(submission.unsent ?? []), submission.message];
     for (const message of messages) {
       state.unsent.add(message.id);
@@ -217,6 +226,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     const state = this.#chats.get(chatId) ?? {
       known: new Map(),
       unsent: new Set(),
+      shown: new Set(),
+      loaded: new Set(),
       writes: Promise.resolve(),
       writeCount: 0,
     };
@@ -234,13 +245,14 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     const closed = new AbortController();
     const abortSignal = (response.connection = signalOf(closed, caller));
     const run = async (controller: ReadableStreamDefaultController<UIMessageChunk>): Promise<void> => {
-      for (const chunk of first) controller.enqueue(chunk);
+      const emit = (chunk: UIMessageChunk): void => {
+        controller.enqueue(chunk);
+        if (chunk.type === "start" && chunk.messageId !== undefined)
+          this.#chatState(caller.chatId).shown.add(chunk.messageId);
+      };
+      for (const chunk of first) emit(chunk);
       if (invocationId !== undefined)
-        await this.#follow(
-          { ...caller, abortSignal },
-          invocationId,
-          decoder((chunk) => controller.enqueue(chunk)),
-        );
+        await this.#follow({ ...caller, abortSignal }, invocationId, decoder(emit));
       closed.abort();
       controller.close();
     };
@@ -484,6 +496,16 @@ function toSubmission(
     textLength: uiMessageTextLength(message),
     ...toolResponses(message),
   };
+}
+
+/** A page may show only a part of what it has loaded. Unless it is attached, it may also have removed the rest. */
+function hiddenMessages(
+  { page, shown, loaded }: ChatState,
+  messages: readonly UIMessage[],
+): Pick<ChatSubmission, "hiddenIds"> {
+  const hidden = new Set(page === undefined ? [...loaded, ...shown] : shown);
+  for (const { id } of messages) hidden.delete(id);
+  return hidden.size === 0 ? {} : { hiddenIds: [...hidden].slice(-REMOVED_MAX) };
 }
 
 /** Returns the tool results in the last step of the previous answer. The page may have added them without submitting them. */

@@ -20,8 +20,17 @@ export function parseChatRouteRequest(body: unknown): ChatRouteRequest & { reado
 }
 
 export function parseChatSubmission(value: unknown): ChatSubmission {
-  const { id, type, message, unsent = [], results, removedIds = [] } = fields(value, "The submission");
+  const {
+    id,
+    type,
+    message,
+    unsent = [],
+    results,
+    removedIds = [],
+    hiddenIds = [],
+  } = fields(value, "The submission");
   check(typeof id === "string" && /^[\x21-\x7e]{1,300}$/.test(id), "The submission has an invalid ID");
+  check(Array.isArray(hiddenIds), "hiddenIds must be an array");
   if (type === "respond") readResponses(value);
   else {
     if (results !== undefined) readResponses(results);
