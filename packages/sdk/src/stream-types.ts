@@ -4,8 +4,8 @@ import type { Duration } from "@holdfast/protocol";
 /** Writes to a stream. */
 export interface StreamWriter<Item = unknown> {
   /**
-   * Appends an item of up to 1 MiB. Does not wait for the server or for readers. An invalid item does not throw, but fails the
-   * step's execution, or the attempt if it is written outside a step.
+   * Appends an item of up to 1 MiB. Does not wait for the server or for readers. An invalid item does not throw. It logs a
+   * warning, and readers receive a string that starts with "[item omitted: " instead.
    */
   readonly write: (item: Item) => void;
 }

@@ -635,7 +635,7 @@ const INSIDE_STEP =
 function createStreamWriter(session: HandlerSession, name: string, options?: StreamOptions): StreamWriter {
   logUnknownCtxOption(session, options, STREAM_OPTION_KEYS, "ctx.stream");
   const address = toStreamTarget(session.start, name, options);
-  const encode = streamItemEncoder(session.values, address);
+  const encode = streamItemEncoder(session, address);
   const write = (item: unknown): void => {
     let bytes: Uint8Array;
     try {

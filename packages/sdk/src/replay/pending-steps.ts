@@ -246,7 +246,7 @@ class StepStreamBuffer implements StepStreamOutput {
   writer(name: string, options: StreamOptions | undefined): StreamWriter {
     logUnknownCtxOption(this.#attempt, options, STREAM_OPTION_KEYS, "step.stream");
     const address = toStreamTarget(this.#attempt.start, name, options);
-    const encode = streamItemEncoder(this.#attempt.values, address);
+    const encode = streamItemEncoder(this.#attempt, address);
     return { write: (item) => this.#write(address, encode(item)) };
   }
 

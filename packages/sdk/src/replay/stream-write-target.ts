@@ -7,12 +7,14 @@ import {
   streamNameProblem,
   type StartMessage,
   type StreamWrite,
+  UnstorableValueError,
 } from "@holdfast/protocol";
 
 import { toMilliseconds } from "../definition/durations.ts";
 import { requireBoolean } from "../definition/execution-options.ts";
 import { MessageTooLargeError, describeArg, UsageError } from "../errors.ts";
 import type { StreamOptions } from "../stream-types.ts";
+import { logWarning, type LogContext } from "./error-conversion.ts";
 import type { SessionSerde } from "./session-codec.ts";
 
 export type StreamWriteTarget = Omit<StreamWrite, "items">;
@@ -45,16 +47,45 @@ export function toStreamTarget(
   return keepFailed === undefined ? address : { ...address, keepFailed };
 }
 
+/** A replay compares the items of `ctx.stream`, so these strings must not change. */
+const OVERSIZED_MARKER = "[item omitted: too large]";
+const UNSTORABLE_MARKER = "[item omitted: cannot be stored]";
+
+/** The attempts that have logged an invalid item. */
+const warned = new WeakSet<StartMessage>();
+
+/**
+ * The encoder replaces an invalid item with a marker. An exception would end the process if an event listener wrote the item, and a
+ * failure would stop a program that expects to catch that exception. Other errors of a codec may be temporary, so it throws them.
+ */
 export function streamItemEncoder(
-  values: SessionSerde,
+  attempt: LogContext & { readonly values: SessionSerde },
   { key, scope }: StreamWriteTarget,
 ): (item: unknown) => Uint8Array {
+  const { values, start } = attempt;
   const what = `item of the stream ${JSON.stringify(key)}`;
   const location = { kind: "stream", name: key, ...(scope === "" ? {} : { scope }) } as const;
+  const omit = (marker: string, problem: string): Uint8Array => {
+    if (!warned.has(start))
+      logWarning(
+        attempt,
+        `Readers receive "${marker}" instead of an item (logged once per attempt): ${problem}`,
+      );
+    warned.add(start);
+    return values.encode(marker, what, location);
+  };
   return (item) => {
-    const bytes = values.encode(item, what, location);
+    let bytes: Uint8Array;
+    try {
+      bytes = values.encode(item, what, location);
+    } catch (error) {
+      if (error instanceof MessageTooLargeError) return omit(OVERSIZED_MARKER, error.message);
+      if (error instanceof UnstorableValueError) return omit(UNSTORABLE_MARKER, error.message);
+      throw error;
+    }
     if (bytes.length <= STREAM_ITEM_BYTES_MAX) return bytes;
-    throw new MessageTooLargeError(
+    return omit(
+      OVERSIZED_MARKER,
       `an ${what} has ${bytes.length} bytes, but the limit is ${STREAM_ITEM_BYTES_MAX}. Write it in several items.`,
     );
   };

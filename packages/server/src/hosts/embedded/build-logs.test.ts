@@ -12,7 +12,7 @@ import { leftovers, readNow } from "./testing/stream-harness.ts";
 const LOG = { name: "log" };
 const LONG_LINE = "x".repeat(1_200_000);
 
-async function started(body: (ctx: Context) => unknown, options: { replay?: "always" } = {}) {
+async function started(body: (ctx: Context) => unknown, options = {}) {
   const build = service("build", { run: handler({}, async (ctx: Context) => body(ctx)) });
   const engine = await createTestEngine({ services: [build], log: () => {}, ...options });
   const { invocationId } = await engine.send(build.run);
@@ -21,8 +21,6 @@ async function started(body: (ctx: Context) => unknown, options: { replay?: "alw
 
 describe("an invalid write from an event listener", () => {
   const writes = {
-    "a long item": (_ctx, step) => step.stream("log").write(LONG_LINE),
-    "an item that cannot be encoded": (_ctx, step) => step.stream("log").write(() => {}),
     "an invalid name": (_ctx, step) => step.stream("a\nb").write("line"),
     "a write through ctx": (ctx) => ctx.stream("log").write("line"),
   };
@@ -42,18 +40,26 @@ describe("an invalid write from an event listener", () => {
   }
 });
 
-describe("an invalid write", () => {
+describe("an invalid item", () => {
+  const write = (source) => {
+    for (const item of ["first", LONG_LINE, () => {}, "last"]) source.stream("log").write(item);
+  };
   const bodies = {
-    inside: (ctx: Context) => ctx.run("compile", (step) => step.stream("log").write(LONG_LINE)),
-    outside: (ctx: Context) => ctx.stream("log").write(LONG_LINE),
+    "in a step": (ctx) => ctx.run("compile", write),
+    "in an event listener": (ctx) =>
+      ctx.run("compile", (step) => new Promise((resolve) => setImmediate(() => resolve(write(step))))),
+    "outside a step": write,
   };
   for (const [where, body] of Object.entries(bodies)) {
-    it(`${where} a step keeps the function from succeeding`, async () => {
-      await using run = await started(body);
-      await run.engine.settle();
-      const { result, lastFailure } = rowOf(run.engine, run.invocationId);
-      assert.equal(result, undefined);
-      assert.match(lastFailure?.message ?? "", /the limit is 1048576/);
+    it(`${where} becomes a marker and a warning`, async () => {
+      const lines = [];
+      await using run = await started(body, { replay: "always", log: (line) => lines.push(line) });
+      await run.engine.handle(run.invocationId).attach();
+      assert.deepEqual(
+        (await readNow(run.engine, LOG)).filter((event) => event !== "<recorded>"),
+        ["first", "[item omitted: too large]", "[item omitted: cannot be stored]", "last", "<succeeded>"],
+      );
+      assert.match(JSON.stringify(lines), /the limit is 1048576/);
     });
   }
 });
