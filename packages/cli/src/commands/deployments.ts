@@ -7,6 +7,7 @@ import {
   type RegisterDeploymentRequest,
 } from "@holdfast/client";
 import {
+  countNoun,
   type DeploymentInfo,
   escapeLine,
   formatSinceNameUsage,
@@ -69,8 +70,12 @@ export const list: CliCommand = defineCommand({
     ];
     out.result(deployments, () => {
       out.list(deployments, columns, none);
-      for (const { id, status, activeInvocations: open } of deployments)
-        if (status === "draining")
+      for (const { id, status, activeInvocations: open, waitingCalls } of deployments)
+        if (status === "draining" && open === 0)
+          out.note(
+            `${id} is draining: ${countNoun(waitingCalls ?? 0, "waiting call or open batch needs", "waiting calls or open batches need")} it.`,
+          );
+        else if (status === "draining")
           out.note(
             `${id} is draining: ${open} in-flight ${open === 1 ? "invocation still uses" : "invocations still use"} it.`,
           );
@@ -257,7 +262,7 @@ export const move: CliCommand = defineCommand({
 
 export const remove: CliCommand = defineCommand({
   description:
-    "Fails with exit code 4 if the deployment receives new calls or has pinned invocations. With --force, new calls are " +
+    "Fails with exit code 4 unless the deployment is drained. With --force, new calls are " +
     "rejected, and pinned invocations pause at their next attempt. Resume them on another deployment.",
   args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
   options: {
@@ -321,6 +326,7 @@ function showDeployment(deployment: DeploymentInfo, out: CliOutput): void {
     ["URL", url ?? "(in-process)"],
     ["Status", deploymentStatusCell(deployment)],
     ["Active invocations", String(activeInvocations)],
+    ["Waiting calls and batches", deployment.waitingCalls?.toString()],
     ["Last error", reachability.lastError],
     ["Release", deployment.release],
     ["Created", formatTimeWithRelative(createdAt, out.now)],

@@ -108,7 +108,7 @@ function replacedServices(deployment: DeploymentInfo, services: readonly Service
 
 const STATES: Readonly<Record<DeploymentInfo["status"], BadgeState & { readonly meaning: string }>> = {
   active: { word: "Active", mark: "run", meaning: "Receives new calls" },
-  draining: { word: "Draining", mark: "wait", meaning: "Finishing in-flight invocations" },
+  draining: { word: "Draining", mark: "wait", meaning: "Finishing accepted work" },
   drained: { word: "Drained", mark: "stopped", meaning: "No longer needed" },
 };
 const UNREACHABLE: BadgeState = { word: "Unreachable", mark: "off" };
@@ -151,7 +151,7 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
           </>
         )}
       </span>
-      {status === "draining" && <Drain id={id} open={activeInvocations} />}
+      {status === "draining" && activeInvocations > 0 && <Drain id={id} open={activeInvocations} />}
       <EndpointActionButtons deployment={deployment} replaced={replaced} onDone={onDone} />
     </li>
   );

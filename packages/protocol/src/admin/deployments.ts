@@ -19,7 +19,7 @@ export type DeploymentInfo = {
   /** E.g. "node/24.21.0". */
   readonly runtime: string;
   readonly createdAt: string;
-  /** `draining`: only existing invocations use the deployment. `drained`: no invocation uses it, so it can be removed. */
+  /** `draining`: only accepted work needs the deployment. `drained`: it is not in use, so it can be removed without force. */
   readonly status: "active" | "draining" | "drained";
   readonly services: ReadonlyArray<{
     readonly name: string;
@@ -28,6 +28,8 @@ export type DeploymentInfo = {
   }>;
   /** The number of in-flight invocations that are pinned to the deployment. */
   readonly activeInvocations: number;
+  /** The number of calls and open batches that have not started and need the deployment. Absent if there are none. */
+  readonly waitingCalls?: number;
   readonly reachability: DeploymentReachability;
   /** The names of the additional headers sent with every request to the deployment. Their values are never returned. */
   readonly additionalHeaders?: readonly string[];

@@ -117,8 +117,8 @@ export function serveAdminProcedures(scope: AdminDeps & { readonly engine: Engin
   serveRpcs(engine, PROCEDURES);
   serveRpcs(engine, [audit.listProcedure, listWebhookQueueRpc(scope), changeWebhookQueueRpc(scope)]);
   serveRemoteJobs(engine, settings.closing, [...JOBS, unservedCallsJob(settings)]);
-  serveRemoteJob(engine, settings.closing, DEPLOYMENT_USAGE_PARTITION_JOB, (withReleases) =>
-    localDeploymentUsage(engine, settings.versions?.away(), withReleases),
+  serveRemoteJob(engine, settings.closing, DEPLOYMENT_USAGE_PARTITION_JOB, (details) =>
+    localDeploymentUsage(engine, settings.versions?.away(), details),
   );
   serveRemoteReads(engine);
   serveCalleeRestarts(engine);

@@ -364,7 +364,7 @@ export const patchDeploymentRoute: AdminRoute = async (exchange) => {
   const input = readFields(body, { url: text, dryRun: asBoolean });
   const url = parseBaseUrl(required(input.url, "url"));
   const { dryRun = false } = input;
-  const use = await loadDeploymentUsage(exchange.engine);
+  const use = await loadDeploymentUsage(exchange.engine, { withWaiting: true });
   if (dryRun) use.requireComplete();
   try {
     const row = await applyRestateDeploymentPatch(exchange, pathParam(exchange, "id"), {

@@ -1,34 +1,45 @@
 /** Collects how all partitions use the deployments. Each partition counts only its own invocations and their outcomes. */
 
 import { releaseHistory, type DeploymentRow, type ApplyOutcome, type StoredRelease } from "@holdfast/engine";
-import { countNoun, HoldfastError } from "@holdfast/protocol";
+import { countNoun, type DeploymentInfo, HoldfastError } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
 import { type EngineAccess, type PartitionJob, tryPartitionJob } from "../../../runtime/index.ts";
 import type { ReleaseDataSource } from "../history/release-health.ts";
 import { formerNameConflictReason } from "../triggers/rename-warnings.ts";
 import { allDeployments } from "./deployment-lookup.ts";
+import { countWaitingCalls } from "./waiting-calls.ts";
 
 type PartitionUsage = {
   readonly live: ReadonlyMap<string, number>;
+  readonly waiting: ReadonlyMap<string, number>;
   readonly away: ReadonlySet<string>;
   readonly releases: ReadonlyMap<string, readonly StoredRelease[]>;
   readonly groups: readonly InvocationCount[];
 };
 
-/** The input is true if the caller also needs the release outcomes and the invocation counts. */
-export const DEPLOYMENT_USAGE_PARTITION_JOB: PartitionJob<boolean, PartitionUsage> = {
+/** The parts of the usage that are read only on request. */
+type UsageDetails = {
+  /** The release outcomes and the invocation counts. */
+  readonly withReleases?: boolean;
+  /** The calls that have not started. The status of a deployment depends on them. */
+  readonly withWaiting?: boolean;
+};
+
+export const DEPLOYMENT_USAGE_PARTITION_JOB: PartitionJob<UsageDetails, PartitionUsage> = {
   job: "deployment-use",
 };
 
 export async function localDeploymentUsage(
   engine: EngineAccess,
   unreachable: ReadonlySet<string> | undefined,
-  withReleases: boolean,
+  { withReleases = false, withWaiting = false }: UsageDetails,
 ): Promise<PartitionUsage> {
   const { tables, store } = engine;
   const services = withReleases ? [...tables.services.keys()] : [];
   const usage = {
+    // Count these first, so that a call that is pinned in between is not missed.
+    waiting: withWaiting ? await countWaitingCalls(engine) : new Map<string, number>(),
     live: new Map(allDeployments(tables).map(({ id, live }) => [id, live])),
     away: unreachable ?? new Set<string>(),
     releases: new Map(services.map((name) => [name, releaseHistory(tables, name)?.releases ?? []])),
@@ -46,10 +57,15 @@ export class DeploymentUsage implements ReleaseDataSource {
   readonly health: EngineAccess["health"];
   /** The partitions that did not respond. */
   readonly unavailable: readonly number[];
+  readonly #waiting: PartitionUsage["waiting"];
   readonly #others: readonly PartitionUsage[];
 
   /** `responses` has an element for each other partition. */
-  constructor(engine: EngineAccess, responses: ReadonlyArray<PartitionUsage | undefined>) {
+  constructor(
+    engine: EngineAccess,
+    waiting: PartitionUsage["waiting"],
+    responses: ReadonlyArray<PartitionUsage | undefined>,
+  ) {
     const others = responses.filter((usage) => usage !== undefined);
     this.tables = engine.tables;
     this.store = {
@@ -57,12 +73,28 @@ export class DeploymentUsage implements ReleaseDataSource {
     };
     this.unavailable = engine.tables.partitions.others.filter((_, index) => responses[index] === undefined);
     this.health = () => engine.health();
+    this.#waiting = waiting;
     this.#others = others;
   }
 
   /** Returns the number of in-flight invocations that are pinned to a deployment. */
   live({ id, live }: Readonly<DeploymentRow>): number {
     return this.#others.reduce((sum, usage) => sum + (usage.live.get(id) ?? 0), live);
+  }
+
+  /** Returns the number of calls and open batches that have not started and need the deployment. Requires `withWaiting`. */
+  waiting({ id }: Readonly<DeploymentRow>): number {
+    return this.#others.reduce(
+      (sum, usage) => sum + (usage.waiting.get(id) ?? 0),
+      this.#waiting.get(id) ?? 0,
+    );
+  }
+
+  /** A deployment is in use unless it is drained. Requires `withWaiting`. */
+  status(row: Readonly<DeploymentRow>): DeploymentInfo["status"] {
+    if (row.manifest.services.some(({ name }) => this.tables.service(name)?.deployment === row.id))
+      return "active";
+    return this.live(row) + this.waiting(row) > 0 || this.unavailable.length > 0 ? "draining" : "drained";
   }
 
   isUnreachableElsewhere(id: string): boolean {
@@ -84,24 +116,25 @@ export class DeploymentUsage implements ReleaseDataSource {
 
 export async function loadDeploymentUsage(
   engine: EngineAccess,
-  withReleases = false,
+  details: UsageDetails = {},
 ): Promise<DeploymentUsage> {
   const { others } = engine.tables.partitions;
+  const waiting = details.withWaiting === true ? await countWaitingCalls(engine) : new Map<string, number>();
   const responses = others.map((each) =>
-    tryPartitionJob(engine, each, DEPLOYMENT_USAGE_PARTITION_JOB, withReleases),
+    tryPartitionJob(engine, each, DEPLOYMENT_USAGE_PARTITION_JOB, details),
   );
-  return new DeploymentUsage(engine, await Promise.all(responses));
+  return new DeploymentUsage(engine, waiting, await Promise.all(responses));
 }
 
 /** Returns the use that a removal must respect. Without force, it throws unless all partitions respond. */
 export async function usageBeforeRemoval(engine: EngineAccess, force: boolean): Promise<DeploymentUsage> {
   for (;;) {
-    const { configVersion } = engine.tables.partitions;
-    const usage = await loadDeploymentUsage(engine);
+    const { services } = engine.tables;
+    const usage = await loadDeploymentUsage(engine, { withWaiting: !force });
     if (force) return usage;
     usage.requireComplete();
     // A deployment that was replaced in the meantime may have received calls after it was counted.
-    if (engine.tables.partitions.configVersion === configVersion) return usage;
+    if (engine.tables.services === services) return usage;
   }
 }
 
@@ -116,9 +149,22 @@ export async function proposeUnregister(
   // Without force, the state machine rejects the removal of any deployment that receives new calls.
   const problem = force && row !== undefined ? await formerNameConflictReason(engine, row) : undefined;
   if (problem !== undefined) return { ok: false, code: "deployment-in-use", message: problem };
-  if (force || row === undefined || usage.live(row) === row.live)
-    return await engine.propose({ kind: "remove-deployment", id, force });
-  const pinned = countNoun(usage.live(row), "in-flight invocation is", "in-flight invocations are");
-  const message = `${id} is in use: ${pinned} pinned to it, and would be paused if it were removed. First wait for it to drain or resume its invocations on another deployment. To remove it anyway, use force`;
-  return { ok: false, code: "deployment-in-use", message };
+  const message = force || row === undefined ? undefined : describeRemainingUse(usage, row);
+  if (message !== undefined) return { ok: false, code: "deployment-in-use", message };
+  return await engine.propose({ kind: "remove-deployment", id, force });
+}
+
+/** Describes the use that the state machine cannot see. */
+function describeRemainingUse(usage: DeploymentUsage, row: Readonly<DeploymentRow>): string | undefined {
+  if (usage.live(row) > row.live) {
+    const pinned = countNoun(usage.live(row), "in-flight invocation is", "in-flight invocations are");
+    return `${row.id} is in use: ${pinned} pinned to it, and would be paused if it were removed. First wait for it to drain or resume its invocations on another deployment. To remove it anyway, use force`;
+  }
+  if (row.live > 0 || usage.status(row) !== "draining") return undefined;
+  const waiting = countNoun(
+    usage.waiting(row),
+    "waiting call or open batch needs",
+    "waiting calls or open batches need",
+  );
+  return `${row.id} is in use: ${waiting} its code. First wait for it to drain. To remove it anyway, use force`;
 }

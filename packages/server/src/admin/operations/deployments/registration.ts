@@ -53,7 +53,7 @@ export async function registerEndpoint(
   const ownHeaders = input.additionalHeaders ?? new Map<string, string>();
   requireValidHeaders(ownHeaders, "additionalHeaders");
   const { force = false, breaking = false, dryRun = false, release } = input;
-  const usage = await loadDeploymentUsage(engine, true);
+  const usage = await loadDeploymentUsage(engine, { withReleases: true, withWaiting: true });
   // A real registration proceeds without a partition, and its response then reports that partition.
   if (dryRun) usage.requireComplete();
   const { outcome, changes, triggers, before } = await deployments.change(
@@ -126,7 +126,6 @@ export function deploymentInfo(
 ): DeploymentInfo {
   const { manifest } = row;
   const isInProcess = row.url.startsWith(IN_PROCESS_SCHEME);
-  const isLatest = manifest.services.some(({ name }) => usage.tables.service(name)?.deployment === row.id);
   const headers = Object.keys(row.headers);
   const { label, reported } = releaseOf(usage.tables, row) ?? {};
   const release = label ?? reported;
@@ -138,17 +137,14 @@ export function deploymentInfo(
     sdk: manifest.sdk,
     runtime: manifest.runtime,
     createdAt: toIso(row.createdAt),
-    status: isLatest
-      ? "active"
-      : usage.live(row) > 0 || usage.unavailable.length > 0
-        ? "draining"
-        : "drained",
+    status: usage.status(row),
     services: manifest.services.map(({ name, handlers }) => ({
       name,
       revision: row.revisions[name] ?? 0,
       handlers: handlers.map((handler) => handler.name).toSorted(),
     })),
     activeInvocations: usage.live(row),
+    ...(usage.waiting(row) > 0 && { waitingCalls: usage.waiting(row) }),
     reachability: {
       status: unreachable.has(row.id) || usage.isUnreachableElsewhere(row.id) ? "unreachable" : "reachable",
     },

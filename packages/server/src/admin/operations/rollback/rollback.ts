@@ -110,7 +110,7 @@ async function finish(
 async function begin({ engine, deployments, rollBacks }: Dependencies, input: RollbackOptions) {
   const { tables } = engine;
   const { dryRun = false, breaking = false, unchecked = false } = input;
-  const usage = (await loadDeploymentUsage(engine, true)).requireComplete();
+  const usage = (await loadDeploymentUsage(engine, { withReleases: true })).requireComplete();
   const initial = requireServiceReleases(usage, input.service);
   const chosen = chooseRollbackTarget(tables, initial, input.to).target;
   requireUnchanged(engine, initial, chosen.info.id, input.from);

@@ -27,6 +27,7 @@ import { eachOpenInvocation, HTTP_REPLAY_CONCURRENCY } from "../check/compatibil
 import { ReplayBaselines } from "../check/replay-baselines.ts";
 import { toReplayCase, runReplayCheckWithEvents } from "../check/replay-cases.ts";
 import { isEndpointDown } from "../deployments/deployment-lookup.ts";
+import { allowsReplays, checkedCallsDocument } from "../deployments/waiting-calls.ts";
 import { startingEvents } from "../invocations/starting-events.ts";
 
 /** The calls that the background pass has replayed against `release` and accepted, with their `replayInputs`. */
@@ -49,14 +50,6 @@ function replayInputs({ objects }: Tables, { target, journalLength }: Readonly<I
   const object = target.kind === "plain" ? undefined : objects.get(toObjectRowKey(target));
   const settled = [...(object?.promises.values() ?? [])].filter(({ result }) => result !== undefined);
   return `${journalLength} ${object?.stateVersion ?? 0} ${settled.length}`;
-}
-
-/** Returns true if calls may be replayed against the service's current release. Activations and removals run no check. */
-function allowsReplays(tables: Tables, service: string): boolean {
-  const history = releaseHistory(tables, service);
-  const change = history?.changes.at(-1);
-  if (change === undefined || change.cause === "activation" || change.cause === "removal") return false;
-  return history?.releases.find(({ number }) => number === change.release)?.checksCalls === true;
 }
 
 function isBatch(tables: Tables, row: Readonly<Invocation>): boolean {
@@ -176,7 +169,7 @@ export async function pinIncompatibleCalls(
   if (code === undefined || !hasFallback(0)) return;
   const isStopped = (): boolean => isClosed() || tables.service(service)?.deployment !== code.id;
   const change = releaseHistory(tables, service)?.changes.at(-1);
-  const pass = { key: `checked-calls/${service}`, text: `${code.id} ${change?.release} ${change?.at}` };
+  const pass = checkedCallsDocument(tables, service);
   if (readDocument(tables, pass.key) === pass.text) return;
   const createdBefore = (change?.at ?? 0) + 1;
   const probes: Probes = new Map();

@@ -116,7 +116,7 @@ function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): Hand
 
 export async function listReleases(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
-  const usage = (await loadDeploymentUsage(exchange.engine, true)).requireComplete();
+  const usage = (await loadDeploymentUsage(exchange.engine, { withReleases: true })).requireComplete();
   const { service, releases, changes } = requireServiceReleases(usage, pathParam(exchange, "service"));
   const body: ReleaseHistory = {
     service,
