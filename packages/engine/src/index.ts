@@ -248,6 +248,7 @@ export {
   SCHEDULE_HISTORY_MAX,
   SCHEDULE_ACTIVE_MAX,
 } from "./settings.ts";
+export { hasObjectState } from "./rules/core/state-versions.ts";
 export { type ApplyResult, StateMachine } from "./state-machine.ts";
 export {
   EVENT_POSITIONS_PER_MS,

@@ -471,6 +471,13 @@ export type DropEventMarkersRecord = {
   readonly events: readonly EventPointer[];
 };
 
+/** Removes the object rows with these keys, unless they have state. `isLast` ends the server's pass over all rows. */
+export type DropEmptyObjectsRecord = {
+  readonly kind: "drop-empty-objects";
+  readonly keys: readonly string[];
+  readonly isLast: boolean;
+};
+
 /** Starts one subscriber for a retained event. Unless `again` is set, the event must be known not to have reached it. */
 export type RedeliverEventRecord = {
   readonly kind: "redeliver-event";
@@ -526,6 +533,7 @@ type OtherRecord =
   | EmitEventRecord
   | DeleteEventsRecord
   | DropEventMarkersRecord
+  | DropEmptyObjectsRecord
   | BreakDeadlockRecord
   | RedeliverEventRecord
   | StoreDocumentsRecord;

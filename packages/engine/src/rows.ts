@@ -417,7 +417,7 @@ export type ObjectRow = {
   inboxLength: number;
   state: Map<string, Uint8Array>;
   stateBytes: number;
-  /** Increases by one with every change of `state` or of a list. */
+  /** Changes with every change of `state` or of a list. See `core/state-versions.ts`. */
   stateVersion: number;
   /** For a workflow: the id of the `run` invocation, or of its latest restart. */
   runId: string | undefined;
@@ -624,6 +624,10 @@ export type PartitionMetaRow = {
   nextTimerSeq: number;
   epoch: number;
   settingsJson: string;
+  /** The highest version of any deleted state. Never 0. See `core/state-versions.ts`. */
+  deletedStateVersion?: number;
+  /** Set from the upgrade to the ninth edition until the last `drop-empty-objects` record. */
+  mayHaveEmptyObjects?: true;
 };
 
 export type HandlerSettings = HandlerDurationOptions &

@@ -12,6 +12,7 @@ import { applyChangeSchedule } from "./records/change-schedule.ts";
 import { applyCompletePromiseRecord } from "./records/complete-promise.ts";
 import { changeConfiguration } from "./records/configuration.ts";
 import { applyCountInFlight } from "./records/count-in-flight.ts";
+import { applyDropEmptyObjects } from "./records/drop-empty-objects.ts";
 import { applyEmitRecord } from "./records/emit-event.ts";
 import { applyEngineStarted } from "./records/engine-started.ts";
 import { applyInvoke } from "./records/invoke.ts";
@@ -127,6 +128,8 @@ function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
       return applyEmitRecord(context, body);
     case "delete-events":
       return applyDeleteEvents(context, body);
+    case "drop-empty-objects":
+      return applyDropEmptyObjects(context, body);
     case "forget-events":
       return dropExpiredEventMarkers(context, body);
     case "redeliver-event":

@@ -110,6 +110,8 @@ const BEHAVIORS = {
   acceptanceNumbers: 9,
   /** Cancellations, idempotency keys and replacements reach a restart from the failed step. */
   continuations: 9,
+  /** See `core/state-versions.ts`. */
+  emptyObjectRemoval: 9,
   recordedEndings: 9,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;

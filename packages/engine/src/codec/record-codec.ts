@@ -94,6 +94,7 @@ const OTHER_CODES = {
   "delete-events": 34,
   "redeliver-event": 35,
   "forget-events": 36,
+  "drop-empty-objects": 40,
   receive: 29,
   "set-placement": 30,
   "count-running": 31,
@@ -327,6 +328,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "delete-events":
     case "redeliver-event":
     case "forget-events":
+    case "drop-empty-objects":
     case "break-deadlock":
     case "trim-streams":
     case "count-running":
@@ -544,6 +546,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "delete-events":
     case "redeliver-event":
     case "forget-events":
+    case "drop-empty-objects":
     case "break-deadlock":
     case "trim-streams":
     case "count-running":

@@ -31,6 +31,8 @@ const DEPLOYMENT_VERSION = 2;
 const LIMITS_VERSION = 2;
 /** Used only for an object that has lists. */
 const LISTS_VERSION = 2;
+/** Used only for a meta row that has one of its optional fields. */
+const META_VERSION = 2;
 /** Positions in `TIMER_KINDS` are stored, so newer slice kinds follow "deadline". */
 const SLICES_BEFORE_DEADLINE = 14;
 const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
@@ -344,20 +346,32 @@ export function decodeTagPaths(value: Uint8Array): TagPathsRow {
 }
 
 export function encodePartitionMetaRow(row: PartitionMetaRow): Uint8Array {
-  begin();
+  const { deletedStateVersion = 0, mayHaveEmptyObjects = false } = row;
+  const version = deletedStateVersion > 0 || mayHaveEmptyObjects ? META_VERSION : VERSION;
+  begin(version);
   writer.uint(row.now);
   writer.uint(row.nextTimerSeq);
   writer.uint(row.epoch);
   writer.string(row.settingsJson);
+  if (version === META_VERSION) {
+    writer.uint(deletedStateVersion);
+    writer.bool(mayHaveEmptyObjects);
+  }
   return writer.takeShared();
 }
 
 export function decodePartitionMetaRow(value: Uint8Array): PartitionMetaRow {
-  const reader = open(value, "The partition's meta row");
-  return {
+  const reader = new BinaryReader(value);
+  const version = readRowVersion(reader, META_VERSION, "The partition's meta row");
+  const row: PartitionMetaRow = {
     now: reader.uint(),
     nextTimerSeq: reader.uint(),
     epoch: reader.uint(),
     settingsJson: reader.string(),
   };
+  if (version < META_VERSION) return row;
+  const deletedStateVersion = reader.uint();
+  if (deletedStateVersion > 0) row.deletedStateVersion = deletedStateVersion;
+  if (reader.bool()) row.mayHaveEmptyObjects = true;
+  return row;
 }

@@ -18,6 +18,10 @@ export function applyEngineStarted(
   if (running !== undefined && isBehaviorOn(settings, "backlog")) tables.editBacklog().running = running;
   if (!isBehaviorOn(before, "earlyPromises") && isBehaviorOn(settings, "earlyPromises"))
     backfillPromiseExpiries(context);
+  const removesEmptyObjects =
+    !isBehaviorOn(before, "emptyObjectRemoval") && isBehaviorOn(settings, "emptyObjectRemoval");
+  if (removesEmptyObjects && tables.objects.scan("", "\uffff", 1).length > 0)
+    tables.editMeta().mayHaveEmptyObjects = true;
   if (!isBehaviorOn(before, "declaredSchedules")) syncDeclaredSchedules(context);
   reconstructReleases(context);
   // A partition that was built from the rows of others has rules, but no permits yet.

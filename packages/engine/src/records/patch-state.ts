@@ -4,7 +4,8 @@ import type { PatchStateRecord } from "../log-record.ts";
 import type { ObjectRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import { editObject } from "../rules/dispatch/object-locks.ts";
+import { updateStateVersion } from "../rules/core/state-versions.ts";
+import { dropEmptyObject, editObject } from "../rules/dispatch/object-locks.ts";
 import { clearLists } from "../rules/streams/state-lists.ts";
 import { toObjectRowKey } from "../tables/tables.ts";
 
@@ -62,7 +63,8 @@ export function applyPatchState(context: ApplyContext, record: PatchStateRecord)
   for (const name of record.removedLists ?? []) clearLists(context, changed, name);
   changed.state = state;
   changed.stateBytes = total;
-  changed.stateVersion += 1;
+  updateStateVersion(context.tables, changed);
+  dropEmptyObject(context.tables, toObjectRowKey(record), changed);
   return { ok: true, detail: { version: changed.stateVersion } };
 }
 

@@ -373,6 +373,7 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("restart-slice", { restarts: plannedRestarts, part: restartPart }),
   body("delete-events", { events: eventPointers, batched: eventPointers }),
   body("break-deadlock", { wait: anyWait, next: anyText }),
+  body("drop-empty-objects", { keys: fc.array(anyText, { maxLength: 3 }), isLast: fc.boolean() }),
   body("forget-events", { events: eventPointers }),
   body("redeliver-event", { event: fc.tuple(anyText, fc.nat()), recipient, again: fc.boolean() }),
   body("emit-event", { event: newEvent, recipients: fc.array(recipient, { maxLength: 3 }) }),

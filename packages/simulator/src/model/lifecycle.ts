@@ -61,6 +61,7 @@ import {
 } from "./services.ts";
 import { startText } from "./start-text.ts";
 import { checkOutdated } from "./state-validation.ts";
+import { retireVersion } from "./state-versions.ts";
 import { closeExecutions, endStreams } from "./streams.ts";
 import {
   cancelsOwnCallees,
@@ -393,6 +394,7 @@ export function forgetInvocation(state: ModelState, invocation: ModelInvocation)
     promises.clear();
     return;
   }
+  if (state.settings.edition >= 9) retireVersion(state, state.object(target));
   state.objects.delete(objectName(target));
   if (hasStarted(invocation)) return;
   const object = state.object(target);

@@ -7,6 +7,7 @@ import { encodeListReadResult, type AppendListCommand, type ReadListCommand } fr
 
 import { completeCommand } from "./lifecycle.ts";
 import { Unacceptable, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { countStateChange } from "./state-versions.ts";
 import { storedBytes, type ModelList } from "./stream-state.ts";
 
 export function appendList(
@@ -25,7 +26,7 @@ export function appendList(
   const list = known ?? { id: state.takeNumber(), items: [] };
   list.items.push(...items);
   object.lists.set(key, list);
-  object.version += 1;
+  countStateChange(state, object);
 }
 
 export function readList(state: ModelState, invocation: ModelInvocation, command: ReadListCommand): void {

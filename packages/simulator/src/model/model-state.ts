@@ -349,6 +349,8 @@ export class ModelState {
   events: ModelEvent[] = [];
   eventWaits: ModelEventWait[] = [];
   eventPosition = 0;
+  /** The highest version of any deleted state. */
+  deletedStateVersion = 0;
   /** The position of each topic's newest expired event. */
   readonly expiredEvents = new Map<string, number>();
   cancelClock: Readonly<Record<number, number>> | undefined;

@@ -28,6 +28,7 @@ import { receive } from "./receive.ts";
 import { changeSchedule, syncDeclaredSchedules, tick } from "./schedules.ts";
 import { signal } from "./signals.ts";
 import { checkOutdated } from "./state-validation.ts";
+import { dropEmptyObjects } from "./state-versions.ts";
 import { trim, trimStreams } from "./streams.ts";
 import { inputOf, invoke } from "./submit.ts";
 import { forgetUnclaimed } from "./unclaimed-promises.ts";
@@ -114,6 +115,8 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       throw new Error("The model does not cover limit rules that span partitions");
     case "break-deadlock":
       throw new Error("The model does not cover deadlocks that span partitions");
+    case "drop-empty-objects":
+      return dropEmptyObjects(state, body.keys);
     case "forget-events":
       for (const [topic, position] of body.events)
         if (state.expiredEvents.get(topic) === position) state.expiredEvents.delete(topic);

@@ -1,7 +1,7 @@
 /**
  * Models the state of objects and workflows as the result of the recorded writes. Exclusive handlers and workflow runs can
- * write, shared handlers can only read, and plain services have no state. Each change increments the version. The
- * corresponding engine test is `records/attempt-messages/state.test.ts`.
+ * write, shared handlers can only read, and plain services have no state. The corresponding
+ * engine test is `records/attempt-messages/state.test.ts`.
  */
 
 import type { RecordBody } from "@holdfast/engine";
@@ -17,6 +17,7 @@ import {
 } from "./model-state.ts";
 import { serviceOf } from "./services.ts";
 import { recordWrite, stateFor } from "./state-validation.ts";
+import { countStateChange } from "./state-versions.ts";
 
 type PatchState = Extract<RecordBody, { readonly kind: "patch-state" }>;
 type StateCommand = Extract<
@@ -95,15 +96,13 @@ function write(
   if (isSet && isTooLarge(state, command.value, after)) throw new Unacceptable("message-too-large", true);
   record();
   const hasChanged = isSet || after.size !== object.state.size;
-  if (command.type === MessageType.ClearAllState) {
-    if (hasChanged || object.lists.size > 0) object.version += 1;
-    object.lists.clear();
-  } else {
-    // A list and a value can have the same name. Clearing both counts as two changes.
-    if (!isSet && object.lists.delete(command.key)) object.version += 1;
-    if (hasChanged) object.version += 1;
-  }
+  const clearsLists = command.type === MessageType.ClearAllState && object.lists.size > 0;
+  if (clearsLists) object.lists.clear();
+  // A list and a value can have the same name. Clearing both counts as two changes.
+  if (command.type === MessageType.ClearState && object.lists.delete(command.key))
+    countStateChange(state, object);
   object.state = after;
+  if (hasChanged || clearsLists) countStateChange(state, object);
 }
 
 function isTooLarge({ settings }: ModelState, value: Uint8Array, after: ReadonlyMap<string, Uint8Array>) {
@@ -132,6 +131,6 @@ export function patchState(state: ModelState, record: PatchState) {
   if (record.clearsLists === true) object.lists.clear();
   for (const name of record.removedLists ?? []) object.lists.delete(name);
   object.state = after;
-  object.version += 1;
+  countStateChange(state, object);
   return { version: object.version };
 }

@@ -9,6 +9,7 @@ import {
 import { hashBytes, hashText } from "../../hash.ts";
 import { setExtras, type Rejection } from "../../rules/core/apply-context.ts";
 import { failureOfCode } from "../../rules/core/rejections.ts";
+import { updateStateVersion } from "../../rules/core/state-versions.ts";
 import { editObject } from "../../rules/dispatch/object-locks.ts";
 import { journalLimits } from "../../rules/journal/journal-limits.ts";
 import { retainListForJournal, replayLoadBytes } from "../../rules/streams/state-lists.ts";
@@ -48,7 +49,7 @@ export function applyAppendList(attempt: CommandContext, command: AppendListComm
     list.hash = hashText(`${list.hash}/${hashBytes(value)}`);
     tables.sequences.append(list, { kind: "item", writer: "", tag: list.hash, value }, context.at);
   }
-  object.stateVersion += 1;
+  updateStateVersion(tables, object);
   return undefined;
 }
 

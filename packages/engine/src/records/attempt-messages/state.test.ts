@@ -64,14 +64,14 @@ test("clearing empty state does not change the version and leaves no row", () =>
   assert.equal(w.tables.objects.get(KEY), undefined);
 });
 
-test("clear all removes everything and counts as one change", () => {
+test("clear all removes everything and resets the version", () => {
   const w = world();
   const a = w.attempt(w.invoke("cart/ada/add"));
   a.set("a", "1");
   a.set("b", "2");
   a.clearAll();
   const { stateVersion, stateBytes } = w.tables.objects.get(KEY) ?? assert.fail();
-  assert.deepEqual([state(w), stateVersion, stateBytes], ["[]", 3, 0]);
+  assert.deepEqual([state(w), stateVersion, stateBytes], ["[]", 0, 0]);
 });
 
 test("shared handlers can read state but not write it, and plain services have no state", () => {

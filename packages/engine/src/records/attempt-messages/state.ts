@@ -8,6 +8,7 @@ import type {
 
 import type { Invocation } from "../../rows.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
+import { updateStateVersion } from "../../rules/core/state-versions.ts";
 import { editObject } from "../../rules/dispatch/object-locks.ts";
 import { dropInheritedValue, stateSeenByHandler } from "../../rules/restarts/inherited-state.ts";
 import { clearLists } from "../../rules/streams/state-lists.ts";
@@ -57,7 +58,7 @@ export function applySetState(attempt: CommandContext, command: SetStateCommand)
   dropInheritedValue(row, command.key);
   object.state.set(command.key, command.value);
   object.stateBytes += grownBy;
-  object.stateVersion += 1;
+  updateStateVersion(context.tables, object);
   return undefined;
 }
 
@@ -68,12 +69,12 @@ export function applyClearState(attempt: CommandContext, command: ClearStateComm
   appendCommandToJournal(attempt);
   dropInheritedValue(row, command.key);
   const object = editObject(context.tables, row.target);
-  if (clearLists(context, object, command.key)) object.stateVersion += 1;
+  if (clearLists(context, object, command.key)) updateStateVersion(context.tables, object);
   const removed = object.state.get(command.key);
   if (removed === undefined) return undefined;
   object.state.delete(command.key);
   object.stateBytes -= removed.length + command.key.length;
-  object.stateVersion += 1;
+  updateStateVersion(context.tables, object);
   return undefined;
 }
 
@@ -87,7 +88,7 @@ export function clearAllState(attempt: CommandContext): Rejection | undefined {
   if (!clearLists(context, object) && object.state.size === 0) return undefined;
   object.state.clear();
   object.stateBytes = 0;
-  object.stateVersion += 1;
+  updateStateVersion(context.tables, object);
   return undefined;
 }
 

@@ -105,7 +105,7 @@ export function releaseLock(context: ApplyContext, row: Invocation): void {
   dropEmptyObject(context.tables, key, object);
 }
 
-/** Deletes an object's row if it has no lock holder, queue, state or promises. */
+/** Deletes an object's row if it has no lock holder, queue, state or promises. Version 0 implies that it has no lists. */
 export function dropEmptyObject(tables: Tables, key: string, object: ObjectRow): void {
   const empty =
     object.holder === undefined &&

@@ -10,6 +10,7 @@ import { toObjectRowKey, splitObjectRowKey, type ObjectRef, type Tables } from "
 import { isBehaviorOn } from "../../versions.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { isInputRejection } from "../core/ending-adapter.ts";
+import { resetStateVersion } from "../core/state-versions.ts";
 import { setTimer, TIMER_DUE_MAX } from "../core/timers.ts";
 import { dropEmptyObject, editObject } from "../dispatch/object-locks.ts";
 import { clearLists } from "../streams/state-lists.ts";
@@ -78,6 +79,8 @@ export function deleteWorkflowState(context: ApplyContext, run: Readonly<Invocat
     return dropEmptyObject(context.tables, key, object);
   }
   if (known.lists !== undefined) clearLists(context, context.tables.objects.edit(key));
+  if (known.stateVersion > 0 && context.tables.hasBehavior("emptyObjectRemoval"))
+    resetStateVersion(context.tables, context.tables.objects.edit(key));
   context.tables.objects.delete(key);
   if (hasWorkflowStarted(context.tables, run) || !context.tables.hasBehavior("earlyPromises")) return;
   const settled = [...known.promises].filter(([, promise]) => isSettled(promise));

@@ -63,6 +63,7 @@ import { dueTimerRecords } from "../schedules/due-occurrences.ts";
 import { scheduleLintError } from "../schedules/schedule-lint.ts";
 import { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { FirstAttemptReplayGate } from "./compatibility-gate.ts";
+import { EmptyObjectSweep } from "./empty-object-sweep.ts";
 import type { DeployedCode, EngineAccess, EngineHealth, RpcChannel } from "./engine-access.ts";
 import {
   deploymentMetrics,
@@ -182,7 +183,9 @@ export class Engine implements EngineAccess {
     this.#timeSlicer = new TimeSlicer({ clock: processor.clock, progress: () => processor.appliedPosition });
     this.#inFlightCounter = new InFlightCounter(this, processor.clock);
     const expiredEvents = new ExpiredEventMarkerSweep(this);
-    const work = { pause: () => this.pause(), afterSweep: () => expiredEvents.run() };
+    const emptyObjects = new EmptyObjectSweep(this);
+    const afterSweep = (): Promise<void> => expiredEvents.run().then(() => emptyObjects.run());
+    const work = { pause: () => this.pause(), afterSweep };
     [this.#retention, this.diskBudget] = createRetentionSweeper(options, processor, work);
     const warn = options.onOptionWarning ?? options.onWarning;
     processor.meters.onAccepted = (row) => warnOfMissingCancelKey(processor.tables, row, warn);

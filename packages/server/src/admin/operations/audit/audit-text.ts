@@ -95,6 +95,7 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
     case "delete-events":
     case "redeliver-event":
     case "forget-events":
+    case "drop-empty-objects":
     case "break-deadlock":
     case "keep-documents":
     case "receive":
