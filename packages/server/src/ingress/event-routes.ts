@@ -2,7 +2,9 @@
 
 import { COORDINATOR_ID, type EventInput } from "@holdfast/engine";
 import {
+  type EmitResponse,
   EVENT_BYTES_MAX,
+  HoldfastError,
   IngressHeader,
   invalidEventError,
   requireValidEvent,
@@ -72,6 +74,9 @@ export function handleEventRoutes(
         return withEventId(req, event, index);
       });
       const results = await proposeEvents(engine, events, req.forwarded?.isRepeated);
+      for (const [index, result] of results.entries())
+        if (result.status === "Rejected")
+          countMissingKey(context, events[index] as EventInput, result.error, result.message);
       const [confirmed] = await Promise.all([
         confirmSubscribers(engine, events, results),
         awaitCancelOnDelivery(engine, events),
@@ -89,7 +94,7 @@ export function handleEventRoutes(
     const check = { what: { service: "events", handler: name }, certain: undefined, contentType, depthMax };
     if (contentType !== BYTES) await engine.bodies.runOrReject("checkValue", value, check);
     const event = withEventId(req, { ...address, value }, 0);
-    const accepted = await sendEvent(engine, event);
+    const accepted = await sendAndCount(context, event);
     const [[result]] = await Promise.all([
       confirmSubscribers(engine, [event], [accepted]),
       awaitCancelOnDelivery(engine, [event]),
@@ -99,6 +104,22 @@ export function handleEventRoutes(
   const eventLimit = { bytesMax: EVENT_BYTES_MAX, name: "the size of an event", budget };
   const smaller = bodyBytesMax < EVENT_BYTES_MAX ? limit : eventLimit;
   readBody(req, smaller, (body) => void sendOne(body).catch(reject), reject);
+}
+
+async function sendAndCount(context: IngressContext, event: EventInput): Promise<EmitResponse> {
+  try {
+    return await sendEvent(context.engine, event);
+  } catch (error) {
+    if (error instanceof HoldfastError) countMissingKey(context, event, error.code, error.message);
+    throw error;
+  }
+}
+
+/** Counts an event that was rejected for lack of a key as a rejected request to the subscriber that needs the key. */
+function countMissingKey({ engine }: IngressContext, event: EventInput, code: string, message: string): void {
+  if (code !== "event-invalid" || event.key !== "") return;
+  const subscriber = engine.tables.subscribers.get(event.name)?.find(({ kind }) => kind !== "plain");
+  if (subscriber !== undefined) engine.meters.rejected.add(subscriber, message);
 }
 
 function idOf(req: HttpRequest, inQuery: string | undefined): string | undefined {

@@ -45,10 +45,15 @@ export class RejectedRequests {
       UNKNOWN_NAME.has(error.code) ? !this.#wasCalled({ service, handler }) : !MISMATCH_CODES.has(error.code)
     )
       return;
+    this.add({ service, handler }, error.message, request);
+  }
+
+  /** Counts a rejection that the caller has already attributed to a registered handler. */
+  add({ service, handler }: Handler, reason: string, request?: RejectedBody): void {
     const key = `${service}/${handler}`;
     const { count = 0, samples = [] } = this.#byHandler.get(key) ?? {};
     if (count === 0 && this.#byHandler.size >= HANDLERS_MAX) return;
-    const message = truncateText(error.message, MESSAGE_LENGTH_MAX);
+    const message = truncateText(reason, MESSAGE_LENGTH_MAX);
     const isRetained =
       request !== undefined && samples.length < SAMPLES_MAX && request.body.length <= SAMPLE_BYTES_MAX;
     // Copy the body, so that the connection's buffer can be released.

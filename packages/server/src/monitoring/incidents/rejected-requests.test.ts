@@ -1,12 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { handler, service } from "@holdfast/sdk";
+import { event, handler, object, service } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { HttpServer } from "../../base/http/http-server.ts";
-import { createIngress } from "../../ingress/ingress.ts";
-import { listenOptions, send, settings } from "../../ingress/testing/ingress-harness.ts";
+import { postToIngress } from "./testing/harness-ingress.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
 const ignore = async () => {};
@@ -18,14 +16,7 @@ const NEW_BODY = { email: "a", phone: "1" };
 
 /** Sends real requests, and advances the clock by two minutes. */
 async function post(harness: WatchHarness, count: number, json: object, path = "signup/create") {
-  const server = await HttpServer.listen(
-    listenOptions(createIngress(harness.past.engine, settings, assert.ifError)),
-  );
-  try {
-    for (let n = 0; n < count; n++) await send(`${server.url}/${path}/send`, { method: "POST", json });
-  } finally {
-    await server.close();
-  }
+  await postToIngress(harness, `/${path}/send`, { json }, count);
   return (await harness.after(2)).open;
 }
 
@@ -107,4 +98,23 @@ test("requests that every release rejects are not blamed on a release because of
   assert.equal((await post(harness, 8, OLD_BODY))[0].severity, "page");
   assert.deepEqual(await harness.kindsAfter(120), []);
   assert.equal((await post(harness, 30, {}))[0].severity, "ticket");
+});
+
+test("events that are rejected for a missing key are an incident of the subscriber that needs it", async (t) => {
+  const subscriber = handler({ on: event("paid") }, ignore);
+  const mail = service("mail", { thank: subscriber });
+  const harness = await WatchHarness.start(t, [mail]);
+  await harness.release("second", [mail, object("accounts", { credit: subscriber })]);
+  assert.equal(await postToIngress(harness, "/restate/events/paid", { json: 1 }, 4), 400);
+  assert.equal(
+    await postToIngress(harness, "/restate/events", { json: { events: [{ name: "paid" }] } }, 4),
+    200,
+  );
+  const { open } = await harness.after(2);
+  assert.partialDeepStrictEqual(open, [
+    { kind: "rejected", severity: "ticket", service: "accounts", calls: 8 },
+  ]);
+  assert.match(open[0].cause, /"paid" needs a key/);
+  await postToIngress(harness, "/restate/events/paid?key=ada", { json: 1 }, 10);
+  assert.deepEqual(await harness.kindsAfter(2), []);
 });
