@@ -270,6 +270,28 @@ test("the command for missed events delivers each of them once", async (t) => {
   );
 });
 
+test("the restart that is suggested after a schema was corrected runs each rejected event once", async (t) => {
+  const thanked: string[] = [];
+  const mail = (schema) => [
+    service("mail", {
+      thank: handler({ on: event("paid", { schema }) }, (ctx, order: string) =>
+        ctx.run("thank", () => void thanked.push(order)),
+      ),
+    }),
+  ];
+  const harness = await WatchHarness.start(t, mail(z.number()));
+  await repeat(2, (n) => harness.past.client.emit(event("paid"), `order-${n}`));
+  await harness.after(1);
+  await harness.release("corrected", mail(z.string()));
+  const shell = await shellOf(t, harness);
+  const { code, stdout } = await shell("holdfast incidents");
+  const [preview] = /holdfast invocations restart .*/.exec(stdout);
+  assert.deepEqual([code, (await shell(preview)).code, thanked], [1, 0, []]);
+  assert.equal((await shell(preview.replace("--dry-run", "--yes"))).code, 0);
+  assert.deepEqual((await harness.after(1)).failed, []);
+  assert.deepEqual(thanked.toSorted(), ["order-0", "order-1"]);
+});
+
 test("the command of a disk that is filling up works", async (t) => {
   const harness = await WatchHarness.start(t, [service("idle", { go: async () => {} })]);
   const fullAt = harness.past.clock.now() + 3 * DAY;

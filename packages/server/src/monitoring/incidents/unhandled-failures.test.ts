@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { object, service, TerminalError } from "@holdfast/sdk";
+import { event, handler, object, service, TerminalError } from "@holdfast/sdk";
+import { z } from "zod";
 
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
@@ -133,4 +134,37 @@ test("a burst of failures is a ticket for a handler that has no failure rate of 
   await harness.past.client.send(late.fail);
   assert.equal((await harness.after(5)).failed[0].severity, "ticket");
   assert.deepEqual(await harness.sent(1), ["began failed ticket"]);
+});
+
+for (const batch of [undefined, { size: 2, within: "1s" }]) {
+  test(`events that a schema rejected are a ticket ${batch ? "with" : "without"} batches`, async (t) => {
+    const mail = (schema) => [
+      service("mail", { thank: handler({ on: event("paid", { schema }), batch }, async () => {}) }),
+    ];
+    const harness = await WatchHarness.start(t, mail(z.number()));
+    for (const order of ["a", "b"]) await harness.past.client.emit(event("paid"), order);
+    await harness.after(1);
+    await harness.release("corrected", mail(z.string()));
+    const [{ severity, calls, actions }] = (await harness.after(1)).failed;
+    assert.deepEqual([severity, calls], ["ticket", 2]);
+    assert.match(actions[0].command, /^holdfast invocations restart --service mail .* --dry-run$/);
+  });
+}
+
+test("the result of a slow search is reused for at most a minute", async (t) => {
+  const { harness, billing, send, listed } = await start(t);
+  const { clock, store } = harness.past.engine;
+  const [elapsed, search] = [clock.elapsed.bind(clock), store.searchInvocations.bind(store)];
+  let searchMs = 0;
+  t.mock.method(clock, "elapsed", () => elapsed() + searchMs);
+  t.mock.method(store, "searchInvocations", async (query) => {
+    const hits = await search(query);
+    if (hits.length > 0 && query.containing?.includes("isUnhandledFailure")) searchMs = 5_000;
+    return hits;
+  });
+  const first = await send(billing.charge);
+  assert.deepEqual(await listed(), [first]);
+  const second = await send(billing.charge);
+  assert.deepEqual(await listed(), [first]);
+  assert.deepEqual(await listed(1), [first, second]);
 });

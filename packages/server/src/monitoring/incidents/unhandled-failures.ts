@@ -3,8 +3,8 @@
  * failure until a restart succeeds or its journal is removed. An acknowledgement hides the failures that the incident listed.
  */
 
-import { hasUnreportedCleanupFailure, needsAttention } from "@holdfast/engine";
-import { countNoun, HOUR, type InvocationStatus } from "@holdfast/protocol";
+import { hasUnreportedCleanupFailure, isInputRejection, needsAttention } from "@holdfast/engine";
+import { countNoun, HOUR, type IncidentAction, type InvocationStatus, MINUTE } from "@holdfast/protocol";
 import type { CallSearchHit } from "@holdfast/storage";
 
 import { OVERFLOW_LABEL } from "../../base/index.ts";
@@ -19,15 +19,16 @@ import {
 } from "./finding.ts";
 import { affectedTags, tenantPhrase, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
 import type { IncidentLedger } from "./ledger.ts";
-import { inspectCallLink, callListLink } from "./suggested-actions.ts";
+import { inspectCallLink, callListLink, suggestPage, toCliArguments } from "./suggested-actions.ts";
 
 /** Half of the ledger's room for notes. */
 const FINDINGS_MAX = 50;
 /** The number of failures of a handler that are counted, and the number of those whose rows are read. */
 const HITS_MAX = 500;
 const ROWS_MAX = 100;
-/** A search may read all failures of its handler, so its result is reused for this multiple of its duration. */
+/** A search may read all failures of its handler, so its result is reused for this multiple of its duration, up to a maximum. */
 const INTERVAL_FACTOR = 200;
+const INTERVAL_MS_MAX = MINUTE;
 const COMPLETED: readonly InvocationStatus[] = ["completed"];
 
 type Search = { readonly hits: readonly CallSearchHit[]; readonly freshUntil: number };
@@ -35,6 +36,9 @@ type Failed = Pick<ScannedCall, "id" | "tags"> & {
   readonly at: number;
   readonly message: string;
   readonly isOutdated: boolean;
+  /** True if the schema rejected the input, so that the handler never ran. */
+  readonly isInputRejected: boolean;
+  readonly isEvent: boolean;
 };
 
 export class UnhandledFailureDetector {
@@ -84,7 +88,8 @@ export class UnhandledFailureDetector {
       order: "newest",
       limit: HITS_MAX,
     });
-    return { hits, freshUntil: began + INTERVAL_FACTOR * (clock.elapsed() - began) };
+    const ended = clock.elapsed();
+    return { hits, freshUntil: ended + Math.min(INTERVAL_MS_MAX, INTERVAL_FACTOR * (ended - began)) };
   }
 }
 
@@ -110,9 +115,22 @@ async function readFailures(scan: InvocationScan, hits: readonly CallSearchHit[]
         (hasUnreportedCleanupFailure(row) ? "Cleanup after a cancellation failed: " : "") +
         shortenText(result.failure.message),
       isOutdated,
+      // A handler that rethrows the rejection of a callee has more commands than Input and Output.
+      isInputRejected: row.commandCount <= 2 && isInputRejection(result, row.restateVersion !== 0),
+      isEvent: source.kind === "event",
     });
   }
   return failed.sort((a, b) => a.at - b.at);
+}
+
+/** Selects by filter, because a restart by ID would also run work that has since been cancelled or replaced. */
+function suggestRestartPreview(filter: Readonly<Record<string, string>>): IncidentAction {
+  const args = ["invocations", "restart", ...toCliArguments(filter), "--from", "failed", "--dry-run"];
+  return {
+    ...suggestPage("Preview a restart", consoleHref(["invocations"], filter), ...args),
+    caution:
+      "Correct the schema or the input first. The preview also includes the handler's other failures. To apply it, replace --dry-run with --yes.",
+  };
 }
 
 /** `unread` has the completion times of the failures whose rows were not read. */
@@ -128,7 +146,8 @@ function findingOf(
   const list = { ...handler, result: "failure" };
   const tags = affectedTags(failed, list);
   const outdated = failed.filter(({ isOutdated }) => isOutdated);
-  const { id, message } = outdated.at(-1) ?? (failed.at(-1) as Failed);
+  const rejected = failed.filter(({ isInputRejected }) => isInputRejected);
+  const { id, message } = outdated.at(-1) ?? rejected.at(-1) ?? (failed.at(-1) as Failed);
   const remedy =
     outdated.length === 0
       ? ""
@@ -136,7 +155,8 @@ function findingOf(
   return {
     identity,
     kind: "failed",
-    severity: "note",
+    // The sender of a rejected event received no error, and no handler has seen the event.
+    severity: rejected.some(({ isEvent }) => isEvent) ? "ticket" : "note",
     requiresAcknowledgement: true,
     ...handler,
     since: Math.min(...times),
@@ -149,6 +169,7 @@ function findingOf(
     tags,
     page: calls === 1 ? consoleHref(["invocations", id]) : consoleHref(["invocations"], list),
     actions: [
+      ...(rejected.length === 0 ? [] : [suggestRestartPreview(list)]),
       inspectCallLink(calls === 1 ? "Inspect the call" : "Inspect a recent call", id),
       ...(calls === 1 ? [] : [callListLink("List all failures of the handler", list)]),
     ],
