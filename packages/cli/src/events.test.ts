@@ -42,7 +42,7 @@ test("a redelivery directs the operator to restart a failed delivery", async (t)
 test("a redelivery that finds no missed event suggests omitting --missed", async (t) => {
   const { run } = await serveSubscriber(t, () => "");
   const redeliver = "events redeliver paid credits/grant";
-  assert.match((await run(`${redeliver} --missed`)).stderr, /others remained, .* without --missed/);
+  assert.match((await run(`${redeliver} --missed`)).stderr, /has not received, .* without --missed/);
   assert.doesNotMatch((await run(redeliver)).stderr, /--missed/);
 });
 

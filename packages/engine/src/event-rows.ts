@@ -60,16 +60,18 @@ export type EventRowStatus = {
 /** Identifies an event by its position and by the key of the topic or batch that contains it. */
 export type EventPointer = readonly [row: string, position: number];
 
-/** An event name from which a release removed the last subscriber. See `events/events-without-subscribers.ts`. */
+/** An event name from which a release removed a subscriber. See `events/events-without-subscribers.ts`. */
 export type OrphanedEventName = {
   readonly name: string;
   /** The former subscribers, as "service/handler". */
   subscribers: readonly string[];
-  /** The number of retained events that started no handler and have not been redelivered to all subscribers. */
+  /** The number of retained events that the former subscribers missed, and that have not been redelivered to all subscribers. */
   missed: number;
   /** The time at which `missed` last rose from 0. */
   since: number;
-  /** True if further events without a subscriber count as missed. */
+  /** The remaining subscribers that received all of those events. Absent if there are none. */
+  receivedBy?: readonly string[];
+  /** True if further events count as missed. */
   isCounting: boolean;
 };
 

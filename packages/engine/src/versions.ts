@@ -108,6 +108,8 @@ const BEHAVIORS = {
   /** The failure of a call whose callee continues records that its outcome is unknown. */
   detachedCallOutcome: 9,
   acceptanceNumbers: 9,
+  /** An event also counts as missed if a release removed only some of its subscribers. */
+  partlyMissedEvents: 9,
   /** Cancellations, idempotency keys and replacements reach a restart from the failed step. */
   continuations: 9,
   /** See `core/state-versions.ts`. */

@@ -39,7 +39,7 @@ const eventSelectionOptions = {
 const eventFilterOptions = {
   ...eventSelectionOptions,
   after: stringFlag("TIME", "only events after this time, or newer than a duration such as 2h"),
-  missed: { type: "boolean", help: "only events that arrived after their name had lost its subscribers" },
+  missed: { type: "boolean", help: "only events that arrived after their name had lost a subscriber" },
 } as const satisfies CliOptionSpecs;
 
 function readEventSelection({ key, scope, id, before }: EventSelection, now: number): EventSelection {
@@ -103,7 +103,7 @@ export const list: CliCommand = defineCommand({
   },
   examples: [
     { line: "holdfast events list --key 4711", help: "list the events of all names that have this key" },
-    { line: "holdfast events list order/paid --missed", help: "list the events that found no subscriber" },
+    { line: "holdfast events list order/paid --missed", help: "list the events that a subscriber missed" },
   ],
   async run({ args: [name], options, out, admin }) {
     const columns: ReadonlyArray<CliListColumn<EventInfo>> = [
@@ -138,8 +138,8 @@ const SKIP_REASONS: ReadonlyArray<readonly [keyof RedeliveredEvents["skipped"], 
 const AGAIN_WARNING =
   "--again does not repair a failed invocation. It starts a new one, and a later restart of the failed one repeats the work.";
 const NOTHING_MISSED =
-  "No missed events match. An event counts as missed only if its name had no subscriber left. " +
-  "If this subscriber was removed while others remained, run the same command without --missed.";
+  "No missed events match. An event counts as missed only if a release had removed a subscriber without adding another. " +
+  "To deliver all events that this subscriber has not received, run the same command without --missed.";
 
 export const redeliver: CliCommand = defineCommand({
   description:

@@ -118,7 +118,8 @@ function EventSubject({ event }: { readonly event: EventInfo }): JSX.Element {
 
 function deliveryText({ deliveredTo, missed }: EventInfo): string {
   if (deliveredTo === undefined) return "recipients unknown";
-  if (deliveredTo.length > 0) return `delivered to ${deliveredTo.join(", ")}`;
+  if (deliveredTo.length > 0)
+    return `delivered ${missed === true ? "only " : ""}to ${deliveredTo.join(", ")}`;
   return missed === true ? "missed, because its subscribers were gone" : "no subscribers";
 }
 

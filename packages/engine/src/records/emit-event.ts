@@ -126,7 +126,5 @@ function eventStatus(
 ): EventRowStatus {
   if (!context.tables.hasBehavior("missedEventTracking")) return {};
   const recipients = starts.map(({ target }) => eventRecipientName(target));
-  return starts.length === 0 && countMissedEvent(context, name)
-    ? { recipients, isMissed: true }
-    : { recipients };
+  return countMissedEvent(context, name, recipients) ? { recipients, isMissed: true } : { recipients };
 }

@@ -16,7 +16,7 @@ export type EventSelection = {
 export type EventFilter = EventSelection & {
   /** An ISO date. Selects the events that were accepted at or after it. */
   readonly after?: string | undefined;
-  /** Selects the events that started no handler because their name had lost its subscribers. */
+  /** Selects the events that a handler missed because a release had removed its subscription. */
   readonly missed?: boolean | undefined;
 };
 

@@ -1,8 +1,11 @@
 /**
- * Counts the events that start no handler because a release removed the last subscriber of their name. An event name that never
- * had a subscriber is not counted, because it may be meant only for waits.
+ * Counts the events that a handler misses because a release removed its subscription. An event name that never had a subscriber is
+ * not counted, because it may be meant only for waits. Counting stops when the name gains a subscriber, which may be a replacement.
  */
+import { hasRenamedSubscriber } from "@holdfast/protocol";
+
 import type { EventCountersRow, OrphanedEventName, RetainedEventRow } from "../../event-rows.ts";
+import type { EventSubscriber } from "../../tables/configuration-indexes.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 
@@ -17,14 +20,18 @@ export function eventRecipientName({ service, handler }: { service: string; hand
 /** Call after the registered services have changed. */
 export function trackLostSubscriptions(tables: Tables, before: Tables["subscribers"]): void {
   if (!tables.hasBehavior("missedEventTracking") || !tables.partitions.isCoordinator) return;
-  const lost = [...before].filter(([name]) => !tables.subscribers.has(name));
+  const hasGained = (name: string): boolean => difference(tables.subscribers, before, name).length > 0;
+  const lost = [...before.keys()]
+    .map((name) => [name, removedSubscribers(tables, before, name)] as const)
+    .filter(([name, removed]) => removed.length > 0 && !hasGained(name));
   if (lost.length === 0 && tables.events.log.lostSubscriptions === undefined) return;
   const log = tables.events.editLog();
   const all = (log.lostSubscriptions ??= []);
-  for (const each of all) if (tables.subscribers.has(each.name)) each.isCounting = false;
+  for (const each of all) if (hasGained(each.name)) each.isCounting = false;
   for (const [name, handlers] of lost) {
-    const fields = { subscribers: handlers.map(eventRecipientName), isCounting: true };
     const known = find(log, name);
+    const earlier = known?.isCounting === true ? known.subscribers : [];
+    const fields = { subscribers: [...earlier, ...handlers.map(eventRecipientName)], isCounting: true };
     if (known === undefined) all.push({ name, missed: 0, since: 0, ...fields });
     else Object.assign(known, fields);
   }
@@ -33,18 +40,49 @@ export function trackLostSubscriptions(tables: Tables, before: Tables["subscribe
   prune(log);
 }
 
-/** Call for a new event without recipients. Returns true if it counts as missed. */
-export function countMissedEvent({ tables, at }: ApplyContext, name: string): boolean {
-  const lost = find(tables.events.log, name)?.isCounting === true && find(tables.events.editLog(), name);
+/**
+ * Omits a handler that still declares the event, because an operator has retired or stopped it. Also omits one that a remaining
+ * subscriber has absorbed with `renamedFrom`.
+ */
+function removedSubscribers(tables: Tables, before: Tables["subscribers"], name: string): EventSubscriber[] {
+  const removed = difference(before, tables.subscribers, name);
+  if (!tables.hasBehavior("partlyMissedEvents")) return tables.subscribers.has(name) ? [] : removed;
+  return removed.filter((each) => {
+    if (tables.service(each.service)?.handlers.get(each.handler)?.on?.includes(name) === true) return false;
+    const manifests = Array.from(tables.services.values(), ({ manifest }) => manifest);
+    return !hasRenamedSubscriber(manifests, each, name);
+  });
+}
+
+/** Returns the subscribers of an event name that are in `a` but not in `b`. */
+function difference(a: Tables["subscribers"], b: Tables["subscribers"], name: string): EventSubscriber[] {
+  const others = new Set(b.get(name)?.map(eventRecipientName));
+  return (a.get(name) ?? []).filter((each) => !others.has(eventRecipientName(each)));
+}
+
+/** Call for each new event. Returns true if it counts as missed. */
+export function countMissedEvent(
+  { tables, at }: ApplyContext,
+  name: string,
+  recipients: readonly string[],
+): boolean {
+  if (recipients.length > 0 && !tables.hasBehavior("partlyMissedEvents")) return false;
+  const known = find(tables.events.log, name);
+  // Another partition may have resolved the recipients before the removal.
+  const isMissed = known?.isCounting === true && known.subscribers.some((each) => !recipients.includes(each));
+  const lost = isMissed && find(tables.events.editLog(), name);
   if (!lost) return false;
+  const receivedBy = recipients.filter((each) => lost.missed === 0 || lost.receivedBy?.includes(each));
+  if (receivedBy.length > 0) lost.receivedBy = receivedBy;
+  else delete lost.receivedBy;
   if (lost.missed === 0) lost.since = at;
   lost.missed += 1;
   return true;
 }
 
 /**
- * Call when an event has been redelivered to all subscribers, is deleted or expires. If a missed event expires, its name has had no
- * subscriber for a whole retention period, so later events are not counted.
+ * Call when an event has been redelivered to all subscribers, is deleted or expires. If a missed event expires, the removal has
+ * lasted for a whole retention period, so later events are not counted.
  */
 export function uncountMissedEvent(
   tables: Tables,

@@ -64,3 +64,45 @@ test("the incident of a failing subscriber does not claim that callers received 
     "The failed calls are not retried. The senders of their events received no error",
   );
 });
+
+/** A service in which only the named handlers subscribe. */
+function shop(...subscribers: string[]) {
+  const define = (name: string) => handler(subscribers.includes(name) ? { on: paid } : {}, () => {});
+  return [service("shop", { bill: define("bill"), ship: define("ship"), mail: define("mail") })];
+}
+
+test("the removal of one of two subscribers is a note, and a ticket once that subscriber returns", async (t) => {
+  const harness = await WatchHarness.start(t, shop("bill", "ship"));
+  await harness.release("dropped", shop("bill"));
+  await harness.past.client.emit(paid, 1);
+  const pointer = ["topics/ paid ", harness.past.engine.tables.events.log.position] as const;
+  assert.deepEqual(await harness.kindsAfter(6), ["missed-events note"]);
+
+  await harness.release("restored", shop("bill", "ship"));
+  await harness.past.client.emit(paid, 2);
+  const [{ severity, calls, actions }] = (await harness.after(1)).open;
+  assert.deepEqual([severity, calls], ["ticket", 1]);
+  assert.deepEqual(
+    actions.map(({ command }) => command),
+    ["holdfast events redeliver paid shop/ship --missed", "holdfast events list paid --missed"],
+  );
+  const { engine } = harness.past;
+  const address = { service: "shop", handler: "ship" };
+  const recipient = { ...address, id: engine.invocationIdFor({ ...address, key: "", isRun: false }) };
+  await engine.propose({ kind: "redeliver-event", event: pointer, recipient, again: false });
+  assert.deepEqual(await harness.kindsAfter(1), []);
+});
+
+test("a replaced subscriber misses nothing, and successive removals share an incident", async (t) => {
+  const harness = await WatchHarness.start(t, shop("bill", "ship"));
+  const emitTo = async (...subscribers: string[]) => {
+    await harness.release(`release-${subscribers.length}`, shop(...subscribers));
+    await harness.past.client.emit(paid, 1);
+    return (await harness.after(1)).open;
+  };
+  assert.deepEqual(await emitTo("bill", "mail"), []);
+  await emitTo("bill");
+  const [{ severity, calls, cause }] = await emitTo();
+  assert.deepEqual([severity, calls], ["ticket", 2]);
+  assert.match(cause, /shop\/mail, shop\/bill$/);
+});

@@ -1,9 +1,9 @@
-/** Finds the events that started no handler because a release had removed their last subscriber. */
+/** Finds the events that a handler missed because a release had removed its subscription. */
 
 import type { OrphanedEventName, Tables } from "@holdfast/engine";
 import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
-import { consoleHref, shortenText, type Finding } from "./finding.ts";
+import { consoleHref, formatHandler, shortenText, type Finding } from "./finding.ts";
 import { suggestPage } from "./suggested-actions.ts";
 
 const SUBSCRIBERS_MAX = 3;
@@ -14,10 +14,16 @@ export function findUnsubscribedEvents(tables: Tables): Finding[] {
   return (lost ?? []).filter(({ missed }) => missed > 0).map((each) => findingOf(tables, each));
 }
 
-function findingOf(tables: Tables, { name, subscribers, missed, since }: OrphanedEventName): Finding {
-  const current = (tables.subscribers.get(name) ?? []).map(({ service, handler }) => `${service}/${handler}`);
+function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
+  const { name, subscribers, missed, since, receivedBy = [] } = lost;
+  const isPartial = receivedBy.length > 0;
+  const current = (tables.subscribers.get(name) ?? []).map(formatHandler);
+  // The removal of only some subscribers is presumed to be intended until one of them returns.
+  const isIntended = isPartial && !subscribers.some((each) => current.includes(each));
+  const recipients = isIntended ? [] : current.filter((each) => !receivedBy.includes(each));
+  const absent = isPartial ? "one of its subscribers" : "a subscriber";
   const page = consoleHref(["events"], { name, missed: "true" });
-  const redeliveries = current.slice(0, SUBSCRIBERS_MAX).map((subscriber) => ({
+  const redeliveries = recipients.slice(0, SUBSCRIBERS_MAX).map((subscriber) => ({
     ...suggestPage(
       `Deliver the events to ${subscriber}`,
       page,
@@ -32,18 +38,20 @@ function findingOf(tables: Tables, { name, subscribers, missed, since }: Orphane
   return {
     identity: `missed-events ${name}`,
     kind: "missed-events",
-    severity: "ticket",
+    severity: isIntended ? "note" : "ticket",
     since,
     title:
-      current.length === 0
-        ? `The event ${name} has been arriving without a subscriber since ${formatIncidentTime(since)}`
-        : `Events named ${name} arrived without a subscriber, and have not been redelivered`,
-    impact: `${countNoun(missed, "event")} started no handler`,
+      recipients.length === 0
+        ? `The event ${name} has been arriving without ${absent} since ${formatIncidentTime(since)}`
+        : `Events named ${name} ${isPartial ? "missed" : "arrived without"} a subscriber, and have not been redelivered`,
+    impact: shortenText(
+      `${countNoun(missed, "event")} started ${isPartial ? `only ${receivedBy.join(", ")}` : "no handler"}`,
+    ),
     cause: shortenText(
       `A release removed the ${subscribers.length === 1 ? "subscription" : "subscriptions"} of ${subscribers.join(", ")}`,
     ),
     outlook:
-      current.length === 0
+      recipients.length === 0
         ? "The senders received no error. Register a subscriber, and redeliver the events before they expire. If the removal was intended, acknowledge this incident"
         : "New events are delivered again. Redeliver the missed events before they expire",
     calls: missed,
