@@ -148,7 +148,7 @@ export { EventLoopLagMeter } from "./metrics/process-meter.ts";
 export { ALL_HANDLERS, type RejectedBody } from "./metrics/rejected-requests.ts";
 export { HttpStatusCounter } from "./metrics/request-meter.ts";
 export { type MetricSample, toSample } from "./metrics/metric-families.ts";
-export { WebhookRejections } from "./metrics/webhook-rejections.ts";
+export { type WebhookRejectionCounts, WebhookRejections } from "./metrics/webhook-rejections.ts";
 export { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "./process-lifecycle.ts";
 export { serialQueue } from "./serial-queue.ts";
 export type { ServerProblem } from "./server-problem.ts";

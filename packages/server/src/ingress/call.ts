@@ -120,7 +120,7 @@ export function handleCall(
   if (!isDelivery && proxyToPartition({ context, req, res }, address, { idempotencyKey })) return;
   if (mode === "call") context.waiting.requireCapacity();
   const reject = (error: unknown): void => {
-    if (isDelivery) countRejectedWebhook(engine, address, error);
+    if (isDelivery) countRejectedWebhook(engine, address, req.headers, error);
     sendError(res, error, "ingress", context.onInternalError);
   };
   const start = (body: TaskBody, delivery?: WebhookDeliveryKeys): MaybePromise<void> => {
@@ -135,7 +135,7 @@ export function handleCall(
     const caller = delivery === undefined ? context : { ...context, principal: undefined };
     const target = delivery === undefined ? address : { ...address, key: delivery.key };
     return andThen(prepareCall(caller, req, target, request), (prepared) => {
-      if (isDelivery) countAcceptedWebhook(engine, address);
+      if (isDelivery) countAcceptedWebhook(engine, address, req.headers);
       const keyed = delivery === undefined ? valid : withWebhookKeys(valid, delivery);
       const record = toInvokeRecord(engine, keyed, body, prepared, {
         principal: caller.principal,
@@ -162,7 +162,7 @@ export function handleCall(
       { ...address, key: delivery.key },
       { idempotencyKey: delivery.idempotencyKey, delivery },
     )
-      ? countAcceptedWebhook(engine, address)
+      ? countAcceptedWebhook(engine, address, req.headers)
       : start(body, delivery);
   const admit = (body: Uint8Array): Promise<void> =>
     admitWebhook(context, { req, res, address, body }, deliver);

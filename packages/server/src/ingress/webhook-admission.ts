@@ -7,6 +7,7 @@ import {
   type HttpRequest,
   type HttpResponse,
   isCredentialHeader,
+  isReservedHeader,
   type MaybePromise,
   sendJson,
   splitAbsoluteTarget,
@@ -55,11 +56,10 @@ export async function admitWebhook(
   const { engine, settings } = context;
   const { req, address, body } = incoming;
   if (req.forwarded?.delivery !== undefined) return start(body, req.forwarded.delivery);
-  const { handler, mode } = address;
+  const { handler } = address;
   const request = requestOf(context, incoming);
   const waitMs = settings.verificationWaitMs ?? WEBHOOK_VERIFY_WAIT_MS;
-  // The sender of a call needs the handler's result, which the queue cannot provide.
-  const queue = handler.queuesUnverified === true && mode === "send" ? settings.webhookQueue : undefined;
+  const queue = usesQueue(address) ? settings.webhookQueue : undefined;
   if (queue === undefined)
     return start(body, await verifyWebhook(engine, handler, request, webhookVerifyLimits(waitMs)));
   let delivery: WebhookDeliveryKeys;
@@ -76,6 +76,11 @@ export async function admitWebhook(
     return sendJson(incoming.res, 202, { status: "Queued", deliveryId } satisfies WebhookQueuedResponse);
   }
   return start(body, delivery);
+}
+
+/** The sender of a call needs the handler's result, which the queue cannot provide. */
+function usesQueue({ handler, mode }: ResolvedCall): boolean {
+  return handler.queuesUnverified === true && mode === "send";
 }
 
 /** Retains a rejected delivery if there is space, because the handler may have the wrong secret and the provider may not retry. */
@@ -127,14 +132,29 @@ function requestOf({ engine, principal }: Context, { req, address, body }: Incom
   };
 }
 
-export function countAcceptedWebhook(engine: EngineAccess, { service, handler }: ResolvedCall): void {
-  engine.verifications.rejections.recordAccepted({ service, handler: handler.name });
+export function countAcceptedWebhook(
+  engine: EngineAccess,
+  { service, handler }: ResolvedCall,
+  headers: HttpRequest["headers"],
+): void {
+  const webhook = { service, handler: handler.name };
+  engine.verifications.rejections.recordAccepted(webhook, engine.now(), headerNamesOf(headers));
 }
 
 export function countRejectedWebhook(
   engine: EngineAccess,
-  { service, handler }: ResolvedCall,
+  address: ResolvedCall,
+  headers: HttpRequest["headers"],
   error: unknown,
 ): void {
-  engine.verifications.rejections.recordRejected({ service, handler: handler.name }, error, engine.now());
+  const webhook = { service: address.service, handler: address.handler.name };
+  const isRetained =
+    usesQueue(address) && error instanceof HoldfastError && error.code === "signature-invalid";
+  const headerNames = isRetained ? undefined : headerNamesOf(headers);
+  engine.verifications.rejections.recordRejected(webhook, error, engine.now(), headerNames);
+}
+
+/** Omits the headers that a forwarding server adds. */
+function headerNamesOf(headers: HttpRequest["headers"]): string[] {
+  return Object.keys(headers).filter((name) => !isReservedHeader(name));
 }

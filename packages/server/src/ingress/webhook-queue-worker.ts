@@ -163,9 +163,10 @@ export class WebhookQueueWorker {
     const { url, body, requestId, storedNames } = request;
     const delivery = await verifyWebhook(engine, handler, request, webhookVerifyLimits(0));
     const stored = request.headers.filter(([name]) => storedNames.includes(name));
+    const headers = Object.fromEntries(request.headers);
     const prepared = await prepareCall(
       { engine, principal: undefined, storedHeaders: () => stored },
-      { url, headers: Object.fromEntries(request.headers) },
+      { url, headers },
       { ...address, key: delivery.key },
       {
         idempotencyKey: delivery.idempotencyKey,
@@ -182,7 +183,7 @@ export class WebhookQueueWorker {
     const record = assignCallPartition(engine.tables, dedupeWebhook(engine, own), { replyTo }, false);
     rejectIfPaused(engine.tables, record);
     await queue.start(entry, record);
-    countAcceptedWebhook(engine, address);
+    countAcceptedWebhook(engine, address, headers);
   }
 
   async #settle(entry: WebhookQueueEntry, outcome: ApplyOutcome): Promise<void> {

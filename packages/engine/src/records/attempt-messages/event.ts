@@ -67,6 +67,7 @@ export function applyAwaitEvent(
   if (rejection !== undefined) return rejection;
   appendCommandToJournal(attempt);
   waitForNextEvent(context, row, topic, command);
+  context.watcher?.eventAwaited?.(topic.name);
   return undefined;
 }
 

@@ -20,6 +20,8 @@ export interface StateMachineObserver {
   removed(row: Readonly<Invocation>): void;
   /** Called when the coordinator accepts an event. */
   eventAccepted?(event: EventInput): void;
+  /** Called when an invocation begins a wait for an event. */
+  eventAwaited?(name: string): void;
   /** Called when a new wait for `target` may have closed a cycle through other partitions. */
   awaited?(target: Readonly<Invocation>): void;
 }

@@ -21,6 +21,7 @@ import { Histogram, WAIT_BUCKETS_MS } from "./histogram.ts";
 import { addLatestDuration } from "./latest-durations.ts";
 import { toSample, type MetricSample } from "./metric-families.ts";
 import { ALL_HANDLERS, RejectedRequests } from "./rejected-requests.ts";
+import { UnusedEvents } from "./unused-events.ts";
 
 /** The maximum number of groups that are counted. */
 const GROUPS_MAX = 10_000;
@@ -176,6 +177,7 @@ function addCounts<Name extends string>(
 export class HandlerMeters implements StateMachineObserver {
   readonly failedUndos: FailedUndoTracker = new FailedUndoTracker();
   readonly dropped: DroppedCalls = new DroppedCalls();
+  readonly unusedEvents: UnusedEvents = new UnusedEvents();
   readonly rejected: RejectedRequests = new RejectedRequests(({ service, handler }) => {
     const handlers = this.#meters.get(service);
     return handlers !== undefined && (handler === ALL_HANDLERS || handlers.has(handler));
@@ -259,6 +261,10 @@ export class HandlerMeters implements StateMachineObserver {
 
   eventAccepted(event: EventInput): void {
     if (this.#isLive) this.onEvent?.(event);
+  }
+
+  eventAwaited(name: string): void {
+    this.unusedEvents.recordUse(name);
   }
 
   entering(row: Readonly<Invocation>, status: InvocationStatus): void {

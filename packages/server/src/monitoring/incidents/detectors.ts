@@ -14,7 +14,9 @@ import type { Finding } from "./finding.ts";
 import { InvocationScan } from "./invocation-scan.ts";
 import type { IncidentLedger } from "./ledger.ts";
 import { MetricBaselines } from "./metric-baselines.ts";
+import { takeMissedDeliveries } from "./missed-deliveries.ts";
 import { findUnsubscribedEvents } from "./missed-events.ts";
+import { findMisspelledEvents } from "./misspelled-events.ts";
 import { findPauseIncidents } from "./pauses.ts";
 import { findPermanentFailures } from "./permanent-failures.ts";
 import { RejectedRequestDetector } from "./rejected-requests.ts";
@@ -78,7 +80,8 @@ export class IncidentDetectors implements IncidentDetector {
     return () => {
       this.#hasChecked = true;
       const undos = this.#undos.take();
-      return { findings: [...findings, ...undos.findings], changes: undos.changes };
+      const deliveries = takeMissedDeliveries(this.#engine, ledger.openFindings());
+      return { findings: [...findings, ...undos.findings, ...deliveries], changes: undos.changes };
     };
   }
 
@@ -106,6 +109,7 @@ export class IncidentDetectors implements IncidentDetector {
       ...(await this.#slowdowns.find(scan, baselines, this.#sources.history.latestDurations())),
       ...(await this.#rejections.find(scan)),
       ...findUnsubscribedEvents(this.#engine.tables),
+      ...(await findMisspelledEvents(scan)),
       ...serverProblemsToFindings(scan, [
         ...this.#sources.problems(),
         ...ledger.unreadable,

@@ -193,6 +193,7 @@ export class Engine implements EngineAccess {
     processor.meters.onEvent = (event) => {
       warnOfMissingEventKey(processor.tables, event, warn);
       keyless.check(processor.tables, event, warn);
+      processor.meters.unusedEvents.recordEvent(processor.tables, event);
     };
     processor.meters.onCompleting = (row) => this.#retention.recordCompletion(row);
   }
