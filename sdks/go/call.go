@@ -120,6 +120,7 @@ func startCall[O any](c *handlerContext, kind wire.Type, target Target, key stri
 	}
 	if err == nil {
 		command.Value, err = encodeValue(input)
+		command.ValueType = reflect.TypeOf(input)
 	}
 	if err != nil {
 		return &operation{err: c.fail(Pause(fmt.Errorf("%s: %w", describeCommand(command), err)))}

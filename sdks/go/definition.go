@@ -78,12 +78,24 @@ type handlerInput struct {
 	failureHeader string // the value of x-holdfast-failure, or ""
 	eventsHeader  string // the value of x-holdfast-events, or ""
 	isVerified    bool   // the request passed webhook verification
+	isFromIngress bool   // a client made the call
 	acceptedBy    string // the fingerprint of the handler when the server accepted the call
 	hasStarted    bool   // the journal has more entries than the input
 }
 
-// decodeInput validates a new call, and fails it with a terminal error if it is invalid. Input that an earlier attempt
-// or another input type has accepted is stored data: a mismatch or an unknown field pauses the invocation.
+// inputMode treats input that an earlier attempt or another input type has accepted as stored data. Only a client of
+// the ingress learns in time that an unknown field was rejected. A webhook's sender has already received its response.
+func (h *handler) inputMode(in handlerInput) value.Mode {
+	switch {
+	case in.hasStarted || in.acceptedBy != h.fingerprint:
+		return value.Recorded
+	case in.isFromIngress && !in.isVerified:
+		return value.Strict
+	}
+	return value.Validated
+}
+
+// decodeInput returns a terminal error for an invalid call. It pauses the invocation if the input needs other code.
 func (h *handler) decodeInput(in handlerInput) (any, error) {
 	// An invocation that was already running when the verifier was added continues.
 	if h.verifier != nil && !in.isVerified && !in.hasStarted {
@@ -92,10 +104,7 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 	if in.failureHeader != "" {
 		return h.decodeFailedInvocation(in)
 	}
-	mode := value.Strict
-	if in.hasStarted || in.acceptedBy != h.fingerprint {
-		mode = value.Recorded
-	}
+	mode := h.inputMode(in)
 	decode := h.decode
 	switch events, lengths, err := parseEvents(in.eventsHeader); {
 	case err != nil:
@@ -109,8 +118,8 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 	if err == nil {
 		return input, nil
 	}
-	if mode != value.Strict {
-		err = fmt.Errorf("cannot decode the recorded input of %s as %s; restore the type, or restart the invocation with an edited input: %w", h.target, h.inputType, err)
+	if !mode.IsInvalid(err) {
+		err = fmt.Errorf("cannot decode the recorded input of %s as %s; deploy a matching type, or restart the invocation with an edited input: %w", h.target, h.inputType, err)
 		return nil, &pauseError{err: err, incompatible: true}
 	}
 	mismatch := &schema.Mismatch{Path: []string{}, Message: err.Error()}

@@ -36,16 +36,14 @@
 //
 // A missing field is always its zero value. The effect of an unknown field depends on the data:
 //
-//   - A new call, or a value for a declared promise that arrives through the ingress, is rejected with [ErrInputInvalid]
-//     if it has an unknown field, a name in the wrong case, or null for a type that cannot be nil. Deploy a handler that
-//     has a new field before the callers that send it.
-//   - Decoding never drops recorded data: state, a step's result, or an input that was accepted before the type changed.
-//     An unknown field that is not null pauses the invocation, as does a field whose type no longer matches. This also
-//     applies to older code that reads newer state, so release a new omitzero field before the code that sets it.
+//   - The ingress rejects a client's call, or its value for a declared promise, with [ErrInputInvalid]. Deploy a handler
+//     that has a new field before the clients that send it.
+//   - In other input, state and the results of steps, an unknown field is ignored if it is zero. Another value pauses the
+//     invocation until its code has the field, so release a new field before the code that sets it.
 //   - The results of calls, and the values of promises, signals, awakeables and awaited events, can be read in part.
 //     Their unknown fields are ignored.
 //
-// To rename a field, keep its JSON name. To remove fields of recorded data, list their JSON names in a blank field:
+// To rename a field, keep its JSON name. To remove fields, list their JSON names in a blank field:
 //
 //	type Image struct {
 //		_   struct{} `holdfast:"removed=digest,size"`

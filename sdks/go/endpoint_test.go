@@ -145,14 +145,14 @@ func TestOnlyNewInputIsStrict(t *testing.T) {
 	}
 	e, _ := validEndpoint(t, NewHandler[order, Void]("s", "h").Handle(returnZero))
 	h := e.lookup("s", "h")
-	unknownField, wrongType := []byte(`{"id":1,"removed":2}`), []byte(`{"id":"1"}`)
-	for _, input := range [][]byte{unknownField, wrongType} {
-		if _, err := h.decodeInput(handlerInput{value: input, acceptedBy: h.fingerprint}); !errors.Is(err, ErrInputInvalid) || toFailure(err).Code != 400 {
+	removedField, wrongType := []byte(`{"id":1,"removed":2}`), []byte(`{"id":"1"}`)
+	for _, input := range [][]byte{[]byte(`{"id":1,"other":0}`), wrongType} {
+		if _, err := h.decodeInput(handlerInput{value: input, acceptedBy: h.fingerprint, isFromIngress: true}); !errors.Is(err, ErrInputInvalid) || toFailure(err).Code != 400 {
 			t.Errorf("%s: got %v", input, err)
 		}
 	}
 	for _, stored := range []handlerInput{{acceptedBy: "earlier"}, {acceptedBy: h.fingerprint, hasStarted: true}} {
-		stored.value = unknownField
+		stored.value = removedField
 		if got, err := h.decodeInput(stored); err != nil || got != (order{manifestOrder: manifestOrder{1}}) {
 			t.Errorf("got %v, %v", got, err)
 		}

@@ -102,6 +102,7 @@ func (e *Event[T]) Emit(ctx Context, payload T, options ...EmitOption) error {
 	command, err := e.emitCommand(c.session.start.Scope, payload, options)
 	if err == nil {
 		command.Value, err = encodeValue(payload)
+		command.ValueType = reflect.TypeOf(payload)
 	}
 	if len(command.Value) > maxEventBytes {
 		err = fmt.Errorf("the payload has %d bytes, but the limit is %d. Store large data elsewhere, and send its address", len(command.Value), maxEventBytes)

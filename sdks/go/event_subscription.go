@@ -33,7 +33,8 @@ type batchManifest struct {
 
 // On starts the handler for each of these events, with the payload as its input. The input must have the payload's
 // type, or be [Void]. An object or workflow receives the event's key as its own, and a workflow starts only if that
-// key has no run. An invalid payload fails the invocation with [ErrInputInvalid].
+// key has no run. An invalid payload fails the invocation with [ErrInputInvalid]. An unknown field that is not zero
+// pauses it.
 func On(events ...AnyEvent) HandlerOption {
 	return handlerOption(func(o *handlerOptions) { o.on = append(o.on, o.checkEvents("On", events)...) })
 }
@@ -152,21 +153,23 @@ func (h *handler) decodeBatch(input []byte, lengths []int, mode value.Mode) (any
 	}
 	batch := reflect.MakeSlice(h.inputType, 0, len(payloads))
 	var invalid []wire.InvalidEvent
+	var causes []string
 	for i, data := range payloads {
 		payload, err := h.on[0].decodePayload(data, mode)
-		if batch = reflect.Append(batch, payload); err != nil {
-			invalid = append(invalid, wire.InvalidEvent{Index: uint64(i), Message: fmt.Sprintf("invalid input for %s: %.400v", h.target, err)})
+		if batch = reflect.Append(batch, payload); err == nil {
+			continue
+		}
+		cause := fmt.Sprintf("invalid input for %s: %.400v", h.target, err)
+		if causes = append(causes, cause); mode.IsInvalid(err) {
+			invalid = append(invalid, wire.InvalidEvent{Index: uint64(i), Message: cause})
 		}
 	}
-	if len(invalid) == 0 {
+	if len(causes) == 0 {
 		return batch.Interface(), nil
 	}
-	pause := &pauseError{incompatible: true, err: fmt.Errorf("cannot decode %d of the %d events in the batch. If the invocation pauses, correct the "+
-		"type and resume it, or kill it and restart it with only the valid events. Cause: %s", len(invalid), len(payloads), invalid[0].Message)}
-	if mode == value.Strict {
-		pause.invalidEvents = invalid
-	}
-	return nil, pause
+	err = fmt.Errorf("cannot decode %d of the %d events in the batch. If the invocation pauses, correct the type and resume it, "+
+		"or kill it and restart it with only the valid events. Cause: %s", len(causes), len(payloads), causes[0])
+	return nil, &pauseError{err: err, incompatible: true, invalidEvents: invalid}
 }
 
 // decodeBatchOfOne reads an event that was accepted before the handler took batches.

@@ -1,15 +1,13 @@
 package holdfast
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -29,8 +27,8 @@ func compareCommands(recorded, now *wire.Command) (difference string, ok bool) {
 			difference = formatDifference(field, a, b)
 		}
 	}
-	value := func(a, b []byte) {
-		if !bytes.Equal(a, b) && !isSameJSON(a, b) {
+	payload := func(a, b []byte) {
+		if !value.Same(now.ValueType, a, b) {
 			text("value", string(a), string(b))
 		}
 	}
@@ -51,10 +49,10 @@ func compareCommands(recorded, now *wire.Command) (difference string, ok bool) {
 	text("target", recorded.ID, now.ID)
 	text("signal", recorded.SignalName, now.SignalName)
 	number("signal", recorded.SignalIndex, now.SignalIndex)
-	value(recorded.Value, now.Value)
+	payload(recorded.Value, now.Value)
 	if now.Type != wire.TypeGetEagerState {
 		text("failure", describeFailure(recorded.Result), describeFailure(now.Result))
-		value(recorded.Result.Value, now.Result.Value)
+		payload(recorded.Result.Value, now.Result.Value)
 	}
 	if len(recorded.Headers)+len(now.Headers) > 0 {
 		text("headers", describeHeaders(recorded.Headers), describeHeaders(now.Headers))
@@ -65,19 +63,6 @@ func compareCommands(recorded, now *wire.Command) (difference string, ok bool) {
 	number("completion ID", recorded.InvocationIDCompletionID, now.InvocationIDCompletionID)
 	number("completion ID", recorded.CompletionID, now.CompletionID)
 	return difference, difference == ""
-}
-
-// isSameJSON ignores the order of fields, so that reordering a struct does not break running invocations.
-func isSameJSON(a, b []byte) bool {
-	var values [2]any
-	for i, data := range [][]byte{a, b} {
-		decoder := json.NewDecoder(bytes.NewReader(data))
-		decoder.UseNumber()
-		if !json.Valid(data) || decoder.Decode(&values[i]) != nil {
-			return false
-		}
-	}
-	return reflect.DeepEqual(values[0], values[1])
 }
 
 func describeFailure(result wire.Result) string {

@@ -32,6 +32,7 @@ type endpointManifest struct {
 	TakesFailures     bool              `json:"takesFailures"`
 	TakesKeptCommands bool              `json:"takesKeptCommands"`
 	NeedsTrace        bool              `json:"needsTrace,omitempty"`
+	EvolvesStructs    bool              `json:"evolvesStructs"`
 	Services          []serviceManifest `json:"services"`
 }
 
@@ -40,6 +41,7 @@ func newEndpointManifest(release string, needsTrace bool) endpointManifest {
 		Wires: []string{"native"}, SDK: sdkName, Runtime: "go/" + strings.TrimPrefix(runtime.Version(), "go"),
 		Release: release, NeedsTrace: needsTrace, ExactIntegers: true, Judges: true, ReadsTestTime: true,
 		SignalsToNewest: true, TellsAwaited: true, KeepsKeys: true, TakesPassed: true, TakesFailures: true, TakesKeptCommands: true,
+		EvolvesStructs: true,
 	}
 }
 
@@ -131,8 +133,9 @@ func (h *handler) manifest() handlerManifest {
 		TimeoutMs: wholeMilliseconds(h.timeout), OnFailure: h.onFailure, Tags: h.tagsManifest(),
 		subscriptionManifest: h.subscriptionManifest(), webhookManifest: h.webhookManifest(),
 	}
+	var accepted []byte
 	if input := h.describe("input", h.inputType); input != nil {
-		m.InputSchema = input.Render(schema.Input)
+		m.InputSchema, accepted = input.Render(schema.Input), input.Render(schema.Fingerprint)
 		// The server starts a failure handler with the input of the failed invocation, which has another schema.
 		if !h.takesFailures() {
 			m.Certain.Input = newServerSchema(h.inputType, input)
@@ -141,7 +144,7 @@ func (h *handler) manifest() handlerManifest {
 	if output := h.describe("result", h.outputType); output != nil {
 		m.OutputSchema = output.Render(schema.Output)
 	}
-	h.fingerprint = schemaFingerprint(m.InputSchema)
+	h.fingerprint = schemaFingerprint(accepted)
 	m.Certain.Fingerprints.Input = h.fingerprint
 	h.addPromises(&m)
 	for i, s := range h.schedules {

@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"fmt"
+	"reflect"
 
 	"holdfast/internal/wire"
 )
@@ -55,7 +56,7 @@ func (p *Promise[T]) Peek(ctx Context) (value T, ok bool, err error) {
 func (p *Promise[T]) Resolve(ctx Context, value T) (first bool, err error) {
 	return awaitAccepted(p.request(ctx, "Promise.Resolve", func() (*wire.Command, error) {
 		data, err := encodeValue(value)
-		return &wire.Command{Type: wire.TypeCompletePromise, Result: wire.ValueResult(data)}, err
+		return &wire.Command{Type: wire.TypeCompletePromise, Result: wire.ValueResult(data), ValueType: reflect.TypeOf(value)}, err
 	}))
 }
 

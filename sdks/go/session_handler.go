@@ -46,7 +46,9 @@ func (s *session) runHandler(values context.Context) {
 }
 
 func (s *session) callHandler(ctx Context) ([]byte, error) {
-	stored := handlerInput{value: s.input.Value, acceptedBy: s.start.AcceptedInput.Value, hasStarted: s.hasStarted}
+	stored := handlerInput{
+		value: s.input.Value, acceptedBy: s.start.AcceptedInput.Value, hasStarted: s.hasStarted, isFromIngress: s.start.IsFromIngress,
+	}
 	for _, header := range s.input.Headers {
 		switch header.Key {
 		case failureInfoHeader:

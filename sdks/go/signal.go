@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -94,7 +95,9 @@ func (sig *Signal[T]) Send(ctx Context, invocationID string, value T) error {
 	if err != nil {
 		return c.fail(fmt.Errorf("signal %q: %w", sig.name, err))
 	}
-	_, err = c.issue(&wire.Command{Type: wire.TypeSendSignal, ID: invocationID, SignalName: sig.name, Result: wire.ValueResult(data)})
+	_, err = c.issue(&wire.Command{
+		Type: wire.TypeSendSignal, ID: invocationID, SignalName: sig.name, Result: wire.ValueResult(data), ValueType: reflect.TypeOf(value),
+	})
 	return err
 }
 
@@ -127,7 +130,7 @@ func ResolveAwakeable[T any](ctx Context, id string, value T) error {
 	if err != nil {
 		return c.fail(fmt.Errorf("the value of the awakeable: %w", err))
 	}
-	return c.completeAwakeable(id, wire.ValueResult(data))
+	return c.completeAwakeable(id, wire.ValueResult(data), reflect.TypeOf(value))
 }
 
 // RejectAwakeable fails the awakeable with this ID with a terminal error.
@@ -136,17 +139,17 @@ func RejectAwakeable(ctx Context, id, reason string) error {
 	if err != nil {
 		return err
 	}
-	return c.completeAwakeable(id, rejectionResult(reason))
+	return c.completeAwakeable(id, rejectionResult(reason), nil)
 }
 
-func (c *handlerContext) completeAwakeable(id string, result wire.Result) error {
+func (c *handlerContext) completeAwakeable(id string, result wire.Result, valueType reflect.Type) error {
 	const rawLength = 24 + 4
 	text, ok := strings.CutPrefix(strings.TrimSuffix(id, "=="), awakeablePrefix)
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if !ok || err != nil || len(raw) != rawLength || binary.BigEndian.Uint32(raw[24:]) < wire.FirstAwakeableIndex {
 		return invalidIDError(id, "awakeable")
 	}
-	_, err = c.issue(&wire.Command{Type: wire.TypeCompleteAwakeable, ID: id, Result: result})
+	_, err = c.issue(&wire.Command{Type: wire.TypeCompleteAwakeable, ID: id, Result: result, ValueType: valueType})
 	return err
 }
 

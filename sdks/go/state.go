@@ -3,6 +3,7 @@ package holdfast
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"holdfast/internal/wire"
@@ -90,7 +91,8 @@ func (st *State[T]) Set(ctx Context, value T) error {
 	if err != nil {
 		return c.fail(fmt.Errorf("state %q: %w", st.name, err))
 	}
-	return cache.write(c, &wire.Command{Type: wire.TypeSetState, Key: st.name, Value: data}, wire.ValueResult(data))
+	command := &wire.Command{Type: wire.TypeSetState, Key: st.name, Value: data, ValueType: reflect.TypeOf(value)}
+	return cache.write(c, command, wire.ValueResult(data))
 }
 
 // Clear removes the value for the invocation's key.

@@ -75,6 +75,7 @@ func (c CompensatingCall) newCommand() (*wire.Command, error) {
 	}
 	command := config.newCommand(wire.TypeCall)
 	command.Value, err = encodeValue(c.input)
+	command.ValueType = reflect.TypeOf(c.input)
 	return command, err
 }
 

@@ -12,25 +12,42 @@ import (
 type Void = value.Void
 
 // RegisterCodec replaces encoding/json for the pointer types that are assignable to T. marshal must produce JSON.
-// unmarshal receives a pointer to a new zero value. For Protocol Buffers:
+// unmarshal receives a pointer to a new zero value. It must reject unknown fields, or stored data is lost when a field is
+// renamed or a release is rolled back. For Protocol Buffers:
 //
 //	func init() {
-//		hf.RegisterCodec(protojson.Marshal, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal)
+//		hf.RegisterCodec(protojson.Marshal, protojson.Unmarshal, hf.LenientUnmarshal(protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal))
 //	}
 //
 // A codec applies to whole values, not to the fields of another type. Its types have no schema, so only unmarshal
 // validates them. Register codecs during initialization, in handlers and in their callers. The first codec that
 // matches a type applies. RegisterCodec panics if T is neither an interface nor a pointer.
-func RegisterCodec[T any](marshal func(T) ([]byte, error), unmarshal func([]byte, T) error) {
+func RegisterCodec[T any](marshal func(T) ([]byte, error), unmarshal func([]byte, T) error, options ...CodecOption[T]) {
 	t := reflect.TypeFor[T]()
 	if t.Kind() != reflect.Interface && t.Kind() != reflect.Pointer {
 		panic(fmt.Sprintf("holdfast: RegisterCodec needs an interface or a pointer type, but got %s", t))
 	}
-	value.Register(value.Codec{
+	codec := value.Codec{
 		Type:      t,
 		Marshal:   func(v any) ([]byte, error) { return marshal(v.(T)) },
 		Unmarshal: func(data []byte, v any) error { return unmarshal(data, v.(T)) },
-	})
+	}
+	for _, option := range options {
+		option(&codec)
+	}
+	value.Register(codec)
+}
+
+// A CodecOption configures [RegisterCodec].
+type CodecOption[T any] func(*value.Codec)
+
+// LenientUnmarshal gives a codec a second function, which ignores unknown fields. It reads the results of calls, signals
+// and other values that can be read in part. If only this function accepts an event or a handler's call, the invocation
+// pauses instead of failing.
+func LenientUnmarshal[T any](unmarshal func([]byte, T) error) CodecOption[T] {
+	return func(codec *value.Codec) {
+		codec.UnmarshalLenient = func(data []byte, v any) error { return unmarshal(data, v.(T)) }
+	}
 }
 
 // encodeValue returns an error that pauses the invocation, because only other code can store the value.

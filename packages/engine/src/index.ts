@@ -34,6 +34,14 @@ export type {
 export { deriveRandomSeed, hashBytes, hashText } from "./hash.ts";
 export { hashJson, matchesJsonHash } from "./json-hash.ts";
 export {
+  canonicalStructText,
+  isUntypedZero,
+  resolveStructSchema,
+  structInputSchema,
+  type StructSchema,
+} from "./struct-values.ts";
+export { currentStructSchema } from "./rules/core/struct-inputs.ts";
+export {
   OPERATOR_RECORD_KINDS,
   ACTION_RECORDS,
   type ActionFieldTypes,
@@ -209,6 +217,7 @@ export {
   newestContinuation,
   restartSpecificIds,
   stableCallFingerprint,
+  structCallFingerprint,
 } from "./rules/restarts/restart-keys-and-lineage.ts";
 export {
   coveredSchedulePeriods,

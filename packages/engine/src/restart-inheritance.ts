@@ -23,6 +23,8 @@ export type InheritedCall = {
   readonly input: number;
   /** If the call contains its caller's ID or awakeable IDs, the same hashes without those IDs. Either pair can match. */
   readonly neutral?: { readonly target: number; readonly input: number };
+  /** The hash of the input without its zero and removed struct fields. It applies if no input matches exactly. */
+  readonly fields?: number;
   /** True if a call with a different input also matches. */
   readonly takesAnyInput: boolean;
   /** The id of the original callee. A call with the same input attaches to that callee, if the callee still exists. */

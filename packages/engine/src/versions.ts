@@ -115,6 +115,8 @@ const BEHAVIORS = {
   /** See `core/state-versions.ts`. */
   emptyObjectRemoval: 9,
   recordedEndings: 9,
+  /** Inputs that differ only in zero or removed struct fields are equal. */
+  structInputs: 9,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

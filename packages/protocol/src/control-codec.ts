@@ -71,13 +71,20 @@ const INVALID_EVENT: Layout<BatchEventIssue> = [
   ["message", "text"],
 ];
 
-type StartFlag = "takesSchemaNotes" | "isCodeReplaced" | "isMetered" | "endsCalls" | "mayBeReplaced";
+type StartFlag =
+  | "takesSchemaNotes"
+  | "isCodeReplaced"
+  | "isMetered"
+  | "endsCalls"
+  | "mayBeReplaced"
+  | "isFromIngress";
 const START_FLAGS = new Map<number, StartFlag>([
   [120, "takesSchemaNotes"],
   [123, "isCodeReplaced"],
   [126, "isMetered"],
   [127, "endsCalls"],
   [128, "mayBeReplaced"],
+  [129, "isFromIngress"],
 ]);
 
 export type NonJournalMessage = Exclude<ProtocolMessage, JournalMessage>;
@@ -216,6 +223,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.bool(126, start.isMetered === true);
   writer.bool(127, start.endsCalls === true);
   writer.bool(128, start.mayBeReplaced === true);
+  writer.bool(129, start.isFromIngress === true);
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
     writeProtoPairs(writer, 1, Object.entries(start.tags));

@@ -194,6 +194,8 @@ export type EndpointManifest = {
   readonly judges?: true;
   /** The handlers read JSON integers of any size without rounding, so operators and the outbox may send them. */
   readonly exactIntegers?: true;
+  /** A struct field that is zero equals an absent one, and only the ingress rejects an unknown field. */
+  readonly evolvesStructs?: true;
   /** The SDK supports `testTime` in Start. A test server rejects other deployments. */
   readonly readsTestTime?: true;
   /** Present if and only if `wires` contains "restate". */

@@ -4,10 +4,12 @@ import { decodeMessage, MessageType, type InputCommand } from "@holdfast/protoco
 import type { ApplyOutcome } from "../effect.ts";
 import { matchesJsonHash } from "../json-hash.ts";
 import type { InvokeRecord } from "../log-record.ts";
+import type { Invocation } from "../rows.ts";
 import type { HandlerTarget } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { cachedInputDigest } from "../rules/core/input-digest.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
+import { hasSameStructInput } from "../rules/core/struct-inputs.ts";
 import { hasStrictIdempotency } from "../rules/deployments/restate-compatibility.ts";
 import { rejectWrongPartition, rejectSplitCallGroup } from "../rules/dispatch/call-partitioning.ts";
 import { forwardSubmission } from "../rules/lifecycle/new-invocation.ts";
@@ -35,11 +37,7 @@ export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyO
     row.inputHash !== record.inputHash &&
     record.idempotencyKey !== undefined &&
     hasStrictIdempotency(context, target) &&
-    !matchesJsonHash(
-      row.inputHash,
-      (decodeMessage(MessageType.Input, record.input) as InputCommand).value,
-      cachedInputDigest(record.input)?.acceptedHashes,
-    );
+    !hasInputOf(context, row, record);
   if (isOther) {
     return rejectRecord(
       "idempotency-conflict",
@@ -48,6 +46,14 @@ export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyO
   }
   const detail = { id: row.id, existed: true };
   return { ok: true, detail: row.result === undefined ? detail : { ...detail, result: row.result } };
+}
+
+function hasInputOf({ tables }: ApplyContext, row: Readonly<Invocation>, { input }: InvokeRecord): boolean {
+  const { value } = decodeMessage(MessageType.Input, input) as InputCommand;
+  return (
+    matchesJsonHash(row.inputHash, value, cachedInputDigest(input)?.acceptedHashes) ||
+    hasSameStructInput(tables, row, value)
+  );
 }
 
 /** Sends the call to its partition. The record's documents are therefore stored exactly if the message is sent. */

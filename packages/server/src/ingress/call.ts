@@ -57,6 +57,7 @@ import {
 } from "./retried-requests.ts";
 import { readFlowKeys } from "./scopes.ts";
 import type { StreamReaders } from "./stream-readers.ts";
+import { allowUnknownFields } from "./unknown-fields.ts";
 import type { WaitingRequestLimiter } from "./waiting-requests.ts";
 import { admitWebhook, countAcceptedWebhook, countRejectedWebhook } from "./webhook-admission.ts";
 import {
@@ -213,6 +214,8 @@ type CallRequest = {
   /** If true, the body is opaque bytes. Otherwise it is an encoded value, even for a raw handler. */
   readonly isRaw?: boolean;
   readonly isVerified?: boolean;
+  /** True for an outbox row or a Kafka record. */
+  readonly isRelayed?: boolean;
 };
 
 /** Validates and encodes the input of a call. */
@@ -220,7 +223,7 @@ export function prepareCall(
   { engine, principal, storedHeaders }: Pick<IngressContext, "engine" | "principal" | "storedHeaders">,
   req: Pick<HttpRequest, "headers" | "url">,
   { row, service, handler }: ResolvedCall,
-  { body, idempotencyKey, depthMax, isRaw = false, isVerified }: CallRequest,
+  { body, idempotencyKey, depthMax, isRaw = false, isVerified, isRelayed }: CallRequest,
 ): MaybePromise<PreparedCallInput> {
   const what = { service, handler: handler.name };
   const contentType = req.headers["content-type"];
@@ -234,7 +237,8 @@ export function prepareCall(
   if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
   if (isVerified === true) headers.push(WEBHOOK_VERIFIED_HEADER_PAIR);
   // The handler applies its schema to a verified delivery, so that a mismatch leaves a failed invocation to restart.
-  const certain = isVerified === true ? undefined : handler.certain?.input;
+  const strict = isVerified === true ? undefined : handler.certain?.input;
+  const certain = isRelayed === true ? allowUnknownFields(engine.tables, row.deployment, strict) : strict;
   const check = row.usesRestateSdk || isRaw ? undefined : { what, certain, contentType, depthMax };
   const cost = validationCost(body, check);
   // The stored value of a raw body differs from the body, and chunks are consumed, so their hashes must come from the digest.

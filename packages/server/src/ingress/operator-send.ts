@@ -52,7 +52,7 @@ export async function sendAsOperator(
   const context = { engine, principal: undefined, storedHeaders: () => [] };
   const headers = { "content-type": contentType };
   const req = { headers, url: `/${segments.map(encodeURIComponent).join("/")}` };
-  const request = { idempotencyKey, body, depthMax: settings.jsonDepthMax };
+  const request = { idempotencyKey, body, depthMax: settings.jsonDepthMax, isRelayed: ofRow !== undefined };
   const prepared = prepareCall(context, req, address, request);
   const record = toInvokeRecord(engine, call, body, prepared instanceof Promise ? await prepared : prepared);
   const outcome = await (ofRow === undefined ? engine.propose(record) : proposeRow(engine, record, ofRow));

@@ -39,6 +39,7 @@ import { remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { sendRequest } from "./requests.ts";
 import { isStrict, schemaStamp, usesRestateSdk } from "./services.ts";
+import { hasSameFields } from "./struct-inputs.ts";
 import { existing, requireCapacity, resolve, schedule, submit } from "./submit.ts";
 import { pendingStop } from "./tasks.ts";
 
@@ -56,7 +57,7 @@ export function call(
   id: string,
   record: () => void,
 ): void {
-  const earlier = inheritedCall(caller, command);
+  const earlier = inheritedCall(state, caller, command);
   if (earlier?.isKept === true) {
     record();
     return completeInherited(state, caller, command, earlier);
@@ -138,7 +139,7 @@ function submitCall(
     const message = { kind: "invoke", ...submission, ...details, extras } as const;
     return sendRequest(state, caller, { to, ...operationsOf(command) }, message);
   }
-  const earlier = inheritedCall(caller, command);
+  const earlier = inheritedCall(state, caller, command);
   const joined =
     earlier?.input === hashBytes(parameter) ? state.invocations.get(earlier.callee ?? "") : undefined;
   if (pendingStop(state, caller) !== "kill") stopUnstarted(state, existing(state, id, target));
@@ -201,12 +202,18 @@ function originOf(state: ModelState, { target: { service, key, handler } }: Mode
 /** Returns the failure of a call that must not join an existing invocation. */
 export function conflictOf(
   state: ModelState,
-  { id, target, inputHash }: ModelInvocation,
+  known: ModelInvocation,
   parameter: Uint8Array,
 ): Result | undefined {
+  const { id, target, inputHash } = known;
   if (target.kind === "run")
     return failure(409, `The workflow ${target.service}/${target.key} was already started`);
-  if (matchesJsonHash(inputHash, parameter) || !isStrict(state, target)) return undefined;
+  if (
+    matchesJsonHash(inputHash, parameter) ||
+    !isStrict(state, target) ||
+    hasSameFields(state, known, parameter)
+  )
+    return undefined;
   return failure(409, `The idempotency key was used for ${id} with a different input`);
 }
 

@@ -9,6 +9,7 @@ import {
   restartCallIdentity,
   hashText,
   stableCallFingerprint,
+  structCallFingerprint,
   type RestartCarryOver,
   type InheritedCall,
 } from "@holdfast/engine";
@@ -17,6 +18,7 @@ import { getCompletionId, MessageType, type CallCommand, type OneWayCallCommand 
 import { entryOf, isNotification } from "./journal.ts";
 import type { ModelEntry, ModelInvocation, ModelState } from "./model-state.ts";
 import { serviceOf } from "./services.ts";
+import { structSchemaOf } from "./struct-inputs.ts";
 
 type SeedInput = Pick<ModelInvocation, "id" | "target" | "idempotencyKey" | "inputHash"> & {
   readonly sentBy?: string | undefined;
@@ -50,6 +52,7 @@ export function carriedOver(
 }
 
 export function inheritedCall(
+  state: ModelState,
   { id, seedId, inherited }: ModelInvocation,
   command: CallCommand | OneWayCallCommand,
 ): InheritedCall | undefined {
@@ -62,8 +65,11 @@ export function inheritedCall(
   const calls =
     inherited?.calls.filter((each) => each.target === target || each.neutral?.target === neutral.target) ??
     [];
+  if (calls.length === 0) return undefined;
+  const fields = structCallFingerprint(structSchemaOf(state, command), command, { id, seedId }) ?? NaN;
   const call =
     calls.find((each) => each.input === input || each.neutral?.input === neutral.input) ??
+    calls.find((each) => each.fields === fields) ??
     calls.find((each) => each.takesAnyInput);
   return command.idempotencyKey === undefined || call?.isKept === true ? call : undefined;
 }

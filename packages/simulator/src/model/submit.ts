@@ -31,6 +31,7 @@ import {
 } from "./model-state.ts";
 import { newInvocation, type Submission } from "./new-invocation.ts";
 import { handlerOf, isStrict, schemaStamp, serviceOf } from "./services.ts";
+import { hasSameFields } from "./struct-inputs.ts";
 
 type Invoke = Extract<RecordBody, { readonly kind: "invoke" }>;
 type Address = ObjectAddress & { readonly handler: string; readonly limitKey?: string };
@@ -94,7 +95,10 @@ export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
   stopUnstarted(state, existing(state, id, target));
   const known = existing(state, id, target);
   if (known !== undefined) {
-    const isSameInput = known.inputHash === inputHash || matchesJsonHash(known.inputHash, input.value);
+    const isSameInput =
+      known.inputHash === inputHash ||
+      matchesJsonHash(known.inputHash, input.value) ||
+      hasSameFields(state, known, input.value);
     if (idempotencyKey !== undefined && !isSameInput && isStrict(state, target))
       throw new Refused("idempotency-conflict");
     return { id: known.id, existed: true, result: known.result };

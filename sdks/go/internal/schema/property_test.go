@@ -121,7 +121,7 @@ func conforms(root, schema, value any) bool {
 	for keyword, argument := range keywords {
 		ok := true
 		switch keyword {
-		case "$defs", "format", "contentEncoding", "additionalProperties":
+		case "$defs", "format", "contentEncoding", "additionalProperties", "default", "x-holdfast-pointer":
 		case "$ref":
 			ok = conforms(root, root.(map[string]any)["$defs"].(map[string]any)[strings.TrimPrefix(argument.(string), "#/$defs/")], value)
 		case "anyOf":

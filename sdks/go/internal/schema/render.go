@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/json"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -14,7 +15,10 @@ const (
 	// Input documents what a caller may send. Every field is optional, and unknown fields are not allowed.
 	Input Purpose = iota
 	// Validation is Input for the server, which needs patterns to reject the times, bytes and map keys that Go rejects.
+	// It also allows removed fields, and describes the zero values of the others.
 	Validation
+	// Fingerprint is Input with the removed fields, so it changes whenever the accepted fields do.
+	Fingerprint
 	// Output documents what the encoder writes. Fields that it always writes are required. A later release may add fields.
 	Output
 )
@@ -105,16 +109,38 @@ func (r *renderer) inline(s *Schema) object {
 	case s.jsonType == "object":
 		properties, required := object{}, []string(nil)
 		for _, p := range s.properties {
-			properties = append(properties, member{p.name, r.render(p.schema)})
+			properties = append(properties, member{p.name, append(r.render(p.schema), r.describeZero(p)...)})
 			if !p.optional {
 				required = append(required, p.name)
 			}
 		}
-		add(true, "properties", properties)
+		add(true, "properties", append(properties, r.removedFields(s)...))
 		add(r.purpose == Output && required != nil, "required", required)
 		add(r.purpose != Output, "additionalProperties", false)
 	}
 	return out
+}
+
+// describeZero returns the keywords for a field whose zero value does not follow from its JSON type.
+func (r *renderer) describeZero(p property) object {
+	switch {
+	case r.purpose != Validation:
+	case p.isPointer:
+		return object{{"x-holdfast-pointer", true}}
+	case p.optional || p.schema.jsonType == "object":
+	case !slices.Contains([]any{nil, false, "", json.Number("0")}, p.zero()):
+		return object{{"default", p.zero()}}
+	}
+	return nil
+}
+
+func (r *renderer) removedFields(s *Schema) (fields object) {
+	for _, name := range slices.Sorted(maps.Keys(s.removed)) {
+		if (r.purpose == Validation || r.purpose == Fingerprint) && s.property(name) == nil {
+			fields = append(fields, member{name, object{{"x-holdfast-removed", true}}})
+		}
+	}
+	return fields
 }
 
 // object is a JSON object that keeps the order of its members.

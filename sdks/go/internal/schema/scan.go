@@ -8,11 +8,10 @@ import (
 	"strconv"
 )
 
-// FindLoss returns the first part of a value that decoding would drop, apart from unknown fields that are null or
-// declared as removed. Zero values count as data, because a pointer distinguishes them from an absent field. It also
-// finds what [Schema.FindInvalidNull] finds.
+// FindLoss returns the first part of a value that decoding would drop, apart from unknown fields that are zero or
+// declared as removed. It also finds what [Schema.FindInvalidNull] finds.
 //
-// data must be valid JSON. It is scanned without allocations, because every read of state passes through here.
+// data must be valid JSON. Known fields are scanned without allocations, because every read of state passes through here.
 func (s *Schema) FindLoss(data []byte) *Mismatch {
 	if !bytes.ContainsAny(data, "{[") {
 		return s.FindInvalidNull(data)
@@ -80,13 +79,13 @@ func (s *Schema) scanObject(data []byte, options scanOptions) (rest []byte, m *M
 		member := s.elem
 		if i := s.propertyIndex(name, position); i >= 0 {
 			if present[i] && !options.allowsLoss {
-				return nil, mismatchf("the field %.100q would overwrite another one, because both are decoded into %q", name, s.properties[i].name)
+				return nil, unknownFieldf("the field %.100q would overwrite another one, because both are decoded into %q", name, s.properties[i].name)
 			}
 			member, present[i] = s.properties[i].schema, true
 		}
 		if member == nil {
-			if !options.allowsLoss && rest[0] != 'n' && !s.removed[string(name)] {
-				return nil, mismatchf("the type has no field %.100q, so its value would be lost. Add a field with this JSON name, "+
+			if !options.allowsLoss && !s.removed[string(name)] && !isUntypedZero(parseFirst(rest)) {
+				return nil, unknownFieldf("the type has no field %.100q, so its value would be lost. Add a field with this JSON name, "+
 					"or discard the value by adding _ struct{} `holdfast:\"removed=%.100[1]s\"` to the struct", name)
 			}
 			rest = skipValue(rest)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"sync"
 	"time"
 )
 
@@ -31,9 +32,21 @@ type Schema struct {
 }
 
 type property struct {
-	name     string
-	schema   *Schema
-	optional bool
+	name      string
+	schema    *Schema
+	optional  bool
+	isPointer bool
+	zero      func() any // returns the parsed JSON of the zero value
+}
+
+// property returns the field with exactly this JSON name, or nil.
+func (s *Schema) property(name string) *property {
+	for i := range s.properties {
+		if s.properties[i].name == name {
+			return &s.properties[i]
+		}
+	}
+	return nil
 }
 
 var (
@@ -170,7 +183,10 @@ func (b builder) fillStruct(s *Schema, t reflect.Type, addressable bool) error {
 		if f.quoted && inner.jsonType != "" {
 			inner = &Schema{jsonType: "string", nullable: inner.nullable, quoted: true}
 		}
-		s.properties = append(s.properties, property{f.name, inner, f.optional})
+		s.properties = append(s.properties, property{
+			name: f.name, schema: inner, optional: f.optional, isPointer: f.typ.Kind() == reflect.Pointer,
+			zero: sync.OnceValue(func() any { return f.encodeZero(inner.quoted) }),
+		})
 	}
 	return nil
 }

@@ -114,7 +114,7 @@ func TestRender(t *testing.T) {
 		{netip.Addr{}, Input, `{"type":"string"}`},
 		{&big.Int{}, Input, `{}`},
 		{annotated{}, Input, `{}`},
-		{tags{}, Validation, tagsProperties + `"Struct":{"type":"object","properties":{},"additionalProperties":false},"Zero":` + validatedTime + `,"Quoted":{"type":["string","null"]}},"additionalProperties":false}`},
+		{tags{}, Validation, tagsProperties + `"Struct":{"type":"object","properties":{},"additionalProperties":false},"Zero":` + validatedTime + `,"Quoted":{"type":["string","null"],"x-holdfast-pointer":true}},"additionalProperties":false}`},
 		{tags{}, Output, tagsProperties + `"Struct":{"type":"object","properties":{}},"Zero":{"type":"string","format":"date-time"},"Quoted":{"type":["string","null"]}},"required":["z","-","Struct","Quoted"]}`},
 		{embedding{}, Output, `{"type":"object","properties":{"ID":{"type":"integer"},"Tagged":{"type":"integer"},"Extra":{"type":"string"},"Shadow":{"type":"number"}},"required":["ID","Tagged","Shadow"]}`},
 		{forest{}, Input, `{"type":["object","null"],"additionalProperties":{"$ref":"#/$defs/type1"},"$defs":{"type1":{"type":["object","null"],"additionalProperties":{"$ref":"#/$defs/type1"}}}}`},

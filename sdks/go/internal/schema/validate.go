@@ -12,6 +12,8 @@ import (
 type Mismatch struct {
 	Path    []string `json:"path"`
 	Message string   `json:"message"`
+	// IsUnknownField is set if the type has no place for a field, which another version of the type may have.
+	IsUnknownField bool `json:"-"`
 }
 
 func (m *Mismatch) Error() string {
@@ -23,6 +25,12 @@ func (m *Mismatch) Error() string {
 
 func mismatchf(format string, args ...any) *Mismatch {
 	return &Mismatch{Path: []string{}, Message: fmt.Sprintf(format, args...)}
+}
+
+func unknownFieldf(format string, args ...any) *Mismatch {
+	m := mismatchf(format, args...)
+	m.IsUnknownField = true
+	return m
 }
 
 func (m *Mismatch) under(name string) *Mismatch {
@@ -45,12 +53,17 @@ func (s *Schema) AllowsAnything() bool { return s.jsonType == "" && s.ref == nil
 // fields, names in the wrong case, misplaced nulls and arrays of the wrong length. It leaves the range of numbers to
 // the decoder. Together, the two reject everything that the rendered schema rejects, except for a few times that Go
 // accepts although RFC 3339 does not.
-func (s *Schema) Validate(value any) *Mismatch {
+func (s *Schema) Validate(value any) *Mismatch { return s.validate(value, false) }
+
+// ValidateKnownFields is like [Schema.Validate], but skips unknown fields.
+func (s *Schema) ValidateKnownFields(value any) *Mismatch { return s.validate(value, true) }
+
+func (s *Schema) validate(value any, skipsUnknown bool) *Mismatch {
 	switch {
 	case s.AllowsAnything() || value == nil && s.nullable:
 		return nil
 	case s.ref != nil:
-		return s.ref.Validate(value)
+		return s.ref.validate(value, skipsUnknown)
 	}
 	if actual := typeOf(value); actual != s.jsonType && (actual != "number" || s.jsonType != "integer") {
 		return mismatchf("expected %s, but got %s", s.jsonType, actual)
@@ -61,7 +74,7 @@ func (s *Schema) Validate(value any) *Mismatch {
 			return mismatchf("expected %d items, but got %d", *s.length, len(value))
 		}
 		for i, item := range value {
-			if m := s.elem.Validate(item); m != nil {
+			if m := s.elem.validate(item, skipsUnknown); m != nil {
 				return m.under(strconv.Itoa(i))
 			}
 		}
@@ -70,7 +83,7 @@ func (s *Schema) Validate(value any) *Mismatch {
 		var first *Mismatch
 		for name, item := range value {
 			if first == nil || name < first.Path[0] {
-				if m := s.validateMember(name, item); m != nil {
+				if m := s.validateMember(name, item, skipsUnknown); m != nil {
 					first = m.under(name)
 				}
 			}
@@ -80,14 +93,15 @@ func (s *Schema) Validate(value any) *Mismatch {
 	return nil
 }
 
-func (s *Schema) validateMember(name string, value any) *Mismatch {
+func (s *Schema) validateMember(name string, value any, skipsUnknown bool) *Mismatch {
 	if s.elem != nil {
-		return s.elem.Validate(value)
+		return s.elem.validate(value, skipsUnknown)
 	}
-	for _, p := range s.properties {
-		if p.name == name {
-			return p.schema.Validate(value)
-		}
+	if p := s.property(name); p != nil {
+		return p.schema.validate(value, skipsUnknown)
+	}
+	if skipsUnknown || s.removed[name] {
+		return nil
 	}
 	names := make([]string, len(s.properties))
 	for i, p := range s.properties {

@@ -33,8 +33,8 @@ func TestRecordedDropsNothing(t *testing.T) {
 	const all = `"layers":[],"byName":{},"base":null,"extra":1,"at":"2030-01-01T00:00:00Z"`
 	for data, wantPath := range map[string]string{ // "-" if the value decodes
 		`{"digest":"a"}`:                           "",
-		` { "base" : { "digest" : [ ] } } `:        "base",
-		`{"layers":[{"sha":"]}\""},{"digest":0}]}`: "layers/1",
+		` { "base" : { "digest" : [ 0 ] } } `:      "base",
+		`{"layers":[{"sha":"]}\""},{"digest":1}]}`: "layers/1",
 		`{"byName":{"a":{},"b":{"digest":"a"}}}`:   "byName/b",
 		`{"digest":{"$bigint":"1"}}`:               "",
 		`{}`:                                       "-",
@@ -47,7 +47,8 @@ func TestRecordedDropsNothing(t *testing.T) {
 		`{"extra":{"digest":[{"a":"}"}]}}`:         "-",
 		`{"digest":"a","sha":"a",` + all + `}`:     "",
 		`{"sha":"a","parent":{"sha":"b"}}`:         "",
-		`{"sha":"a","signed":false}`:               "",
+		`{"sha":"a","signed":false}`:               "-",
+		`{"sha":"a","signed":true}`:                "",
 		`{"sha":"a","SHA":"b"}`:                    "",
 		`{"pair":[1,2,3]}`:                         "pair",
 		`{"pair":[1,2]}`:                           "-",
@@ -82,9 +83,9 @@ func TestRepeatedFieldIsNotValidInput(t *testing.T) {
 	}
 }
 
-func TestRemovedFieldIsNotValidInput(t *testing.T) {
-	if _, err := DecodeStrict[image]([]byte(`{"size":1}`)); err == nil {
-		t.Error("a new value with a removed field was accepted")
+func TestRemovedFieldIsValidInput(t *testing.T) {
+	if _, err := DecodeStrict[image]([]byte(`{"size":1}`)); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -28,6 +28,20 @@ type Codec struct {
 	Type      reflect.Type
 	Marshal   func(any) ([]byte, error)
 	Unmarshal func([]byte, any) error
+	// UnmarshalLenient, if set, is like Unmarshal, but ignores unknown fields.
+	UnmarshalLenient func([]byte, any) error
+}
+
+// decode reads data into a pointer.
+func (c *Codec) decode(data []byte, target any, mode Mode) error {
+	if mode == Lenient && c.UnmarshalLenient != nil {
+		return c.UnmarshalLenient(data, target)
+	}
+	err := c.Unmarshal(data, target)
+	if err != nil && c.UnmarshalLenient != nil && c.UnmarshalLenient(data, reflect.New(reflect.TypeOf(target).Elem()).Interface()) == nil {
+		return &schema.Mismatch{Path: []string{}, Message: err.Error(), IsUnknownField: true}
+	}
+	return err
 }
 
 // typeInfo is immutable once it is cached.
@@ -137,6 +151,18 @@ func Encode(v any) ([]byte, error) {
 	return markIntegers(data, rv), nil
 }
 
+// Same reports whether two versions of t have encoded the same value. If t is nil, only the order of fields may differ.
+func Same(t reflect.Type, a, b []byte) bool {
+	if bytes.Equal(a, b) {
+		return true
+	}
+	if t == nil {
+		t = reflect.TypeFor[any]()
+	}
+	info := infoOf(t)
+	return info.err == nil && info.schema.Same(a, b)
+}
+
 // Mode selects what decoding checks besides the types of the fields.
 type Mode int
 
@@ -146,9 +172,19 @@ const (
 	// Recorded is for a value that another version of the type may have written or accepted. It is like Lenient,
 	// but rejects a value of which decoding would drop a part.
 	Recorded
-	// Strict also validates the value against the schema of the type. A value that it accepts passes Recorded on replay.
+	// Validated is like Recorded, but also validates the known fields against the schema of the type.
+	Validated
+	// Strict also rejects unknown fields that are zero. A value that it accepts passes Recorded on replay.
 	Strict
 )
+
+// IsInvalid reports whether an error of decoding in this mode is the sender's fault. Otherwise, the value must wait for
+// code that can read it.
+func (mode Mode) IsInvalid(err error) bool {
+	var mismatch *schema.Mismatch
+	isUnknownField := errors.As(err, &mismatch) && mismatch.IsUnknownField
+	return mode == Strict || mode == Validated && !isUnknownField
+}
 
 // Decode reads a value in the mode [Lenient].
 func Decode[T any](data []byte) (T, error) { return DecodeAs[T](data, Lenient) }
@@ -193,12 +229,16 @@ func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 	if err != nil || len(data) == 0 {
 		return zero, err
 	}
-	if mode == Strict && !info.schema.AllowsAnything() {
+	if (mode == Strict || mode == Validated) && !info.schema.AllowsAnything() {
 		var tree any
 		if err := unmarshal(data, &tree); err != nil {
 			return zero, err
 		}
-		if mismatch := info.schema.Validate(tree); mismatch != nil {
+		validate := info.schema.Validate
+		if mode == Validated {
+			validate = info.schema.ValidateKnownFields
+		}
+		if mismatch := validate(tree); mismatch != nil {
 			return zero, mismatch
 		}
 	}
@@ -209,7 +249,7 @@ func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 		err = json.Unmarshal(data, &result)
 	case string(bytes.TrimSpace(data)) != "null":
 		result = reflect.New(t.Elem()).Interface().(T)
-		err = info.codec.Unmarshal(data, result)
+		err = info.codec.decode(data, result, mode)
 	}
 	if _, isMismatch := err.(*json.UnmarshalTypeError); isMismatch && info.codec == nil && json.Valid(data) {
 		result = zero

@@ -46,6 +46,7 @@ func fill(r *rand.Rand, v reflect.Value) {
 		*p = r.Uint64N(maxNumber)>>r.IntN(53) | 1
 	default:
 		switch v.Kind() {
+		case reflect.Interface: // Command.ValueType is not encoded.
 		case reflect.Pointer:
 			v.Set(reflect.New(v.Type().Elem()))
 			fill(r, v.Elem())

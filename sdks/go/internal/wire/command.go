@@ -1,5 +1,7 @@
 package wire
 
+import "reflect"
+
 // Command is a journal entry that the handler issues. The comments on the [Type] constants list the fields that
 // each type uses. Other fields are not encoded.
 type Command struct {
@@ -16,6 +18,9 @@ type Command struct {
 	Headers []Pair
 	Keys    []string
 	Items   [][]byte
+
+	// ValueType is the Go type of Value or Result, which a replay needs for its comparison. It is never encoded.
+	ValueType reflect.Type
 
 	At      uint64      // milliseconds since the Unix epoch; 0 means now
 	AfterMs Opt[uint64] // At as a duration from now, which the server prefers

@@ -378,6 +378,7 @@ func (m *startBody) fields(c *codec) {
 	c.bool(126, &m.IsMetered)
 	c.bool(127, &m.EndsCalls)
 	c.bool(128, &m.MayBeReplaced)
+	c.bool(129, &m.IsFromIngress)
 	c.uint64(170, &m.TestTime)
 	optional(c, 130, &m.Tags, (*SetTags).fields)
 	optional(c, 141, &m.AwaitedBefore, (*Awaited).fields)

@@ -37,6 +37,7 @@ type Start struct {
 	TakesSchemaNotes bool
 	EndsCalls        bool
 	IsStrict         bool // the journal records strict cancellation
+	IsFromIngress    bool
 	IsCodeReplaced   bool
 	MayBeReplaced    bool
 	IsMetered        bool // a rate limit applies, so a step retry needs a new attempt

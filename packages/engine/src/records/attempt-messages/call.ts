@@ -123,7 +123,7 @@ function submitCallee(
   const length = Math.max(callee.key.length, callee.idempotencyKey?.length ?? 0);
   if (length > CALL_KEY_LENGTH_MAX && context.tables.hasBehavior("callKeyValidation"))
     return { code: "limit-exceeded", message: keyTooLongText(context.tables.settings, length) };
-  const earlier = findInheritedCall(row, callee);
+  const earlier = findInheritedCall(context.tables, row, callee);
   const joined = earlier?.callee === undefined ? undefined : context.tables.invocations.get(earlier.callee);
   if (joined !== undefined) {
     consumeInherited(row, earlier?.call);
@@ -203,7 +203,7 @@ function consumeInherited(row: Invocation, call: InheritedCall | undefined): voi
 
 /** Applies the command and returns true if it repeats a kept call or send. */
 function repeatsKeptCall(attempt: CommandContext, command: CallCommand | OneWayCallCommand): boolean {
-  const call = findInheritedCall(attempt.row, command)?.call;
+  const call = findInheritedCall(attempt.context.tables, attempt.row, command)?.call;
   if (call?.isKept !== true) return false;
   const unusedId = takePreassignedId(attempt);
   consumeInherited(attempt.row, call);

@@ -6,6 +6,7 @@ import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { cachedInputDigest } from "../core/input-digest.ts";
+import { hasSameStructInput } from "../core/struct-inputs.ts";
 import { hasStrictIdempotency } from "../deployments/restate-compatibility.ts";
 
 /**
@@ -26,7 +27,8 @@ export function findCallConflict(
   }
   if (
     matchesJsonHash(callee.inputHash, input, cachedInputDigest(input)?.acceptedHashes) ||
-    !hasStrictIdempotency(context, target)
+    !hasStrictIdempotency(context, target) ||
+    hasSameStructInput(context.tables, callee, input)
   )
     return undefined;
   return { code: 409, message: `The idempotency key was used for ${callee.id} with a different input` };

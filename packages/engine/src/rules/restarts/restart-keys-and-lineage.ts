@@ -19,8 +19,10 @@ import {
 
 import { hashBytes, hashText } from "../../hash.ts";
 import type { InheritedCall, Invocation, HandlerTarget } from "../../rows.ts";
+import { canonicalStructText } from "../../struct-values.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { cachedInputDigest } from "../core/input-digest.ts";
+import { currentStructSchema } from "../core/struct-inputs.ts";
 import { inheritedCommands } from "./inherited-state.ts";
 
 const SUFFIX_MARK = ".";
@@ -108,10 +110,9 @@ export function restartSpecificIds(id: string): readonly [string, string] {
  */
 export function stableCallFingerprint(
   command: CallCommand | OneWayCallCommand,
-  { id, seedId }: Pick<Invocation, "id" | "seedId">,
+  caller: Pick<Invocation, "id" | "seedId">,
 ): InheritedCall["neutral"] {
-  const ids = [id, seedInvocationId(seedId)].flatMap((each) => restartSpecificIds(each));
-  const neutral = (text: string): string => ids.reduce((rest, each) => rest.replaceAll(each, "\0"), text);
+  const neutral = (text: string): string => withoutOwnIds(text, caller);
   const { key, idempotencyKey, parameter } = command;
   const input = new TextDecoder().decode(parameter);
   if ([key, idempotencyKey ?? "", input].every((text) => neutral(text) === text)) return undefined;
@@ -123,8 +124,24 @@ export function stableCallFingerprint(
   });
 }
 
+function withoutOwnIds(text: string, { id, seedId }: Pick<Invocation, "id" | "seedId">): string {
+  const ids = [id, seedInvocationId(seedId)].flatMap((each) => restartSpecificIds(each));
+  return ids.reduce((rest, each) => rest.replaceAll(each, "\0"), text);
+}
+
+/** Returns a hash of the input that is the same in every restart, and for every version of the callee's struct. */
+export function structCallFingerprint(
+  schema: unknown,
+  { parameter }: CallCommand | OneWayCallCommand,
+  caller: Pick<Invocation, "id" | "seedId">,
+): InheritedCall["fields"] {
+  const text = canonicalStructText(schema, parameter);
+  return text === undefined ? undefined : hashText(withoutOwnIds(text, caller));
+}
+
 /** Returns the earlier invocation's call that this command repeats, and the callee to join if the input is the same. */
 export function findInheritedCall(
+  tables: Tables,
   caller: Readonly<Invocation>,
   command: CallCommand | OneWayCallCommand,
 ): { readonly call: InheritedCall; readonly callee: string | undefined } | undefined {
@@ -141,7 +158,11 @@ export function findInheritedCall(
     each.target === target || (neutral !== undefined && each.neutral?.target === neutral.target);
   const hasInput = (each: InheritedCall): boolean =>
     each.input === input || (neutral !== undefined && each.neutral?.input === neutral.input);
-  const same = calls.find((each) => hasTarget(each) && hasInput(each));
+  const findByFields = (): InheritedCall | undefined => {
+    const fields = structCallFingerprint(currentStructSchema(tables, command), command, caller);
+    return fields === undefined ? undefined : calls.find((each) => hasTarget(each) && each.fields === fields);
+  };
+  const same = calls.find((each) => hasTarget(each) && hasInput(each)) ?? findByFields();
   const call = same ?? calls.find((each) => hasTarget(each) && each.takesAnyInput);
   // An idempotency key identifies the callee by itself, but only until it expires.
   if (command.idempotencyKey !== undefined && call?.isKept !== true) return undefined;

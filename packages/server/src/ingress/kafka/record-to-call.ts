@@ -125,6 +125,7 @@ export async function toKafkaCall(
   const request = {
     idempotencyKey: undefined,
     isRaw: handler.isRaw === true,
+    isRelayed: true,
     body,
     depthMax: limits.jsonDepthMax,
   };

@@ -29,6 +29,7 @@ import { lintDeclaredSchedules, type EngineAccess } from "../../../runtime/index
 import { serviceReleases, type ReleaseDataSource } from "../history/release-health.ts";
 import { compareTriggers } from "../triggers/compare.ts";
 import { handlerRenames, limitRuleRenameWarnings } from "../triggers/rename-warnings.ts";
+import { addedFieldWarnings } from "./added-field-warnings.ts";
 import { autoUpgradeHandlers, releaseActivationError } from "./deployment-lookup.ts";
 import { DeploymentPatcher } from "./deployment-updater.ts";
 import { loadDeploymentUsage, type DeploymentUsage } from "./deployment-usage.ts";
@@ -193,10 +194,11 @@ function standbyWarnings(engine: ReleaseDataSource, service: string, id: string)
 /** Describes the changes. The first service also gets the warnings about the triggers of services that the release lacks. */
 function changesOf(
   engine: ReleaseDataSource,
-  { services }: EndpointManifest,
+  manifest: EndpointManifest,
   deployment: string | undefined,
   triggers: readonly TriggerChange[],
 ): Pick<RegisterDeploymentResponse, "changes" | "triggers"> {
+  const { services } = manifest;
   const names = new Set(services.map(({ name }) => name));
   const byService = Map.groupBy(triggers, ({ service }) =>
     names.has(service) ? service : services[0]?.name,
@@ -204,6 +206,8 @@ function changesOf(
   const changes = services.map((service) => {
     const change = changeOf(engine, service, deployment);
     const warnings = byService.get(service.name)?.flatMap(({ warning }) => warning ?? []) ?? [];
+    const current = engine.tables.deployments.get(engine.tables.service(service.name)?.deployment ?? "");
+    warnings.push(...addedFieldWarnings(current?.manifest, manifest, service.name));
     return { ...change, warnings: [...change.warnings, ...warnings] };
   });
   return { changes, ...(triggers.length > 0 && { triggers }) };

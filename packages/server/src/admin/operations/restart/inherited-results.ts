@@ -5,6 +5,8 @@
 import {
   restartCallIdentity,
   stableCallFingerprint,
+  structCallFingerprint,
+  currentStructSchema,
   ROW_READ_COST,
   type RestartInheritance,
   type InheritedCall,
@@ -93,8 +95,10 @@ export function* planRestartInheritance(
     if (decision === "keep") keptLater.add(step);
     if (!("parameter" in command)) continue;
     const call = yield* inheritedCall(tables, decisions, step, decision, cut);
-    if (call !== undefined)
-      calls.push({ ...fingerprintsOf(command, row), takesAnyInput: isOrdered(step), ...call });
+    if (call === undefined) continue;
+    const fields = structCallFingerprint(currentStructSchema(tables, command), command, row);
+    const fingerprints = { ...fingerprintsOf(command, row), ...(fields !== undefined && { fields }) };
+    calls.push({ ...fingerprints, takesAnyInput: isOrdered(step), ...call });
   }
   askAboutUnreached(decisions);
   const fateOf = (step: Step): RestartStepFate => {

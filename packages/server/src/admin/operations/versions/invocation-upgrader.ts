@@ -26,9 +26,11 @@ import {
   isEndpointDown,
 } from "../deployments/deployment-lookup.ts";
 import { moveInvocations } from "./move-invocations.ts";
+import { resumeDecodableInvocations } from "./undecodable-invocations.ts";
 import {
   countUnserved,
   findUnservedCalls,
+  hasProgressed,
   isPausedByOperator,
   latestDeploymentToMoveTo,
   unregisteredHandlers,
@@ -57,14 +59,6 @@ const PROBE_MS_MAX = 3_600_000;
  */
 function nextProbeMs(quietMs: number): number {
   return Math.min(PROBE_MS_MAX, Math.max(PROBE_MS_MIN, quietMs / 10));
-}
-
-/**
- * Returns true if the invocation has recorded a command besides its input, or has suspended. A suspension counts because
- * waiting for a signal or an awakeable records no command.
- */
-function hasProgressed({ commandCount, breaks }: Readonly<Invocation>): boolean {
-  return commandCount > 1 || breaks.some(({ why }) => why === "suspended");
 }
 
 export type InvocationUpgraderOptions = {
@@ -260,7 +254,11 @@ export class InvocationUpgrader {
     // Probe after the moves, because a request to an unreachable address can take a long time to fail.
     if (hasChanged || performance.now() >= this.#probeAt) {
       this.#probeAt = performance.now() + PROBE_MS_MIN;
-      await Promise.all([this.#probeOldDeployments(), this.#recheckIncompatible()]);
+      await Promise.all([
+        this.#probeOldDeployments(),
+        this.#recheckIncompatible(),
+        resumeDecodableInvocations(this.#engine, () => this.#isClosed),
+      ]);
       const now = performance.now();
       if (hasChanged || this.#silent.size > 0) this.#quietSince = now;
       // A concurrent call to `unserved()` may have requested another probe.

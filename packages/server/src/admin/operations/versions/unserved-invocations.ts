@@ -63,6 +63,14 @@ export function isPausedByOperator({ status, events }: Readonly<Invocation>): bo
   return status === "paused" && events.findLast(({ kind }) => kind === "paused")?.code === "paused";
 }
 
+/**
+ * Returns true if the invocation has recorded a command besides its input, or has suspended. A suspension counts because
+ * waiting for a signal or an awakeable records no command.
+ */
+export function hasProgressed({ commandCount, breaks }: Readonly<Invocation>): boolean {
+  return commandCount > 1 || breaks.some(({ why }) => why === "suspended");
+}
+
 export function handlerDeploymentRef({ target, deployment = "" }: Readonly<Invocation>): HandlerGroupKey {
   return { service: target.service, handler: target.handler, deployment };
 }

@@ -1,0 +1,54 @@
+/**
+ * Resumes invocations that paused because their code lacked a struct field. During a rolling update, such an attempt can reach an
+ * old process after the registration, so no later registration would check the invocation again.
+ */
+
+import {
+  checkCanRunOnDeployment,
+  lastAttemptFailure,
+  neverReachedHandler,
+  type Invocation,
+} from "@holdfast/engine";
+
+import type { EngineAccess } from "../../../runtime/index.ts";
+import { allDeployments } from "../deployments/deployment-lookup.ts";
+import { moveInvocations } from "./move-invocations.ts";
+import { hasProgressed, isPausedByOperator } from "./unserved-invocations.ts";
+
+/**
+ * Resumes each invocation whose own deployment can now replay it. One that has recorded nothing can also move to the current
+ * deployment of its service, like a queued call.
+ */
+export async function resumeDecodableInvocations(
+  engine: EngineAccess,
+  isStopped: () => boolean,
+): Promise<void> {
+  const { tables } = engine;
+  for (const { id, manifest, live } of allDeployments(tables)) {
+    if (manifest.evolvesStructs !== true || live === 0) continue;
+    const current = manifest.services.flatMap(({ name }) => tables.service(name)?.deployment ?? []);
+    for (const to of new Set([id, ...current])) {
+      const canMove = (row: Readonly<Invocation>): boolean =>
+        !hasProgressed(row) &&
+        row.extras?.hasRequestedDeployment !== true &&
+        tables.service(row.target.service)?.deployment === to &&
+        checkCanRunOnDeployment(tables, to, row) === undefined;
+      if (isStopped()) return;
+      await moveInvocations(engine, to, {
+        filter: { deployment: id, status: ["paused"] },
+        isReplayOnly: true,
+        isStopped,
+        isLeftOut: (row) => !isUndecodable(row) || (to !== id && !canMove(row)),
+      });
+    }
+  }
+}
+
+/** The server uses the same code for a call that it has held back, which a replay alone must not release. */
+function isUndecodable(row: Readonly<Invocation>): boolean {
+  return (
+    lastAttemptFailure(row)?.code === "incompatible-code" &&
+    !neverReachedHandler(row) &&
+    !isPausedByOperator(row)
+  );
+}

@@ -1,0 +1,147 @@
+package check
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	hf "holdfast"
+	"holdfast/hftest"
+	"holdfast/ingress"
+)
+
+type (
+	oldUsage struct {
+		App    string `json:"app"`
+		Legacy bool   `json:"legacy"`
+	}
+	newUsage struct {
+		_      struct{}  `holdfast:"removed=legacy"`
+		App    string    `json:"app"`
+		Region string    `json:"region"`
+		At     time.Time `json:"at"`
+		Limit  *int      `json:"limit"`
+	}
+)
+
+func record[T any]() *hf.Handler[T, string] { return hf.NewHandler[T, string]("billing", "record") }
+
+func billing[T any]() hf.Definition {
+	return record[T]().Handle(func(_ hf.Context, usage T) (string, error) { return fmt.Sprint(usage), nil }, hf.On(hf.NewEvent[T]("used", nil)))
+}
+
+// serveReplaceable returns an address, and a function that replaces its code without a registration.
+func serveReplaceable(t *testing.T, first hf.Definition) (url string, replace func(hf.Definition)) {
+	var current atomic.Pointer[hf.HTTPHandler]
+	replace = func(definition hf.Definition) {
+		if previous := current.Swap(must(hf.NewHTTPHandler(must(hf.NewEndpoint(definition)), hf.ServeConfig{}))); previous != nil {
+			previous.Shutdown(context.Background())
+		}
+	}
+	replace(first)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { current.Load().ServeHTTP(w, r) }))
+	t.Cleanup(func() {
+		current.Load().Shutdown(context.Background())
+		server.Close()
+	})
+	return server.URL, replace
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func awaitStatus(t *testing.T, s *hftest.Server, id, want string) {
+	t.Helper()
+	var invocation struct{ Status string }
+	for deadline := time.Now().Add(2 * time.Minute); invocation.Status != want; time.Sleep(100 * time.Millisecond) {
+		s.Advance(time.Second)
+		response := must(http.Get(s.AdminURL + "/invocations/" + id))
+		err := json.NewDecoder(response.Body).Decode(&invocation)
+		if response.Body.Close(); err != nil || time.Now().After(deadline) {
+			t.Fatalf("%s is %s (%v), want %s", id, invocation.Status, err, want)
+		}
+	}
+}
+
+func TestStructVersions(t *testing.T) {
+	s, ctx := hftest.Start(t, billing[oldUsage]()), t.Context()
+	emit := func(region, status string) string {
+		id := must(ingress.Event(s.Client, hf.NewEvent[newUsage]("used", nil)).Emit(ctx, newUsage{Region: region})).Started[0].InvocationID
+		awaitStatus(t, s, id, status)
+		return id
+	}
+	expectHandled := func(id, region string) {
+		awaitStatus(t, s, id, "completed")
+		if got, err := ingress.Attach[string](s.Client, id).Result(ctx); err != nil || !strings.Contains(got, region) {
+			t.Errorf("the event for %q gave %q, %v", region, got, err)
+		}
+	}
+	oldClient, newClient := ingress.Service(s.Client, record[oldUsage]()), ingress.Service(s.Client, record[newUsage]())
+	key := ingress.IdempotencyKey("k")
+	first := must(oldClient.Call(ctx, oldUsage{"shop", true}, key))
+	for _, app := range []string{"shop", "$shop"} { // The server leaves the second body to the handler.
+		if _, err := newClient.Call(ctx, newUsage{App: app}); !errors.Is(err, hf.ErrInputInvalid) {
+			t.Errorf("an unknown field at the ingress: %v", err)
+		}
+	}
+	expectHandled(emit("", "completed"), "")
+	paused := emit("eu", "paused")
+
+	url, replace := serveReplaceable(t, billing[newUsage]())
+	var got struct{ Warnings []string }
+	if code := holdfast(t, s, &got, "check", url, "--strict"); code != 0 || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], `pointer field "limit"`) {
+		t.Errorf("exit code %d, warnings %q", code, got.Warnings)
+	}
+	holdfast(t, s, new(any), "deployments", "register", url)
+	expectHandled(paused, "eu")
+	must(oldClient.Call(ctx, oldUsage{"shop", true}))
+	if again, err := newClient.Call(ctx, newUsage{App: "shop"}, key); again != first {
+		t.Errorf("the repeated call gave %q, %v", again, err)
+	}
+
+	// An old process of a rolling update receives an event after the registration.
+	replace(billing[oldUsage]())
+	paused = emit("us", "paused")
+	replace(billing[newUsage]())
+	expectHandled(paused, "us")
+}
+
+// fanOut records the usages after a step that returns failure, so that a restart can recognize them only by input.
+func fanOut[T any](calls *atomic.Int32, failure error, usages ...T) []hf.Definition {
+	return []hf.Definition{
+		record[T]().Handle(func(ctx hf.Context, _ T) (string, error) { return fmt.Sprint(calls.Add(1)), nil }),
+		deploy.Handle(func(ctx hf.Context, _ string) (string, error) {
+			result, failed := hf.Run(ctx, "confirm", func(context.Context) (string, error) { return "", failure })
+			for _, usage := range usages {
+				if _, err := record[T]().Call(ctx, usage); err != nil {
+					return "", err
+				}
+			}
+			return result, failed
+		}),
+	}
+}
+
+func TestRestartKeepsCallsOfAnotherStructVersion(t *testing.T) {
+	var calls atomic.Int32
+	s := hftest.Start(t, fanOut(&calls, hf.Terminal(errors.New("outage")), oldUsage{App: "a"}, oldUsage{App: "b"})...)
+	run := hftest.Send(s, deploy, "k", "")
+	awaitStatus(t, s, run.ID, "completed")
+	s.Replace(fanOut(&calls, nil, newUsage{App: "a"}, newUsage{App: "b"})...)
+	var output any
+	code := holdfast(t, s, &output, "invocations", "restart", run.ID, "--from", "failed", "--others", "keep")
+	if s.Settle(); code != 0 || calls.Load() != 2 {
+		t.Errorf("exit code %d, %d calls, output %v", code, calls.Load(), output)
+	}
+}

@@ -1,0 +1,69 @@
+package schema
+
+import (
+	"encoding/json"
+	"net/netip"
+	"os"
+	"reflect"
+	"testing"
+	"time"
+)
+
+func TestZeroValueVectors(t *testing.T) {
+	var vectors map[string][]json.RawMessage
+	data, err := os.ReadFile("../../../protocol/vectors/zero-values.json")
+	if err != nil || json.Unmarshal(data, &vectors) != nil {
+		t.Fatal("no vectors:", err)
+	}
+	s, _ := For(reflect.TypeFor[[]struct{}]())
+	for kind, values := range vectors {
+		for _, value := range values {
+			data := []byte(`[{"added":` + string(value) + `},{}]`)
+			if isZero := kind == "zero"; (s.FindLoss(data) == nil) != isZero || s.Same(data, []byte(`[{},{}]`)) != isZero {
+				t.Errorf("%s is not treated as %s", value, kind)
+			}
+		}
+	}
+}
+
+func TestSameIgnoresOnlyZeroAndRemovedFields(t *testing.T) {
+	type Limits struct{ CPU int }
+	type app struct {
+		_ struct{} `holdfast:"removed=Old"`
+		Limits
+		Inner   struct{ At time.Time }
+		ID      int64  `json:",string"`
+		Label   string `json:",string"`
+		Name    string
+		Pair    [2]int
+		Address netip.Addr
+		Bytes   []byte
+		Flag    *bool
+		Counts  map[string]int
+		Parts   []*app
+		ByName  map[string]app
+		Extra   any
+	}
+	s, _ := For(reflect.TypeFor[app]())
+	zero, _ := json.Marshal(app{})
+	for pair, want := range map[[2]string]bool{
+		{string(zero), `{}`}:                                  true,
+		{`{"Old":5,"Parts":[],"Counts":{}}`, `{}`}:            true,
+		{`{"Parts":[{"CPU":0}]}`, `{"Parts":[{}]}`}:           true,
+		{`{"ByName":{"a":{"CPU":0}}}`, `{"ByName":{"a":{}}}`}: true,
+		{`{"ByName":{"a":{}}}`, `{"ByName":{}}`}:              false,
+		{`{"Counts":{"a":0}}`, `{"Counts":{}}`}:               false,
+		{`{"Counts":{"a":0}}`, `{}`}:                          false,
+		{`{"Extra":{"a":0}}`, `{"Extra":{}}`}:                 false,
+		{`{"Extra":0}`, `{}`}:                                 false,
+		{`{"Flag":false}`, `{}`}:                              false,
+		{`{"Name":"0"}`, `{}`}:                                false,
+		{`{"ID":"1"}`, `{}`}:                                  false,
+		{`{"Parts":[null]}`, `{}`}:                            false,
+		{`{"CPU":1}`, `{"CPU":0}`}:                            false,
+	} {
+		if a, b := []byte(pair[0]), []byte(pair[1]); s.Same(a, b) != want || s.Same(b, a) != want {
+			t.Errorf("%s and %s: want %t", a, b, want)
+		}
+	}
+}

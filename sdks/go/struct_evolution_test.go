@@ -1,0 +1,127 @@
+package holdfast
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/value"
+)
+
+type extendedImage struct {
+	oldImage
+	Region string `json:"region"`
+}
+
+// commandsWith returns each operation whose value a replay compares.
+func commandsWith[T any](v T) map[string]checkOp {
+	callee := NewHandler[T, Void]("images", "publish")
+	return map[string]checkOp{
+		"call":    func(ctx Context) error { return errorOf(callee.Call(ctx, v)) },
+		"send":    func(ctx Context) error { return errorOf(callee.Send(ctx, v, Delay(time.Hour))) },
+		"state":   func(ctx Context) error { return NewState[T]("image").Set(ctx, v) },
+		"event":   func(ctx Context) error { return NewEvent[T]("built", nil).Emit(ctx, v) },
+		"signal":  func(ctx Context) error { return NewSignal[T]("built").Send(ctx, testInvocationID, v) },
+		"promise": func(ctx Context) error { return errorOf(NewPromise[T]("built").Resolve(ctx, v)) },
+		"awakeable": func(ctx Context) error {
+			id, _ := NewAwakeable[T](ctx)
+			return ResolveAwakeable(ctx, id, v)
+		},
+	}
+}
+
+func TestReplayAcrossStructVersions(t *testing.T) {
+	setCheckTimeout(t, hangLimit)
+	image, day := oldImage{"abc"}, sleepOp(24*time.Hour)
+	old, unused, used := commandsWith(image), commandsWith(extendedImage{image, ""}), commandsWith(extendedImage{image, "eu"})
+	for name := range old {
+		t.Run(name, func(t *testing.T) {
+			replay := func(recorded, now map[string]checkOp) string {
+				return recordCheckCase(t, recorded[name], day).check([]checkOp{now[name], day}).Kind
+			}
+			expectEqual(t, replay(old, unused), "goes-on")
+			expectEqual(t, replay(unused, old), "goes-on")
+			expectEqual(t, replay(old, commandsWith(reducedImage{})), "goes-on")
+			expectEqual(t, replay(old, used), "stops")
+			expectEqual(t, replay(used, old), "stops")
+		})
+	}
+}
+
+// inputOutcome decodes a new input, which the handler's own type has accepted.
+func inputOutcome[T any](t *testing.T, in handlerInput, options ...HandlerOption) string {
+	e, _ := validEndpoint(t, NewHandler[T, Void]("s", "h").Handle(returnZero, options...))
+	h := e.lookup("s", "h")
+	in.acceptedBy = h.fingerprint
+	_, err := h.decodeInput(in)
+	var pause *pauseError
+	switch {
+	case err == nil:
+		return "runs"
+	case errors.Is(err, ErrInputInvalid):
+		return "fails"
+	case errors.As(err, &pause) && len(pause.invalidEvents) > 0:
+		return fmt.Sprint("fails ", len(pause.invalidEvents), " from ", pause.invalidEvents[0].Index)
+	case pause != nil && strings.Contains(err.Error(), `"region"`):
+		return "pauses"
+	}
+	return err.Error()
+}
+
+func TestOnlyTheIngressRejectsUnknownFields(t *testing.T) {
+	for input, want := range map[string][2]string{ // from a handler, and from the ingress
+		`[{"digest":"abc"}]`: {"runs", "runs"},
+		`[{"region":""}]`:    {"runs", "fails"},
+		`[{"region":"eu"}]`:  {"pauses", "fails"},
+		`[1]`:                {"fails", "fails"},
+	} {
+		data := []byte(input)
+		expectEqual(t, inputOutcome[[]reducedImage](t, handlerInput{value: data}), want[0])
+		expectEqual(t, inputOutcome[[]reducedImage](t, handlerInput{value: data, isFromIngress: true, isVerified: true}), want[0])
+		expectEqual(t, inputOutcome[[]reducedImage](t, handlerInput{value: data, isFromIngress: true}), want[1])
+	}
+}
+
+func TestUnknownFieldKeepsAnEventInItsBatch(t *testing.T) {
+	for payloads, want := range map[[2]string]string{
+		{`{"region":""}`, `{}`}:   "runs",
+		{`{"region":"eu"}`, `{}`}: "pauses",
+		{`{"region":"eu"}`, `1`}:  "fails 1 from 1",
+	} {
+		in := handlerInput{
+			value:        fmt.Appendf(nil, "[%s,%s]", payloads[0], payloads[1]),
+			eventsHeader: fmt.Sprintf(`[["built","","a",%d],["built","","b",%d]]`, len(payloads[0]), len(payloads[1])),
+		}
+		expectEqual(t, inputOutcome[[]oldImage](t, in, On(NewEvent[oldImage]("built", nil)), Batch(5, time.Second)), want)
+	}
+}
+
+// A call that the ingress accepted with a removed field would otherwise fail on code without the declaration.
+func TestRemovedFieldsChangeTheFingerprint(t *testing.T) {
+	e, _ := validEndpoint(t, NewHandler[reducedImage, Void]("s", "a").Handle(returnZero), NewHandler[struct{}, Void]("s", "b").Handle(returnZero))
+	expectEqual(t, e.lookup("s", "a").fingerprint == e.lookup("s", "b").fingerprint, false)
+}
+
+func TestUnknownFieldsOfACodec(t *testing.T) {
+	type message oldImage
+	strict := func(data []byte, m *message) error {
+		decoder := json.NewDecoder(bytes.NewReader(data))
+		decoder.DisallowUnknownFields()
+		return decoder.Decode(m)
+	}
+	lenient := func(data []byte, m *message) error { return json.Unmarshal(data, m) }
+	RegisterCodec(func(m *message) ([]byte, error) { return json.Marshal(m) }, strict, LenientUnmarshal(lenient))
+
+	data := []byte(`{"digest":"abc","region":"eu"}`)
+	expectEqual(t, inputOutcome[*message](t, handlerInput{value: data}), "pauses")
+	expectEqual(t, inputOutcome[*message](t, handlerInput{value: data, isFromIngress: true}), "fails")
+	expectEqual(t, inputOutcome[*message](t, handlerInput{value: []byte(`{"digest":1}`)}), "fails")
+	expectEqual(t, errorOf(decodeValue[*message](data, value.Recorded)) == nil, false)
+	if m, err := decodeValue[*message](data, value.Lenient); err != nil || m.Digest != "abc" {
+		t.Errorf("a result was read as %v, %v", m, err)
+	}
+}
