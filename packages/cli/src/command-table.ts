@@ -98,6 +98,10 @@ const services: readonly CliCommandInfo[] = [
     isHidden: true,
     load: async () => (await import("./commands/rollback.ts")).rollBack,
   },
+  ...commands(() => import("./commands/retire.ts"), {
+    retire: "stop a deleted service, so that no older deployment revives it",
+    reinstate: "end the retirement of a service",
+  }),
   ...commands(() => import("./commands/services.ts"), {
     pause: "pause a service, handler, key or scope",
     resume: "resume a paused service, handler, key or scope",

@@ -20,7 +20,7 @@ import { runInProcess } from "./testing/run-in-process.ts";
 
 const AWKWARD = `-it's "$HOME" \`pwd\` * !x ;\\ é`;
 /** These need Restate's SDK, hours of history or a series of releases, and have their own tests below. */
-const RAISED_SEPARATELY = new Set(["deadlock", "disk", "missed-events"]);
+const RAISED_SEPARATELY = new Set(["deadlock", "disk", "doubled-trigger", "missed-events"]);
 const SCOPE = "-acme";
 const tags = (customer: string) => ({ customer });
 const repeat = (count: number, send: (n: number) => Promise<unknown>) =>
@@ -245,6 +245,19 @@ test("the plan that a broken release suggests moves its calls to the healthy one
   assert.equal((await shell(review.replace("--dry-run", "--reason broken"))).code, 0);
   await until(() => charged.length === 10, "all calls are charged");
   assert.equal(new Set(charged).size, 10);
+});
+
+test("the command for a doubled trigger resolves its incident", async (t) => {
+  const release = (name: string) => [
+    service("shop", { ping: async () => {} }),
+    service(name, { send: handler({ on: event("paid") }, async () => {}) }),
+  ];
+  const harness = await WatchHarness.start(t, release("mail"));
+  assert.deepEqual(await harness.kindsAfter(1), []);
+  await harness.release("renamed", release("notify"));
+  assert.deepEqual(await harness.kindsAfter(6), ["doubled-trigger"]);
+  assert.equal(await followAdvice(t, harness, "doubled-trigger"), "holdfast services retire mail");
+  assert.deepEqual(await harness.kindsAfter(15), []);
 });
 
 test("the command for missed events delivers each of them once", async (t) => {

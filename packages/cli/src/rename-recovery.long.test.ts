@@ -154,7 +154,7 @@ test("the end of a rename does not silently activate the triggers of the former 
   await deployments.remove(renamed, { force: true });
 });
 
-test("code that drops a former name in place reports the triggers that return", async (t) => {
+test("code that drops a former name in place stops the triggers that would return", async (t) => {
   const handlers = { send: handler({ on: paid }, idle) };
   const op = await Operator.start(t, [service("mail", handlers)]);
   const { deployments } = op.client.admin;
@@ -169,6 +169,6 @@ test("code that drops a former name in place reports the triggers that return", 
   });
   assert.deepEqual(
     triggers.map(({ service: name, change }) => [name, change]),
-    [["mail", "doubled"]],
+    [["mail", "stopped"]],
   );
 });

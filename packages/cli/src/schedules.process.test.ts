@@ -98,7 +98,7 @@ test("a release or rollback that renames a service warns that its schedule keeps
   await using second = await served([shop, charging("invoicing")]);
   await using alone = await served([charging("payments")]);
   assert.doesNotMatch(await text("deployments", "register", first.url), /keeps running/);
-  const warning = /billing\/charge keeps running.*holdfast schedules pause billing\/charge/;
+  const warning = /billing\/charge keeps running.*holdfast services retire billing/;
   assert.match(await text("deployments", "register", alone.url, "--dry-run"), warning);
   assert.match(await text("deployments", "register", second.url), warning);
   await text("schedules", "pause", "billing/charge");

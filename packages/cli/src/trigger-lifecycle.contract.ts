@@ -120,9 +120,28 @@ const SITUATIONS: readonly Situation[] = [
         ...(isStored ? [] : ["added notify/send"]),
         `${change} mail/send!`,
       ]);
-      assert.deepEqual(changesIn(world, await world.rollBack()), isStored ? [] : [`${change} notify/send!`]);
+      const afterRollback = change === "doubled" ? "stopped" : change;
+      assert.deepEqual(
+        changesIn(world, await world.rollBack()),
+        isStored ? [] : [`${afterRollback} notify/send!`],
+      );
     },
   ],
+  ...(["process", "partitions", "embedded"] as const).map((mode): Situation => [
+    `${mode}: a retirement survives a restart and a release, until the service is reinstated`,
+    mode,
+    async (world) => {
+      await world.fire();
+      const retired = await world.cli.json("services", "retire", "mail", "--yes");
+      // Only an open batch is listed.
+      if (world.trigger.kind !== "batch") assert.deepEqual(changesIn(world, retired), ["removed mail/send!"]);
+      if (mode !== "embedded") await world.restart();
+      await world.deploy({});
+      await assert.rejects(world.admin.services.send("mail", "send"), /is retired/);
+      await world.cli.text("services", "reinstate", "mail", "--yes");
+      assert.equal(await world.fire(), 2);
+    },
+  ]),
   [
     "a removal is reported, and a rollback restores the trigger",
     "server",

@@ -127,6 +127,8 @@ export type {
   SearchResults,
   ServerCounts,
   ServiceInfo,
+  RetiredService,
+  RetirementChange,
   ReleaseHistory,
   ReleaseInfo,
   RollBack,

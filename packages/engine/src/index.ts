@@ -270,6 +270,17 @@ export { toIndexedColumns } from "./tables/invocation-table.ts";
 export type { InvocationSearchRow } from "./tables/packed-writes.ts";
 export { idAliasKey } from "./tables/partition-tables.ts";
 export { oldestOffset, splitStreamKey, streamKey } from "./tables/stream-list-tables.ts";
+export type { HandlerRename, RoutingFacts } from "./routing-rows.ts";
+export { renamesAfter, retirementsAfter, stopsAfter } from "./rules/deployments/routing-facts.ts";
+export {
+  activeManifests,
+  declaresTrigger,
+  isSameHandler,
+  otherHandlerNames,
+  routeServices,
+  type RoutableDeployment,
+  type ServiceRoute,
+} from "./tables/service-routing.ts";
 export { indexSubscribers } from "./tables/configuration-indexes.ts";
 export { type StoreReader, scanInPages } from "./tables/table.ts";
 export {

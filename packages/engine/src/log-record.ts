@@ -10,6 +10,7 @@ import type {
   ProtocolMessage,
   RestartChoices,
   Result,
+  StoppedTrigger,
 } from "@holdfast/protocol";
 
 import type { DeadlockCandidate } from "./deferred-task-rows.ts";
@@ -339,6 +340,8 @@ export type RegistrationReleaseOptions = {
   readonly intent?: "activation" | "rollback";
   /** The services whose new calls are routed to the deployment. Defaults to all of its services. */
   readonly services?: readonly string[];
+  /** The triggers of other deployments that stop. The proposer selects them, because only one partition has the schedules. */
+  readonly stops?: readonly StoppedTrigger[];
 };
 /** Changes the address or the headers of a deployment, and optionally its manifest. */
 export type UpdateDeploymentRecord = {
@@ -352,6 +355,13 @@ export type RemoveDeploymentRecord = {
   readonly kind: "remove-deployment";
   readonly id: string;
   readonly force: boolean;
+};
+
+/** Retires a service, or reinstates it. */
+export type RetireServiceRecord = {
+  readonly kind: "retire-service";
+  readonly service: string;
+  readonly isRetired: boolean;
 };
 
 /** Options that an operator sets for the newest revision of a service and all its handlers. Omitted options are unchanged. */
@@ -492,6 +502,7 @@ export type ConfigurationRecord =
   | RemoveDeploymentRecord
   | UpdateDeploymentRecord
   | ConfigureServiceRecord
+  | RetireServiceRecord
   | SetTagPathsRecord
   | ChangeLimitRulesRecord;
 
@@ -500,6 +511,7 @@ const CONFIGURATION_KINDS: Readonly<Record<ConfigurationRecord["kind"], true>> =
   "remove-deployment": true,
   "update-deployment": true,
   "configure-service": true,
+  "retire-service": true,
   "set-tag-paths": true,
   "change-limit-rules": true,
 };

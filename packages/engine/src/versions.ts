@@ -117,6 +117,8 @@ const BEHAVIORS = {
   recordedEndings: 9,
   /** Inputs that differ only in zero or removed struct fields are equal. */
   structInputs: 9,
+  /** Retirements, renames and stopped triggers are stored. */
+  routingFacts: 9,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

@@ -20,13 +20,18 @@ export type {
   RegisterDeploymentResponse,
   ServiceChange,
   ServiceInfo,
+  RetiredService,
+  RetirementChange,
 } from "./admin/deployments.ts";
 export {
   type CheckTriggersRequest,
   type CheckTriggersResponse,
   formerTriggerName,
   TRIGGER_KIND_LABELS,
+  formatStoppedTrigger,
   type TriggerChange,
+  type DeclaredTrigger,
+  type StoppedTrigger,
   type CallTriggerKind,
   triggerWarnings,
 } from "./admin/triggers.ts";

@@ -96,6 +96,10 @@ export const register: CliCommand = defineCommand({
   options: {
     release: stringFlag("NAME", "name of the release, such as a version or Git commit"),
     force: { type: "boolean", short: "f", help: "replace the existing registration for this URL" },
+    activate: {
+      type: "boolean",
+      help: "route new calls to the URL even if a newer deployment has replaced it",
+    },
     breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
     "dry-run": { type: "boolean", help: "show the changes without applying them" },
     header: listOption("NAME:VALUE", "send this header with every request to the deployment"),
@@ -123,21 +127,40 @@ export const register: CliCommand = defineCommand({
       ...(options.header.length > 0 ? { additionalHeaders: headers } : {}),
       ...(options.metadata.length > 0 ? { metadata } : {}),
     };
-    const response = await (options["no-check"]
+    const registered = await (options["no-check"]
       ? admin.deployments.register(request)
       : checkAndRegister(admin, request, out));
+    const response = options.activate
+      ? await activateStandby(admin, registered, options.breaking)
+      : registered;
     out.result(response, () => showRegistration(response, args[0] ?? "", out));
   },
 });
 
+async function activateStandby(
+  { deployments }: AdminClient,
+  { standby, ...registered }: RegisterDeploymentResponse,
+  breaking: boolean,
+): Promise<RegisterDeploymentResponse> {
+  const { deployment, dryRun } = registered;
+  // An older server does not report `standby`.
+  const isStandby = standby !== undefined || (!dryRun && deployment?.status !== "active");
+  if (deployment === undefined || !isStandby) return registered;
+  return { ...registered, ...(await deployments.activate(deployment.id, { breaking, dryRun })) };
+}
+
 function showRegistration(response: RegisterDeploymentResponse, url: string, out: CliOutput): void {
-  const { deployment, created, replaced, dryRun, changes } = response;
+  const { deployment, created, replaced, dryRun, changes, standby } = response;
   const isSame = !created && replaced !== true && changes.every(({ change }) => change === "unchanged");
   const what = isSame ? "Already registered" : dryRun ? "Would register" : "Registered";
   const id = deployment === undefined ? "" : ` as ${deployment.id}`;
-  out.print(`${what}: ${escapeLine(url)}${id}`);
+  out.print(`${what}: ${escapeLine(url)}${id}${standby === undefined ? "" : " (on standby)"}`);
   if (!dryRun && deployment?.release !== undefined) out.print(`Release: ${deployment.release}`);
   showServiceChanges(response, out);
+  if (standby !== undefined && (replaced === true || dryRun))
+    out.warnings([
+      `New calls to ${standby.join(", ")} do not go to this address. To route them to it, repeat the command with --activate.`,
+    ]);
   if (isSame && changes.every(({ warnings }) => warnings.length === 0)) out.print(CODE_NOTE);
 }
 

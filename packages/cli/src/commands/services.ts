@@ -1,4 +1,4 @@
-/** The commands for services, except `rollback`. */
+/** The commands for services, except `rollback`, `retire` and `reinstate`. */
 
 import {
   formatDuration,
@@ -7,6 +7,7 @@ import {
   escapeLine,
   formatLimitPattern,
   formatPause,
+  formatStoppedTrigger,
   type HandlerInfo,
   type LimitRuleInfo,
   normalizeLimitPattern,
@@ -46,6 +47,8 @@ export const list: CliCommand = defineCommand({
     ];
     out.listResult(services, columns, none);
     if (out.isJson) return;
+    const retired = await admin.services.retired();
+    if (retired.length > 0) out.note(`Retired: ${retired.map(({ name }) => name).join(", ")}`);
     for (const rule of (await admin.health()).pauses ?? []) out.note(escapeLine(formatPause(rule)));
   },
 });
@@ -83,6 +86,10 @@ function showService(
     ["Kind", kind],
     ["Revision", String(revision)],
     ["Deployment", deployment],
+    ["Retired", service.retiredAt && relativeTime(service.retiredAt, out.now)],
+    ...(service.stoppedTriggers ?? []).map(
+      (stop) => ["Stopped trigger", formatStoppedTrigger(stop)] as const,
+    ),
     ["Public", service.public ? "yes" : "no (only other handlers can call it)"],
     ["Newest versioning", taking.length === 0 ? undefined : taking.join(", ")],
     ["Description", documentation],
@@ -111,7 +118,7 @@ function showService(
     handlers.map(handlerRow),
   );
   const callable = handlers.filter((handler) => handler.public);
-  if (callable.length === 0 || ingressUrl === "") return;
+  if (callable.length === 0 || ingressUrl === "" || service.retiredAt !== undefined) return;
   out.heading("Example calls");
   for (const handler of callable) out.print(`  ${curlCommand(ingressUrl, service, handler)}`);
 }

@@ -9,6 +9,7 @@ const STYLES = {
   "left-behind": "yellow",
   removed: "red",
   doubled: "red",
+  stopped: "yellow",
 } as const;
 
 /** Prints what a release does to triggers, without the warnings. */

@@ -62,6 +62,8 @@ import {
   type SubscriptionRequest,
   type Subscriptions,
   type SubscriptionUpdate,
+  type RetiredService,
+  type RetirementChange,
 } from "@holdfast/protocol";
 
 import { encodeQueueParam } from "../call-paths-and-headers.ts";
@@ -481,6 +483,22 @@ class ServiceAdmin extends AdminResource {
 
   get(name: string): Promise<ServiceInfo> {
     return this.transport.json(["services", name]);
+  }
+
+  /** Returns the retired services, which `list` omits. */
+  async retired(): Promise<readonly RetiredService[]> {
+    const body: { readonly retired?: readonly RetiredService[] } = await this.transport.json(["services"]);
+    return body.retired ?? [];
+  }
+
+  /** Stops a service's triggers and rejects its new calls until `reinstate`. Accepted work still runs, and state is kept. */
+  retire(name: string, request: { readonly dryRun?: boolean } = {}): Promise<RetirementChange> {
+    return this.transport.exchange("POST", ["services", name, "retire"], request);
+  }
+
+  /** Ends a retirement. New calls go to the newest deployment that serves the service. */
+  reinstate(name: string, request: { readonly dryRun?: boolean } = {}): Promise<RetirementChange> {
+    return this.transport.exchange("POST", ["services", name, "reinstate"], request);
   }
 
   /** Returns the release history of a service, with the health of each release. */

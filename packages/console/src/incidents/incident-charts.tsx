@@ -26,6 +26,7 @@ const CHARTS: Readonly<Record<Exclude<IncidentKind, "disk">, readonly TrafficCha
   failed: FAILING,
   schedule: FAILING,
   "missed-events": FAILING,
+  "doubled-trigger": FAILING,
   server: WAITING,
   queue: WAITING,
   backlog: WAITING,

@@ -27,6 +27,7 @@ const TRIGGER_CHANGES = {
   changed: "will change",
   "left-behind": "will keep running the old code",
   doubled: "will be doubled",
+  stopped: "will be stopped",
 } as const;
 
 export function RegistrationChangesView({ preview }: { readonly preview: RegistrationPreview }): JSX.Element {

@@ -3,6 +3,7 @@ import {
   countNoun,
   formatDuration,
   formatHandlerDurations,
+  formatStoppedTrigger,
   escapeLine,
   UNLIMITED,
   type HandlerInfo,
@@ -41,6 +42,7 @@ import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { CallHandlerForm } from "./call-form.tsx";
 import { ReleaseList } from "./release-list.tsx";
+import { RetirementButton } from "./retirement.tsx";
 import { useServiceStatuses } from "./service-status.ts";
 
 const EVERY_MS = 5_000;
@@ -62,14 +64,15 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
       crumbs: CRUMBS,
       failed: "Could not load the service",
     });
-  const { kind, handlers, documentation } = value;
+  const { kind, handlers, documentation, stoppedTriggers = [] } = value;
+  const isRetired = value.retiredAt !== undefined;
   const incidents = report?.open.filter(({ service }) => service === name) ?? [];
   return (
     <ConsolePage
       title={name}
       crumbs={CRUMBS}
       heading={<SafeText>{name}</SafeText>}
-      state={stateOf(value)}
+      state={isRetired ? { word: "Retired", mark: "stopped" } : stateOf(value)}
       summary={describeService(value)}
       actions={
         <>
@@ -82,7 +85,10 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
             </a>
           )}
           <PauseServiceButton handler={name}>Pause service…</PauseServiceButton>
-          {value.deployments.length > 1 && <RollbackButton service={name}>Roll back…</RollbackButton>}
+          {!isRetired && value.deployments.length > 1 && (
+            <RollbackButton service={name}>Roll back…</RollbackButton>
+          )}
+          <RetirementButton service={name} isRetired={isRetired} onDone={response.refetch} />
         </>
       }
       commands={{
@@ -92,6 +98,9 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
       }}
     >
       {documentation !== undefined && <p class="lead">{escapeLine(documentation)}</p>}
+      {stoppedTriggers.map(formatStoppedTrigger).map((text) => (
+        <p key={text}>{escapeLine(text)}</p>
+      ))}
       <IncidentRows label="Open incidents" incidents={incidents} />
       <Metrics service={value} query={query} />
       <ReleaseList service={name} />

@@ -26,6 +26,7 @@ import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { EndpointActionButtons } from "./deployment-actions.tsx";
 import { RegisterDeploymentForm } from "./register-form.tsx";
+import { RetiredServiceList } from "./retirement.tsx";
 import { ServicesEmptyState, ServiceListPanel } from "./service-table.tsx";
 
 const EVERY_MS = 5_000;
@@ -66,6 +67,7 @@ export function ServicesPage({ query }: { readonly query: UiRoute["query"] }): J
       ) : (
         <ServiceListPanel services={services} incidents={report?.open} range={range} />
       )}
+      <RetiredServiceList onChange={refetch} />
       <UnservedInvocations deployments={deployments.map(({ id }) => id).join()} />
       <Section title="Deployments" note="newest first">
         <RegisterDeploymentForm onDone={refetch} />

@@ -52,6 +52,18 @@ describe("services in the console", IN_BROWSER, () => {
     assert.equal((await harness.holdfast.admin.deployments.list()).length, 2);
   });
 
+  test("a service is retired on its page, and reinstated from the list", async () => {
+    const details = await harness.open("/services/box");
+    await press(details, "Retire…");
+    await details.getByText("Stored state is kept.").waitFor();
+    await press(details.locator("dialog[open]"), "Retire");
+    await details.getByRole("button", { name: "Reinstate…" }).waitFor();
+    const page = await harness.open("/services");
+    await press(page, "Reinstate…");
+    await press(page.locator("dialog[open]"), "Reinstate");
+    await until(async () => (await harness.holdfast.admin.services.retired()).length === 0);
+  });
+
   test("a rollback routes new calls to the earlier version, after a warning about lost handlers", async () => {
     const page = await harness.open("/services");
     await press(page, "Roll back to this deployment…");

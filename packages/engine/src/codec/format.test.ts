@@ -376,6 +376,10 @@ const SAMPLES: readonly Sample[] = [
     ),
     name: "record set-tag-paths",
   },
+  {
+    ...recordSample({ kind: "retire-service", service: "mail", isRetired: true }, 0),
+    name: "record retire-service",
+  },
   { name: "invocation", bytes: encodeInvocation(invocation), value: invocation, decode: decodeInvocation },
   { name: "journal chunk", bytes: undefined, value: journal, decode: decodeJournalChunk },
   { name: "object", bytes: encodeObjectRow(cart), value: cart, decode: decodeObjectRow },

@@ -101,6 +101,7 @@ const OTHER_CODES = {
   "trim-streams": 37,
   "break-deadlock": 38,
   "count-in-flight": 39,
+  "retire-service": 41,
 } as const satisfies Readonly<Record<Exclude<RecordBody, OperatorRecord>["kind"], number>>;
 
 export const RECORD_KIND_CODES = {
@@ -303,6 +304,9 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       return writer.json(body.changes);
     case "set-tag-paths":
       return writer.json([body.service, body.handler ?? null, body.paths]);
+    case "retire-service":
+      writer.string(body.service);
+      return writer.bool(body.isRetired);
     case "configure-service":
       writer.string(body.service);
       writer.json(body.options);
@@ -525,6 +529,8 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       ];
       return { kind, service, handler: handler ?? undefined, paths };
     }
+    case "retire-service":
+      return { kind, service: reader.string(), isRetired: reader.bool() };
     case "configure-service":
       return { kind, service: reader.string(), options: reader.json() as ServiceOverrides };
     case "update-deployment":

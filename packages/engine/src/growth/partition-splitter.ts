@@ -297,7 +297,11 @@ export class PartitionSplitter {
   #meta(key: string, value: Uint8Array): Copies {
     const { layout, partition, tables } = this.#old;
     const [kind = "", second = ""] = key.split("/");
-    if (["partition", "limit-rules", "tag-paths", "event-log", "events", "event-ids"].includes(kind))
+    if (
+      ["partition", "limit-rules", "tag-paths", "routing-facts", "event-log", "events", "event-ids"].includes(
+        kind,
+      )
+    )
       return "all";
     if (kind === "expired-events") return "all";
     if (kind === "backlog" || kind === "log-mark" || kind === "cancel-links") return "none";

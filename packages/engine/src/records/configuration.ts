@@ -22,10 +22,12 @@ import { rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { resetBreaker } from "../rules/deployments/circuit-breaker.ts";
 import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments/deployments.ts";
 import { recordReleases } from "../rules/deployments/releases.ts";
+import { pruneStops, recordRenames } from "../rules/deployments/routing-facts.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import type { Tables } from "../tables/tables.ts";
 import { applyChangeLimitRules } from "./change-limit-rules.ts";
 import { applyRegisterDeployment } from "./register-deployment.ts";
+import { applyRetireService } from "./retire-service.ts";
 
 export function changeConfiguration(context: ApplyContext, record: ConfigurationRecord): ApplyOutcome {
   const { partitions } = context.tables;
@@ -57,6 +59,12 @@ function forOtherPartitions(record: ConfigurationRecord): ConfigurationRecord {
 }
 
 function applyChange(context: ApplyContext, record: ConfigurationRecord): ApplyOutcome {
+  const outcome = dispatchChange(context, record);
+  pruneStops(context.tables);
+  return outcome;
+}
+
+function dispatchChange(context: ApplyContext, record: ConfigurationRecord): ApplyOutcome {
   switch (record.kind) {
     case "register-deployment":
       return applyRegisterDeployment(context, record);
@@ -66,6 +74,8 @@ function applyChange(context: ApplyContext, record: ConfigurationRecord): ApplyO
       return applyUpdateDeployment(context, record);
     case "configure-service":
       return configureService(context, record);
+    case "retire-service":
+      return applyRetireService(context, record);
     case "set-tag-paths":
       return setTagPaths(context, record);
     case "change-limit-rules":
@@ -153,6 +163,7 @@ export function applyUpdateDeployment(context: ApplyContext, record: UpdateDeplo
     revisions,
     overrides: servesTheSame ? row.overrides : {},
   });
+  recordRenames(tables, manifest.services);
   tables.refreshServices();
   recordReleases(context, { before: row, after: tables.deployments.get(id), cause: "replacement" });
   context.effects.push({ kind: "deployments-changed" });
@@ -182,7 +193,9 @@ function describeUse(tables: Tables, { id, live }: Readonly<DeploymentRow>): str
   const losses: string[] = [];
   const remedies: string[] = [];
   const served = tables.hasBehavior("protectCurrentDeployment")
-    ? [...tables.services].filter(([, { deployment }]) => deployment === id).map(([name]) => name)
+    ? [...tables.services]
+        .filter(([, { deployment, retiredAt }]) => deployment === id && retiredAt === undefined)
+        .map(([name]) => name)
     : [];
   // Sort to keep the message deterministic. The order of `tables.services` depends on whether the tables were loaded from a
   // checkpoint.
@@ -198,7 +211,10 @@ function describeUse(tables: Tables, { id, live }: Readonly<DeploymentRow>): str
       );
     if (older.length > 0)
       losses.push(`calls to ${formatNames(older)} would be routed to an older deployment`);
-    remedies.push("register another deployment for these services");
+    const alternative = tables.hasBehavior("routingFacts")
+      ? ", or retire them with holdfast services retire"
+      : "";
+    remedies.push(`register another deployment for these services${alternative}`);
   }
   if (live > 0) {
     uses.push(`${live} in-flight ${live === 1 ? "invocation is" : "invocations are"} pinned to it`);

@@ -71,8 +71,10 @@ export function planEventDelivery(
   const starts: SubscriberCall[] = [];
   for (const { service, handler, id } of recipients) {
     // A deployment may have been registered since the proposer listed the recipients.
-    const manifest = context.tables.service(service)?.handlers.get(handler);
-    if (manifest === undefined) continue;
+    // A trigger that has stopped since then still takes the event, because the list lacks the handler that replaces it.
+    const route = context.tables.service(service);
+    const manifest = route?.handlers.get(handler);
+    if (manifest === undefined || route?.retiredAt !== undefined) continue;
     if (manifest.on?.includes(event.name) !== true && !wasRenamed(context, { service, handler }, event.name))
       continue;
     const isKeyed = manifest.kind !== "plain";

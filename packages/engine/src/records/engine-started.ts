@@ -2,6 +2,7 @@
 import type { EngineStartedRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { reconstructReleases } from "../rules/deployments/releases.ts";
+import { recordExistingRenames } from "../rules/deployments/routing-facts.ts";
 import { syncPermitRules } from "../rules/dispatch/partition-permit-exchange.ts";
 import { backfillPromiseExpiries } from "../rules/journal/unclaimed-promises.ts";
 import { syncDeclaredSchedules } from "../rules/schedules/declared-schedules.ts";
@@ -24,6 +25,7 @@ export function applyEngineStarted(
     tables.editMeta().mayHaveEmptyObjects = true;
   if (!isBehaviorOn(before, "declaredSchedules")) syncDeclaredSchedules(context);
   reconstructReleases(context);
+  if (!isBehaviorOn(before, "routingFacts")) recordExistingRenames(tables);
   // A partition that was built from the rows of others has rules, but no permits yet.
   syncPermitRules(context, tables.limits.services);
 }

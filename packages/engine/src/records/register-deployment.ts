@@ -8,6 +8,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments/deployments.ts";
 import { recordReleases, stripCtxSinceNames } from "../rules/deployments/releases.ts";
+import { recordRenames, stopsAfter } from "../rules/deployments/routing-facts.ts";
 import { findInvalidFailureHandler } from "../rules/lifecycle/failure-handlers.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -74,12 +75,19 @@ export function applyRegisterDeployment(
     overrides: {},
     live: known?.live ?? 0,
   };
-  if (known !== undefined) tables.deployments.delete(id);
-  tables.deployments.insert(id, row);
-  tables.refreshServices();
+  storeDeployment(tables, row, record);
   recordRegistration(context, record, known);
   context.effects.push({ kind: "deployments-changed" });
   return { ok: true, detail };
+}
+
+function storeDeployment(tables: Tables, row: DeploymentRow, { release }: RegisterDeploymentRecord): void {
+  if (tables.deployments.peek(row.id) !== undefined) tables.deployments.delete(row.id);
+  tables.deployments.insert(row.id, row);
+  const services = release?.services ?? row.manifest.services.map(({ name }) => name);
+  tables.setRoutingFacts({ stopped: stopsAfter(tables, row.id, services, release?.stops) });
+  recordRenames(tables, row.manifest.services);
+  tables.refreshServices();
 }
 
 function recordRegistration(
@@ -156,7 +164,9 @@ function isRollback(
 ): boolean {
   if (!force || url.startsWith(IN_PROCESS_SCHEME) || !tables.hasBehavior("forcedRegistrationReactivates"))
     return false;
-  return manifest.services.some(({ name }) => tables.service(name)?.deployment !== id);
+  return manifest.services.some(
+    ({ name }) => tables.service(name)?.deployment !== id && tables.retirement(name) === undefined,
+  );
 }
 
 /** Describes the changes of a registration that require `breaking`. */
@@ -174,7 +184,7 @@ export function findBreakingChanges(
 
 function breakingChanges(tables: Tables, service: ServiceManifest, { services }: EndpointManifest): string[] {
   const known = tables.service(service.name);
-  if (known === undefined) return [];
+  if (known === undefined || known.retiredAt !== undefined) return [];
   if (known.manifest.kind !== service.kind) {
     return [`"${service.name}" would change from ${known.manifest.kind} to ${service.kind}`];
   }

@@ -10,6 +10,7 @@ import { eventRecipientName, uncountMissedEvent } from "../rules/events/events-w
 import { queueSubscriberStarts, removeFromEventBatch } from "../rules/lifecycle/start-subscribers.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { EXPIRED_EVENT_PREFIX, splitTopicKey } from "../tables/event-tables.ts";
+import { otherHandlerNames } from "../tables/service-routing.ts";
 import type { Tables } from "../tables/tables.ts";
 import { planEventDelivery } from "./emit-event.ts";
 
@@ -80,13 +81,17 @@ const UNKNOWN = "?";
 /** Returns undefined if the event was accepted before its recipients were recorded. */
 export function hasReceivedEvent(
   tables: Tables,
-  { recipients = [UNKNOWN] }: Readonly<RetainedEventRow>,
+  { recipients = [UNKNOWN], position }: Readonly<RetainedEventRow>,
   subscriber: string,
 ): boolean | undefined {
-  const formerNames = findFormerNames(tables, subscriber);
+  // Earlier editions store no renames, and know only those that the current code declares.
+  const otherNames = [
+    ...otherHandlerNames(tables.routingFacts.renames, subscriber, position),
+    ...findFormerNames(tables, subscriber),
+  ];
   // After a rollback, the subscriber is a former name of the recipient.
   const isSubscriber = (name: string): boolean =>
-    name === subscriber || formerNames.includes(name) || findFormerNames(tables, name).includes(subscriber);
+    name === subscriber || otherNames.includes(name) || findFormerNames(tables, name).includes(subscriber);
   return recipients.some(isSubscriber) || (recipients.includes(UNKNOWN) ? undefined : false);
 }
 

@@ -35,6 +35,7 @@ import {
 import { jsonCodec } from "../codec/versioned-row-codec.ts";
 import type { DispatchBacklogRow } from "../dispatch-backlog-rows.ts";
 import type { ReleaseHistoryRow } from "../release-rows.ts";
+import type { Retirement, RoutingFacts } from "../routing-rows.ts";
 import type {
   DeploymentRow,
   StoredDocumentRow,
@@ -71,14 +72,12 @@ import { PackedCheckpointWrites } from "./packed-writes.ts";
 import { CrossPartitionTables } from "./partition-tables.ts";
 import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
+import { activeManifests, routeServices, type ServiceRoute } from "./service-routing.ts";
 import { StreamAndListTables } from "./stream-list-tables.ts";
 import { type CheckpointedTable, metaTable, type StoreReader, simpleRowTable, Table } from "./table.ts";
 
-/** The newest revision of a service, which serves new invocations. */
-export type ServiceEntry = {
-  readonly manifest: ServiceManifest;
-  readonly deployment: string;
-  readonly revision: number;
+/** The revision of a service on which invocations start. */
+export type ServiceEntry = ServiceRoute & {
   readonly handlers: ReadonlyMap<string, HandlerManifest>;
   /** True if a Restate SDK serves the service. Inputs and outputs then follow Restate's rules, and need not be JSON. */
   readonly usesRestateSdk: boolean;
@@ -100,6 +99,7 @@ const AFTER_PREFIX = "\uffff";
 const META_KEY = "partition";
 const LIMIT_RULES_KEY = "limit-rules";
 const BACKLOG_KEY = "backlog";
+const ROUTING_FACTS_KEY = "routing-facts";
 const TAG_PATHS_KEY = "tag-paths";
 /** Precedes the scope in a key. */
 const SCOPE_MARK = "\u0001";
@@ -188,6 +188,8 @@ export class Tables {
   readonly partitions: CrossPartitionTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
+  readonly #routingFacts: Table<RoutingFacts>;
+  #facts: RoutingFacts;
   readonly #backlogs: Table<DispatchBacklogRow>;
   /** The only row of `#backlogs`, which is pinned in memory. It is inserted when it first changes. */
   readonly backlog: Readonly<DispatchBacklogRow>;
@@ -237,6 +239,8 @@ export class Tables {
     this.deadlocks = new DeadlockTables(source);
     this.#limitRules = simpleRowTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
     this.#tagPaths = simpleRowTable(source, "meta", encodeTagPaths, decodeTagPaths, () => true);
+    this.#routingFacts = metaTable(source, jsonCodec("The routing facts"), () => true);
+    this.#facts = this.#routingFacts.get(ROUTING_FACTS_KEY) ?? { retired: [], renames: [], stopped: [] };
     this.#backlogs = metaTable(source, jsonCodec("The backlog"), () => true);
     this.backlog = this.#backlogs.get(BACKLOG_KEY) ?? { running: 0, timer: "", queues: [], breakers: [] };
     this.#meta = simpleRowTable(source, "meta", encodePartitionMetaRow, decodePartitionMetaRow, () => true);
@@ -335,6 +339,28 @@ export class Tables {
     return this.#services.get(name);
   }
 
+  get routingFacts(): RoutingFacts {
+    return this.#facts;
+  }
+
+  /** Stores the facts if they differ, so that a server without any has no row. Does not refresh the services. */
+  setRoutingFacts(changes: Partial<RoutingFacts>): void {
+    const facts = { ...this.#facts, ...changes };
+    if (JSON.stringify(facts) === JSON.stringify(this.#facts)) return;
+    if (this.#routingFacts.get(ROUTING_FACTS_KEY) !== undefined) this.#routingFacts.delete(ROUTING_FACTS_KEY);
+    this.#routingFacts.insert(ROUTING_FACTS_KEY, facts);
+    this.#facts = facts;
+  }
+
+  retirement(service: string): Retirement | undefined {
+    return this.#facts.retired.find((each) => each.service === service);
+  }
+
+  /** The order depends on whether the tables were loaded from a checkpoint. */
+  deploymentRows(): Array<Readonly<DeploymentRow>> {
+    return [...this.deployments.loaded()].flatMap(([, row]) => row ?? []);
+  }
+
   /** Returns the key of a service in `releases`. */
   releasesKey(service: string): string {
     return this.#services.get(service)?.releasesKey ?? releaseHistoryKey(service);
@@ -354,30 +380,21 @@ export class Tables {
   refreshServices(): void {
     const services = new Map<string, ServiceEntry>();
     const { tagPaths } = this;
-    for (const [, row] of this.deployments.loaded()) {
-      if (row === undefined) continue;
-      for (const service of row.manifest.services) {
-        const revision = row.revisions[service.name] ?? 0;
-        const known = services.get(service.name);
-        if (known !== undefined && known.revision >= revision) continue;
-        const manifest = asConfigured(row, service);
-        const handlers = new Map(manifest.handlers.map((handler) => [handler.name, handler]));
-        const usesRestateSdk = isRestateEndpoint(row.manifest);
-        const tagSources = indexHandlerTagPaths(manifest, tagPaths);
-        services.set(manifest.name, {
-          manifest,
-          deployment: row.id,
-          revision,
-          handlers,
-          usesRestateSdk,
-          tagSources,
-          releasesKey: releaseHistoryKey(manifest.name),
-        });
-      }
+    for (const [name, route] of routeServices(this.deploymentRows(), this.#facts)) {
+      const row = must(this.deployments.peek(route.deployment), "routed deployment");
+      const manifest = asConfigured(row, route.manifest);
+      services.set(name, {
+        ...route,
+        manifest,
+        handlers: new Map(manifest.handlers.map((handler) => [handler.name, handler])),
+        usesRestateSdk: isRestateEndpoint(row.manifest),
+        tagSources: indexHandlerTagPaths(manifest, tagPaths),
+        releasesKey: releaseHistoryKey(name),
+      });
     }
     this.#services = services;
     const manifests = [...services.values()].map(({ manifest }) => manifest);
-    this.#subscribers = indexSubscribers(manifests, "on");
+    this.#subscribers = indexSubscribers(activeManifests(services), "on");
     this.#cancelledHandlers = indexSubscribers(manifests, "cancelOn");
     this.#hasTags = [...services.values()].some(({ tagSources }) => tagSources.size > 0);
     this.#handlerSettings.clear();
@@ -527,6 +544,7 @@ export class Tables {
       ...this.partitions.tables,
       this.#limitRules,
       this.#tagPaths,
+      this.#routingFacts,
       this.#backlogs,
       this.#meta,
     ];

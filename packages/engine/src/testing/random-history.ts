@@ -371,6 +371,11 @@ class History {
       this.#apply({ kind: "remove-deployment", id: this.#deployment(), force: this.#below(8) === 7 });
       return;
     }
+    if (kind === 7) {
+      const service = this.world.tables.routingFacts.retired[0]?.service ?? this.#oneOf(SERVICES).name;
+      this.#apply({ kind: "retire-service", service, isRetired: this.#below(2) === 1 });
+      return;
+    }
     const changed = this.#below(4) === 3 ? [this.#oneOf(OTHER_SERVICES)] : [];
     const names = new Set(changed.map(({ name }) => name));
     const kept = SERVICES.filter(({ name }) => !names.has(name) && this.#below(24) < 23);

@@ -3,7 +3,7 @@
 import type { EventBatchRule } from "../events.ts";
 import type { HandlerDurationOptions, RetryPolicy, VersioningPolicy } from "../handler-options.ts";
 import type { EndpointManifest, HandlerKind, ServiceKind } from "../manifest.ts";
-import type { TriggerChange } from "./triggers.ts";
+import type { StoppedTrigger, TriggerChange } from "./triggers.ts";
 
 export type TransportKind = EndpointManifest["wires"][number];
 
@@ -67,6 +67,8 @@ export type RegisterDeploymentResponse = {
   /** Set if the address was already registered and this registration added a new release for it. */
   readonly replaced?: true;
   readonly dryRun: boolean;
+  /** The services whose new calls still go to another deployment. Absent if there are none. */
+  readonly standby?: readonly string[];
   readonly changes: readonly ServiceChange[];
   /** Absent if no trigger changes. The warnings are also in `changes`. */
   readonly triggers?: readonly TriggerChange[];
@@ -97,6 +99,10 @@ export type ServiceInfo = {
   readonly documentation?: string;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly handlers: readonly HandlerInfo[];
+  /** Set if the service is retired. `deployment` then only finishes the accepted work. */
+  readonly retiredAt?: string;
+  /** The declared triggers that do not run, because they duplicate others. Absent if there are none. */
+  readonly stoppedTriggers?: readonly StoppedTrigger[];
   /** True if all deployments of the service read JSON integers without rounding. */
   readonly acceptsLargeNumbers?: boolean;
   /** Every deployment that serves the service, newest first, with the number of in-flight invocations pinned to each. */
@@ -105,6 +111,28 @@ export type ServiceInfo = {
     readonly revision: number;
     readonly activeInvocations: number;
   }>;
+};
+
+export type RetiredService = {
+  readonly name: string;
+  readonly retiredAt: string;
+  /** The deployment that finishes the accepted work. Absent if it no longer serves the service. */
+  readonly deployment?: string;
+};
+
+/** `POST /services/{service}/retire` and `POST /services/{service}/reinstate`. */
+export type RetirementChange = {
+  readonly service: string;
+  readonly dryRun: boolean;
+  /** False if the service was already in the requested state. */
+  readonly changed: boolean;
+  /** The deployment that runs the service's work afterward. Absent if there is none. */
+  readonly deployment?: string;
+  /** The number of the service's invocations that have not completed, including delayed and queued calls. */
+  readonly inFlight: number;
+  readonly triggers: readonly TriggerChange[];
+  /** The consequences, as sentences. They include the warnings of the triggers. */
+  readonly notes: readonly string[];
 };
 
 /** A handler with its effective options, including defaults. */

@@ -28,6 +28,7 @@ export const INCIDENT_KINDS = [
   "pause",
   "failed",
   "missed-events",
+  "doubled-trigger",
 ] as const;
 export type IncidentKind = (typeof INCIDENT_KINDS)[number];
 

@@ -4,6 +4,12 @@ import type { EndpointManifest } from "../manifest.ts";
 
 export type CallTriggerKind = "schedule" | "event" | "batch" | "kafka" | "webhook";
 
+/** A subscription or a schedule that a handler declares. `name` is the event's name or the schedule's full name. */
+export type DeclaredTrigger = Pick<TriggerChange, "kind" | "name" | "service" | "handler">;
+
+/** A trigger that does not run until its service is released again, or the current code no longer declares `duplicateOf`. */
+export type StoppedTrigger = DeclaredTrigger & { readonly duplicateOf: DeclaredTrigger };
+
 /** What a release does to one trigger. */
 export type TriggerChange = {
   readonly kind: CallTriggerKind;
@@ -14,8 +20,9 @@ export type TriggerChange = {
   /**
    * - `left-behind`: the trigger stays on a superseded deployment, because the release does not include its service.
    * - `doubled`: the trigger stays active, and the release has another one that the same event or occurrence starts.
+   * - `stopped`: the trigger would be doubled, so it does not run. Its handler stays callable.
    */
-  readonly change: "added" | "removed" | "renamed" | "changed" | "left-behind" | "doubled";
+  readonly change: "added" | "removed" | "renamed" | "changed" | "left-behind" | "doubled" | "stopped";
   /** The trigger's name and handler before a rename. */
   readonly renamedFrom?: { readonly name: string; readonly service: string; readonly handler: string };
   /** Present if work may be lost, repeated or rejected. */
@@ -37,6 +44,10 @@ export function formerTriggerName({ kind, renamedFrom }: TriggerChange): string 
   );
 }
 
+export function formatStoppedTrigger({ kind, name, handler, duplicateOf: other }: StoppedTrigger): string {
+  return `The ${kind} ${name} does not start ${handler}, because it duplicates a trigger of ${other.service}/${other.handler}.`;
+}
+
 export function triggerWarnings(triggers: readonly TriggerChange[] = []): string[] {
   return triggers.flatMap(({ warning }) => warning ?? []);
 }
@@ -46,6 +57,6 @@ export type CheckTriggersRequest = { readonly manifest: EndpointManifest };
 
 export type CheckTriggersResponse = {
   readonly triggers: readonly TriggerChange[];
-  /** The limit rules and pauses of former names that the new names lack. Absent if there are none. */
+  /** The retired services in the code, and the rules, pauses and settings that it would leave behind. Absent if there are none. */
   readonly warnings?: readonly string[];
 };

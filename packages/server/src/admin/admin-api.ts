@@ -63,7 +63,7 @@ import {
   previewTriggerChanges,
 } from "./routes/deployments/compatibility-routes.ts";
 import * as deployments from "./routes/deployments/deployments.ts";
-import { listReleases, getService, listServices } from "./routes/deployments/services.ts";
+import { listReleases, getService, listServices, retirementRoute } from "./routes/deployments/services.ts";
 import * as actions from "./routes/invocations/action-routes.ts";
 import { operatorSendRoute } from "./routes/invocations/action-routes.ts";
 import * as invocations from "./routes/invocations/invocations.ts";
@@ -158,6 +158,8 @@ const ROUTES: readonly Row[] = [
   ["GET", "/services", "viewer", listServices],
   ["GET", "/services/:service", "viewer", getService],
   ["GET", "/services/:service/releases", "viewer", listReleases],
+  ["POST", "/services/:service/retire", "admin", retirementRoute("retire")],
+  ["POST", "/services/:service/reinstate", "admin", retirementRoute("reinstate")],
   ["POST", "/deployments/:id/activate", "operator", deployments.activateDeploymentAdminRoute],
   ["POST", "/services/:service/roll-back", "operator", deployments.rollBackServiceRoute],
   // This route forwards the request itself.

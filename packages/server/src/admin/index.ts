@@ -66,3 +66,4 @@ export type { AdminSettings, ClusterAdmin } from "./routes/admin-settings.ts";
 export { inProcessAdminFetch } from "./routes/in-process-fetch.ts";
 export { isConsoleRequest, sendConsolePage } from "./routes/server/console-page.ts";
 export { sendMetrics } from "./routes/server/server-info.ts";
+export { RoutingView } from "./operations/triggers/routing-view.ts";

@@ -10,7 +10,11 @@ function resolve(handlers: readonly object[], path: string, hidesPrivate: boolea
     handlers: new Map(handlers.map((handler) => [handler.name, handler])),
   };
   try {
-    return resolveCallPath({ service: () => row }, path.split("/"), hidesPrivate);
+    return resolveCallPath(
+      { service: () => row, retirement: () => undefined },
+      path.split("/"),
+      hidesPrivate,
+    );
   } catch ({ code, message, hint, details }) {
     return { code, message, hint, details };
   }

@@ -27,7 +27,7 @@ export function resolveCallPath(
 ): ResolvedCall {
   const [service = ""] = segments;
   if (segments.length < 2 || segments.length > 4) throw badPath(segments);
-  const row = requireService(tables, service, hidesPrivate);
+  const row = requireActiveService(tables, service, hidesPrivate);
   const length = row.manifest.kind === "service" ? 2 : 3;
   // If the object or workflow has no handler named "send", the path is a send that lacks the key or the handler.
   const endsWithSend = length === 3 && segments.length === 3 && segments[2] === "send";
@@ -48,7 +48,7 @@ export function resolveRestatePath(
 ): ResolvedCall {
   const [service = ""] = parts;
   if (parts.length < 2 || parts.length > 3) throw badPath(parts);
-  return resolve(requireService(tables, service, hidesPrivate), parts, mode, hidesPrivate);
+  return resolve(requireActiveService(tables, service, hidesPrivate), parts, mode, hidesPrivate);
 }
 
 export function requireService(tables: Tables, service: string, hidesPrivate = false): ServiceEntry {
@@ -62,9 +62,20 @@ export function requireService(tables: Tables, service: string, hidesPrivate = f
   );
 }
 
+/** Returns a service that accepts new work. Callers to whom private services are hidden do not learn of a retirement. */
+export function requireActiveService(tables: Tables, service: string, hidesPrivate = false): ServiceEntry {
+  if (tables.retirement(service) === undefined) return requireService(tables, service, hidesPrivate);
+  const text = {
+    message: `Service "${service}" is retired`,
+    hint: `To use it again, run: holdfast services reinstate ${service}`,
+  };
+  throw new HoldfastError("service-not-found", { service }, hidesPrivate ? {} : text);
+}
+
 export function visibleServiceNames(tables: Tables, hidesPrivate: boolean): string[] {
   return [...tables.services.keys()].filter(
-    (name) => !hidesPrivate || hasPublicHandler(tables.service(name)),
+    (name) =>
+      tables.retirement(name) === undefined && (!hidesPrivate || hasPublicHandler(tables.service(name))),
   );
 }
 

@@ -1,6 +1,12 @@
 // The names that other parts of the server import from `ingress`.
 
-export { requireHandler, requireService, isPublicHandler, requireValidKey } from "./call-target.ts";
+export {
+  requireHandler,
+  requireActiveService,
+  requireService,
+  isPublicHandler,
+  requireValidKey,
+} from "./call-target.ts";
 export { AdmissionControl } from "./admission-control.ts";
 export { type Authenticate, clientIpResolver, createAuthenticator } from "./auth/authenticator.ts";
 export { fetchJson, JwksCache } from "./auth/jwks-cache.ts";

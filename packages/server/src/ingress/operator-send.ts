@@ -8,7 +8,7 @@ import type { DocumentChange, InvocationSource, ApplyOutcome } from "@holdfast/e
 import { parseQueueOptions, type FlowControl, type SendResponse } from "@holdfast/protocol";
 
 import { assignCallPartition, type EngineAccess } from "../runtime/index.ts";
-import { requireHandler, requireService } from "./call-target.ts";
+import { requireHandler, requireActiveService } from "./call-target.ts";
 import { prepareCall, invokeRejectionError, toSendResponse } from "./call.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { toInvokeRecord, requireIngressCallable, validateCall, type InvokeRecord } from "./invoke-record.ts";
@@ -39,7 +39,7 @@ export async function sendAsOperator(
   { service, handler: name, key, idempotencyKey, delay, body, contentType, queue, ...flow }: AdminSendInput,
   ofRow?: RowSend,
 ): Promise<SendResponse> {
-  const row = requireService(engine.tables, service);
+  const row = requireActiveService(engine.tables, service);
   const handler = requireHandler(row, name);
   rejectIfHasVerifier(handler);
   const isKeyed = handler.kind !== "plain";

@@ -12,6 +12,7 @@ import {
   latestRestartId,
   latestWorkflowRun,
   type Tables,
+  otherHandlerNames,
 } from "@holdfast/engine";
 import {
   HoldfastError,
@@ -58,21 +59,25 @@ function findOtherNames(services: Tables["services"]): OtherNames {
 }
 
 /**
- * Addresses the record to the name that accepted the delivery first, so that the state machine treats it as a redelivery to
- * that name. Finds only the invocations of this partition. Propose the result in the same tick.
+ * Gives the record the ID under which another name accepted the delivery, so that the state machine treats it as a
+ * redelivery. Finds only the invocations of this partition. Propose the result in the same tick.
  */
 function withAcceptedName(engine: EngineAccess, record: InvokeRecord): InvokeRecord {
   const { tables } = engine;
   const { target, idempotencyKey, inputHash } = record;
-  const names = findOtherNames(tables.services).get(`${target.service}/${target.handler}`) ?? [];
+  const own = `${target.service}/${target.handler}`;
+  // A cluster that still runs an earlier edition stores no renames.
+  const names = [
+    ...(findOtherNames(tables.services).get(own) ?? []),
+    ...otherHandlerNames(tables.routingFacts.renames, own),
+  ];
   if (names.length === 0 || tables.invocations.get(record.id) !== undefined) return record;
   for (const name of names) {
     const [service = "", handler = ""] = name.split("/");
-    if (tables.service(service)?.handlers.get(handler)?.verifies !== true) continue;
     const other = { ...target, service, handler };
     const id = engine.invocationIdFor({ ...other, idempotencyKey, isRun: false });
     // An invocation with another hash was not a delivery: it was accepted before the handler had a verifier.
-    if (tables.invocations.get(id)?.inputHash === inputHash) return { ...record, id, target: other };
+    if (tables.invocations.get(id)?.inputHash === inputHash) return { ...record, id };
   }
   return record;
 }
@@ -132,7 +137,7 @@ export function tokenExemptWebhookTarget(
   }
   const [service = "", ...rest] = path.segments;
   const row = tables.service(service);
-  if (row === undefined) return undefined;
+  if (row === undefined || row.retiredAt !== undefined) return undefined;
   const key = row.manifest.kind === "service" ? "" : (rest.shift() ?? "");
   const handler = row.handlers.get(rest.shift() ?? "");
   if (handler?.verifies !== true || !isPublicHandler(row, handler)) return undefined;

@@ -8,7 +8,12 @@ import type { ApplyOutcome } from "@holdfast/engine";
 import { DAY, HoldfastError, MINUTE, SECOND, truncateText } from "@holdfast/protocol";
 
 import { assignCallPartition, readDocument, type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
-import { requireHandler, requireService, requirePublicHandler, type ResolvedCall } from "./call-target.ts";
+import {
+  requireHandler,
+  requireActiveService,
+  requirePublicHandler,
+  type ResolvedCall,
+} from "./call-target.ts";
 import { prepareCall } from "./call.ts";
 import { toInvokeRecord, validateCall } from "./invoke-record.ts";
 import { rejectionToError } from "./outcome-response.ts";
@@ -203,7 +208,7 @@ function addressOf(
   { tables }: EngineAccess,
   { service, handler: name, key }: WebhookQueueEntry,
 ): ResolvedCall {
-  const row = requireService(tables, service);
+  const row = requireActiveService(tables, service);
   const handler = requireHandler(row, name);
   requirePublicHandler(row, handler);
   if (handler.verifies === true) return { service, row, handler, key, mode: "send" };

@@ -113,7 +113,12 @@ function submitCall(
   record: () => void,
 ): void {
   const { idempotencyKey, parameter, headers } = command;
-  const kind = resolve(state, command);
+  const { service } = caller.target;
+  const finishesRetiredWork =
+    command.type === MessageType.Call &&
+    state.retired.has(service) &&
+    serviceOf(state, service) !== undefined;
+  const kind = resolve(state, command, finishesRetiredWork ? 0 : caller.createdAt);
   const target = { ...addressOf(command), kind };
   if (idempotencyKey === "") throw new Refused("idempotency-key-invalid");
   const hasRule = command.cancellation !== undefined;

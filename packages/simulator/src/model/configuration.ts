@@ -9,7 +9,7 @@ import { startAttempt, startReady } from "./lifecycle.ts";
 import { changeLimitRules } from "./limit-scheduling.ts";
 import { otherPartitions, send } from "./links.ts";
 import { Refused, type ModelState } from "./model-state.ts";
-import { configure, register, remove, update } from "./services.ts";
+import { configure, register, remove, retire, update } from "./services.ts";
 
 export type Detail = { [Field in keyof ApplyOutcomeDetail]: ApplyOutcomeDetail[Field] | undefined };
 
@@ -44,6 +44,8 @@ function applyChange(state: ModelState, change: RecordBody): Detail | void {
       return remove(state, change);
     case "update-deployment":
       return update(state, change);
+    case "retire-service":
+      return retire(state, change.service, change.isRetired);
     case "configure-service":
       return configure(state, change);
     case "change-limit-rules": {

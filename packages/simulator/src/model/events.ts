@@ -152,6 +152,7 @@ function resolve(
   sender: Sender | undefined,
 ): Subscriber[] {
   const manifest = handlerOf(serviceOf(state, service)?.manifest, handler);
+  if (state.retired.has(service)) return [];
   if (manifest === undefined || !(manifest.on ?? []).includes(name)) return [];
   const { kind, batch } = manifest;
   if (kind !== "plain" && key === "") throw new Refused("event-invalid");

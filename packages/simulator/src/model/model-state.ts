@@ -314,6 +314,8 @@ export class ModelState {
   readonly invocations = new Map<string, ModelInvocation>();
   readonly objects = new Map<string, ModelObject>();
   readonly deployments = new Map<string, ModelDeployment>();
+  /** The time of each service's retirement, and the deployment that served it then. */
+  readonly retired = new Map<string, { readonly at: number; readonly deployment: string | undefined }>();
   /** Keyed by the number at the end of the timer's key. Timers are numbered from 1 in the order in which they are set. */
   readonly timers = new Map<number, ModelTimer>();
   timersSet = 0;

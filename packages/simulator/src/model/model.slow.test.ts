@@ -37,7 +37,7 @@ test("the histories cover every kind of record and handler message, both accepte
 });
 
 /** The record kinds that are never rejected, followed by those that may be. */
-const NEVER_REFUSED = ["engine-started", "timers-fired", "expire", "keep-documents"];
+const NEVER_REFUSED = ["engine-started", "timers-fired", "expire", "keep-documents", "retire-service"];
 const MAY_BE_REFUSED: ReadonlyArray<RecordBody["kind"]> = [
   "invoke",
   "attempt-messages",

@@ -50,7 +50,7 @@ export class Model {
     state.affected = new Set();
     try {
       const detail = applyBody(state, body) ?? undefined;
-      if (body.kind.endsWith("-deployment")) syncDeclaredSchedules(state);
+      if (body.kind.endsWith("-deployment") || body.kind === "retire-service") syncDeclaredSchedules(state);
       if (detail?.unchanged !== true) keep(state, documents);
       return { outcome: { ok: true, detail }, effects: state.effects };
     } catch (error) {
@@ -87,6 +87,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "remove-deployment":
     case "update-deployment":
     case "configure-service":
+    case "retire-service":
     case "change-limit-rules":
     case "set-tag-paths":
       return changeConfiguration(state, body);

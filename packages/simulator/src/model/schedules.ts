@@ -177,7 +177,7 @@ function restartTiming(state: ModelState, schedule: ModelSchedule): void {
 export function syncDeclaredSchedules(state: ModelState): void {
   const declared = new Map<string, ScheduleSettings>();
   for (const { manifest } of state.deployments.values())
-    for (const { name: service } of manifest.services)
+    for (const { name: service } of manifest.services.filter(({ name }) => !state.retired.has(name)))
       for (const { name: handler, schedules = [] } of serviceOf(state, service)?.manifest.handlers ?? [])
         for (const { name, ...fields } of schedules)
           declared.set([service, handler, name ?? []].flat().join("/"), { ...fields, service, handler });

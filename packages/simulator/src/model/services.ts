@@ -32,7 +32,16 @@ function newest(deployments: Iterable<ModelDeployment>): Map<string, Served> {
 }
 
 export function serviceOf(state: ModelState, name: string): Served | undefined {
-  return newest(state.deployments.values()).get(name);
+  const retirement = state.retired.get(name);
+  if (retirement === undefined) return newest(state.deployments.values()).get(name);
+  return newest([...state.deployments.values()].filter(({ id }) => id === retirement.deployment)).get(name);
+}
+
+export function retire(state: ModelState, service: string, isRetired: boolean): { unchanged: true } | void {
+  if (state.retired.has(service) === isRetired) return { unchanged: true };
+  if (isRetired)
+    state.retired.set(service, { at: state.now, deployment: serviceOf(state, service)?.deployment });
+  else state.retired.delete(service);
 }
 
 export function handlerOf(service: ServiceManifest | undefined, name: string): HandlerManifest | undefined {
@@ -200,7 +209,7 @@ export function register(state: ModelState, record: Register) {
     const serving = newest(state.deployments.values());
     // A forced registration reclaims any of this deployment's services that another deployment is now serving.
     const isOvertaken = known.manifest.services.some(
-      ({ name }) => serving.get(name)?.deployment !== known.id,
+      ({ name }) => serving.get(name)?.deployment !== known.id && !state.retired.has(name),
     );
     if (isSame && !(record.force && isOvertaken)) {
       if (!record.dryRun) state.deployments.set(id, { ...known, manifest: record.manifest });
@@ -215,8 +224,8 @@ export function register(state: ModelState, record: Register) {
   const { url, manifest, headers, metadata } = record;
   const notes = [...before].flatMap(([name, served]) => {
     const now = manifest.services.find((service) => service.name === name);
-    if (now !== undefined) return breaks(served.manifest, now);
-    return served.deployment === id ? [`service ${name} would disappear`] : [];
+    if (now !== undefined) return state.retired.has(name) ? [] : breaks(served.manifest, now);
+    return serviceOf(state, name)?.deployment === id ? [`service ${name} would disappear`] : [];
   });
   if (notes.length > 0 && !record.breaking) throw new Refused("breaking-change");
   if (record.dryRun) return { id, existed, notes };
@@ -286,7 +295,7 @@ export function configure(state: ModelState, { service, options }: Configure): v
 export function remove(state: ModelState, { id, force }: Remove): void {
   if (!state.deployments.has(id)) throw new Refused("deployment-not-found");
   const isServing = [...newest(state.deployments.values()).values()].some(
-    ({ deployment }) => deployment === id,
+    ({ deployment, manifest }) => deployment === id && !state.retired.has(manifest.name),
   );
   if (!force && (isServing || countInFlight(state, id) > 0)) throw new Refused("deployment-in-use");
   state.deployments.delete(id);

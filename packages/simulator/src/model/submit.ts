@@ -40,9 +40,14 @@ type Address = ObjectAddress & { readonly handler: string; readonly limitKey?: s
 const FLOW_PART = /^[\w.-]{1,36}$/;
 
 /** Validates a call target and returns the kind of its handler. */
-export function resolve(state: ModelState, { service, handler, key, scope, limitKey }: Address) {
+export function resolve(
+  state: ModelState,
+  { service, handler, key, scope, limitKey }: Address,
+  acceptedAt = Infinity,
+) {
   const manifest = serviceOf(state, service)?.manifest;
   if (manifest === undefined) throw new Refused("service-not-found");
+  if (acceptedAt > (state.retired.get(service)?.at ?? Infinity)) throw new Refused("service-not-found");
   const found = handlerOf(manifest, handler);
   if (found === undefined) throw new Refused("handler-not-found");
   if (found.kind === "plain" && key !== "") throw new Refused("key-invalid");

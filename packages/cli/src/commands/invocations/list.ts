@@ -105,6 +105,7 @@ async function unknownService(client: Client, selection: InvocationSelection): P
   if (service === undefined) return "";
   const names = (await client.admin.services.list()).map(({ name }) => name);
   if (names.includes(service)) return "";
+  if ((await client.admin.services.retired()).some(({ name }) => name === service)) return "";
   const meant = closestName(service, names);
   return ` Service "${service}" not found.${meant === undefined ? "" : ` Did you mean "${meant}"?`}`;
 }

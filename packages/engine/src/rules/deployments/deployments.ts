@@ -41,6 +41,13 @@ export function findDeploymentByUrl(tables: Tables, url: string): Readonly<Deplo
 /** Returns the next revision of each service. The newest revision serves new invocations. */
 export function nextRevisions(tables: Tables, manifest: EndpointManifest): Record<string, number> {
   const revisions: Record<string, number> = {};
-  for (const { name } of manifest.services) revisions[name] = (tables.service(name)?.revision ?? 0) + 1;
+  // A retired service may be routed to an earlier revision, so the routes do not show the highest one.
+  const all = tables.deploymentRows().map((row) => row.revisions);
+  for (const { name } of manifest.services)
+    revisions[name] =
+      1 +
+      (tables.retirement(name) === undefined
+        ? (tables.service(name)?.revision ?? 0)
+        : Math.max(0, ...all.map((each) => (Object.hasOwn(each, name) ? (each[name] ?? 0) : 0))));
   return revisions;
 }

@@ -111,14 +111,24 @@ export function recordReleases(context: ApplyContext, change: ReleaseRoutingChan
         cause = before === undefined ? "registration" : "replacement";
       }
     }
-    // The history is bounded, so the current deployment's release may have been dropped from it. If so, add it again.
-    const { number } =
-      deployedRelease(history, current) ??
-      addRelease(history, { deployment: current, registeredAt: context.at, reconstructed: true });
-    if (history.changes.at(-1)?.release !== number)
-      history.changes.push({ at: context.at, release: number, cause });
-    trim(history);
+    recordCurrentRelease(context, service, current, cause);
   }
+}
+
+/** Records that `deployment` receives the service's new calls, unless the history already says so. */
+export function recordCurrentRelease(
+  { tables, at }: ApplyContext,
+  service: string,
+  deployment: string,
+  cause: ReleaseSwitchCause,
+): void {
+  const history = editHistory(tables, service);
+  // The history is bounded, so the current deployment's release may have been dropped from it. If so, add it again.
+  const { number } =
+    deployedRelease(history, deployment) ??
+    addRelease(history, { deployment, registeredAt: at, reconstructed: true });
+  if (history.changes.at(-1)?.release !== number) history.changes.push({ at, release: number, cause });
+  trim(history);
 }
 
 /**
@@ -127,7 +137,7 @@ export function recordReleases(context: ApplyContext, change: ReleaseRoutingChan
  */
 export function reconstructReleases({ tables }: ApplyContext): void {
   if (!tables.hasBehavior("releaseHistory")) return;
-  const deployments = [...tables.deployments.loaded()].flatMap(([, row]) => row ?? []);
+  const deployments = tables.deploymentRows();
   for (const service of tables.services.keys()) {
     if (releaseHistory(tables, service) !== undefined) continue;
     const history = editHistory(tables, service);

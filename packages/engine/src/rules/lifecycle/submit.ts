@@ -28,17 +28,20 @@ export type SubmitInvocationResult =
   | { readonly kind: "existed"; readonly row: Readonly<Invocation> }
   | { readonly kind: "refused"; readonly rejection: Rejection };
 
-/** Finds the handler in the newest revision of the service. */
+/** Finds the handler in the newest revision of the service. A retired service takes only work that `acceptedAt` dates before its retirement. */
 export function resolveTarget(
   context: ApplyContext,
   service: string,
   handler: string,
   key: string,
   flow: FlowControl = {},
+  acceptedAt = Infinity,
 ): HandlerTarget | Rejection {
   const known = context.tables.service(service);
   if (known === undefined)
     return { code: "service-not-found", message: `Service "${service}" is not registered` };
+  if (known.retiredAt !== undefined && acceptedAt > known.retiredAt)
+    return { code: "service-not-found", message: `Service "${service}" is retired` };
   const manifest = known.handlers.get(handler);
   if (manifest === undefined) {
     const names = [...known.handlers.keys()].join(", ");

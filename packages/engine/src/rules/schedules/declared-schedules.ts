@@ -5,6 +5,7 @@
 import { activeSchedules, FORMER_NAMES_MAX } from "@holdfast/protocol";
 
 import type { ScheduleRow } from "../../schedule-rows.ts";
+import { activeManifests } from "../../tables/service-routing.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer } from "../core/timers.ts";
 import { coveredSchedulePeriods } from "./occurrence-run-periods.ts";
@@ -29,7 +30,7 @@ export function syncDeclaredSchedules(context: ApplyContext): void {
   // Servers before the fifth edition stored the manifests of newer SDKs but ignored their schedules, so a replay must ignore
   // them too.
   if (!context.tables.hasBehavior("declaredSchedules") || !context.tables.partitions.isCoordinator) return;
-  const active = activeSchedules(Array.from(context.tables.services.values(), ({ manifest }) => manifest));
+  const active = activeSchedules(activeManifests(context.tables.services));
   const desired = new Set(active.map(({ name }) => name));
   renameSchedules(context, active);
   for (const { name, settings: declared } of active) {

@@ -35,6 +35,7 @@ const SERVICE_FIELDS = {
 
 export function listRestateServices({ engine: { tables } }: RestateRequest): RestateResponse {
   const services = [...tables.services.keys()]
+    .filter((name) => tables.retirement(name) === undefined)
     .toSorted()
     .map((name) => toRestateService(tables, requireService(tables, name)));
   return { body: { services } };

@@ -50,6 +50,15 @@ for (const [subject, before, after, paths] of [
   });
 }
 
+test("a delivery to a former name is still recognized after renamedFrom was removed", async (t) => {
+  const app = await startWebhookServer(t, [inbox]);
+  const first = await app.post("/hooks/push", signedByGitHub("a"));
+  await app.stopHandlers();
+  await app.startHandlers([service("inbox", { push: push() })]);
+  await app.register({ force: true, breaking: true });
+  assert.equal((await app.post("/inbox/push", signedByGitHub("a"))).json, first.json);
+});
+
 test("a delivery that is queued under both names runs once", async (t) => {
   const app = await startWebhookServer(t, [inbox], { "ingress.verificationWait": 0 });
   await app.stopHandlers();
@@ -75,5 +84,8 @@ test("the warning about a webhook that is left behind says to change its URL fir
   const next = await serve({ services: [shop], port: 0, log: () => {} });
   t.after(() => next.close({ drainTimeout: 0 }));
   const { json } = await app.admin("POST", "/deployments", { url: next.url });
-  assert.match(json.triggers[0].warning, /change the URL at the provider, and then remove the deployment/);
+  assert.match(
+    json.triggers[0].warning,
+    /change the URL at the provider, and then run: holdfast services retire hooks/,
+  );
 });

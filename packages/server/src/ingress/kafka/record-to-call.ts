@@ -7,7 +7,7 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import type { PreparedCallInput } from "../../base/index.ts";
 import type { EngineAccess } from "../../runtime/index.ts";
-import { requireHandler, requireService, requireValidKey, type ResolvedCall } from "../call-target.ts";
+import { requireHandler, requireActiveService, requireValidKey, type ResolvedCall } from "../call-target.ts";
 import { prepareCall } from "../call.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
 import { toInvokeRecord, validateCall, type InvokeRecord } from "../invoke-record.ts";
@@ -83,7 +83,7 @@ export function kafkaSinkHandler(
   service: string,
   name: string,
 ): Pick<ResolvedCall, "row" | "handler"> {
-  const row = requireService(tables, service);
+  const row = requireActiveService(tables, service);
   const handler = requireHandler(row, name);
   if (handler.verifies !== true) return { row, handler };
   const message = `"${service}/${name}" accepts only signed webhooks, so it cannot receive Kafka records`;

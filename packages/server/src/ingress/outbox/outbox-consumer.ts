@@ -208,9 +208,11 @@ export class OutboxConsumer {
 
   #handlers(): string[] {
     const { tables } = this.#engine;
-    return [...tables.services.keys()].flatMap((service) =>
-      [...(tables.service(service)?.handlers.keys() ?? [])].map((handler) => `${service}/${handler}`),
-    );
+    return [...tables.services.keys()]
+      .filter((service) => tables.retirement(service) === undefined)
+      .flatMap((service) =>
+        [...(tables.service(service)?.handlers.keys() ?? [])].map((handler) => `${service}/${handler}`),
+      );
   }
 
   /**

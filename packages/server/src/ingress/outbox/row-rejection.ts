@@ -10,7 +10,7 @@ import { isCallKeyReusable, latestWorkflowRun, type Invocation, type Tables } fr
 import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../runtime/index.ts";
-import { requireHandler, requireService } from "../call-target.ts";
+import { requireHandler, requireActiveService } from "../call-target.ts";
 
 /** The columns that determine which invocation a row corresponds to. */
 export type OutboxTarget = {
@@ -56,7 +56,7 @@ export function noHandlerRejection(tables: Tables, row: OutboxTarget): OutboxRej
       message: 'handler must be "SERVICE/HANDLER". Put the key of an object or workflow in object_key',
     };
   try {
-    requireHandler(requireService(tables, service), handler);
+    requireHandler(requireActiveService(tables, service), handler);
     return undefined;
   } catch (error) {
     if (error instanceof HoldfastError) return { code: error.code, message: error.message };

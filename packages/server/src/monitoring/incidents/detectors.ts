@@ -8,6 +8,7 @@ import type { Engine } from "../../runtime/index.ts";
 import { findBacklogs } from "./backlogs.ts";
 import { findBlockedQueues } from "./blocked-queues.ts";
 import { findCancelledCalleeWaits } from "./callee-waits.ts";
+import { findDoubledTriggers } from "./doubled-triggers.ts";
 import { FailedUndoWatch } from "./failed-undos.ts";
 import { findFailingOrPausedCalls } from "./failing-calls.ts";
 import type { Finding } from "./finding.ts";
@@ -110,6 +111,7 @@ export class IncidentDetectors implements IncidentDetector {
       ...(await this.#rejections.find(scan)),
       ...findUnsubscribedEvents(this.#engine.tables),
       ...(await findMisspelledEvents(scan)),
+      ...findDoubledTriggers(this.#engine.tables),
       ...serverProblemsToFindings(scan, [
         ...this.#sources.problems(),
         ...ledger.unreadable,

@@ -120,8 +120,13 @@ function unreadable({ row, history }: ScheduleFacts): ScheduleProblem {
  * Reports a schedule that the code no longer declares. If the schedule was paused before its removal, the
  * removal is considered intentional and is not reported.
  */
-function undeclared({ row }: ScheduleFacts): ScheduleProblem | undefined {
+function undeclared({ tables, row }: ScheduleFacts): ScheduleProblem | undefined {
   if (row.paused !== undefined || row.counts.ran === 0) return undefined;
+  const { service } = scheduleSettings(row);
+  const isStopped = tables.routingFacts.stopped.some(
+    ({ kind, name }) => kind === "schedule" && name === row.name,
+  );
+  if (isStopped || tables.retirement(service) !== undefined) return undefined;
   const since = row.absences?.at(-1)?.from ?? row.modifiedAt;
   return {
     type: "undeclared",

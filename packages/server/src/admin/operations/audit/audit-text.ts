@@ -74,6 +74,8 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
       return deploymentEntry(tables, body);
     case "configure-service":
       return { action: "configure service", target: body.service, ...detail(...pairs(body.options)) };
+    case "retire-service":
+      return { action: body.isRetired ? "retire service" : "reinstate service", target: body.service };
     case "set-tag-paths":
       return tagsEntry(body);
     case "change-limit-rules":

@@ -16,9 +16,7 @@ import { serviceReleases, type ReleaseDataSource, type ServiceReleases } from ".
 const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
 
 export function allDeployments(tables: Tables): ReadonlyArray<Readonly<DeploymentRow>> {
-  const rows: Array<Readonly<DeploymentRow>> = [];
-  for (const [, row] of tables.deployments.loaded()) if (row !== undefined) rows.push(row);
-  return rows.toSorted((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? -1 : 1));
+  return tables.deploymentRows().toSorted((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? -1 : 1));
 }
 
 /** Returns the deployments that serve the service, newest first. */

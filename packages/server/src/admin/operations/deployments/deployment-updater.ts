@@ -27,7 +27,7 @@ export class DeploymentPatcher {
       const row = read();
       url = row?.url ?? url;
       const propose = await prepare(row);
-      const made = await this.#alone(async () =>
+      const made = await this.exclusively(async () =>
         isSame(row, read()) ? { result: await propose() } : undefined,
       );
       if (made !== undefined) return made.result;
@@ -36,7 +36,7 @@ export class DeploymentPatcher {
   }
 
   /** Runs one change at a time, because a proposed record may not be applied immediately. */
-  #alone<T>(run: () => Promise<T>): Promise<T> {
+  exclusively<T>(run: () => Promise<T>): Promise<T> {
     const done = this.#last.then(run);
     this.#last = done.catch(() => undefined);
     return done;

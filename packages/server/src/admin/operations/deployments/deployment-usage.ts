@@ -92,7 +92,8 @@ export class DeploymentUsage implements ReleaseDataSource {
 
   /** A deployment is in use unless it is drained. Requires `withWaiting`. */
   status(row: Readonly<DeploymentRow>): DeploymentInfo["status"] {
-    if (row.manifest.services.some(({ name }) => this.tables.service(name)?.deployment === row.id))
+    const routes = row.manifest.services.flatMap(({ name }) => this.tables.service(name) ?? []);
+    if (routes.some(({ deployment, retiredAt }) => deployment === row.id && retiredAt === undefined))
       return "active";
     return this.live(row) + this.waiting(row) > 0 || this.unavailable.length > 0 ? "draining" : "drained";
   }
@@ -147,7 +148,7 @@ export async function proposeUnregister(
 ): Promise<ApplyOutcome> {
   const row = engine.tables.deployments.get(id);
   // Without force, the state machine rejects the removal of any deployment that receives new calls.
-  const problem = force && row !== undefined ? await formerNameConflictReason(engine, row) : undefined;
+  const problem = force && row !== undefined ? formerNameConflictReason(engine.tables, row) : undefined;
   if (problem !== undefined) return { ok: false, code: "deployment-in-use", message: problem };
   const message = force || row === undefined ? undefined : describeRemainingUse(usage, row);
   if (message !== undefined) return { ok: false, code: "deployment-in-use", message };

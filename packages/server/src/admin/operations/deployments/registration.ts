@@ -4,6 +4,7 @@ import { validateHeaderName, validateHeaderValue } from "node:http";
 
 import {
   findDeploymentByUrl,
+  hasSameServices,
   IN_PROCESS_SCHEME,
   releaseHistory,
   deployedRelease,
@@ -27,13 +28,15 @@ import { invalidRequest, isConnectionHeader, toIso } from "../../../base/index.t
 import { rejectionToError } from "../../../ingress/index.ts";
 import { lintDeclaredSchedules, type EngineAccess } from "../../../runtime/index.ts";
 import { serviceReleases, type ReleaseDataSource } from "../history/release-health.ts";
-import { compareTriggers } from "../triggers/compare.ts";
+import { describeRoutingPlan } from "../triggers/compare.ts";
+import { planRouting, withStops } from "../triggers/plan-routing.ts";
 import { handlerRenames, limitRuleRenameWarnings } from "../triggers/rename-warnings.ts";
 import { addedFieldWarnings } from "./added-field-warnings.ts";
 import { autoUpgradeHandlers, releaseActivationError } from "./deployment-lookup.ts";
 import { DeploymentPatcher } from "./deployment-updater.ts";
 import { loadDeploymentUsage, type DeploymentUsage } from "./deployment-usage.ts";
 import { removedHandlerWarnings } from "./removed-handler-warnings.ts";
+import { retirementWarnings, visibilityWarnings } from "./service-warnings.ts";
 
 export type RegisterInput = {
   readonly additionalHeaders?: ReadonlyMap<string, string> | undefined;
@@ -51,45 +54,14 @@ export async function registerEndpoint(
   input: RegisterInput,
   onCodeReplaced: (deployment: string) => void,
 ): Promise<RegisterDeploymentResponse> {
-  const ownHeaders = input.additionalHeaders ?? new Map<string, string>();
-  requireValidHeaders(ownHeaders, "additionalHeaders");
-  const { force = false, breaking = false, dryRun = false, release } = input;
+  requireValidHeaders(input.additionalHeaders ?? new Map<string, string>(), "additionalHeaders");
+  const { force = false, dryRun = false, release } = input;
   const usage = await loadDeploymentUsage(engine, { withReleases: true, withWaiting: true });
   // A real registration proceeds without a partition, and its response then reports that partition.
   if (dryRun) usage.requireComplete();
   const { outcome, changes, triggers, before } = await deployments.change(
     () => findDeploymentByUrl(engine.tables, url),
-    async (known) => {
-      // Omitted options keep their values, so registering the same address again changes nothing.
-      const headers =
-        input.additionalHeaders === undefined ? (known?.headers ?? {}) : Object.fromEntries(ownHeaders);
-      const metadata =
-        input.metadata === undefined ? (known?.metadata ?? {}) : Object.fromEntries(input.metadata);
-      const manifest = await engine.discover(url, headers, {
-        isLambda: known?.manifest.restate?.lambda !== undefined,
-      });
-      return async () => ({
-        ...changesOf(
-          usage,
-          manifest,
-          known?.id,
-          await compareTriggers(engine, { services: manifest.services, deployment: known?.id }),
-        ),
-        before: known && releaseOf(engine.tables, known),
-        outcome: await engine.propose({
-          kind: "register-deployment",
-          id: engine.deploymentId(),
-          url,
-          manifest,
-          metadata,
-          headers,
-          force,
-          breaking,
-          dryRun,
-          ...(release && { release }),
-        }),
-      });
-    },
+    (known) => prepareRegistration(engine, usage, url, input, known),
   );
   if (!outcome.ok) {
     const details =
@@ -103,11 +75,14 @@ export async function registerEndpoint(
     row !== undefined && before !== undefined && releaseOf(engine.tables, row)?.number !== before.number;
   if (row !== undefined && !dryRun && (replaced || (force && outcome.detail?.existed === true)))
     onCodeReplaced(row.id);
+  const standby =
+    row !== undefined && outcome.detail?.unchanged === true ? standbyServices(engine.tables, row) : [];
   const created = outcome.detail?.existed !== true && !dryRun;
   return {
     ...(row === undefined ? {} : { deployment: deploymentInfo(usage, row) }),
     created,
     ...(replaced && { replaced }),
+    ...(standby.length > 0 && { standby }),
     dryRun,
     ...(row !== undefined && outcome.detail?.unchanged === true
       ? { changes: noChanges(usage, row) }
@@ -115,9 +90,54 @@ export async function registerEndpoint(
   };
 }
 
-/** Returns the deployment's release. All services of a deployment share the same release names, so the first service is used. */
+/** Discovers the code at the address, and returns a function that compares and registers it. */
+async function prepareRegistration(
+  engine: EngineAccess,
+  usage: DeploymentUsage,
+  url: string,
+  input: RegisterInput,
+  known: Readonly<DeploymentRow> | undefined,
+) {
+  const { additionalHeaders, force = false, breaking = false, dryRun = false, release } = input;
+  // An activation must not register a deployment again that was removed concurrently.
+  if (known === undefined && release?.intent !== undefined)
+    throw new HoldfastError("deployment-not-found", { deploymentId: url });
+  // Omitted options keep their values, so registering the same address again changes nothing.
+  const headers =
+    additionalHeaders === undefined ? (known?.headers ?? {}) : Object.fromEntries(additionalHeaders);
+  const metadata =
+    input.metadata === undefined ? (known?.metadata ?? {}) : Object.fromEntries(input.metadata);
+  const manifest = await engine.discover(url, headers, {
+    isLambda: known?.manifest.restate?.lambda !== undefined,
+  });
+  const isReturn = known !== undefined && hasSameServices(known.manifest, manifest);
+  const fields = { url, manifest, metadata, headers, force, breaking, dryRun, ...(release && { release }) };
+  return async () => {
+    const routing = planRouting(engine.tables, {
+      services: manifest.services,
+      deployment: known?.id,
+      isReturn,
+    });
+    return {
+      ...changesOf(usage, manifest, known?.id, await describeRoutingPlan(engine, routing)),
+      before: known && releaseOf(engine.tables, known),
+      outcome: await engine.propose(
+        withStops({ kind: "register-deployment", id: engine.deploymentId(), ...fields }, routing),
+      ),
+    };
+  };
+}
+
+function standbyServices(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): string[] {
+  return manifest.services
+    .map(({ name }) => name)
+    .filter((name) => tables.retirement(name) === undefined && tables.service(name)?.deployment !== id);
+}
+
+/** Returns the deployment's release. All of its services share the release names, but a retired one may have no history. */
 function releaseOf(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): StoredRelease | undefined {
-  return deployedRelease(releaseHistory(tables, manifest.services[0]?.name ?? ""), id);
+  const service = manifest.services.find(({ name }) => tables.service(name) !== undefined);
+  return deployedRelease(releaseHistory(tables, service?.name ?? ""), id);
 }
 
 export function deploymentInfo(
@@ -171,7 +191,7 @@ function noChanges(
       revision: revisions[name] ?? 0,
       handlersAdded: [],
       handlersRemoved: [],
-      warnings: standbyWarnings(engine, name, id),
+      warnings: [...retirementWarnings(engine.tables, service), ...standbyWarnings(engine, name, id)],
       ...scheduleWarningsOf(service),
     };
   });
@@ -180,7 +200,7 @@ function noChanges(
 /** Warns if new calls go to another deployment. The warning does not suggest activating a release that is known to be broken. */
 function standbyWarnings(engine: ReleaseDataSource, service: string, id: string): string[] {
   const current = engine.tables.service(service)?.deployment ?? id;
-  if (current === id) return [];
+  if (current === id || engine.tables.retirement(service) !== undefined) return [];
   const info = serviceReleases(engine, service)?.releases.findLast(
     ({ stored }) => stored.deployment === id,
   )?.info;
@@ -246,6 +266,8 @@ function changeOf(
         ? []
         : [`the kind of "${service.name}" would change from ${kind} to ${service.kind}`]),
       ...(handlersRemoved.length === 0 ? [] : removedHandlerWarnings(engine, service)),
+      ...retirementWarnings(engine.tables, service),
+      ...visibilityWarnings(engine.tables, service),
       ...renameWarnings(engine, service, handlersAdded),
       ...limitRuleRenameWarnings(engine.tables, handlerRenames(service)),
     ],

@@ -63,8 +63,8 @@ export async function countWaitingCalls(engine: EngineAccess): Promise<ReadonlyM
 function affectedServices(tables: Tables, isBatch: boolean): ReadonlySet<string> {
   const affected = new Set<string>();
   const seen = new Set<string>();
-  for (const [, row] of tables.deployments.loaded()) {
-    for (const { name: service, handlers } of row?.manifest.services ?? []) {
+  for (const row of tables.deploymentRows()) {
+    for (const { name: service, handlers } of row.manifest.services) {
       for (const { name: handler, batch } of handlers) {
         if ((isBatch && batch === undefined) || seen.has(`${service}/${handler}`)) continue;
         seen.add(`${service}/${handler}`);
@@ -76,7 +76,7 @@ function affectedServices(tables: Tables, isBatch: boolean): ReadonlySet<string>
   return affected;
 }
 
-/** Returns the deployments that `FirstAttemptReplayGate` may choose for the work instead of an active one. */
+/** Returns the deployments that may run the work instead of an active one. See `FirstAttemptReplayGate`. */
 function neededDeployments(
   tables: Tables,
   { service, handler, acceptedAt, isBatch }: Work,
@@ -92,6 +92,7 @@ function neededDeployments(
     earlierDeployments(tables, service, acceptedAt).filter((id) => handlerOn(id) !== undefined);
   const current = handlerOn(route.deployment);
   if (current === undefined) return earlier().slice(0, 1);
+  if (route.retiredAt !== undefined) return [route.deployment];
   if (!allowsReplays(tables, service)) return [];
   // A batch is checked only when it starts.
   if (isBatch) return earlier().filter((id) => inputSchemaText(handlerOn(id)) !== inputSchemaText(current));

@@ -4,6 +4,7 @@ import { countNoun, type EndpointManifest, OPEN_STATUSES, type ServiceManifest }
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { removedHandlerWarnings } from "../deployments/removed-handler-warnings.ts";
+import { retirementWarnings, visibilityWarnings } from "../deployments/service-warnings.ts";
 import { totalOutcomes } from "../history/handler-health.ts";
 import type { RatedRelease, ReleaseDataSource } from "../history/release-health.ts";
 import { countAllByField } from "../invocations/invocation-counts.ts";
@@ -23,8 +24,8 @@ export function buildRollbackWarnings(
   const isAlong = (name: string): boolean => rollbacks.some((rollback) => rollback.history.service === name);
   const isServed = (name: string): boolean => found.services.some((service) => service.name === name);
   const left = rolledBackRelease(rollbacks[0]).info.deployment;
-  const staying = [...tables.services].flatMap(([name, { deployment }]) => {
-    if (isAlong(name) || deployment === target.info.deployment) return [];
+  const staying = [...tables.services].flatMap(([name, { deployment, retiredAt }]) => {
+    if (retiredAt !== undefined || isAlong(name) || deployment === target.info.deployment) return [];
     if (isServed(name)) return [`Service ${name} has moved to ${deployment} and is not rolled back.`];
     if (deployment !== left) return [];
     return [`The earlier deployment does not serve ${name}, which stays on ${deployment}.`];
@@ -52,6 +53,10 @@ export function buildRollbackWarnings(
         ]
       : []),
     ...staying,
+    ...found.services.flatMap((service) => retirementWarnings(tables, service)),
+    ...found.services
+      .filter(({ name }) => isAlong(name) && tables.service(name)?.deployment !== target.info.deployment)
+      .flatMap((service) => visibilityWarnings(tables, service)),
     ...rollbacks
       .flatMap(({ history: { service } }) => found.services.find(({ name }) => name === service) ?? [])
       .flatMap((next) => removedHandlerWarnings(engine, next).map((warning) => `${warning}.`)),

@@ -4,6 +4,7 @@ import type { DeploymentRow, RecordBody } from "@holdfast/engine";
 import { HANDLER_RULE_PREFIX, HoldfastError, type EndpointManifest, type RollBack } from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
+import { requireActiveService } from "../../../ingress/index.ts";
 import { type EngineAccess, type PartitionJob, broadcastJob } from "../../../runtime/index.ts";
 import type { OperatorInfo } from "../access/operator-auth.ts";
 import {
@@ -18,7 +19,8 @@ import type { ServiceReleases } from "../history/release-health.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { activePauseRules } from "../limits/limit-rule-usage.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
-import { compareTriggers } from "../triggers/compare.ts";
+import { describeRoutingPlan } from "../triggers/compare.ts";
+import { planRouting, withStops } from "../triggers/plan-routing.ts";
 import { limitRuleRenameWarnings, triggerRenames } from "../triggers/rename-warnings.ts";
 import { findFailuresSinceRelease } from "./failed-since-release.ts";
 import {
@@ -111,6 +113,7 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
   const { tables } = engine;
   const { dryRun = false, breaking = false, unchecked = false } = input;
   const usage = (await loadDeploymentUsage(engine, { withReleases: true })).requireComplete();
+  requireActiveService(tables, input.service);
   const initial = requireServiceReleases(usage, input.service);
   const chosen = chooseRollbackTarget(tables, initial, input.to).target;
   requireUnchanged(engine, initial, chosen.info.id, input.from);
@@ -131,7 +134,13 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
           record && (await engine.propose({ ...record, breaking: breaking || dryRun, dryRun: true }));
         if (tried?.ok === false) throw releaseActivationError(tried, { url: to.url });
         const only = record?.release?.services ?? [];
-        const triggers = await compareTriggers(engine, { services: found.services, deployment: to.id, only });
+        const routing = planRouting(tables, {
+          services: found.services,
+          deployment: to.id,
+          only,
+          isReturn: true,
+        });
+        const triggers = await describeRoutingPlan(engine, routing);
         const planned = {
           dryRun,
           to: { id: to.id, url: to.url, createdAt: toIso(to.createdAt) },
@@ -161,7 +170,11 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
         const spec = toRollbackSpec(to.id, rollbacks, unchecked);
         const order = dryRun
           ? undefined
-          : await rollBacks.begin(spec, input.operator, record && { ...record, breaking });
+          : await rollBacks.begin(
+              spec,
+              input.operator,
+              record && withStops({ ...record, breaking }, routing),
+            );
         return { planned, rollbacks, code, spec, order };
       };
     },

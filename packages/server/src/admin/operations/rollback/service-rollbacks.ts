@@ -33,7 +33,7 @@ export function planServiceRollbacks(
   const others = to.manifest.services.flatMap(({ name }): ServiceRollback[] => {
     const other = name === history.service ? undefined : serviceReleases(engine, name);
     const own = other?.releases.findLast(({ info }) => info.deployment === to.id);
-    if (other === undefined) return [];
+    if (other === undefined || engine.tables.retirement(name) !== undefined) return [];
     const rollback = planServiceRollback(other, own ?? target);
     // If an earlier rollback already moved the service, some of its invocations may have been left behind.
     const isAlong =

@@ -38,7 +38,7 @@ import {
 } from "../../../base/index.ts";
 import {
   requireHandler,
-  requireService,
+  requireActiveService,
   rejectionToError,
   rejectIfHasVerifier,
 } from "../../../ingress/index.ts";
@@ -239,7 +239,7 @@ export class ScheduleOperations {
   /** Rejects settings that would cause every run to be rejected. */
   #check(name: string, settings: ScheduleSettings): void {
     const { service, input } = settings;
-    const handler = requireHandler(requireService(this.#engine.tables, service), settings.handler);
+    const handler = requireHandler(requireActiveService(this.#engine.tables, service), settings.handler);
     rejectIfHasVerifier(handler);
     checkScheduleOptions(settings, handler.kind);
     const value = Buffer.from(input === undefined ? "" : JSON.stringify(input));

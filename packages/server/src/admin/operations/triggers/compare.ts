@@ -2,11 +2,11 @@
 
 import { isDeepStrictEqual } from "node:util";
 
-import type { Tables } from "@holdfast/engine";
 import {
   countNoun,
+  type DeclaredTrigger,
   type HandlerManifest,
-  type ServiceManifest,
+  type StoppedTrigger,
   type TriggerChange,
 } from "@holdfast/protocol";
 
@@ -14,28 +14,21 @@ import { earlyScheduleRunWarning, type EngineAccess } from "../../../runtime/ind
 import {
   handlerLabel,
   type Trigger,
-  declaredTriggers,
+  isActive,
+  triggerKey,
   getHandlerManifest,
   isTriggerServed,
   storedTriggers,
   type ServiceRouting,
 } from "./list-triggers.ts";
+import { planRouting, type ProposedServiceRouting, type RoutingPlan } from "./plan-routing.ts";
 
 /** The maximum number of changes in a response. Changes with a warning come first. */
 const CHANGES_MAX = 1_000;
-const NEW_DEPLOYMENT = "the new deployment";
-
-export type ProposedServiceRouting = {
-  /** All services of the deployment. */
-  readonly services: readonly ServiceManifest[];
-  /** Absent for a new address. */
-  readonly deployment?: string | undefined;
-  /** The services that switch to the deployment. Default: all. */
-  readonly only?: readonly string[];
-};
 
 type Comparison = {
   readonly engine: EngineAccess;
+  readonly plan: RoutingPlan;
   readonly target: string;
   readonly before: ServiceRouting;
   readonly after: ServiceRouting;
@@ -50,9 +43,12 @@ export async function compareTriggers(
   engine: EngineAccess,
   release: ProposedServiceRouting,
 ): Promise<TriggerChange[]> {
-  const { tables } = engine;
-  const target = release.deployment ?? NEW_DEPLOYMENT;
-  const [before, after] = [tables.services, routingAfter(tables, release, target)];
+  return await describeRoutingPlan(engine, planRouting(engine.tables, release));
+}
+
+export async function describeRoutingPlan(engine: EngineAccess, plan: RoutingPlan): Promise<TriggerChange[]> {
+  const { target } = plan;
+  const [before, after] = [plan.before.routes, plan.after.routes];
   const superseded = new Set(
     [...before].flatMap(([name, { deployment }]) =>
       deployment !== target && after.get(name)?.deployment === target ? deployment : [],
@@ -61,40 +57,18 @@ export async function compareTriggers(
   const leftBehind = new Set(
     [...after].flatMap(([name, { deployment }]) => (superseded.has(deployment) ? name : [])),
   );
-  const [oldTriggers, newTriggers] = [declaredTriggers(tables, before), declaredTriggers(tables, after)];
+  const [oldTriggers, newTriggers] = [[...plan.before.triggers], [...plan.after.triggers]];
   for (const trigger of await storedTriggers(engine, affectedHandlers(before, after, leftBehind))) {
     if (isTriggerServed(before, trigger)) oldTriggers.push(trigger);
     if (isTriggerServed(after, trigger)) newTriggers.push(trigger);
   }
   const bySource = Map.groupBy(newTriggers.filter(isActive), ({ source }) => source);
-  const comparison = { engine, target, before, after, leftBehind, oldTriggers, bySource };
+  const comparison = { engine, plan, target, before, after, leftBehind, oldTriggers, bySource };
   const changes = changesOf(comparison, newTriggers);
   return [...changes.filter(({ warning }) => warning), ...changes.filter(({ warning }) => !warning)].slice(
     0,
     CHANGES_MAX,
   );
-}
-
-/** A service that a replaced deployment no longer has returns to the newest other deployment that serves it. */
-function routingAfter(
-  tables: Tables,
-  { services, only }: ProposedServiceRouting,
-  target: string,
-): ServiceRouting {
-  const names = new Set(services.map(({ name }) => name));
-  const routing = new Map<string, { manifest: ServiceManifest; deployment: string; revision: number }>();
-  for (const [id, row] of tables.deployments.loaded()) {
-    for (const manifest of row?.manifest.services ?? []) {
-      const revision = row?.revisions[manifest.name] ?? 0;
-      const isNewest = revision > (routing.get(manifest.name)?.revision ?? -1);
-      if (isNewest && (id !== target || names.has(manifest.name)))
-        routing.set(manifest.name, { manifest, deployment: id, revision });
-    }
-  }
-  for (const manifest of services)
-    if (only?.includes(manifest.name) ?? true)
-      routing.set(manifest.name, { manifest, deployment: target, revision: 0 });
-  return routing;
 }
 
 /** Returns the handlers whose stored triggers the release can affect, so that most releases read none. */
@@ -117,31 +91,46 @@ function affectedHandlers(
 }
 
 function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): TriggerChange[] {
-  const keyOf = ({ kind, id }: Trigger): string => `${kind} ${id}`;
-  const old = new Map(comparison.oldTriggers.map((trigger) => [keyOf(trigger), trigger]));
-  const next = new Set(newTriggers.map(keyOf));
-  const gone = new Set(comparison.oldTriggers.filter((trigger) => !next.has(keyOf(trigger))));
+  const old = new Map(comparison.oldTriggers.map((trigger) => [triggerKey(trigger), trigger]));
+  const next = new Set(newTriggers.map(triggerKey));
+  const gone = new Set(comparison.oldTriggers.filter((trigger) => !next.has(triggerKey(trigger))));
   const renamedTo = new Map(
-    [...gone].flatMap((each) => (each.formerIds ?? []).map((id) => [keyOf({ ...each, id }), each])),
+    [...gone].flatMap((each) => (each.formerIds ?? []).map((id) => [triggerKey({ ...each, id }), each])),
   );
   const changes = newTriggers.flatMap((trigger): TriggerChange[] => {
-    const same = old.get(keyOf(trigger));
+    const same = old.get(triggerKey(trigger));
     if (same !== undefined) return kept(comparison, same, trigger);
     // A webhook's former URL stays valid, so a renamed webhook is not among those that are gone.
     const former = (trigger.formerIds ?? [])
-      .flatMap((id) => old.get(keyOf({ ...trigger, id })) ?? [])
-      .concat(renamedTo.get(keyOf(trigger)) ?? [])
+      .flatMap((id) => old.get(triggerKey({ ...trigger, id })) ?? [])
+      .concat(renamedTo.get(triggerKey(trigger)) ?? [])
       .find((each) => gone.has(each) || each.kind === "webhook");
     if (former === undefined) return [added(comparison, trigger)];
     gone.delete(former);
     const renamedFrom = { name: former.name, service: former.service, handler: former.handler };
     return [{ ...changeOf(trigger, "renamed", timingWarning(comparison, trigger)), renamedFrom }];
   });
+  const { stops } = comparison.plan;
+  changes.push(...stops.map((stop) => changeOf(stop, "stopped", stoppedTriggerWarning(stop))));
   for (const trigger of gone) {
+    if (
+      stops.some(
+        (stop) =>
+          stop.kind === trigger.kind &&
+          stop.name === trigger.name &&
+          handlerLabel(stop) === handlerLabel(trigger),
+      )
+    )
+      continue;
     const deployment = comparison.before.get(trigger.service)?.deployment;
     const fallback = deployment === comparison.target ? undefined : deployment;
     const warning = isActive(trigger)
-      ? removedTriggerWarning(trigger, getHandlerManifest(comparison.after, trigger), fallback)
+      ? removedTriggerWarning(
+          trigger,
+          getHandlerManifest(comparison.after, trigger),
+          fallback,
+          comparison.after.get(trigger.service)?.retiredAt !== undefined,
+        )
       : undefined;
     changes.push(changeOf(trigger, "removed", warning));
   }
@@ -149,15 +138,11 @@ function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): Tri
 }
 
 function changeOf(
-  { kind, name, service, handler }: Trigger,
+  { kind, name, service, handler }: DeclaredTrigger,
   change: TriggerChange["change"],
   warning?: string,
 ): TriggerChange {
   return { kind, name, service, handler, change, ...(warning !== undefined && { warning }) };
-}
-
-function isActive({ schedule }: Trigger): boolean {
-  return schedule?.row?.paused === undefined && schedule?.row?.ended?.why !== "over";
 }
 
 /** Returns the other active triggers with the same source. */
@@ -166,22 +151,13 @@ function findDuplicates({ bySource }: Comparison, trigger: Trigger): readonly Tr
   return (bySource.get(trigger.source) ?? []).filter((other) => other !== trigger);
 }
 
-/** Omits the duplicates that the trigger's deployment serves too, because those were meant to run together with it. */
-function foreignDuplicates(comparison: Comparison, trigger: Trigger, deployment: string): readonly Trigger[] {
-  const services = comparison.engine.tables.deployments.get(deployment)?.manifest.services ?? [];
-  const served = new Set(
-    services.flatMap(({ name, handlers }) => handlers.map((each) => `${name}/${each.name}`)),
-  );
-  return findDuplicates(comparison, trigger).filter((other) => !served.has(handlerLabel(other)));
-}
-
 /** Describes a trigger that becomes active. It belongs to the release, unless its service returns to an older deployment. */
 function added(comparison: Comparison, trigger: Trigger): TriggerChange {
   const { target, before, after } = comparison;
   const deployment = after.get(trigger.service)?.deployment ?? target;
   if (deployment === target || before.get(trigger.service)?.deployment !== target)
     return changeOf(trigger, "added", addedWarning(comparison, trigger));
-  const [duplicate] = foreignDuplicates(comparison, trigger, deployment);
+  const [duplicate] = comparison.plan.after.doubles(trigger);
   return changeOf(
     trigger,
     duplicate === undefined ? "added" : "doubled",
@@ -191,18 +167,19 @@ function added(comparison: Comparison, trigger: Trigger): TriggerChange {
 
 /** Describes a trigger that exists both before and after the release. */
 function kept(comparison: Comparison, old: Trigger, trigger: Trigger): TriggerChange[] {
-  const { target, before, after, leftBehind } = comparison;
-  if (leftBehind.has(trigger.service)) {
+  const { plan, target, before, after, leftBehind } = comparison;
+  const isLeft = leftBehind.has(trigger.service);
+  const double = plan.after
+    .doubles(trigger)
+    .find((other) => !plan.before.has(other) || (isLeft && plan.after.deploymentOf(other) === target));
+  if (isLeft || (double !== undefined && plan.after.deploymentOf(trigger) !== target)) {
     if (!isActive(trigger) || trigger.kind === "batch") return [];
-    const deployment = after.get(trigger.service)?.deployment ?? "";
-    const duplicate = foreignDuplicates(comparison, trigger, deployment).find(
-      (other) => after.get(other.service)?.deployment === target,
-    );
+    const deployment = plan.after.deploymentOf(trigger);
     return [
       changeOf(
         trigger,
-        duplicate === undefined ? "left-behind" : "doubled",
-        orphanTriggerWarning(trigger, deployment, duplicate),
+        double === undefined ? "left-behind" : "doubled",
+        orphanTriggerWarning(trigger, deployment, double),
       ),
     ];
   }
@@ -234,11 +211,18 @@ function timingWarning({ engine }: Comparison, { schedule }: Trigger): string | 
 
 function addedWarning(comparison: Comparison, trigger: Trigger): string | undefined {
   const { target, before, after, leftBehind } = comparison;
+  const isNewOrRestored =
+    !before.has(trigger.service) || comparison.plan.returning?.includes(trigger.service) === true;
   // Nothing shows whether a new service replaces a service of an unrelated deployment, so the warning only states the fact.
   const others = findDuplicates(comparison, trigger).flatMap((other) => {
     const deployment = after.get(other.service)?.deployment ?? target;
-    const isUnrelated = deployment !== target && !leftBehind.has(other.service) && other.isStored !== true;
-    return isUnrelated && !before.has(trigger.service) ? { ...other, deployment } : [];
+    const isUnrelated =
+      deployment !== after.get(trigger.service)?.deployment &&
+      deployment !== target &&
+      !leftBehind.has(other.service) &&
+      other.isStored !== true;
+    const isReported = comparison.plan.after.doubles(trigger).includes(other);
+    return isUnrelated && !isReported && isNewOrRestored ? { ...other, deployment } : [];
   });
   const warnings = [newKeyWarning(comparison, trigger), sharedSourceWarning(trigger, others)].filter(Boolean);
   return warnings.length === 0 ? undefined : warnings.join(" ");
@@ -262,7 +246,7 @@ function newKeyWarning({ before, after, oldTriggers }: Comparison, trigger: Trig
 
 const NAMES_MAX = 3;
 
-function subjectOf(trigger: Trigger): string {
+function subjectOf(trigger: DeclaredTrigger): string {
   const { kind, name } = trigger;
   if (kind === "event") return `The subscription of ${handlerLabel(trigger)} to the event "${name}"`;
   return kind === "kafka"
@@ -278,17 +262,19 @@ function removedTriggerWarning(
   trigger: Trigger,
   remaining: HandlerManifest | undefined,
   fallback: string | undefined,
+  isRetired: boolean,
 ): string {
   const subject = subjectOf(trigger);
-  const cause =
-    remaining === undefined
+  const cause = isRetired
+    ? `${trigger.service} is retired`
+    : remaining === undefined
       ? `the release has no handler ${handlerLabel(trigger)}`
       : `${handlerLabel(trigger)} no longer accepts its input`;
   switch (trigger.kind) {
     case "schedule":
       return trigger.isStored === true
         ? `${subject} will miss every occurrence, because ${cause}. Replace or delete the schedule.`
-        : `${subject} will stop, because the release does not declare it.`;
+        : `${subject} will stop, because ${isRetired ? cause : "the release does not declare it"}.`;
     case "event":
       return `${subject} will end, so later events do not start that handler.`;
     case "kafka":
@@ -306,22 +292,24 @@ function removedTriggerWarning(
   }
 }
 
+function stoppedTriggerWarning(stop: StoppedTrigger): string {
+  return (
+    `${subjectOf(stop)} will stop, because it duplicates a trigger of ${handlerLabel(stop.duplicateOf)}. ` +
+    `It runs again when a release includes ${stop.service}, or when you return to its deployment.`
+  );
+}
+
 function renameAdvice(former: Trigger, current: Trigger): string {
-  const advice = `If ${current.service} replaces ${former.service}, add the option renamedFrom: "${former.service}" to it`;
-  return former.kind === "schedule"
-    ? `${advice}, or run: holdfast schedules pause ${former.name}`
-    : `${advice}.`;
+  return `If ${current.service} replaces ${former.service}, add the option renamedFrom: "${former.service}" to it, or run: holdfast services retire ${former.service}`;
 }
 
 /** `duplicate` is the trigger of the release that has the same source. */
 function orphanTriggerWarning(trigger: Trigger, deployment: string, duplicate: Trigger | undefined): string {
   const fact = `${subjectOf(trigger)} keeps running on ${deployment}, which still serves ${trigger.service}.`;
   if (trigger.kind === "webhook")
-    return `${fact} If that service was removed or renamed, change the URL at the provider, and then remove the deployment.`;
+    return `${fact} If that service was removed or renamed, change the URL at the provider, and then run: holdfast services retire ${trigger.service}`;
   if (duplicate === undefined)
-    return trigger.kind === "schedule"
-      ? `${fact} If that service was removed, run: holdfast schedules pause ${trigger.name}`
-      : `${fact} If that service was removed, remove the deployment.`;
+    return `${fact} If that service was removed, run: holdfast services retire ${trigger.service}`;
   const effect =
     trigger.kind === "event"
       ? `${handlerLabel(duplicate)} also subscribes, so each event starts both handlers.`
@@ -334,7 +322,7 @@ function reactivatedWarning(trigger: Trigger, deployment: string, duplicate: Tri
   const effect = duplicate === undefined ? "" : ` It then runs in addition to ${handlerLabel(duplicate)}.`;
   return (
     `${subjectOf(trigger)} becomes active again, because ${trigger.service} returns to the older deployment ${deployment}.` +
-    `${effect} To prevent this, remove that deployment.`
+    `${effect} To prevent this, run: holdfast services retire ${trigger.service}`
   );
 }
 
@@ -349,7 +337,7 @@ function sharedSourceWarning(
   const more = others.length > NAMES_MAX ? ` and ${others.length - NAMES_MAX} more` : "";
   const also = rest.length === 0 ? "" : ` The same applies to ${rest.join(", ")}${more}.`;
   const shared = trigger.kind === "event" ? "subscribes to the same event" : "has the same timing and input";
-  return `${subjectOf(first)} keeps running on ${first.deployment}, and the new ${handlerLabel(trigger)} ${shared}.${also} ${renameAdvice(first, trigger)}`;
+  return `${subjectOf(first)} keeps running on ${first.deployment}, and ${handlerLabel(trigger)} ${shared}.${also} ${renameAdvice(first, trigger)}`;
 }
 
 function duplicateTriggerWarning({ name }: Trigger, declared: Trigger): string {

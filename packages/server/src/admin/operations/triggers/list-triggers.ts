@@ -1,6 +1,8 @@
 /** Lists the triggers that are active under a routing of services to deployments. */
 
 import {
+  activeManifests,
+  type ServiceRoute,
   scanInPages,
   hashText,
   scheduleSettings,
@@ -13,18 +15,13 @@ import {
   activeSchedules,
   type HandlerManifest,
   type ScheduleSettings,
-  type ServiceManifest,
   type CallTriggerKind,
 } from "@holdfast/protocol";
 
 import { SUBSCRIPTION_DOCUMENTS } from "../../../ingress/index.ts";
 import { scheduleTimingHash, type EngineAccess } from "../../../runtime/index.ts";
 
-/** The code that receives new calls, by service. */
-export type ServiceRouting = ReadonlyMap<
-  string,
-  { readonly manifest: ServiceManifest; readonly deployment: string }
->;
+export type ServiceRouting = ReadonlyMap<string, ServiceRoute>;
 
 export type Trigger = {
   readonly kind: CallTriggerKind;
@@ -52,19 +49,32 @@ type HandlerName = Pick<Trigger, "service" | "handler">;
 /** A batch has up to 4 MiB, so pages are small. */
 const BATCH_PAGE_ROWS = 20;
 
+export function triggerKey({ kind, id }: Trigger): string {
+  return `${kind} ${id}`;
+}
+
+/** Returns false for a schedule that is paused or over. */
+export function isActive({ schedule }: Trigger): boolean {
+  return schedule?.row?.paused === undefined && schedule?.row?.ended?.why !== "over";
+}
+
 export function handlerLabel({ service, handler }: HandlerName): string {
   return `${service}/${handler}`;
 }
 
+/** Returns undefined unless the handler accepts new work. */
 export function getHandlerManifest(
   routing: ServiceRouting,
   { service, handler }: HandlerName,
 ): HandlerManifest | undefined {
-  return routing.get(service)?.manifest.handlers.find(({ name }) => name === handler);
+  const route = routing.get(service);
+  return route?.retiredAt === undefined
+    ? route?.manifest.handlers.find(({ name }) => name === handler)
+    : undefined;
 }
 
 export function declaredTriggers({ schedules }: Tables, routing: ServiceRouting): Trigger[] {
-  const services = Array.from(routing.values(), ({ manifest }) => manifest);
+  const services = activeManifests(routing);
   const triggers = activeSchedules(services).map(({ name, formerNames, settings: declared }): Trigger => {
     const row = [name, ...formerNames].map((each) => schedules.get(each)).find(Boolean);
     const settings = scheduleSettings({ declared, set: row?.set ?? {} });

@@ -9,9 +9,8 @@ import {
   type TriggerChange,
 } from "@holdfast/protocol";
 
-import type { EngineAccess } from "../../../runtime/index.ts";
-import { compareTriggers } from "./compare.ts";
 import { handlerLabel } from "./list-triggers.ts";
+import { planRouting } from "./plan-routing.ts";
 
 /** Both names have the form "service/handler". */
 type Rename = readonly [from: string, to: string];
@@ -60,25 +59,24 @@ function servicePattern(handler: string): string {
 // Finds the triggers that the removal of a deployment would activate again under a former name.
 
 /** Returns the reason why the removal would run work under both the former and the new name, if it would. */
-export async function formerNameConflictReason(
-  engine: EngineAccess,
+export function formerNameConflictReason(
+  tables: Tables,
   { id, manifest }: Readonly<DeploymentRow>,
-): Promise<string | undefined> {
+): string | undefined {
+  const { before, after } = planRouting(tables, { services: [], deployment: id });
   // A new name that this deployment still serves ends with the removal, which undoes the rename.
   const renames = new Map(
-    manifest.services
-      .filter(({ name }) => engine.tables.service(name)?.deployment !== id)
-      .flatMap(handlerRenames),
+    manifest.services.filter(({ name }) => tables.service(name)?.deployment !== id).flatMap(handlerRenames),
   );
-  if (renames.size === 0) return undefined;
-  const returning = (await compareTriggers(engine, { services: [], deployment: id })).find(
-    (trigger) =>
-      (trigger.change === "added" || trigger.change === "doubled") && renames.has(handlerLabel(trigger)),
-  );
-  if (returning === undefined) return undefined;
-  const former = handlerLabel(returning);
-  return (
-    `${id} cannot be removed yet: an older deployment would serve ${returning.service} again, so ${former} would run ` +
-    `in addition to ${renames.get(former)}. First remove the older deployments of ${returning.service}`
-  );
+  for (const trigger of after.triggers.filter((each) => !before.has(each))) {
+    const former = handlerLabel(trigger);
+    const renamed = after.doubles(trigger).find((other) => after.isRenamed(trigger, other));
+    const current = renamed === undefined ? renames.get(former) : handlerLabel(renamed);
+    if (current !== undefined)
+      return (
+        `${id} cannot be removed yet: an older deployment would serve ${trigger.service} again, so ${former} would run ` +
+        `in addition to ${current}. First run: holdfast services retire ${trigger.service}`
+      );
+  }
+  return undefined;
 }

@@ -33,6 +33,7 @@ import { mergeCompatReports } from "../../operations/check/merge-reports.ts";
 import { requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
 import { loadDeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
 import { parseBaseUrl, requireValidHeaders } from "../../operations/deployments/registration.ts";
+import { retirementWarnings, visibilityWarnings } from "../../operations/deployments/service-warnings.ts";
 import { expandFilterIds } from "../../operations/invocations/invocation-lookup.ts";
 import { parseCallFilter } from "../../operations/invocations/invocation-search.ts";
 import { compareTriggers } from "../../operations/triggers/compare.ts";
@@ -128,7 +129,11 @@ export async function previewTriggerChanges(exchange: AdminRequest): Promise<Adm
   const { manifest } = readFields(jsonBody(exchange), { manifest: readManifest });
   const { services } = required(manifest, "manifest");
   const triggers = await compareTriggers(exchange.engine, { services });
-  const warnings = limitRuleRenameWarnings(exchange.engine.tables, services.flatMap(handlerRenames));
+  const { tables } = exchange.engine;
+  const warnings = [
+    ...limitRuleRenameWarnings(tables, services.flatMap(handlerRenames)),
+    ...services.flatMap((each) => [...retirementWarnings(tables, each), ...visibilityWarnings(tables, each)]),
+  ];
   const body: CheckTriggersResponse = { triggers, ...(warnings.length > 0 && { warnings }) };
   return { body };
 }

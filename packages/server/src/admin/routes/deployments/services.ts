@@ -14,7 +14,7 @@ import {
   type ReleaseHistory,
 } from "@holdfast/protocol";
 
-import { toIso, sdkTakesLargeNumbers } from "../../../base/index.ts";
+import { asBoolean, readFields, toIso, sdkTakesLargeNumbers } from "../../../base/index.ts";
 import { requireService } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import {
@@ -23,18 +23,23 @@ import {
   requireServiceReleases,
 } from "../../operations/deployments/deployment-lookup.ts";
 import { loadDeploymentUsage, type DeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
+import { changeRetirement, listRetiredServices } from "../../operations/deployments/retirement.ts";
 import { toRestateService } from "../../operations/restate-views/service-view.ts";
-import { pathParam, readQuery, type AdminResponse, type AdminRequest } from "../request-context.ts";
+import { jsonBody, pathParam, readQuery, type AdminResponse, type AdminRequest } from "../request-context.ts";
 
 export async function listServices(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine } = exchange;
   const usage = (await loadDeploymentUsage(engine)).requireComplete();
-  const names = [...engine.tables.services.keys()].toSorted();
+  const names = [...engine.tables.services.keys()]
+    .filter((name) => engine.tables.retirement(name) === undefined)
+    .toSorted();
+  const retired = listRetiredServices(engine.tables);
   const rows = names.map((name) => requireService(engine.tables, name));
   return {
     body: {
       items: rows.map((row) => serviceInfo(engine, usage, row)),
+      ...(retired.length > 0 && { retired }),
       services: rows.map((row) => toRestateService(engine.tables, row)),
     },
   };
@@ -50,6 +55,17 @@ export async function getService(exchange: AdminRequest): Promise<AdminResponse>
   // Both lists are sorted by name.
   const handlers = info.handlers.map((handler, index) => ({ ...restateInfo.handlers[index], ...handler }));
   return { body: { ...restateInfo, ...info, handlers } };
+}
+
+export function retirementRoute(
+  action: "retire" | "reinstate",
+): (exchange: AdminRequest) => Promise<AdminResponse> {
+  return async (exchange) => {
+    readQuery(exchange);
+    const { dryRun = false } = readFields(jsonBody(exchange), { dryRun: asBoolean });
+    const request = { service: pathParam(exchange, "service"), isRetired: action === "retire", dryRun };
+    return { body: await changeRetirement(exchange.engine, exchange.deployments, request) };
+  };
 }
 
 function serviceInfo(engine: EngineAccess, usage: DeploymentUsage, row: ServiceEntry): ServiceInfo {
@@ -70,6 +86,8 @@ function serviceInfo(engine: EngineAccess, usage: DeploymentUsage, row: ServiceE
       .map((handler) => handlerInfo(engine, row, handler))
       .toSorted((a, b) => (a.name < b.name ? -1 : 1)),
     ...(sdkTakesLargeNumbers(engine.tables, manifest.name) ? { acceptsLargeNumbers: true } : {}),
+    ...(row.retiredAt !== undefined && { retiredAt: toIso(row.retiredAt) }),
+    ...(row.stopped.length > 0 && { stoppedTriggers: row.stopped }),
     deployments: serving.map((deployment) => ({
       id: deployment.id,
       revision: deployment.revisions[manifest.name] ?? 0,

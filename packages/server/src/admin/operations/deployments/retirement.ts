@@ -1,0 +1,103 @@
+/** Retires and reinstates services, and describes the consequences. */
+
+import { retirementsAfter, type ServiceRoute, type Tables } from "@holdfast/engine";
+import {
+  countNoun,
+  OPEN_STATUSES,
+  type RetiredService,
+  type RetirementChange,
+  triggerWarnings,
+} from "@holdfast/protocol";
+
+import { invalidRequest, toIso } from "../../../base/index.ts";
+import { rejectionToError, requireService } from "../../../ingress/index.ts";
+import type { EngineAccess } from "../../../runtime/index.ts";
+import { countAllByField } from "../invocations/invocation-counts.ts";
+import { describeRoutingPlan } from "../triggers/compare.ts";
+import { RoutingView } from "../triggers/routing-view.ts";
+import type { DeploymentPatcher } from "./deployment-updater.ts";
+
+type RetirementRequest = { readonly service: string; readonly isRetired: boolean; readonly dryRun: boolean };
+
+export async function changeRetirement(
+  engine: EngineAccess,
+  deployments: DeploymentPatcher,
+  { service, isRetired, dryRun }: RetirementRequest,
+): Promise<RetirementChange> {
+  const { tables } = engine;
+  if (!tables.hasBehavior("routingFacts"))
+    throw invalidRequest("Upgrade every server of the cluster before you retire a service");
+  // A service whose code was replaced in place is known only by its invocations. Retiring it keeps older code from reviving it.
+  if (
+    tables.retirement(service) === undefined &&
+    (await countAllByField(engine, { service }, "status")).total === 0
+  )
+    requireService(tables, service);
+  const { total: inFlight } = await countAllByField(
+    engine,
+    { service, status: [...OPEN_STATUSES] },
+    "status",
+  );
+  return await deployments.exclusively(async () => {
+    const record = { kind: "retire-service", service, isRetired } as const;
+    const changed = isRetired !== (tables.retirement(service) !== undefined);
+    const after = new RoutingView(tables, { retired: retirementsAfter(tables, record, engine.now()) });
+    const triggers = await describeRoutingPlan(engine, {
+      target: "",
+      before: new RoutingView(tables),
+      after,
+      stops: [],
+    });
+    const outcome = dryRun ? undefined : await engine.propose(record);
+    if (outcome?.ok === false) throw rejectionToError(outcome, { service });
+    const route = after.routes.get(service);
+    const notes = [
+      ...(isRetired
+        ? retirementNotes(service, route, inFlight)
+        : [reinstatementNote(tables, service, route)]),
+      ...triggerWarnings(triggers),
+    ];
+    return {
+      service,
+      dryRun,
+      changed,
+      ...(route && { deployment: route.deployment }),
+      inFlight,
+      triggers,
+      notes,
+    };
+  });
+}
+
+function retirementNotes(service: string, route: ServiceRoute | undefined, inFlight: number): string[] {
+  const notes = [`New calls to ${service} are rejected, and its triggers do not run.`];
+  if (inFlight > 0) {
+    const outlook = route === undefined ? "cannot start without a deployment" : "will still run";
+    notes.push(
+      `${countNoun(inFlight, "accepted invocation")} ${outlook}. To end that work instead, run: holdfast invocations cancel ${service}`,
+    );
+  }
+  if (inFlight > 0 && route?.manifest.kind === "workflow")
+    notes.push(
+      "Calls to shared handlers are rejected too, so complete the promises of waiting runs directly.",
+    );
+  if (route !== undefined) notes.push(`Keep ${route.deployment} running until it has drained.`);
+  if (route?.manifest.kind !== "service") notes.push("Stored state is kept.");
+  return notes;
+}
+
+function reinstatementNote(tables: Tables, service: string, route: ServiceRoute | undefined): string {
+  return route === undefined
+    ? `No deployment serves ${service}. It accepts calls again when you register one.`
+    : `New calls to ${service} go to ${route.deployment} at ${tables.deployments.get(route.deployment)?.url}.`;
+}
+
+export function listRetiredServices(tables: Tables): RetiredService[] {
+  return tables.routingFacts.retired
+    .map(({ service: name, at, deployment }) => ({
+      name,
+      retiredAt: toIso(at),
+      ...(tables.service(name) && { deployment }),
+    }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}

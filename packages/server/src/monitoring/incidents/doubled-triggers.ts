@@ -1,0 +1,68 @@
+/** Finds the events and schedules that start handlers in two versions of one application. */
+
+import { deployedRelease, releaseHistory, type Tables } from "@holdfast/engine";
+import { formatIncidentTime } from "@holdfast/protocol";
+
+import { RoutingView } from "../../admin/index.ts";
+import { consoleHref, formatHandler, shortenText, type Finding } from "./finding.ts";
+import { suggestPage } from "./suggested-actions.ts";
+
+type Trigger = RoutingView["triggers"][number];
+
+/** Reports the trigger on the older deployment, once for all of its doubles. */
+export function findDoubledTriggers(tables: Tables): Finding[] {
+  if (!tables.partitions.isCoordinator || tables.deploymentRows().length < 2) return [];
+  const view = new RoutingView(tables);
+  const registeredAt = (trigger: Trigger): number =>
+    deployedRelease(releaseHistory(tables, trigger.service), view.deploymentOf(trigger))?.registeredAt ?? 0;
+  const isNewer = (a: Trigger, b: Trigger): boolean =>
+    registeredAt(a) === registeredAt(b)
+      ? view.deploymentOf(a) > view.deploymentOf(b)
+      : registeredAt(a) > registeredAt(b);
+  return view.triggers.flatMap((trigger) => {
+    const doubles = view.doubles(trigger).filter((other) => isNewer(other, trigger));
+    return doubles.length === 0 ? [] : findingOf(tables, view, trigger, doubles);
+  });
+}
+
+function findingOf(
+  tables: Tables,
+  view: RoutingView,
+  trigger: Trigger,
+  doubles: readonly Trigger[],
+): Finding {
+  const { kind, name, service, handler } = trigger;
+  const all = [trigger, ...doubles];
+  const since = Math.max(...all.map((each) => releaseHistory(tables, each.service)?.changes.at(-1)?.at ?? 0));
+  const others = doubles.map(formatHandler).join(", ");
+  const page = consoleHref(["services", service]);
+  const source = kind === "event" ? `The event ${name}` : `Each occurrence of ${name}`;
+  return {
+    // Another double is another incident, so an acknowledgement does not cover it.
+    identity: `doubled-trigger ${kind} ${all
+      .map(({ id }) => id)
+      .sort()
+      .join(" ")}`,
+    kind: "doubled-trigger",
+    severity: "ticket",
+    since,
+    service,
+    handler,
+    title: shortenText(
+      `${source} has been starting both ${formatHandler(trigger)} and ${others} since ${formatIncidentTime(since)}`,
+    ),
+    cause: shortenText(
+      `The older deployment ${view.deploymentOf(trigger)} still serves ${service}, and no release declares its trigger together with that of ${others}`,
+    ),
+    outlook: `The same work may be done twice. If ${service} was replaced, retire it. If both handlers must run, acknowledge this incident`,
+    calls: 0,
+    tags: [],
+    page,
+    actions: [
+      {
+        ...suggestPage(`Retire ${service}`, page, "services", "retire", service),
+        caution: `All triggers of ${service} stop, and new calls to it are rejected.`,
+      },
+    ],
+  };
+}
