@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -143,5 +144,26 @@ func TestRestartKeepsCallsOfAnotherStructVersion(t *testing.T) {
 	code := holdfast(t, s, &output, "invocations", "restart", run.ID, "--from", "failed", "--others", "keep")
 	if s.Settle(); code != 0 || calls.Load() != 2 {
 		t.Errorf("exit code %d, %d calls, output %v", code, calls.Load(), output)
+	}
+}
+
+func TestRestartAsksAboutEventsOfReplacedCode(t *testing.T) {
+	used := hf.NewEvent[oldUsage]("used", nil)
+	definition := deploy.Handle(func(ctx hf.Context, _ string) (string, error) {
+		failed := hf.Do(ctx, "confirm", func(context.Context) error { return hf.Terminal(errors.New("outage")) })
+		return "", errors.Join(failed, used.Emit(ctx, oldUsage{App: "a"}), used.Emit(ctx, oldUsage{App: "b"}))
+	})
+	s := hftest.Start(t, definition)
+	run := hftest.Send(s, deploy, "k", "")
+	awaitStatus(t, s, run.ID, "completed")
+	for _, isReplaced := range []bool{false, true} {
+		if isReplaced {
+			s.Replace(definition, hf.ReleaseName("next"))
+		}
+		response := must(http.Post(s.AdminURL+"/invocations/"+run.ID+"/restart", "application/json", strings.NewReader(`{"fromCommand":"failed"}`)))
+		body := string(must(io.ReadAll(response.Body)))
+		if response.Body.Close(); strings.Contains(body, "may change with the deployment") != isReplaced {
+			t.Errorf("replaced: %t, response: %s", isReplaced, body)
+		}
 	}
 }
