@@ -23,8 +23,8 @@ const TOLERANCE_MS = 2_000;
 export type LookAheadThrownError = Omit<LookAheadFailure, "timers" | "followsTimeout">;
 
 export class LookAheadRun {
-  /** The number of timers that have woken the handler. */
-  timers = 0;
+  /** The completion ids of the timers that have woken the handler. */
+  readonly #wakingTimers = new Set<number>();
   readonly #session: ReplayCheckSession;
   readonly #engine: LookAheadEngine;
   readonly #journal: readonly EngineMessage[];
@@ -42,6 +42,11 @@ export class LookAheadRun {
     this.#engine = engine;
     this.#journal = journal;
     this.#hasOpenStep = [...engine.recordedOpen.values()].some(({ type }) => type === MessageType.Run);
+  }
+
+  /** The number of timers that have woken the handler. */
+  get timers(): number {
+    return this.#wakingTimers.size;
   }
 
   /** Call for each command that is not in the journal. */
@@ -68,7 +73,7 @@ export class LookAheadRun {
     const timer = this.#engine.fireTimer();
     if (timer === undefined) return false;
     if (sleeps.some(({ awaits }) => awaits.kind === "completion" && awaits.id === timer.completionId)) {
-      this.timers += 1;
+      this.#wakingTimers.add(timer.completionId);
       this.#hasTimedOut ||= awaited.length > sleeps.length;
     }
     this.#session.receive(timer);
@@ -93,14 +98,25 @@ export class LookAheadRun {
     const { lookAhead, sinceLastEntryMs } = this.#session.start;
     if (lookAhead === undefined || (hasEnded && !this.#hasNewUnnamedSleep)) return false;
     const starts = new Map(lookAhead.sleeps);
-    return this.#session.replayedSleeps.some(({ recorded: { completionId, wakeUpAt }, issued }) => {
+    return this.#session.lastSleeps.some(({ recorded: { completionId, wakeUpAt }, issued }) => {
       if (!this.#engine.recordedOpen.has(completionId) || this.#retainedTimeouts.has(completionId))
         return false;
+      if (this.#belongsToFinishedWait(completionId)) return false;
       // An older server reports only the time of the last entry.
       const startedAt = starts.get(completionId) ?? lookAhead.now - sinceLastEntryMs;
       const hasSameEnd = isNear(issued.wakeUpAt, Math.max(wakeUpAt, lookAhead.now));
       return !hasSameEnd && !isNear(issued.afterMs, wakeUpAt - startedAt);
     });
+  }
+
+  /** The journal does not record the end of a timer that lost to another result. */
+  #belongsToFinishedWait(timer: number): boolean {
+    const isAwaited = this.#awaited().some(
+      ({ awaits }) => awaits.kind === "completion" && awaits.id === timer,
+    );
+    if (isAwaited || this.#wakingTimers.has(timer)) return false;
+    // An inserted wait whose result has already arrived would also finish, after taking over the timer of a pending sleep.
+    return !(this.#session.start.awaitedBefore?.completions.includes(timer) ?? this.#hasNewUnnamedSleep);
   }
 
   #awaited(): readonly DurableOp[] {

@@ -29,8 +29,11 @@ export class ReplayCheckSession extends HandlerSession {
   /** True while `ctx.date.now()` issues its step. */
   isReadingClock = false;
   hasCalledHandler = false;
-  /** The recorded unnamed sleeps, each paired with the command that the code issued for it. */
-  readonly replayedSleeps: Array<{ readonly recorded: SleepCommand; readonly issued: SleepCommand }> = [];
+  /**
+   * The unnamed sleeps that the journal ends with, each paired with the command that the code issued for it. A sleep that is
+   * inserted before any other one would shift the later commands, which the replay detects.
+   */
+  readonly lastSleeps: Array<{ readonly recorded: SleepCommand; readonly issued: SleepCommand }> = [];
   /** The first step or call that is not in the journal, excluding clock reads. */
   firstNewWork: UnrecordedCommand | undefined = undefined;
   /** The first new send or event, if it precedes `firstNewWork`. */
@@ -82,13 +85,13 @@ export class ReplayCheckSession extends HandlerSession {
         this.firstNewSend ??= located();
     }
     const recorded = super.issue(command, entry);
-    if (
+    if (recorded === undefined || recorded === command) return recorded;
+    const isUnnamedSleep =
       command.type === MessageType.Sleep &&
-      recorded?.type === MessageType.Sleep &&
-      recorded !== command &&
-      recorded.name === undefined
-    )
-      this.replayedSleeps.push({ recorded, issued: command });
+      recorded.type === MessageType.Sleep &&
+      recorded.name === undefined;
+    if (!isUnnamedSleep || recorded.isAlongside !== true) this.lastSleeps.length = 0;
+    if (isUnnamedSleep) this.lastSleeps.push({ recorded, issued: command });
     return recorded;
   }
 

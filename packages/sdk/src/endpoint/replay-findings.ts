@@ -161,18 +161,27 @@ export function journalMismatchFinding(
   }
   const condition = since(commandName(command));
   const guard = `if (${condition}) { … }`;
-  const areSteps = recorded.type === MessageType.Run && command.type === MessageType.Run;
   if (recorded.type !== MessageType.Run && recorded.type !== command.type)
     return stop(
       "inserted",
       `the new code calls ${is} before ${was}`,
       `If ${is} is new, skip it for invocations that are past this point: ${guard}. If the code now skips ${was}, keep it for them: ${kept}`,
     );
-  const instead = areSteps
-    ? `If ${is} is the new name of ${was}: ctx.run(${condition} ? ${JSON.stringify(command.name)} : ${JSON.stringify(recorded.name)}, …)`
-    : `If ${is} replaces ${was}: ${newOrOld(commandName(command))}`;
+  const renamed = renamedCommandCall(recorded, command, condition);
+  const instead =
+    renamed === undefined
+      ? `If ${is} replaces ${was}: ${newOrOld(commandName(command))}`
+      : `If ${is} is the new name of ${was}: ${renamed}`;
   const fix = `${instead}. If ${is} was added: ${guard}`;
   return stop("replaced", `the new code calls ${is} instead of ${was}`, fix);
+}
+
+/** Returns the code that gives a step or a sleep its new name only if `condition` is true. */
+function renamedCommandCall(recorded: Command, now: Command, condition: string): string | undefined {
+  if (recorded.type !== now.type) return undefined;
+  const name = `${condition} ? ${JSON.stringify(now.name)} : ${JSON.stringify(recorded.name)}`;
+  if (now.type === MessageType.Run) return `ctx.run(${name}, …)`;
+  return now.type === MessageType.Sleep ? `ctx.sleep(…, ${name})` : undefined;
 }
 
 /** Returns true for the commands that the SDK issues after a handler has finished: the output and the undo steps. */

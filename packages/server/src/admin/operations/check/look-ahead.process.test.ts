@@ -179,6 +179,21 @@ const CASES: Record<string, Case> = {
     next: async (ctx) => [await ctx.signal("paid", { timeout: "1d" }), await step(ctx)],
     expected: "compatible",
   },
+  "a pending sleep that gets a name with a guard": {
+    old: afterSleep(step),
+    next: async (ctx) => [await ctx.sleep("3d", ctx.since("grace") ? "grace" : undefined), await step(ctx)],
+    expected: "compatible",
+  },
+  "a new wait with a timeout, whose signal has arrived, before a pending sleep": {
+    old: afterSleep(step),
+    next: async (ctx) => [
+      await ctx.signal("paid", { timeout: "1d" }),
+      await step(ctx),
+      await ctx.sleep("3d"),
+    ],
+    signal: "paid",
+    expected: "unknown other-wait",
+  },
   "a shorter last sleep": {
     old: (ctx) => ctx.sleep("3d"),
     next: (ctx) => ctx.sleep("1d"),
