@@ -24,5 +24,6 @@ it("shows cancelOn, and reports that a rollback would remove it", async () => {
   await text("deployments", "register", next.url);
   assert.match(await text("services", "describe", "jobs"), /Events that cancel run +left, paid/);
   const plan = await json("services", "rollback", "jobs", "--because", "a test", "--dry-run");
-  assert.match(JSON.stringify(plan), /jobs\/run does not have cancelOn for left, paid/);
+  for (const name of ["left", "paid"])
+    assert.match(plan.warnings.join(), new RegExp(`"${name}" will not cancel new invocations of jobs/run`));
 });

@@ -119,6 +119,7 @@ const BEHAVIORS = {
   structInputs: 9,
   /** Retirements, renames and stopped triggers are stored. */
   routingFacts: 9,
+  registrationIgnoresState: 9,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

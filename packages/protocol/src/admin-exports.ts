@@ -13,6 +13,7 @@ export type {
   RestartStepCount,
   RestartTable,
 } from "./admin/actions.ts";
+export type { DeclarationChange } from "./admin/declarations.ts";
 export type {
   DeploymentInfo,
   HandlerInfo,

@@ -165,6 +165,7 @@ export {
   type ServerSideSchemas,
   type ServiceKind,
   type ServiceManifest,
+  type StateDeclaration,
 } from "./manifest.ts";
 export {
   HANDLER_DURATION_OPTIONS,
@@ -588,7 +589,11 @@ export {
   type CancelReason,
 } from "./cancellation.ts";
 export { FAILURE_INFO_HEADER, failureHandlerProblem, type OnFailureHeader } from "./failure-handler.ts";
-export { ACCEPTS_OPTIONS_HEADER, NEGOTIATED_MANIFEST_FIELDS } from "./negotiated-options.ts";
+export {
+  ACCEPTS_OPTIONS_HEADER,
+  NEGOTIATED_MANIFEST_FIELDS,
+  STATE_MANIFEST_FIELD,
+} from "./negotiated-options.ts";
 export {
   activeSchedules,
   FORMER_NAMES_MAX,

@@ -201,7 +201,15 @@ export type EndpointManifest = {
   /** Present if and only if `wires` contains "restate". */
   readonly restate?: RestateProtocolSupport;
   readonly services: readonly ServiceManifest[];
+  /**
+   * The state that objects and workflows declare, by service. It only produces warnings, so it is not part of `services`, whose
+   * changes require a forced registration. See `STATE_MANIFEST_FIELD`.
+   */
+  readonly state?: Readonly<Record<string, StateDeclaration>>;
 };
+
+/** Maps the names of state values and lists to the JSON Schemas of their stored values. `true` is an unknown type. */
+export type StateDeclaration = Readonly<Record<string, unknown>>;
 
 /** True if the endpoint's handlers use a Restate SDK. */
 export function isRestateEndpoint({ restate }: EndpointManifest): boolean {

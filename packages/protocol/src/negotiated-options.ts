@@ -10,3 +10,9 @@ export const NEGOTIATED_MANIFEST_FIELDS = {
   cancelOn: "cancelOn",
   renamedFrom: "renamedFrom",
 } as const;
+
+/**
+ * Also listed in `ACCEPTS_OPTIONS_HEADER`. An endpoint omits this field for other servers, which would treat it as a change of the
+ * definitions.
+ */
+export const STATE_MANIFEST_FIELD = "state";

@@ -3,6 +3,7 @@
  * error that the current code also throws is not caused by the change.
  */
 
+import { mayMisreadStoredData, storedDataFinding } from "./replay-check-stored-data.ts";
 import {
   olderSdkFinding,
   type ReplayFinding,
@@ -43,7 +44,8 @@ export function toReplayBaseline(verdict: Verdict): ReplayBaseline | undefined {
 }
 
 export function needsReplayBaseline({ outlook }: Verdict): boolean {
-  return outlook?.needsBaseline === true || outlook?.detour !== undefined;
+  if (outlook === undefined) return false;
+  return outlook.needsBaseline || outlook.detour !== undefined || mayMisreadStoredData(outlook);
 }
 
 /**
@@ -65,9 +67,10 @@ export function finalVerdict(
   const now = verdict.outlook;
   if (concluded.kind !== "goes-on" || now === undefined) return concluded;
   const { failsAlready: _failsAlready, ...kept } = concluded;
-  const detour =
-    now.detour && errorPathFinding(now.detour, typeof baseline === "object" ? baseline : undefined);
-  return detour === undefined ? concluded : { ...kept, ...detour };
+  const before = typeof baseline === "object" ? baseline : undefined;
+  const finding =
+    (now.detour && errorPathFinding(now.detour, before)) ?? (before && storedDataFinding(now, before));
+  return finding === undefined ? concluded : { ...kept, ...finding };
 }
 
 /**

@@ -66,6 +66,10 @@ export type ReplayFindingCause =
   | "undo-removed"
   /** The new code no longer waits for a signal or an awakeable that the invocation is waiting for. */
   | "other-wait"
+  /** The new code uses state without a value in place of stored state. */
+  | "other-state"
+  /** The `key` function of an event that started the invocation no longer returns the recorded key. */
+  | "event-key"
   /** A stored value does not match a schema. */
   | "schema"
   | "throws"

@@ -33,6 +33,18 @@ export type LookAheadResult = {
   readonly hasReadRetained?: boolean;
   /** The events that the handler requested and that `LookAheadRequest.events` does not cover. Their waits stayed pending. */
   readonly eventQueries?: readonly EventWaitQuery[];
+  /** Absent if the handler accessed no state during the look-ahead, or if the SDK is older. */
+  readonly stateAccess?: {
+    /** The names of the values that the handler read, and of the lists that it read or appended to. */
+    readonly stored: readonly string[];
+    readonly absent: readonly string[];
+    /** True if the key also has state that the handler did not access. */
+    readonly hasOther: boolean;
+  };
+  /** The names of the state values that the handler read and that their declared schemas reject. Absent if unknown. */
+  readonly invalidState?: readonly string[];
+  /** The names of the input's events for which the `key` function does not return the recorded key. Absent if unknown. */
+  readonly eventsWithOtherKey?: readonly string[];
   readonly failure?: LookAheadFailure;
   readonly detour?: SuspiciousNextStep;
   /** The next send and the next step or call, formatted like `SuspiciousNextStep.at`. Older SDKs do not report them. */
@@ -81,10 +93,18 @@ const ENDS: ReadonlySet<unknown> = new Set(["return", "error", "wait", "step"]);
 export function isLookAheadResult(value: unknown): value is LookAheadResult {
   const fields = { ...(value as object) } as Record<string, unknown>;
   const { end, current, waits, ahead, untaken, failure, doubt, detour } = fields;
-  const { nextWork = [], rejected = [], eventQueries = [] } = fields;
+  const {
+    nextWork = [],
+    rejected = [],
+    eventQueries = [],
+    invalidState = [],
+    eventsWithOtherKey = [],
+  } = fields;
+  const { stateAccess = { stored: [], absent: [] } } = fields;
+  const { stored, absent } = { ...(stateAccess as object) } as Record<string, unknown>;
   return (
     ENDS.has(end) &&
-    [current, waits, ahead, nextWork, rejected].every(
+    [current, waits, ahead, nextWork, rejected, invalidState, eventsWithOtherKey, stored, absent].every(
       (list) => Array.isArray(list) && list.every(isString),
     ) &&
     Array.isArray(eventQueries) &&

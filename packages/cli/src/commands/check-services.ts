@@ -20,6 +20,7 @@ import { enclosingCatchOrFinally } from "../replay-check/find-enclosing-catch.ts
 import { parseExportedJournal } from "../replay-check/journal-source.ts";
 import {
   trapRedactedFieldReads,
+  hasRedactedFields,
   hasRedactionMarker,
   watchRedactedFieldReads,
 } from "../replay-check/redacted-fields.ts";
@@ -60,7 +61,7 @@ export const checkServices: CliCommand = defineCommand({
         {
           codec: guarded(own ?? { encode: encodeValue, decode: decodeValue }),
         },
-        { errorBlockOf: enclosingCatchOrFinally },
+        { errorBlockOf: enclosingCatchOrFinally, isRedacted: hasRedactedFields },
       );
       let queue: Promise<unknown> = Promise.resolve();
       process.on("message", (line: JournalExportLine) => {

@@ -29,11 +29,13 @@ import { printCompatibilityReport } from "../shared/replay-check-view.ts";
 import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
 const PROGRESS_EVERY = 500;
+/** Half of the default of `admin.bodyBytesMax`. */
+const INPUT_SCHEMAS_LENGTH_MAX: number = 5 * 1024 * 1024;
 
 export const check: CliCommand = defineCommand({
   description:
     "Replays the journal of every in-flight invocation against the new code, then simulates the handler up to its next step. " +
-    "Schedules and open batches are also checked, and the triggers that the code changes are listed. No step, call or send is executed, but code outside steps does run. " +
+    "Schedules and open batches are also checked, and changes of triggers, cancelOn events and declared state are listed. No step, call or send is executed, but code outside steps does run. " +
     "The exit code is 1 if anything is incompatible, or if every verdict is unknown. If values are encrypted, export the codec from the file as `codec`. " +
     "To check handlers in any language, run them and specify their URL. The server connects to that URL, and does not register it.",
   args: [{ name: "file|url", help: "the services file with the new code, or the URL that serves it" }],
@@ -45,8 +47,12 @@ export const check: CliCommand = defineCommand({
     "admin-url": stringFlag("URL", "same as --against URL"),
     strict: {
       type: "boolean",
-      help: "also exit with 1 if a verdict is unknown, if a trigger is doubled, or if the new code lacks the service of an invocation or schedule",
+      help: "also exit with 1 if a verdict is unknown, if a trigger, a cancelOn event, an input field or declared state has a warning, or if the new code lacks the service of an invocation or schedule",
     },
+    accept: listOption(
+      "NAME",
+      "with --strict, accept the warnings about this trigger, event, field or state",
+    ),
     header: listOption("NAME:VALUE", "send this header with every request to the URL"),
     ...callFilterFlags,
   },
@@ -70,17 +76,25 @@ export const check: CliCommand = defineCommand({
         hint: "Specify only one of them.",
       });
     const input = { against: options.against ?? options["admin-url"], options, out, environment };
-    const { report, triggers, warnings, failure } = await (isUrl(code) ? checkUrl : checkFile)(code, input);
-    out.result({ ...report, ...(triggers.length > 0 && { triggers }), ...(warnings && { warnings }) }, () => {
+    const outcome = await (isUrl(code) ? checkUrl : checkFile)(code, input);
+    const { report, triggers, declarations, warnings, failure } = outcome;
+    const changes = { ...(triggers.length > 0 && { triggers }), ...(declarations && { declarations }) };
+    out.result({ ...report, ...changes, ...(warnings && { warnings }) }, () => {
       printCompatibilityReport(out, report);
       showTriggerChanges(triggers, out);
-      for (const warning of [...triggerWarnings(triggers), ...(warnings ?? [])])
+      for (const warning of [...changeWarnings(outcome), ...(warnings ?? [])])
         out.print(out.paint("yellow", escapeLine(warning)));
     });
-    const isDoubled = options.strict && triggers.some(({ change }) => change === "doubled");
     const reason = hasCheckedNothing(report) ? "no invocation or schedule could be verified" : failure;
     if (reason !== undefined) out.note(`The check failed because ${reason}.`);
-    return reason === undefined && !isDoubled && passes(report, options.strict)
+    const unaccepted = options.strict ? unacceptedChanges(outcome, options.accept) : [];
+    if (unaccepted.length > 0)
+      out.note(
+        escapeLine(
+          `The check failed because of the warnings about ${unaccepted.join(", ")}. If a change is intended, add --accept NAME.`,
+        ),
+      );
+    return reason === undefined && unaccepted.length === 0 && passes(report, options.strict)
       ? ExitCode.ok
       : ExitCode.failed;
   },
@@ -98,6 +112,20 @@ type CheckOutcome = CheckTriggersResponse & {
   /** Why the check fails regardless of its verdicts. */
   readonly failure: string | undefined;
 };
+
+function changeWarnings({ triggers, declarations = [] }: CheckTriggersResponse): string[] {
+  return [...triggerWarnings(triggers), ...declarations.map(({ warning }) => warning)];
+}
+
+/** Returns the quoted names of the triggers, events, fields and state whose changes fail a strict check. */
+function unacceptedChanges(
+  { triggers, declarations = [] }: CheckTriggersResponse,
+  accepted: readonly string[],
+): string[] {
+  const risky = triggers.filter(({ warning, isAdvisory }) => warning !== undefined && isAdvisory !== true);
+  const names = new Set([...risky, ...declarations].map(({ name }) => name));
+  return [...names].filter((name) => !accepted.includes(name)).map((name) => `"${name}"`);
+}
 
 function isUrl(text: string): boolean {
   return /^https?:\/\//i.test(text);
@@ -144,7 +172,11 @@ async function checkUrl(
     environment,
   ).admin;
   // Without force and breaking, a removed handler would end the check with an error instead of appearing in its report.
-  const { triggers = [], changes } = await deployments.register({
+  const {
+    triggers = [],
+    declarations,
+    changes,
+  } = await deployments.register({
     ...code,
     dryRun: true,
     force: true,
@@ -152,7 +184,8 @@ async function checkUrl(
   });
   out.progress("Replaying in-flight invocations…");
   const report = await deployments.check({ ...code, filter }).finally(() => out.endProgress());
-  const listed = triggerWarnings(triggers);
+  const compared = { triggers, ...(declarations && { declarations }) };
+  const listed = changeWarnings(compared);
   const warnings = changes.flatMap(({ service, warnings: all }) =>
     all.filter((text) => !listed.includes(text)).map((text) => `${service}: ${text}`),
   );
@@ -160,7 +193,7 @@ async function checkUrl(
     ({ cause }) => cause === "unreachable",
   );
   const failure = isSilent ? "the deployment did not return every verdict" : undefined;
-  return { report, failure, triggers, ...(warnings.length > 0 && { warnings }) };
+  return { report, failure, ...compared, ...(warnings.length > 0 && { warnings }) };
 }
 
 async function changedTriggers(
@@ -168,13 +201,22 @@ async function changedTriggers(
   full: EndpointManifest,
   out: CliOutput,
 ): Promise<CheckTriggersResponse> {
-  if (client === undefined) return { triggers: [] };
-  // Schemas can exceed the server's limit for a request body, and the comparison does not read them.
+  if (client === undefined) {
+    out.note("Triggers and other definitions were not compared, because an export does not contain them.");
+    return { triggers: [] };
+  }
+  // Schemas can exceed the server's limit for a request body, so those that the comparison does not read are omitted.
+  const inputs = full.services.flatMap(({ handlers }) => handlers.map(({ inputSchema }) => inputSchema));
+  const hasSmallInputs = JSON.stringify(inputs).length <= INPUT_SCHEMAS_LENGTH_MAX;
+  if (!hasSmallInputs)
+    out.note("Input fields were not compared, because their schemas are too large. Check a URL instead.");
   const services = full.services.map((service) => ({
     ...service,
     handlers: service.handlers.map(
-      ({ inputSchema: _input, outputSchema: _output, certain: _certain, promises: _promises, ...handler }) =>
-        handler,
+      ({ inputSchema, outputSchema: _output, certain: _certain, promises: _promises, ...handler }) => ({
+        ...handler,
+        ...(hasSmallInputs && { inputSchema }),
+      }),
     ),
   }));
   try {

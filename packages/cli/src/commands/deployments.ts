@@ -369,8 +369,11 @@ function showDeployment(deployment: DeploymentInfo, out: CliOutput): void {
 const CHANGE_STYLES = { added: "green", updated: "yellow", unchanged: "dim", removed: "red" } as const;
 
 /** Prints what a registration changed, with one row per service. */
-function showServiceChanges({ changes, triggers }: RegisterDeploymentResponse, out: CliOutput): void {
-  const warnings = triggerWarnings(triggers);
+function showServiceChanges(
+  { changes, triggers, declarations = [] }: RegisterDeploymentResponse,
+  out: CliOutput,
+): void {
+  const warnings = [...triggerWarnings(triggers), ...declarations.map(({ warning }) => warning)];
   out.list(changes, [
     [
       "CHANGE",

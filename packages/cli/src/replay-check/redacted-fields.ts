@@ -211,6 +211,10 @@ export function hasRedactionMarker(text: string | Buffer | undefined): boolean {
   return text?.includes(MARK_NAME) === true;
 }
 
+export function hasRedactedFields(bytes: Uint8Array): boolean {
+  return countMarkers(bytes) > 0;
+}
+
 function guard(owner: object, name: string, value: unknown, onRead: () => void): void {
   const get = (): unknown => {
     onRead();

@@ -150,6 +150,7 @@ function withoutCapabilities(tables: Tables, manifest: EndpointManifest): object
       takesKeptCommands: undefined,
       readsTestTime: undefined,
     }),
+    ...(tables.hasBehavior("registrationIgnoresState") && { state: undefined }),
   };
 }
 

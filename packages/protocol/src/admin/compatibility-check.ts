@@ -6,6 +6,7 @@ import { activeSchedules } from "../renamed-handlers.ts";
 import type { ReplayBaseline } from "../replay-check-baseline.ts";
 import type { ReplayFinding, ReplayCheckSubject, Verdict } from "../replay-check-verdict.ts";
 import type { EventWaitQuery } from "../replay-look-ahead-data.ts";
+import type { DeclarationChange } from "./declarations.ts";
 
 /** The body of `POST /check`. Specify exactly one of `deployment` and `url`. */
 export type CompatibilityRequest = {
@@ -36,6 +37,8 @@ export type CompatibilityReport = {
   /** Compatible invocations that fail in the same way with their current code. At most 1,000 are listed. */
   readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };
   readonly schedules: ScheduleCompatibility;
+  /** Absent if there are none. */
+  readonly declarations?: readonly DeclarationChange[];
   /**
    * The invocations whose verdict is incompatible or unknown, in groups. Incompatible groups come before unknown ones, and
    * each kind is sorted largest first.

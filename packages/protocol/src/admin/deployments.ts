@@ -3,6 +3,7 @@
 import type { EventBatchRule } from "../events.ts";
 import type { HandlerDurationOptions, RetryPolicy, VersioningPolicy } from "../handler-options.ts";
 import type { EndpointManifest, HandlerKind, ServiceKind } from "../manifest.ts";
+import type { DeclarationChange } from "./declarations.ts";
 import type { StoppedTrigger, TriggerChange } from "./triggers.ts";
 
 export type TransportKind = EndpointManifest["wires"][number];
@@ -72,6 +73,8 @@ export type RegisterDeploymentResponse = {
   readonly changes: readonly ServiceChange[];
   /** Absent if no trigger changes. The warnings are also in `changes`. */
   readonly triggers?: readonly TriggerChange[];
+  /** Absent if there are none. */
+  readonly declarations?: readonly DeclarationChange[];
 };
 
 /** What a registration changes for one service. */

@@ -4,6 +4,7 @@ import { capitalize } from "../format-text.ts";
 import { countNoun, formatNumber } from "../pluralize.ts";
 import { isUncheckableFinding } from "../replay-check-verdict.ts";
 import { type IncompatibleGroup, type TagValueFrequencies } from "./compatibility-check.ts";
+import type { DeclarationChange } from "./declarations.ts";
 import { formatIncidentTime, localizeTimes } from "./incidents.ts";
 import { formatPause, type LimitRuleInfo } from "./limit-rules.ts";
 import type { ReleaseInfo } from "./releases.ts";
@@ -64,6 +65,8 @@ export type RollBack = {
   readonly breaks: readonly string[];
   /** Absent if no trigger changes. The warnings are also in `warnings`. */
   readonly triggers?: readonly TriggerChange[];
+  /** Absent if there are none. */
+  readonly declarations?: readonly DeclarationChange[];
   readonly warnings: readonly string[];
   /** The compatible in-flight invocations, which are moved to `to`. */
   readonly going: {

@@ -1,6 +1,7 @@
 /** Admin API bodies for the comparison of triggers. A trigger starts a handler without a caller that could be updated with it. */
 
 import type { EndpointManifest } from "../manifest.ts";
+import type { DeclarationChange } from "./declarations.ts";
 
 export type CallTriggerKind = "schedule" | "event" | "batch" | "kafka" | "webhook";
 
@@ -27,6 +28,8 @@ export type TriggerChange = {
   readonly renamedFrom?: { readonly name: string; readonly service: string; readonly handler: string };
   /** Present if work may be lost, repeated or rejected. */
   readonly warning?: string;
+  /** The warning concerns no existing trigger, so `check --strict` ignores it. */
+  readonly isAdvisory?: true;
 };
 
 export const TRIGGER_KIND_LABELS: Readonly<Record<CallTriggerKind, string>> = {
@@ -57,6 +60,8 @@ export type CheckTriggersRequest = { readonly manifest: EndpointManifest };
 
 export type CheckTriggersResponse = {
   readonly triggers: readonly TriggerChange[];
+  /** Absent if there are none. */
+  readonly declarations?: readonly DeclarationChange[];
   /** The retired services in the code, and the rules, pauses and settings that it would leave behind. Absent if there are none. */
   readonly warnings?: readonly string[];
 };

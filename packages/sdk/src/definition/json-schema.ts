@@ -15,11 +15,16 @@ interface JsonSchemaConverter {
  * Returns undefined if the library does not support conversion or the schema has no JSON form. In that case only the handler
  * validates the value.
  */
-export function toJsonSchema(schema: StandardSchema | undefined, side: "input" | "output"): unknown {
+export function toJsonSchema(
+  schema: StandardSchema | undefined,
+  side: "input" | "output",
+  libraryOptions?: object,
+): unknown {
   const converter = (schema?.["~standard"] as JsonSchemaConverter | undefined)?.jsonSchema;
   if (converter === undefined) return undefined;
   try {
-    const convert = (): unknown => converter[side]({ target: "draft-2020-12" });
+    const convert = (): unknown =>
+      converter[side]({ target: "draft-2020-12", ...(libraryOptions && { libraryOptions }) });
     return omitDynamicDefaults(convert(), convert());
   } catch {
     return undefined; // The schema contains a transform, or a type that JSON cannot represent.

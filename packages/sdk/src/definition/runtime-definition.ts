@@ -39,6 +39,7 @@ export interface ServiceSpec {
   readonly kind: ServiceKind;
   readonly options: ExecutionOptions;
   readonly handlers: ReadonlyMap<string, RuntimeHandler>;
+  readonly state?: SchemaRecord | undefined;
 }
 
 export interface RuntimeHandler {

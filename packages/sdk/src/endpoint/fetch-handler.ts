@@ -35,8 +35,8 @@ import {
 } from "../replay/environment.ts";
 import { trackMicrotaskDrain, pickDeferFunction } from "../replay/microtask-drain.ts";
 import { HandlerRegistry } from "./handler-table.ts";
-import { endpointManifest, oldServerRejection } from "./manifest.ts";
-import { discoveryManifest, manifestWithRelease } from "./release-name.ts";
+import { discoveryManifest, endpointManifest, oldServerRejection } from "./manifest.ts";
+import { manifestWithRelease } from "./release-name.ts";
 import { matchesSignedBody, RequestSignatureVerifier } from "./request-verifier.ts";
 import { attemptResponseStream } from "./response-stream.ts";
 import { type IdentityOptions, unauthorizedBody } from "./signature-claims.ts";
@@ -136,11 +136,12 @@ class FetchEndpoint {
   async #discover(request: Request): Promise<Response> {
     const verdict = await this.#identity?.verify(request);
     if (verdict?.ok === false) return json(401, unauthorizedBody(verdict.reason));
-    const rejection = oldServerRejection(this.#manifest, request.headers.get(ACCEPTS_OPTIONS_HEADER) ?? "");
+    const accepted = request.headers.get(ACCEPTS_OPTIONS_HEADER) ?? "";
+    const rejection = oldServerRejection(this.#manifest, accepted);
     if (rejection !== undefined) return json(426, rejection);
     return json(
       200,
-      discoveryManifest(this.#manifest, request.headers.has(ACCEPTS_RELEASE_HEADER)),
+      discoveryManifest(this.#manifest, request.headers.has(ACCEPTS_RELEASE_HEADER), accepted),
       MANIFEST_MEDIA_TYPE,
     );
   }

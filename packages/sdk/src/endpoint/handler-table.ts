@@ -101,9 +101,10 @@ export class HandlerRegistry {
     const definitions = withFormerNames(served);
     this.#hooks = interceptorHooks(interceptors);
     catchUnhandledRejections();
-    for (const { name, handlers, options: defaults } of definitions) {
+    for (const definition of definitions) {
+      const { name, handlers } = definition;
       const programs = [...handlers.values()].map(
-        (handler: RuntimeHandler) => [handler.name, toProgram(definitions, handler, defaults)] as const,
+        (handler: RuntimeHandler) => [handler.name, toProgram(definitions, handler, definition)] as const,
       );
       this.#programs.set(name, new Map(programs));
       for (const { name: handler, options } of handlers.values())
@@ -169,7 +170,7 @@ function schemaAdvice(schema: StandardSchema, hasStarted: boolean, isBatched: bo
 function toProgram(
   definitions: readonly ServiceSpec[],
   handler: RuntimeHandler,
-  defaults: ServiceSpec["options"],
+  { options: defaults, state }: ServiceSpec,
 ): ReplayCheckSetup["program"] {
   return {
     callSites: new CallSites(),
@@ -180,6 +181,8 @@ function toProgram(
     warnings: handler.options.warnings ?? defaults.warnings,
     isExclusive: handler.kind === "exclusive",
     input: handler.input,
+    state,
+    events: handler.subscription?.events,
     invoke(session, input): unknown {
       if (handler.options.verify !== undefined) requireVerifiedWebhook(session, input);
       const { service, handler: name } = session.start;

@@ -3,11 +3,13 @@ import {
   type EndpointManifest,
   type Interceptor,
   NEGOTIATED_MANIFEST_FIELDS,
+  STATE_MANIFEST_FIELD,
 } from "@holdfast/protocol";
 
 import { checkFailureHandlers } from "../definition/failure-options.ts";
 import { manifestsWithFormerNames } from "../definition/former-names.ts";
 import { serviceManifest, type ServiceSpec } from "../definition/runtime-definition.ts";
+import { stateManifest } from "../definition/state-declaration.ts";
 
 /** Returns the manifest of an endpoint that serves these definitions. */
 export function endpointManifest(
@@ -29,7 +31,24 @@ export function endpointManifest(
     readsTestTime: true,
     ...(interceptors?.[0] === undefined ? {} : { needsTrace: true }),
     services: checkFailureHandlers(manifestsWithFormerNames(definitions.map(serviceManifest))),
+    ...stateManifest(definitions),
   };
+}
+
+/** Omits the fields that the server has not asked for. See `ACCEPTS_RELEASE_HEADER` and `STATE_MANIFEST_FIELD`. */
+export function discoveryManifest(
+  manifest: EndpointManifest,
+  acceptsRelease: boolean,
+  accepted: string,
+): EndpointManifest {
+  const result = { ...manifest };
+  if (!acceptsRelease) delete result.release;
+  if (!acceptedFields(accepted).includes(STATE_MANIFEST_FIELD)) delete result.state;
+  return result;
+}
+
+function acceptedFields(header: string): string[] {
+  return header.split(",").map((field) => field.trim());
 }
 
 interface RuntimeGlobals {
@@ -52,7 +71,7 @@ export function oldServerRejection(
   { services }: EndpointManifest,
   accepted: string,
 ): { readonly message: string } | undefined {
-  const fields = accepted.split(",").map((field) => field.trim());
+  const fields = acceptedFields(accepted);
   const missing = Object.entries(NEGOTIATED_MANIFEST_FIELDS)
     .filter(
       ([field]) =>

@@ -50,12 +50,6 @@ export function manifestWithRelease(
   return { ...manifest, release: commit.slice(0, SHORT_COMMIT_LENGTH).toLowerCase() };
 }
 
-/** Returns the manifest for a discovery request. See `ACCEPTS_RELEASE_HEADER`. */
-export function discoveryManifest(manifest: EndpointManifest, acceptsRelease: boolean): EndpointManifest {
-  const { release: _release, ...withoutRelease } = manifest;
-  return acceptsRelease ? manifest : withoutRelease;
-}
-
 function readVariable(variable: string): string | undefined {
   const { process, Deno } = globalThis as RuntimeGlobals;
   // Without the permission, Deno would prompt or throw.

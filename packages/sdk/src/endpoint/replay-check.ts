@@ -58,6 +58,7 @@ import {
   unconfirmedWaitFinding,
   undecodableReplayFinding,
 } from "./replay-findings.ts";
+import { StoredDataObserver, type StoredDataDeclarations } from "./stored-data-observer.ts";
 
 /** How long a handler may wait for something that does not come from `ctx`, in milliseconds. */
 const TIMEOUT_MS = 2_000;
@@ -95,7 +96,7 @@ export function openReplayCheckSession(
 
 export interface ReplayCheckSetup {
   readonly start: StartMessage;
-  readonly program: RunnableHandler & { readonly input: StandardSchema | undefined };
+  readonly program: RunnableHandler & StoredDataDeclarations & { readonly input: StandardSchema | undefined };
   readonly environment: Environment;
   /** The handlers of each service that the code serves. */
   readonly services: ReadonlyMap<string, ReadonlyMap<string, ReplayCheckSetup["program"]>>;
@@ -119,6 +120,7 @@ class Replay implements EngineSessionPort {
   readonly #engine: LookAheadEngine;
   readonly #session: ReplayCheckSession;
   readonly #lookAhead: LookAheadRun;
+  readonly #storedData: StoredDataObserver;
   readonly #stopTimer: () => void;
   #resolve!: (verdict: Verdict) => void;
   #mismatch: JournalMismatch | undefined = undefined;
@@ -133,6 +135,7 @@ class Replay implements EngineSessionPort {
       this.#resolve = resolve;
     });
     this.#check = check;
+    this.#storedData = new StoredDataObserver(start, program);
     this.#engine = new LookAheadEngine(start.lookAhead, journal, environment.now);
     const { trialTimers: timers, elapsed, codec } = environment;
     // Real attempts of the same invocation may be in flight in this process, so the replay check shares no state with them.
@@ -201,6 +204,8 @@ class Replay implements EngineSessionPort {
           // Without its codec, an encrypted value decodes as an array.
           if (Array.isArray(value) && value[0] === "$encrypted")
             this.decodeError ??= "the value is encrypted";
+          else if (this.#check.environment.isRedacted?.(bytes) !== true)
+            this.#storedData.inspect(place, () => codec.decode(bytes, place));
           return value;
         } catch (error) {
           this.decodeError ??= error;
@@ -228,6 +233,7 @@ class Replay implements EngineSessionPort {
     this.#checkCallee(command);
     if ("parameter" in command) this.#checkInput(command);
     if (command.type === MessageType.Call) this.#checkLock(command);
+    this.#storedData.accept(command);
     this.#lookAhead.accept(command);
   }
 
@@ -333,7 +339,10 @@ class Replay implements EngineSessionPort {
       problem ??= unconfirmedWaitFinding(forecast, awaitedBefore && awaitedSignalIds(awaitedBefore));
     const doubt =
       (session.positions.doubt && toInconclusiveFinding(session.positions.doubt)) ?? this.#deadlock;
-    return { ...(problem ?? doubt ?? COMPATIBLE_VERDICT), outlook: { ...forecast, ...(doubt && { doubt }) } };
+    return {
+      ...(problem ?? doubt ?? COMPATIBLE_VERDICT),
+      outlook: { ...forecast, ...this.#storedData.result(), ...(doubt && { doubt }) },
+    };
   }
 
   #cutOff(verdict: Verdict): void {

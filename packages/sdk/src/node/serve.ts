@@ -35,9 +35,9 @@ import {
 import { toMilliseconds } from "../definition/durations.ts";
 import { toRuntimeDefinitions } from "../definition/runtime-definition.ts";
 import { HandlerRegistry } from "../endpoint/handler-table.ts";
-import { endpointManifest, oldServerRejection } from "../endpoint/manifest.ts";
+import { discoveryManifest, endpointManifest, oldServerRejection } from "../endpoint/manifest.ts";
 import { SdkNativeConnection } from "../endpoint/native-connection.ts";
-import { discoveryManifest, manifestWithRelease } from "../endpoint/release-name.ts";
+import { manifestWithRelease } from "../endpoint/release-name.ts";
 import { unauthorizedBody } from "../endpoint/signature-claims.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
 import { defaultSessionEnvironment, SESSION_OPTION_KEYS } from "../replay/environment.ts";
@@ -176,10 +176,11 @@ class NodeEndpoint implements ServedEndpoint {
       });
     } else if (path === "/discover") {
       const verdict = this.#identity?.verify(toSignedRequest(request), readSignature(request));
-      const manifest = discoveryManifest(this.#manifest, ACCEPTS_RELEASE_HEADER in request.headers);
+      const accepted = String(request.headers[ACCEPTS_OPTIONS_HEADER] ?? "");
+      const manifest = discoveryManifest(this.#manifest, ACCEPTS_RELEASE_HEADER in request.headers, accepted);
       if (verdict?.ok === false) sendJson(response, 401, unauthorizedBody(verdict.reason));
       else {
-        const rejection = oldServerRejection(manifest, String(request.headers[ACCEPTS_OPTIONS_HEADER] ?? ""));
+        const rejection = oldServerRejection(manifest, accepted);
         if (rejection === undefined) sendJson(response, 200, manifest, MANIFEST_MEDIA_TYPE);
         else sendJson(response, 426, rejection);
       }

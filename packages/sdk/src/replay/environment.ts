@@ -86,6 +86,8 @@ export interface Environment {
    * serving process never reads source files.
    */
   readonly errorBlockOf?: (entry: (...args: never[]) => unknown) => "catch" | "finally" | undefined;
+  /** Returns true if an export has omitted fields of the stored value. Only `holdfast check FILE` sets this. */
+  readonly isRedacted?: (bytes: Uint8Array) => boolean;
   /**
    * Called in a replay check before the attempt suspends. Returns true if the check has delivered a notification, in which
    * case the attempt continues.

@@ -102,7 +102,7 @@ export function object(name: string, first: object, second?: object): object {
 
 function define(kind: "service" | "object", name: string, first: object, second: object | undefined): object {
   checkServiceOrHandlerName("service", name);
-  const options: ExecutionOptions = second === undefined ? {} : first;
+  const options: ExecutionOptions & Pick<ServiceSpec, "state"> = second === undefined ? {} : first;
   const written = readHandlerMap(name, second ?? first);
   const handlers = new Map(
     Object.entries(written).map(([handlerName, handler]) => [
@@ -115,7 +115,13 @@ function define(kind: "service" | "object", name: string, first: object, second:
   );
   const names = kind === "object" ? { ...SERVICE_OPTION_KEYS, state: true as const } : SERVICE_OPTION_KEYS;
   warnOfUnknownOptions(options, names, `${kind} "${name}"`);
-  const definition: ServiceSpec = { name, kind, options, handlers };
+  const definition: ServiceSpec = {
+    name,
+    kind,
+    options,
+    handlers,
+    state: kind === "object" ? options.state : undefined,
+  };
   const references = [...handlers].map(
     ([handlerName, handler]) => [handlerName, toHandlerRef(handler)] as const,
   );

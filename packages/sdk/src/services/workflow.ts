@@ -152,7 +152,13 @@ export function workflow(
   const all = new Map([main, ...others].map((handler) => [handler.name, handler]));
   const { documentation, metadata } = options;
   const about = withoutUndefined({ documentation, metadata });
-  const definition: ServiceSpec = { name, kind: "workflow", options: about, handlers: all };
+  const definition: ServiceSpec = {
+    name,
+    kind: "workflow",
+    options: about,
+    handlers: all,
+    state: options.state,
+  };
   return toServable({
     ...toHandlerRef(main, options.key),
     handlers: Object.fromEntries(others.map((handler) => [handler.name, toHandlerRef(handler)])),

@@ -411,7 +411,9 @@ export class Engine implements EngineAccess {
       );
     const rejection = scheduleLintError(this.tables, manifest.services);
     if (rejection !== undefined) throw incompatibleError(url, rejection);
-    return manifest;
+    // An older edition would treat declared state as a change of the definitions.
+    const { state: _state, ...withoutState } = manifest;
+    return this.tables.hasBehavior("registrationIgnoresState") ? manifest : withoutState;
   }
 
   async postToDeployment(id: string, path: string, body: Uint8Array): Promise<BufferedEndpointResponse> {

@@ -19,6 +19,7 @@ import {
   tagLossyIntegers,
   MANIFEST_MEDIA_TYPE,
   NEGOTIATED_MANIFEST_FIELDS,
+  STATE_MANIFEST_FIELD,
 } from "@holdfast/protocol";
 
 import { jsonLimitReason, normalizeHeaders, systemClock } from "../../base/index.ts";
@@ -123,7 +124,7 @@ export async function discoverManifest(
       ...RESTATE_ENDPOINT_HEADERS,
       accept: ACCEPT,
       [ACCEPTS_RELEASE_HEADER]: "1",
-      [ACCEPTS_OPTIONS_HEADER]: Object.keys(NEGOTIATED_MANIFEST_FIELDS).join(),
+      [ACCEPTS_OPTIONS_HEADER]: [...Object.keys(NEGOTIATED_MANIFEST_FIELDS), STATE_MANIFEST_FIELD].join(),
     },
     addresses,
   });

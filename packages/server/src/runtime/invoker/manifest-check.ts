@@ -87,6 +87,9 @@ function manifestProblem(value: unknown): string | undefined {
   if (!speaksRestate && !value["wires"].some((transport) => OWN_TRANSPORTS.has(transport))) {
     return `it offers the transports ${formatBadValue(value["wires"])}, but this version supports only "native" and "request-response"`;
   }
+  const { state = {} } = value;
+  if (!isJsonObject(state) || !Object.values(state).every(isJsonObject))
+    return '"state" in its manifest must map service names to objects';
   const services: unknown = value["services"];
   if (!Array.isArray(services) || services.length === 0) return "its manifest has no services";
   if (services.length > SERVICES_MAX)

@@ -15,6 +15,7 @@ import {
 } from "@holdfast/engine";
 import {
   HoldfastError,
+  type DeclarationChange,
   type DeploymentInfo,
   type EndpointManifest,
   type RegisterDeploymentResponse,
@@ -27,6 +28,7 @@ import {
 import { invalidRequest, isConnectionHeader, toIso } from "../../../base/index.ts";
 import { rejectionToError } from "../../../ingress/index.ts";
 import { lintDeclaredSchedules, type EngineAccess } from "../../../runtime/index.ts";
+import { compareDeclarations } from "../declarations/compare-declarations.ts";
 import { serviceReleases, type ReleaseDataSource } from "../history/release-health.ts";
 import { describeRoutingPlan } from "../triggers/compare.ts";
 import { planRouting, withStops } from "../triggers/plan-routing.ts";
@@ -59,7 +61,7 @@ export async function registerEndpoint(
   const usage = await loadDeploymentUsage(engine, { withReleases: true, withWaiting: true });
   // A real registration proceeds without a partition, and its response then reports that partition.
   if (dryRun) usage.requireComplete();
-  const { outcome, changes, triggers, before } = await deployments.change(
+  const { outcome, changes, triggers, declarations, before } = await deployments.change(
     () => findDeploymentByUrl(engine.tables, url),
     (known) => prepareRegistration(engine, usage, url, input, known),
   );
@@ -77,16 +79,15 @@ export async function registerEndpoint(
     onCodeReplaced(row.id);
   const standby =
     row !== undefined && outcome.detail?.unchanged === true ? standbyServices(engine.tables, row) : [];
-  const created = outcome.detail?.existed !== true && !dryRun;
   return {
     ...(row === undefined ? {} : { deployment: deploymentInfo(usage, row) }),
-    created,
+    created: outcome.detail?.existed !== true && !dryRun,
     ...(replaced && { replaced }),
     ...(standby.length > 0 && { standby }),
     dryRun,
     ...(row !== undefined && outcome.detail?.unchanged === true
-      ? { changes: noChanges(usage, row) }
-      : { changes, ...(triggers && { triggers }) }),
+      ? repeatedRegistration(usage, row, declarations)
+      : { ...withDeclarations(changes, declarations), ...(triggers && { triggers }) }),
   };
 }
 
@@ -120,6 +121,7 @@ async function prepareRegistration(
     });
     return {
       ...changesOf(usage, manifest, known?.id, await describeRoutingPlan(engine, routing)),
+      declarations: await compareDeclarations(engine, manifest, release?.services),
       before: known && releaseOf(engine.tables, known),
       outcome: await engine.propose(
         withStops({ kind: "register-deployment", id: engine.deploymentId(), ...fields }, routing),
@@ -132,6 +134,28 @@ function standbyServices(tables: Tables, { id, manifest }: Readonly<DeploymentRo
   return manifest.services
     .map(({ name }) => name)
     .filter((name) => tables.retirement(name) === undefined && tables.service(name)?.deployment !== id);
+}
+
+/** Declared state can also change in a registration that is otherwise unchanged. */
+function repeatedRegistration(
+  engine: ReleaseDataSource,
+  row: Readonly<DeploymentRow>,
+  declarations: readonly DeclarationChange[],
+): Pick<RegisterDeploymentResponse, "changes" | "declarations"> {
+  const routed = declarations.filter(({ service }) => engine.tables.service(service)?.deployment === row.id);
+  return withDeclarations(noChanges(engine, row), routed);
+}
+
+function withDeclarations(
+  changes: readonly ServiceChange[],
+  declarations: readonly DeclarationChange[],
+): Pick<RegisterDeploymentResponse, "changes" | "declarations"> {
+  if (declarations.length === 0) return { changes };
+  const warningsOf = ({ service, warnings }: ServiceChange): string[] => [
+    ...warnings,
+    ...declarations.filter((each) => each.service === service).map(({ warning }) => warning),
+  ];
+  return { changes: changes.map((change) => ({ ...change, warnings: warningsOf(change) })), declarations };
 }
 
 /** Returns the deployment's release. All of its services share the release names, but a retired one may have no history. */

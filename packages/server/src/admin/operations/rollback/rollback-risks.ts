@@ -37,7 +37,7 @@ export function rollbackRisks(
     ...moving.flatMap(repairedHandlers),
     ...moving.flatMap((rollback) => changedContracts(tables, rollback)),
     ...moving.flatMap((rollback) => changedSchedules(tables, rollback)),
-    ...moving.flatMap((rollback) => lostEventOptions(tables, rollback)),
+    ...moving.flatMap((rollback) => lostBatchOptions(tables, rollback)),
     ...changedCallees(engine, moving),
     ...(working.length === 0
       ? []
@@ -113,18 +113,15 @@ function changedSchedules(
   );
 }
 
-function lostEventOptions(
+function lostBatchOptions(
   tables: Tables,
   { history: { service, current }, target }: ServiceRollback,
 ): readonly string[] {
   return (serviceManifestOfRelease(tables, current, service)?.handlers ?? []).flatMap(
-    ({ name: handler, cancelOn = [], batch }) => {
+    ({ name: handler, batch }) => {
       const then = handlerInRelease(tables, target, { service, handler });
-      const ignored = cancelOn.filter((event) => then?.cancelOn?.includes(event) !== true);
-      return [
-        ...(ignored.length === 0 ? [] : [`have cancelOn for ${listOf(ignored)}`]),
-        ...(batch !== undefined && then !== undefined && then.batch === undefined ? ["accept batches"] : []),
-      ].map((what) => `${service}/${handler} does not ${what} on ${target.info.name}.`);
+      if (batch === undefined || then === undefined || then.batch !== undefined) return [];
+      return [`${service}/${handler} does not accept batches on ${target.info.name}.`];
     },
   );
 }

@@ -7,6 +7,7 @@ import { toIso } from "../../../base/index.ts";
 import { requireActiveService } from "../../../ingress/index.ts";
 import { type EngineAccess, type PartitionJob, broadcastJob } from "../../../runtime/index.ts";
 import type { OperatorInfo } from "../access/operator-auth.ts";
+import { compareDeclarations } from "../declarations/compare-declarations.ts";
 import {
   requireDeployment,
   expandDeploymentId,
@@ -134,13 +135,10 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
           record && (await engine.propose({ ...record, breaking: breaking || dryRun, dryRun: true }));
         if (tried?.ok === false) throw releaseActivationError(tried, { url: to.url });
         const only = record?.release?.services ?? [];
-        const routing = planRouting(tables, {
-          services: found.services,
-          deployment: to.id,
-          only,
-          isReturn: true,
-        });
+        const proposed = { services: found.services, deployment: to.id, only, isReturn: true };
+        const routing = planRouting(tables, proposed);
         const triggers = await describeRoutingPlan(engine, routing);
+        const declarations = await compareDeclarations(engine, found, only);
         const planned = {
           dryRun,
           to: { id: to.id, url: to.url, createdAt: toIso(to.createdAt) },
@@ -161,8 +159,10 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
           })),
           breaks: tried?.detail?.notes ?? [],
           ...(triggers.length > 0 && { triggers }),
+          ...(declarations.length > 0 && { declarations }),
           warnings: [
             ...buildRollbackWarnings(usage, rollbacks, found),
+            ...declarations.map(({ warning }) => warning),
             ...triggers.flatMap(({ warning }) => warning ?? []),
           ],
           undo: rollbackReversalSteps(rollbacks),

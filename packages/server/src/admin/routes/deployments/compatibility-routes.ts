@@ -30,6 +30,7 @@ import { checkManifest, type DeployedCode, type EngineAccess, broadcastJob } fro
 import { COMPATIBILITY_JOB } from "../../operations/check/compatibility-check.ts";
 import { journalExportBody } from "../../operations/check/journal-export.ts";
 import { mergeCompatReports } from "../../operations/check/merge-reports.ts";
+import { compareDeclarations } from "../../operations/declarations/compare-declarations.ts";
 import { requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
 import { loadDeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
 import { parseBaseUrl, requireValidHeaders } from "../../operations/deployments/registration.ts";
@@ -72,9 +73,11 @@ export async function checkCompatibility(exchange: AdminRequest): Promise<AdminR
     mayBeReplaced: input.url !== undefined,
   };
   const isStopped = (): boolean => res.destroyed;
-  return {
-    body: mergeCompatReports(await broadcastJob(engine, COMPATIBILITY_JOB, { code, options }, isStopped)),
-  };
+  const declarations = await compareDeclarations(engine, code.manifest);
+  const report = mergeCompatReports(
+    await broadcastJob(engine, COMPATIBILITY_JOB, { code, options }, isStopped),
+  );
+  return { body: { ...report, ...(declarations.length > 0 && { declarations }) } };
 }
 
 async function resolveCode(
@@ -127,14 +130,20 @@ function eventQueries(value: unknown, path: string): NonNullable<JournalExportOp
 export async function previewTriggerChanges(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const { manifest } = readFields(jsonBody(exchange), { manifest: readManifest });
-  const { services } = required(manifest, "manifest");
+  const code = required(manifest, "manifest");
+  const { services } = code;
+  const declarations = await compareDeclarations(exchange.engine, code);
   const triggers = await compareTriggers(exchange.engine, { services });
   const { tables } = exchange.engine;
   const warnings = [
     ...limitRuleRenameWarnings(tables, services.flatMap(handlerRenames)),
     ...services.flatMap((each) => [...retirementWarnings(tables, each), ...visibilityWarnings(tables, each)]),
   ];
-  const body: CheckTriggersResponse = { triggers, ...(warnings.length > 0 && { warnings }) };
+  const body: CheckTriggersResponse = {
+    triggers,
+    ...(declarations.length > 0 && { declarations }),
+    ...(warnings.length > 0 && { warnings }),
+  };
   return { body };
 }
 

@@ -1,0 +1,38 @@
+/** Describes the `state` option for the manifest, so that the server can compare releases. */
+import type { EndpointManifest } from "@holdfast/protocol";
+
+import type { StandardSchema } from "../standard-schema.ts";
+import { toJsonSchema } from "./json-schema.ts";
+import type { ServiceSpec } from "./runtime-definition.ts";
+
+type ZodConversion = {
+  readonly zodSchema: { readonly _zod: { readonly def: { readonly type: string } } };
+  readonly jsonSchema: Record<string, unknown>;
+};
+
+/** The types that Holdfast stores and JSON Schema lacks. */
+const EXTENDED_TYPES: ReadonlySet<string> = new Set(["date", "bigint", "map", "set"]);
+
+const ZOD_OPTIONS = {
+  unrepresentable: "any",
+  override({ zodSchema, jsonSchema }: ZodConversion): void {
+    const { type } = zodSchema._zod.def;
+    if (EXTENDED_TYPES.has(type)) jsonSchema["type"] = type;
+    // State is never parsed, so a handler can read a value with additional fields.
+    if (jsonSchema["additionalProperties"] === false) delete jsonSchema["additionalProperties"];
+  },
+};
+
+export function stateManifest(definitions: readonly ServiceSpec[]): Pick<EndpointManifest, "state"> {
+  const services = definitions.flatMap(({ name: service, state }) => {
+    if (state === undefined || state === null) return [];
+    const schemas = Object.entries(state).map(([name, schema]) => [name, storedSchema(schema)] as const);
+    return [[service, Object.fromEntries(schemas)] as const];
+  });
+  return services.length === 0 ? {} : { state: Object.fromEntries(services) };
+}
+
+/** `ctx.state` stores the output type. The option is not validated, so `schema` can be any value. */
+function storedSchema(schema: StandardSchema | undefined): unknown {
+  return toJsonSchema(schema, "output", "_zod" in Object(schema) ? ZOD_OPTIONS : undefined) ?? true;
+}
