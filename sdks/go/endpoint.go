@@ -75,6 +75,7 @@ type endpointBuilder struct {
 	endpoint *Endpoint
 	handlers []*handler
 	services map[string]*handlerOptions
+	states   map[string][]AnyState
 	release  string
 	problems []error
 }
@@ -127,6 +128,7 @@ func (b *endpointBuilder) build() endpointManifest {
 	for _, h := range b.handlers {
 		b.checkFailureHandler(h, taken)
 	}
+	manifest.State = b.buildState(byService)
 	b.endpoint.negotiatedFields = manifest.negotiatedFields()
 	return manifest
 }

@@ -34,6 +34,7 @@ type endpointManifest struct {
 	NeedsTrace        bool              `json:"needsTrace,omitempty"`
 	EvolvesStructs    bool              `json:"evolvesStructs"`
 	Services          []serviceManifest `json:"services"`
+	State             stateManifest     `json:"state,omitempty"`
 }
 
 func newEndpointManifest(release string, needsTrace bool) endpointManifest {

@@ -38,6 +38,7 @@ type replayCheck struct {
 	rejected    []string // the operations whose value came from a client, and does not decode
 	rejection   *verdict // for the first of them
 
+	readState      map[string]bool // the names that the handler read beyond the journal
 	lastRecordedID uint32
 	hasOpenStep    bool
 	changedSleeps  []uint32 // pending sleeps whose duration differs from the recorded one
@@ -50,7 +51,7 @@ type replayCheck struct {
 
 // openCheck shares no state with the runner, because a real attempt of the same invocation may be running.
 func (r *runner) openCheck(start *wire.Start, entries []wire.Message, out transport.Sender) transport.Session {
-	c := &replayCheck{since: map[string]bool{}, outlook: outlook{End: "return"}}
+	c := &replayCheck{since: map[string]bool{}, readState: map[string]bool{}, outlook: outlook{End: "return"}}
 	start.Tags = nil
 	if start.LookAhead != nil {
 		start.TestTime = start.LookAhead.Now
@@ -105,6 +106,12 @@ func (c *replayCheck) Send(messages ...wire.Message) bool {
 			c.finding.Edit = "Correct this use of the SDK, which also stops new invocations"
 		case *wire.Command:
 			c.hasNewSleep = c.hasNewSleep || m.Type == wire.TypeSleep
+			if m.Type == wire.TypeGetEagerState {
+				c.readState[m.Key] = true
+			}
+			if c.outlook.NextWork == nil && (m.Type == wire.TypeCall || m.Type == wire.TypeRun && m.Role.Value != wire.RoleClock) {
+				c.outlook.NextWork = []string{labelCommand(m)}
+			}
 			if c.newCommands++; c.newCommands > maxCheckCommands && m.Type != wire.TypeOutput {
 				c.end(unknown("hangs", "the handler reached the limit of new commands, and may be in an infinite loop", ""))
 			}

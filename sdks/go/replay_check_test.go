@@ -312,3 +312,30 @@ func TestReplayCheckEndsAHandlerThatHangs(t *testing.T) {
 		t.Errorf("%+v", v)
 	}
 }
+
+func TestReplayCheckReportsStateAccess(t *testing.T) {
+	e := recordCheckCase(t)
+	e.start.PartialState = false
+	e.start.State = []wire.StateEntry{{Key: "cents", Value: []byte("5")}, {Key: "tax", Value: []byte("1")}}
+	read := func(name string) checkOp {
+		return func(ctx Context) error { return errorOf(NewState[int](name).Get(ctx)) }
+	}
+	got := e.check([]checkOp{read("amount"), read("tax"), stepOp("charge")}).Outlook
+	want := &stateAccess{Stored: []string{"tax"}, Absent: []string{"amount"}, HasOther: true}
+	if !reflect.DeepEqual(got.StateAccess, want) || !slices.Equal(got.NextWork, []string{"`charge`"}) {
+		t.Errorf("got %+v before %v", got.StateAccess, got.NextWork)
+	}
+}
+
+func TestReplayCheckIgnoresTheTimerOfAFinishedWait(t *testing.T) {
+	day := sleepOp(24 * time.Hour)
+	finished := func(d time.Duration) checkOp {
+		return func(ctx Context) error {
+			return errorOf(Select(ctx, Go(ctx, "a", func(context.Context) (int, error) { return 1, nil }), After(ctx, d)))
+		}
+	}
+	e := recordCheckCase(t, finished(time.Hour), day)
+	if v := e.check([]checkOp{finished(9 * time.Hour), day, stepOp("b")}); v.Kind != "goes-on" {
+		t.Errorf("got %+v", v)
+	}
+}

@@ -38,6 +38,31 @@ type outlook struct {
 	Rejected      []string      `json:"rejected"`
 	Failure       *checkFailure `json:"failure,omitempty"`
 	Doubt         *verdict      `json:"doubt,omitempty"`
+	NextWork      []string      `json:"nextWork,omitempty"`
+	StateAccess   *stateAccess  `json:"stateAccess,omitempty"`
+}
+
+// stateAccess lets the server detect that new code reads an entry without a value in place of a stored one.
+type stateAccess struct {
+	Stored   []string `json:"stored"`
+	Absent   []string `json:"absent"`
+	HasOther bool     `json:"hasOther"`
+}
+
+func (c *replayCheck) stateAccess() *stateAccess {
+	if len(c.readState) == 0 {
+		return nil
+	}
+	access, absent := &stateAccess{Stored: []string{}}, maps.Clone(c.readState)
+	for _, entry := range c.s.start.State {
+		if absent[entry.Key] {
+			access.Stored = append(access.Stored, entry.Key)
+			delete(absent, entry.Key)
+		}
+	}
+	access.Absent = append([]string{}, slices.Sorted(maps.Keys(absent))...)
+	access.HasOther = len(access.Stored) < len(c.s.start.State)
+	return access
 }
 
 type checkFailure struct {
@@ -191,6 +216,7 @@ func (c *replayCheck) evaluateLookAhead() *verdict {
 			`If the sleep is new, guard it: if hf.Since(ctx, "…") { … }. If only its duration has changed, run: `+moveUnchecked)
 	}
 
+	o.StateAccess = c.stateAccess()
 	// The server rejects null in place of a list.
 	o.Current, o.Waits = append([]string{}, o.Current...), append([]string{}, o.Waits...)
 	o.Ahead, o.Rejected, o.Untaken, o.Doubt = o.Waits, append([]string{}, c.rejected...), [][2]any{}, c.undoRemoved
