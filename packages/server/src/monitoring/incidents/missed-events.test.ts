@@ -106,3 +106,15 @@ test("a replaced subscriber misses nothing, and successive removals share an inc
   assert.deepEqual([severity, calls], ["ticket", 2]);
   assert.match(cause, /shop\/mail, shop\/bill$/);
 });
+
+test("a retired subscriber is not reported, even if it was the last one or had already missed events", async (t) => {
+  const harness = await WatchHarness.start(t, [...shop("bill"), ...credits({ on: paid })]);
+  await harness.release("dropped", [...shop("bill"), ...credits({})]);
+  await harness.past.client.emit(paid, 1);
+  assert.deepEqual(await harness.kindsAfter(1), ["missed-events note"]);
+  for (const name of ["credits", "shop"]) {
+    await harness.past.engine.propose({ kind: "retire-service", service: name, isRetired: true });
+    await harness.past.client.emit(paid, 2);
+    assert.deepEqual(await harness.kindsAfter(1), []);
+  }
+});

@@ -11,7 +11,11 @@ const SUBSCRIBERS_MAX = 3;
 export function findUnsubscribedEvents(tables: Tables): Finding[] {
   // After partitions are added, each has a copy of the counts, which only the coordinator updates.
   const lost = tables.partitions.isCoordinator ? tables.events.log.lostSubscriptions : undefined;
-  return (lost ?? []).filter(({ missed }) => missed > 0).map((each) => findingOf(tables, each));
+  const isRetired = (subscriber: string): boolean =>
+    tables.retirement(subscriber.split("/")[0] ?? "") !== undefined;
+  return (lost ?? [])
+    .filter(({ missed, subscribers }) => missed > 0 && !subscribers.every(isRetired))
+    .map((each) => findingOf(tables, each));
 }
 
 function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
