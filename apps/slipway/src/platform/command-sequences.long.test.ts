@@ -91,7 +91,10 @@ class Project {
       async () => isDeepStrictEqual((seen = await this.#observe()), expected),
       () => `${history}: ${JSON.stringify(expected)}, but found ${JSON.stringify(seen)}`,
       PATIENCE,
-    );
+    ).catch(async (error) => {
+      const newest = await this.#client.deployment(this.#ids.at(-1));
+      assert.fail(`${error.message}\nThe newest deployment: ${JSON.stringify(newest)}`);
+    });
     const host = `${this.#name}.localhost`;
     if (plan.isStopped === true) assert.equal((await fetchPage(port, host)).status, 503, history);
     if (plan.isStopped === true || isLiveDown) return;
