@@ -255,7 +255,7 @@ test("the command for a doubled trigger resolves its incident", async (t) => {
   const harness = await WatchHarness.start(t, release("mail"));
   assert.deepEqual(await harness.kindsAfter(1), []);
   await harness.release("renamed", release("notify"));
-  assert.deepEqual(await harness.kindsAfter(6), ["doubled-trigger"]);
+  assert.deepEqual(await harness.kindsAfter(6), ["doubled-trigger ticket"]);
   assert.equal(await followAdvice(t, harness, "doubled-trigger"), "holdfast services retire mail");
   assert.deepEqual(await harness.kindsAfter(15), []);
 });

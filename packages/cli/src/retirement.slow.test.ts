@@ -41,7 +41,7 @@ test("no removal, registration or rollback revives a retired service", async (t)
   const actions = (await op.lines("audit"))
     .map(({ action }) => action)
     .filter((each) => each.endsWith(" service"));
-  assert.deepEqual(actions.sort(), ["reinstate service", "retire service"]);
+  assert.deepEqual(actions.map(String).sort(), ["reinstate service", "retire service"]);
 });
 
 test("accepted work finishes on the last code of a retired service, and its state is kept", async (t) => {

@@ -38,7 +38,7 @@ import { completeCommand, cancel, complete } from "./lifecycle.ts";
 import { remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { sendRequest } from "./requests.ts";
-import { isStrict, schemaStamp, usesRestateSdk } from "./services.ts";
+import { isStrict, schemaStamp, serviceOf, usesRestateSdk } from "./services.ts";
 import { hasSameFields } from "./struct-inputs.ts";
 import { existing, requireCapacity, resolve, schedule, submit } from "./submit.ts";
 import { pendingStop } from "./tasks.ts";
