@@ -50,10 +50,18 @@ export type FollowerReport = {
   readonly lastFreeBytes?: number;
   /** With several partitions, true if the server accepts this partition in a planned move. */
   readonly isCandidate?: boolean;
+  /** Set by an embedded replica that can take over. Ranks are comparable only within one epoch. */
+  readonly definitions?:
+    | { readonly epoch: number; readonly rank: number; readonly fingerprint: string }
+    | undefined;
 };
 
+export type RankedFollower = NonNullable<FollowerReport["definitions"]> & { readonly name: string };
+
 /** `behind` is the number of entries that the follower had not read when it reported. */
-type Follower = Omit<FollowerReport, "now" | "lastFreeBytes" | "isCandidate"> & { readonly behind: number };
+type Follower = Omit<FollowerReport, "now" | "lastFreeBytes" | "isCandidate" | "definitions"> & {
+  readonly behind: number;
+};
 /** `at` is the time at which the report arrived. `clockAheadMs` is how far the follower's clock is ahead of this server's. */
 type Received = {
   readonly follower: Follower;
@@ -61,6 +69,7 @@ type Received = {
   readonly clockAheadMs: number;
   readonly lastFreeBytes: number | undefined;
   readonly isCandidate: boolean;
+  readonly definitions: FollowerReport["definitions"];
 };
 
 export class FollowerRoster {
@@ -78,7 +87,13 @@ export class FollowerRoster {
   take(headers: Readonly<Record<string, unknown>>): boolean {
     const text = headers[FOLLOWER_REPORT_HEADER];
     if (typeof text !== "string") return false;
-    const { now, lastFreeBytes, isCandidate = false, ...report } = JSON.parse(text) as FollowerReport;
+    const {
+      now,
+      lastFreeBytes,
+      isCandidate = false,
+      definitions,
+      ...report
+    } = JSON.parse(text) as FollowerReport;
     const follower = { ...report, behind: Math.max(0, this.#end() - report.position) };
     const clockAheadMs = now === undefined ? 0 : now - this.#clock.now();
     this.#reports.set(report.name, {
@@ -86,6 +101,7 @@ export class FollowerRoster {
       clockAheadMs,
       lastFreeBytes,
       isCandidate,
+      definitions,
       at: this.#clock.elapsed(),
     });
     return true;
@@ -103,9 +119,23 @@ export class FollowerRoster {
 
   /** The names of the followers that could take over in a planned move without a delay. */
   get candidates(): readonly string[] {
+    return this.#available().flatMap(({ follower, isCandidate }) => (isCandidate ? [follower.name] : []));
+  }
+
+  /** Returns the embedded replica with the highest rank that could take over without a delay. */
+  highestRanked(epoch: number): RankedFollower | undefined {
+    return this.#available()
+      .flatMap(({ follower: { name }, definitions }) =>
+        definitions?.epoch === epoch ? [{ ...definitions, name }] : [],
+      )
+      .toSorted((a, b) => b.rank - a.rank)[0];
+  }
+
+  #available(): readonly Received[] {
     const since = this.#clock.elapsed() - CANDIDATE_MS;
-    return this.#fresh().flatMap(({ follower: { name, unfit, behind }, isCandidate, at }) =>
-      isCandidate && at >= since && unfit === undefined && behind <= CANDIDATE_BEHIND_MAX ? [name] : [],
+    return this.#fresh().filter(
+      ({ follower: { unfit, behind }, at }) =>
+        at >= since && unfit === undefined && behind <= CANDIDATE_BEHIND_MAX,
     );
   }
 

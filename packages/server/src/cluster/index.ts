@@ -14,6 +14,7 @@ export {
   type FollowerReport,
   FollowerRoster,
   ineligibleLeaderProblem,
+  type RankedFollower,
   receiveFollowerReports,
   FOLLOWER_REPORT_HEADER,
   startFollowerReports,

@@ -503,3 +503,26 @@ for (const error of [new Error("connection reset"), new HoldfastError("shutting-
     await closed.promise;
     assert.deepEqual(failures, [true]);
   });
+
+it("a server with an election delay leads after it, or immediately as the chosen successor", async () => {
+  for (const successor of [undefined, "successor: dead", "successor: one"]) {
+    const memory = new EntryMemory();
+    const previous = await openLog(memory, "two 10.0.0.2:1");
+    await previous.lead();
+    await previous.resign(successor);
+    const clock = hurriedClock();
+    const elected = Promise.withResolvers<number>();
+    const member = memberOn(memory, {
+      clock,
+      openStandby: async (log) => ({
+        ...standbyOn(log),
+        electionDelayMs: () => 20_000,
+        lead: async () => elected.resolve(clock.elapsed()),
+      }),
+    });
+    await member.start();
+    const electedAt = await elected.promise;
+    await member.close();
+    assert.equal(electedAt < 20_000, successor === "successor: one");
+  }
+});

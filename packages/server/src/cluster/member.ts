@@ -57,6 +57,10 @@ export interface StandbyEngine {
   beat(): void;
   /** Resolves when the engine has failed and cannot continue. */
   readonly failed: Promise<Error>;
+  /** Returns the head start that this server gives the others in an election, in ms. It does not apply to a chosen successor. */
+  readonly electionDelayMs?: (() => number) | undefined;
+  /** Called before `close`, while this server still leads and serves. Can return the name of a successor. */
+  readonly prepareToResign?: (() => Promise<string | undefined>) | undefined;
   /** Shuts down a leading engine gracefully. Everything that it has accepted becomes durable. */
   close(): Promise<void>;
   /** Stops the engine immediately. */
@@ -355,7 +359,8 @@ export class ClusterMember {
         const isForOther = end.writer.startsWith(SUCCESSOR) && end.writer !== SUCCESSOR + node.name;
         const timeoutMs = isForOther ? SUCCESSOR_MS : isFree ? 0 : await silence.timeoutMs(readAt);
         this.#recordProblem(undefined);
-        const overdueMs = silence.ms - timeoutMs;
+        const isContested = silence.ms >= timeoutMs && end.writer !== SUCCESSOR + node.name;
+        const overdueMs = silence.ms - timeoutMs - (isContested ? (standby.electionDelayMs?.() ?? 0) : 0);
         const isDue = overdueMs >= INELIGIBLE_DELAY_MS || (overdueMs >= 0 && whyIneligible() === undefined);
         const warning = silence.slowEntryWarning();
         if (isDue && batches.length === 0 && clock.elapsed() >= this.#restUntil && (await log.lead())) {
@@ -426,7 +431,12 @@ export class ClusterMember {
       stopBeating = this.#startHeartbeats(log, standby);
       // If the log is full or unreachable, the engine may never finish starting.
       const givenUp = this.#stop.promise.then(() => this.#pause(RESIGN_MS));
-      const why = await Promise.race([started, standby.failed, givenUp]);
+      let why = await Promise.race([started, standby.failed, givenUp]);
+      if (typeof why === "string" && standby.prepareToResign !== undefined) {
+        const prepared = await Promise.race([standby.prepareToResign(), standby.failed]);
+        if (prepared instanceof Error) why = prepared;
+        else this.#successor ??= prepared;
+      }
       stopBeating();
       this.#setRole("following");
       if (why === undefined) {

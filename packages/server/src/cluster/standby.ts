@@ -3,7 +3,7 @@
 import type { Engine } from "../runtime/index.ts";
 import type { StandbyEngine } from "./member.ts";
 
-export type StandbyOptions = {
+export type StandbyOptions = Pick<StandbyEngine, "electionDelayMs" | "prepareToResign"> & {
   readonly engine: Engine;
   /** Resolves when the engine has failed and cannot continue. */
   readonly failed: Promise<Error>;
@@ -26,6 +26,8 @@ export function createStandby({
   onFollowed,
   serve,
   stopServing,
+  electionDelayMs,
+  prepareToResign,
 }: StandbyOptions): StandbyEngine {
   return {
     follow: (batch) => {
@@ -33,6 +35,8 @@ export function createStandby({
       onFollowed?.();
     },
     beat: () => engine.beat(),
+    electionDelayMs,
+    prepareToResign,
     failed,
     lead: async (hasCrashed) => {
       await engine.start(hasCrashed, loadEndpoints);

@@ -95,7 +95,11 @@ export {
 export { type WaitContext, listCallWaits, waitReason } from "./engine/wait-reasons.ts";
 export { type FailureLogEntry, type AttemptFailureSink, logInvocationEntry } from "./invoker/failure-log.ts";
 export { identityKeyPath, loadIdentityKey } from "./invoker/identity-key.ts";
-export { createInProcessEndpoints, embeddedLogOptions } from "./invoker/in-process-endpoints.ts";
+export {
+  createInProcessEndpoints,
+  EMBEDDED_ENDPOINT,
+  embeddedLogOptions,
+} from "./invoker/in-process-endpoints.ts";
 export { LEGACY_INCOMPATIBLE_MESSAGE, type WasCodeReplaced } from "./invoker/incompatible-code.ts";
 export { checkManifest } from "./invoker/manifest-check.ts";
 export { cidrMatcher } from "./invoker/egress-rules.ts";

@@ -285,7 +285,7 @@ export class Holdfast extends LocalClient {
   /**
    * Stops starting new steps, waits up to `drainTimeout` for running steps to finish, and releases the directory. Promises
    * that are still waiting for a result never settle, except on a replica, where they reject with `outcome-unknown`. A second
-   * call waits for the first one.
+   * call waits for the first one. A leader with followers keeps serving during most of the wait.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close();

@@ -204,6 +204,9 @@ export abstract class ClusterReplica implements ClusterAdmin {
   /** See `ClusterMemberOptions.onFailed`. */
   protected abstract onFailed(reason: Error): void;
 
+  /** See `FollowerReport.definitions`. */
+  protected reportDefinitions?(): FollowerReport["definitions"];
+
   /** Joins the cluster until `opened` is disposed of. Resolves once this replica has caught up with the log. */
   protected start(opened: AsyncDisposableStack): Promise<void> {
     const { node, client, partition } = this.#parts;
@@ -268,6 +271,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       since,
       position: this.member.log?.lastRead.position ?? position,
       now: systemClock.now(),
+      definitions: this.reportDefinitions?.(),
       build: BUILD_ID,
       ...(this.partition?.isCandidate === true ? { isCandidate: true } : {}),
       ...(unfit === undefined ? {} : { unfit }),

@@ -121,6 +121,8 @@ export class Engine implements EngineAccess {
   readonly #restateSigner: RestateRequestSigner | undefined;
   /** The transports by deployment ID, created on first use. */
   readonly #transports = new Map<string, { readonly address: string; readonly transport: DeploymentLink }>();
+  /** The part of the drain timeout that `serveDuringSlowSteps` has used. */
+  #usedDrainMs = 0;
   /** Set once the engine has started, if it is one partition of several. */
   links: PartitionLinks | undefined;
   partitions: RpcChannel | undefined;
@@ -634,15 +636,22 @@ export class Engine implements EngineAccess {
    * the process crashes without calling this.
    */
   async close(): Promise<void> {
-    for (const part of [this.#retention, this.#inFlightCounter, this.bodies, this.verifications])
-      part?.close();
-    const { drainMs = 0, onWarning } = this.#options;
+    for (const part of [this.#retention, this.#inFlightCounter, this.bodies]) part.close();
+    const { onWarning } = this.#options;
+    const drainMs = (this.#options.drainMs ?? 0) - this.#usedDrainMs;
     if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording))
       await this.drain(drainMs);
     if (this.links !== undefined) warnOfUnrecordedSteps(this.#invoker.idsWithUnrecordedSteps(), onWarning);
     this.links?.close();
     this.#endAttempts();
     await this.#processor.close();
+  }
+
+  /** See `waitForSlowSteps`. The caller must then call `close`, which gets the rest of the drain timeout. */
+  async serveDuringSlowSteps(): Promise<void> {
+    const startedAt = this.clock.elapsed();
+    await this.#invoker.serveDuringSlowSteps(this.#options.drainMs ?? 0);
+    this.#usedDrainMs = this.clock.elapsed() - startedAt;
   }
 
   /** See `Invoker.drain`. */
@@ -657,13 +666,13 @@ export class Engine implements EngineAccess {
 
   /** Stops immediately, as if the process had crashed. Recovery tests use this to simulate a crash. */
   abandon(): void {
-    for (const part of [this.links, this.#retention, this.#inFlightCounter, this.bodies, this.verifications])
-      part?.close();
+    for (const part of [this.links, this.#retention, this.#inFlightCounter, this.bodies]) part?.close();
     this.#endAttempts();
     this.#processor.abandon();
   }
 
   #endAttempts(): void {
+    this.verifications.close();
     this.#gate?.close();
     this.#invoker.close();
     for (const { transport } of this.#transports.values()) transport.close();

@@ -43,15 +43,19 @@ export class AttemptWatchdog {
     this.#options = options;
   }
 
-  isExecutingStep({ id }: AttemptSession): boolean {
+  isExecutingStep(attempt: AttemptSession): boolean {
+    return this.executingSteps(attempt).next().done !== true;
+  }
+
+  /** Yields the completion IDs of the attempt's running steps. */
+  *executingSteps({ id }: AttemptSession): Generator<number, void> {
     const now = this.#options.clock.now();
     const row = this.#options.tables.invocations.get(id);
     // The open steps of a failed handler were abandoned.
-    if (row === undefined || isWaitingForCallees(row)) return false;
-    for (const operation of row.open.values()) {
-      if (operation.kind === "run" && operation.nextTryAt <= now) return true;
+    if (row === undefined || isWaitingForCallees(row)) return;
+    for (const [completionId, operation] of row.open) {
+      if (operation.kind === "run" && operation.nextTryAt <= now) yield completionId;
     }
-    return false;
   }
 
   /** Visits the running attempts, oldest first, over as many ticks as necessary. May skip attempts that start meanwhile. */

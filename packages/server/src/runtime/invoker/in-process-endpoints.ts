@@ -14,7 +14,7 @@ import type { AttemptFailureLogOptions } from "./failure-log.ts";
  * The name of the single endpoint that holds all definitions. It must not change, or invocations would not find their
  * handlers after a restart.
  */
-const EMBEDDED = "embedded";
+export const EMBEDDED_ENDPOINT = "embedded";
 
 export function createInProcessEndpoints(
   services: readonly Servable[],
@@ -29,7 +29,7 @@ export function createInProcessEndpoints(
       "services[0] is not a definition: pass the return value of service(), object() or workflow().",
     );
   }
-  return new Map([[EMBEDDED, first[ENDPOINT_FACTORY_KEY](services, host)]]);
+  return new Map([[EMBEDDED_ENDPOINT, first[ENDPOINT_FACTORY_KEY](services, host)]]);
 }
 
 /**

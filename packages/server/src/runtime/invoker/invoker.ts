@@ -63,6 +63,7 @@ import {
   type AttemptLoss,
 } from "./lost-attempts.ts";
 import { SessionOpener } from "./session-opener.ts";
+import { type SlowStepDeps, waitForSlowSteps } from "./slow-steps.ts";
 import { FairTickQueue } from "./tick-queue.ts";
 import type { TransportDown, SdkSession, SessionListener, DeploymentLink } from "./transport.ts";
 import { boundSdkFailureMessage, type EncodedSdkMessage } from "./truncate-failure.ts";
@@ -170,6 +171,8 @@ export class Invoker implements EffectRunner {
   readonly #askedToSuspend = new WeakSet<AttemptSession>();
   #areLossesPaused = false;
   #isDraining = false;
+  /** The invocations that `serveDuringSlowSteps` has left to the next leader. */
+  readonly #deferred = new Set<string>();
   #isQuiescing = false;
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
   #limits: Tables["limits"] | undefined;
@@ -317,7 +320,7 @@ export class Invoker implements EffectRunner {
 
   #start(effect: StartAttemptEffect): void {
     // Start no attempts during a drain. The invocation stays "running", so the next server process starts the attempt.
-    if (this.#isDraining) return;
+    if (this.#isDraining || this.#deferred.has(effect.id)) return;
     const { tables, clock, meters } = this.#options;
     const row = tables.invocations.get(effect.id);
     // A later record may already have ended the attempt. That record's effects are performed next.
@@ -642,6 +645,20 @@ export class Invoker implements EffectRunner {
     this.#isQuiescing = false;
     if (!this.#closed) this.#startWaitingAttempts();
     return false;
+  }
+
+  /** See `waitForSlowSteps`. The caller must then close the engine. */
+  serveDuringSlowSteps(timeoutMs: number): Promise<void> {
+    const running: SlowStepDeps["running"] = () =>
+      Array.from(this.#attempts.values(), (each) => ({
+        id: each.id,
+        steps: [...this.#watch.executingSteps(each)],
+      }));
+    const defer = (id: string): void => {
+      if (!this.#deferred.has(id)) this.askToSuspend(id, true);
+      this.#deferred.add(id);
+    };
+    return waitForSlowSteps({ clock: this.#options.clock, running, defer }, timeoutMs);
   }
 
   /**

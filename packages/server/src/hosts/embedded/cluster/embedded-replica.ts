@@ -4,8 +4,8 @@ import { describeError, type HandlerEndpoint, HoldfastError } from "@holdfast/pr
 import { LogFailedError } from "@holdfast/storage";
 
 import { ServerLog, systemClock } from "../../../base/index.ts";
-import { LEADER_RECONNECT_MS, PeerClient, PeerServer } from "../../../cluster/index.ts";
-import { type Engine, type EngineOptions, readDocument } from "../../../runtime/index.ts";
+import { type FollowerReport, LEADER_RECONNECT_MS, PeerClient, PeerServer } from "../../../cluster/index.ts";
+import { EMBEDDED_ENDPOINT, type Engine, type EngineOptions, readDocument } from "../../../runtime/index.ts";
 import {
   ClusterReplica,
   type ClusterReplicaDeps,
@@ -26,6 +26,16 @@ import type { InProcessConsoleServer } from "../embedded-console.ts";
 import type { EmbeddedHost, EmbeddedHostSetup } from "../embedded-host.ts";
 import { type LeaderServices, startLeaderServices } from "../leader-services.ts";
 import { EmbeddedStreams } from "../local-streams.ts";
+import { type Definitions, definitionsOf } from "./definition-history.ts";
+import { createHoldRule, type HoldRule } from "./held-requests.ts";
+import {
+  compareDefinitions,
+  type DefinitionComparison,
+  electionDelayMs,
+  HandoverBackoff,
+  recordDefinitions,
+  type RecordedDefinitions,
+} from "./leader-preference.ts";
 import { createLeadershipTerm } from "./leadership-term.ts";
 import { readReplicaSettings, type ReplicaSettings } from "./replica-settings.ts";
 import { RequestExecutor } from "./request-executor.ts";
@@ -33,8 +43,13 @@ import { acceptRequestLinks, type LinkListener, openRequestLink } from "./reques
 import { RequestRouter } from "./request-router.ts";
 import { warnOfStalls } from "./stall-warning.ts";
 
-/** The key of the document in which each leader stores its `ClusterLeader`. */
+/** The key of the document in which each leader stores its `StoredLeader`. */
 const LEADER_DOCUMENT = "embedded-leader";
+/** How often the leader looks for a follower with a higher rank, in ms. */
+const PREFERENCE_CHECK_MS = 200;
+
+/** `rank` is the rank of the leader's definitions. Release 0.5 omits it, and does not hand over to a higher rank. */
+type StoredLeader = ClusterLeader & { readonly rank?: number };
 
 type Deps = ClusterReplicaDeps & {
   readonly settings: ReplicaSettings;
@@ -62,6 +77,15 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   #executor: RequestExecutor | undefined;
   #serving = Promise.withResolvers<void>();
   #isClosing = false;
+  /** With a `services` function, these are the definitions of this replica's latest term, if any. */
+  #definitions: Definitions | undefined;
+  /** A cache for `#compareWith`. */
+  #comparison: (DefinitionComparison & { readonly epoch: number }) | undefined;
+  /** Belongs to the router's latest link. */
+  #holdRule: HoldRule | undefined;
+  readonly #handovers = new HandoverBackoff();
+  /** The latest term that this replica has begun to end. */
+  #resigningEpoch: number | undefined;
 
   /** Resolves once this replica has caught up with the log. */
   static async open(
@@ -110,6 +134,7 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   private constructor(deps: Deps) {
     super(deps);
     this.#deps = deps;
+    this.#definitions = deps.settings.definitions;
     this.consoleUrl = deps.consoleServer?.url;
     this.cluster = EmbeddedReplica.#createClusterApi(this);
     this.#router = new RequestRouter({
@@ -121,6 +146,7 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
         this.member.expectEntry(position);
         return false;
       },
+      whyHeld: (request) => this.#holdRule?.(request),
       whyNotReady: () => this.cluster.notReadyReason,
       onWarning: deps.setup.onWarning,
     });
@@ -133,17 +159,13 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
         return replica.#executor !== undefined;
       },
       get leader() {
-        const text = replica.#current && readDocument(replica.#current.tables, LEADER_DOCUMENT);
-        if (text === undefined) return undefined;
-        const { name, epoch, address } = JSON.parse(text) as ClusterLeader;
-        const { state } = replica.member;
-        const isCurrent = this.isLeader || (name === state.leader?.name && epoch === state.epoch);
-        return isCurrent ? { name, epoch, address } : undefined;
+        const leader = replica.#readLeader();
+        return leader && { name: leader.name, epoch: leader.epoch, address: leader.address };
       },
       get notReadyReason() {
         if (replica.#isClosing) return "it is shutting down";
         if (this.isLeader) return replica.engine.health().refusal;
-        return replica.health().refusal ?? (this.leader === undefined ? "the leader is starting" : undefined);
+        return replica.health().refusal ?? replica.#whyAwaitingLeader();
       },
       whenLeader: () => replica.#serving.promise,
       confirmLeadership: () => replica.#term?.confirm() ?? Promise.reject(new HoldfastError("not-leader")),
@@ -173,13 +195,50 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     return this.#current !== undefined && this.#current.progress >= position;
   }
 
+  /** Returns the current leader once this replica has applied the start of its term, including its definitions. */
+  #readLeader(): StoredLeader | undefined {
+    const text = this.#current && readDocument(this.#current.tables, LEADER_DOCUMENT);
+    if (text === undefined) return undefined;
+    const stored = JSON.parse(text) as StoredLeader;
+    const { leader, epoch } = this.member.state;
+    const isCurrent =
+      this.#executor !== undefined || (stored.name === leader?.name && stored.epoch === epoch);
+    return isCurrent ? stored : undefined;
+  }
+
+  #compareWith({ epoch }: StoredLeader): DefinitionComparison {
+    if (this.#comparison?.epoch !== epoch)
+      this.#comparison = { ...compareDefinitions(this.readable.tables, this.#definitions), epoch };
+    return this.#comparison;
+  }
+
+  #whyAwaitingLeader(): string | undefined {
+    const leader = this.#readLeader();
+    if (leader === undefined) return "the leader is starting";
+    const outranksLeader = leader.rank !== undefined && this.#compareWith(leader).rank > leader.rank;
+    return outranksLeader ? "a leader with older definitions has not handed over yet" : undefined;
+  }
+
+  protected override reportDefinitions(): FollowerReport["definitions"] {
+    const leader = this.#readLeader();
+    if (leader?.rank === undefined || !this.member.isStandingBy) return undefined;
+    const { rank, fingerprint } = this.#compareWith(leader);
+    return { epoch: leader.epoch, rank, fingerprint };
+  }
+
   #connect(listener: LinkListener): void {
     const { lead } = this.watch;
+    const leader = this.#readLeader();
+    this.#holdRule = leader && createHoldRule(this.#compareWith(leader), leader.rank);
     if (this.#executor !== undefined) {
       const { epoch, signal } = this.#executor.term;
       signal.addEventListener("abort", listener.onClose);
       listener.onOpen(epoch, this.#executor.accept(listener.clientId, listener.onMessage));
-    } else if (lead !== undefined && this.#hasApplied(this.member.state.position))
+    } else if (
+      lead !== undefined &&
+      lead.epoch === leader?.epoch &&
+      this.#hasApplied(this.member.state.position)
+    )
       openRequestLink(this.#deps.client, lead, listener);
     else listener.onClose();
   }
@@ -219,14 +278,26 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     const services = opened.use(new AsyncDisposableStack());
     opened.defer(() => this.#releaseEngine(engine, ended));
     let term: LeadershipTerm;
+    let recorded: RecordedDefinitions;
     return {
       onFollowed: () => this.#router.deliverResponses(),
-      loadEndpoints: () => {
-        const { logId } = this.#deps;
+      electionDelayMs: () => electionDelayMs(compareDefinitions(engine.tables, this.#definitions)),
+      loadEndpoints: async () => {
+        const { logId, setup } = this.#deps;
         term = createLeadershipTerm(engine, { epoch: this.member.state.epoch, logId, signal: ended.signal });
-        return this.#beginTerm(engine, term).catch(failPermanently);
+        const endpoints = await this.#beginTerm(engine, term).catch(failPermanently);
+        this.#definitions = definitionsOf(endpoints.get(EMBEDDED_ENDPOINT));
+        recorded = recordDefinitions(engine.tables, this.#definitions, setup.onWarning);
+        return endpoints;
       },
-      serve: () => this.#serve(engine, term, services).catch(failPermanently),
+      serve: () => this.#serve(engine, term, recorded, services).catch(failPermanently),
+      prepareToResign: async () => {
+        this.#resigningEpoch = term.epoch;
+        if (this.roster.present.length > 0) await engine.serveDuringSlowSteps();
+        const best = this.roster.highestRanked(term.epoch);
+        // Replicas with the same definitions already have a head start, and a named one might be stopping too.
+        return best?.rank === recorded.rank ? undefined : best?.name;
+      },
       stopServing: () => this.streams.stop(this.#nextStreams.promise),
     };
   }
@@ -243,13 +314,19 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     return loadEndpoints();
   }
 
-  async #serve(engine: Engine, term: LeadershipTerm, opened: AsyncDisposableStack): Promise<void> {
+  async #serve(
+    engine: Engine,
+    term: LeadershipTerm,
+    recorded: RecordedDefinitions,
+    opened: AsyncDisposableStack,
+  ): Promise<void> {
     const { setup, consoleServer, node, settings } = this.#deps;
     // The term can end during any await, after which `opened` accepts no resources.
     await using started = new AsyncDisposableStack();
     const services = await startLeaderServices(engine, { ...setup, consoleServer, cluster: this }, started);
-    const leader: ClusterLeader = { name: node.name, epoch: term.epoch, address: settings.address };
-    const documents = [{ key: LEADER_DOCUMENT, text: JSON.stringify(leader) }];
+    const { rank } = recorded;
+    const leader: StoredLeader = { name: node.name, epoch: term.epoch, address: settings.address, rank };
+    const documents = [{ key: LEADER_DOCUMENT, text: JSON.stringify(leader) }, ...recorded.documents];
     // The engine rejects proposals while the log is slow or full.
     while (
       !term.signal.aborted &&
@@ -261,7 +338,14 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     this.#executor = new RequestExecutor(term, services, (record, outcome) =>
       this.#router.observe(record, outcome),
     );
+    opened.use(setInterval(() => this.#handOverIfOutranked(term.epoch, rank), PREFERENCE_CHECK_MS));
     this.#serving.resolve();
+  }
+
+  #handOverIfOutranked(epoch: number, rank: number): void {
+    const best = this.roster.highestRanked(epoch);
+    if (best === undefined || this.#isClosing || this.#resigningEpoch === epoch) return;
+    if (this.#handovers.admit(rank, best, systemClock.elapsed())) void this.member.handOver();
   }
 
   #releaseEngine(engine: Engine, ended: AbortController): void {

@@ -7,11 +7,13 @@ import { durationOptionToString, type HandlerEndpoint, MINUTE, readLimitOption }
 
 import { configError } from "../../../base/index.ts";
 import { checkOutboxConfig } from "../../../ingress/index.ts";
+import { EMBEDDED_ENDPOINT } from "../../../runtime/index.ts";
 import { loadConfig, type LoadedConfig } from "../../standalone/config.ts";
 import type { ClusterOptions } from "../cluster-api.ts";
 import type { EmbeddedHostSetup } from "../embedded-host.ts";
 import { readKafkaOptions } from "../embedded-kafka.ts";
 import { readOutboxOptions } from "../embedded-outbox.ts";
+import { type Definitions, definitionsOf } from "./definition-history.ts";
 
 /** The longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
@@ -21,6 +23,8 @@ const DEFAULT_TAKE_OVER_AFTER = "10s";
 export type ReplicaSettings = ClusterOptions & {
   readonly config: LoadedConfig;
   readonly requestTimeoutMs: number;
+  /** Undefined if `services` is a function, which only a leader may call. */
+  readonly definitions: Definitions | undefined;
   readonly loadEndpoints: () => ReadonlyMap<string, HandlerEndpoint>;
 };
 
@@ -60,6 +64,13 @@ export async function readReplicaSettings(
   await readKafkaOptions(kafka);
   const loadEndpoints: ReplicaSettings["loadEndpoints"] = () =>
     createEndpoints(typeof services === "function" ? services() : services);
-  if (typeof services !== "function") loadEndpoints();
-  return { ...cluster, config, requestTimeoutMs: Math.min(timeoutMs, TIMEOUT_MS_MAX), loadEndpoints };
+  const definitions =
+    typeof services === "function" ? undefined : definitionsOf(loadEndpoints().get(EMBEDDED_ENDPOINT));
+  return {
+    ...cluster,
+    definitions,
+    config,
+    requestTimeoutMs: Math.min(timeoutMs, TIMEOUT_MS_MAX),
+    loadEndpoints,
+  };
 }

@@ -374,41 +374,6 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
       assert.equal(exit.mock.callCount(), 0);
     });
 
-  it("work that needs new code survives a term of a replica with old code", async (t) => {
-    const version = (step: string) =>
-      workflow("order", { promises: { paid: z.boolean() } }, async (ctx) => [
-        await ctx.run(step, () => step),
-        await ctx.promise("paid"),
-      ]);
-    const order = version("new");
-    const { leader, follower } = await openPair(
-      t,
-      { services: [order, tools] },
-      { services: [version("old")] },
-    );
-    const changed = await leader.send(order, "a");
-    const added = await leader.send(tools.ask, "s");
-    const [id] = formatEvents([(await leader.stream("s").next()).value]);
-    const delayed = await leader.send(tools.echo, "late", { delay: "1d" });
-    await handOver(leader, follower);
-    await assert.rejects(leader.call(tools.echo, 1), { code: "service-not-found" });
-    await leader.promise(order, "a", "paid").resolve(true);
-    await leader.resolveAwakeable(id, 1);
-    await delayed.act("reschedule", { delay: "0s" });
-    const handles = [changed, added, delayed];
-    await until(() =>
-      handles.every(({ invocationId }) =>
-        ["paused", "backing-off", "completed"].includes(follower.describe(invocationId).status),
-      ),
-    );
-    await follower.close();
-    assert.deepEqual(await Promise.all(handles.map((each) => each.attach())), [
-      ["new", true],
-      "done",
-      "late",
-    ]);
-  });
-
   it("a directory moves into a shared log, and a leader's backup restores as a directory", async (t) => {
     const [dir, log] = [folder.file("single"), newLog()];
     {

@@ -4,11 +4,15 @@ import { it } from "node:test";
 import { CompletionWaiters } from "../../../runtime/index.ts";
 import { RequestRouter, type RequestRouterDeps } from "./request-router.ts";
 
-function createRouter(connect: RequestRouterDeps["connect"]): RequestRouter {
+function createRouter(
+  connect: RequestRouterDeps["connect"],
+  whyHeld: RequestRouterDeps["whyHeld"] = () => undefined,
+): RequestRouter {
   return new RequestRouter({
     timeoutMs: 1,
     completions: new CompletionWaiters(),
     connect,
+    whyHeld,
     hasApplied: () => true,
     whyNotReady: () => "the cluster has no leader",
     onWarning: assert.fail,
@@ -57,4 +61,23 @@ it("a signal ends the wait for a leader", async () => {
   const waiting = createRouter(() => {}).run("catchUp", [], controller.signal);
   controller.abort(new Error("stopped"));
   await assert.rejects(waiting, /stopped/);
+});
+
+it("a held request blocks no others, and is sent to the next leader", async () => {
+  let link;
+  let held = "cancel";
+  const sent = [];
+  const record = ({ name }) => sent.push(name);
+  const router = createRouter(
+    (listener) => (link = listener).onOpen(1, record),
+    ({ name }) => (name === held ? "the leader lacks it" : undefined),
+  );
+  const requests = [router.run("cancel", ["id"]), router.run("resume", ["id"])];
+  held = "resume";
+  link.onOpen(2, record);
+  assert.deepEqual(sent, ["resume", "cancel"]);
+  await Promise.all([
+    assert.rejects(requests[0], { code: "outcome-unknown" }),
+    assert.rejects(requests[1], { code: "not-ready" }),
+  ]);
 });

@@ -20,6 +20,7 @@ import {
 import { decodeProcedureValue, encodeProcedureValue, LEADER_RECONNECT_MS } from "../../../cluster/index.ts";
 import type { CompletionWaiters } from "../../../runtime/index.ts";
 import { OPERATIONS, type OperationName } from "../client-operations.ts";
+import type { HoldRule } from "./held-requests.ts";
 import type { OperationResult } from "./request-executor.ts";
 import {
   type ClientMessage,
@@ -38,6 +39,8 @@ export type RequestRouterDeps = {
   readonly connect: (listener: LinkListener) => void;
   /** Returns true if this replica's tables are readable and contain the position. Otherwise, starts to read the log. */
   readonly hasApplied: (position: number) => boolean;
+  /** Applies to the open link. It must not change within an epoch, because the leader ignores a request that arrives out of order. */
+  readonly whyHeld: HoldRule;
   readonly whyNotReady: () => string | undefined;
   readonly onWarning: (message: string) => void;
 };
@@ -46,7 +49,9 @@ type Pending = PromiseWithResolvers<unknown> & {
   readonly request: OperationRequest;
   readonly cleanup: DisposableStack;
   /** The epoch of the link on which the request was last sent. */
-  sentIn?: number;
+  sentIn?: number | undefined;
+  /** The reason why the request was not sent on the latest link. */
+  heldBecause?: string | undefined;
   /** The awaited result as this replica read it from the log. It is used if the leader has removed the invocation. */
   localResult?: Result;
 };
@@ -187,7 +192,11 @@ export class RequestRouter {
     if (this.#link === undefined) return;
     const { epoch, send } = this.#link;
     const { name, recorded } = pending.request;
-    if (OPERATIONS[name].recovery === "once" && recorded.length > 0 && pending.sentIn !== epoch)
+    pending.heldBecause = this.#deps.whyHeld(pending.request);
+    if (pending.heldBecause !== undefined) {
+      // All earlier epochs have been applied, so a request without records has had no effect.
+      if (recorded.length === 0) pending.sentIn = undefined;
+    } else if (OPERATIONS[name].recovery === "once" && recorded.length > 0 && pending.sentIn !== epoch)
       this.#settle(pending);
     else {
       pending.sentIn = epoch;
@@ -206,7 +215,8 @@ export class RequestRouter {
 
   /** A long operation, such as a large restart, may continue for as long as its leader is healthy. */
   #timeOut(pending: Pending): void {
-    if (this.#link === undefined || this.#deps.whyNotReady() !== undefined) this.#settle(pending);
+    if (this.#link === undefined || (pending.heldBecause ?? this.#deps.whyNotReady()) !== undefined)
+      this.#settle(pending);
     else pending.cleanup.use(setTimeout(() => this.#timeOut(pending), this.#deps.timeoutMs));
   }
 
@@ -230,7 +240,7 @@ export class RequestRouter {
     const message = "The leader did not confirm the request, which may have taken effect";
     if (mayHaveEffect(pending)) return new HoldfastError("outcome-unknown", {}, { message });
     if (this.#state !== "open") return new HoldfastError("shutting-down");
-    const reason = this.#deps.whyNotReady() ?? "the leader is starting or unreachable";
+    const reason = this.#deps.whyNotReady() ?? pending.heldBecause ?? "the leader is starting or unreachable";
     return new HoldfastError("not-ready", { reason }, { hint: "No work was started. Retry shortly." });
   }
 

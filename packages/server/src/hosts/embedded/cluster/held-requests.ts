@@ -1,0 +1,112 @@
+/**
+ * Decides which requests must wait for another leader, because the current one lacks code that the calling replica has.
+ *
+ * A leader's definitions do not change during its term, and only that leader executes the requests of a link. The caller can
+ * therefore decide from its own copy of the log, whoever has won the election and whichever version of Holdfast it runs.
+ */
+
+import {
+  activeSchedules,
+  type HandlerManifest,
+  isJsonObject,
+  type ServiceManifest,
+} from "@holdfast/protocol";
+
+import { decodeProcedureValue } from "../../../cluster/index.ts";
+import type { OperationArgs } from "../client-operations.ts";
+import { type Definitions, fingerprintOf, NO_SERVICES_RANK } from "./definition-history.ts";
+import type { DefinitionComparison } from "./leader-preference.ts";
+import type { OperationRequest } from "./request-link.ts";
+
+/** Returns the reason why a request must wait, as a sentence fragment. */
+export type HoldRule = (request: OperationRequest) => string | undefined;
+
+type Handler = { readonly service: string; readonly manifest: HandlerManifest };
+
+/** The fields that determine which work a handler receives, and how its values are read. */
+const CONTRACT_FIELDS = [
+  "inputSchema",
+  "outputSchema",
+  "promises",
+  "on",
+  "cancelOn",
+  "isRaw",
+  "verifies",
+  "idempotencyHeader",
+] as const;
+
+/** Returns the rule for one term. `leaderRank` is undefined for a leader of release 0.5. */
+export function createHoldRule(comparison: DefinitionComparison, leaderRank: number | undefined): HoldRule {
+  const { own, registered } = comparison;
+  const unknown = own.flatMap((service) => unknownHandlers(service, comparison, leaderRank));
+  // A leader without services can accept work for the registered handlers, but cannot run their verifiers.
+  if (leaderRank === NO_SERVICES_RANK)
+    unknown.push(...handlersOf(registered).filter(({ manifest }) => manifest.verifies === true));
+  if (unknown.length === 0) return () => undefined;
+  return (request) => {
+    const handler = unknown.find(usedBy(request, own));
+    return (
+      handler &&
+      `the leader does not have this replica's version of ${handler.service}/${handler.manifest.name}`
+    );
+  };
+}
+
+function handlersOf(definitions: Definitions): Handler[] {
+  return definitions.flatMap(({ name, handlers }) =>
+    handlers.map((manifest) => ({ service: name, manifest })),
+  );
+}
+
+function unknownHandlers(
+  service: ServiceManifest,
+  { registered, rank, registeredRank }: DefinitionComparison,
+  leaderRank: number | undefined,
+): Handler[] {
+  const other = registered.find(({ name }) => name === service.name);
+  const handlers = handlersOf([service]);
+  if (other === undefined) return handlers;
+  // The leader is about to hand over. Holding the whole service preserves the order of the calls to an object.
+  if (rank > registeredRank && leaderRank !== undefined)
+    return fingerprintOf([service]) === fingerprintOf([other]) ? [] : handlers;
+  return handlers.filter(({ manifest }) => {
+    const known = other.handlers.find(({ name, kind }) => name === manifest.name && kind === manifest.kind);
+    if (known === undefined) return true;
+    // A newer version of a handler replaces this one, including its schemas and subscriptions.
+    if (rank < registeredRank) return false;
+    // This leader will not hand over, and its SDK may describe the same code with fewer fields.
+    return CONTRACT_FIELDS.some((field) => JSON.stringify(manifest[field]) !== JSON.stringify(known[field]));
+  });
+}
+
+/** Returns a test for the handlers that a request needs. A proposal that an earlier leader has recorded needs none. */
+function usedBy({ name, args, recorded }: OperationRequest, own: Definitions): (handler: Handler) => boolean {
+  const values = decodeProcedureValue(args);
+  if (name === "emit" || name === "emitAll") {
+    const [input] = values as OperationArgs<typeof name>;
+    const events = [input].flat().filter((_, index) => recorded[index] === undefined);
+    return ({ manifest: { on = [], cancelOn = [] } }) =>
+      events.some((event) => on.includes(event.name) || cancelOn.includes(event.name));
+  }
+  if (recorded.length > 0) return () => false;
+  if (name === "changeSubscriptions") {
+    const request = (values as OperationArgs<typeof name>)[1].find(isJsonObject);
+    return ({ service, manifest }) => request?.["sink"] === `service://${service}/${manifest.name}`;
+  }
+  const target = targetOf(name, values, own);
+  return ({ service, manifest }) =>
+    service === target?.service &&
+    (target.handler === undefined ? manifest.kind === "run" : manifest.name === target.handler);
+}
+
+/** Without `handler`, the target is a workflow's run. */
+type Target = { readonly service?: string; readonly handler?: string };
+
+function targetOf(name: OperationRequest["name"], values: unknown, own: Definitions): Target | undefined {
+  if (name === "submit" || name === "settlePromise" || name === "findRun")
+    return (values as OperationArgs<typeof name>)[0];
+  if (name !== "changeSchedules" && name !== "readSchedules") return undefined;
+  const [method, [subject]] = values as OperationArgs<typeof name>;
+  if (method === "create") return subject as Target | undefined;
+  return activeSchedules(own).find((schedule) => schedule.name === subject)?.settings;
+}

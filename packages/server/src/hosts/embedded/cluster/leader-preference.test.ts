@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { IN_PROCESS_SCHEME } from "@holdfast/engine";
+import { handler, service } from "@holdfast/sdk";
+import { z } from "zod";
+
+import { createInProcessEndpoints, EMBEDDED_ENDPOINT } from "../../../runtime/index.ts";
+import {
+  DEFINITION_HISTORY,
+  definitionsOf,
+  NO_SERVICES_RANK,
+  rankOf,
+  withDefinitions,
+} from "./definition-history.ts";
+import {
+  compareDefinitions,
+  electionDelayMs,
+  HandoverBackoff,
+  recordDefinitions,
+} from "./leader-preference.ts";
+
+const run = async () => {};
+const define = (...services) => definitionsOf(createInProcessEndpoints(services).get(EMBEDDED_ENDPOINT));
+const release = (name: string, number: number) => define(service(name, { [`run${number}`]: run }));
+const historyOf = (...all) => all.reduce(withDefinitions, { entries: [] });
+const [v1, v2, v3] = [1, 2, 3].map((number) => release("shop", number));
+const web = release("web", 1);
+
+function tablesWith(services, text?: string) {
+  const row = { url: `${IN_PROCESS_SCHEME}embedded`, manifest: { services } };
+  return { deployments: { loaded: () => [["id", row]] }, documents: { get: () => ({ text }) } };
+}
+
+it("definitions keep the rank of their first record through a rollback", () => {
+  const history = historyOf(v1, v2, [], v1);
+  assert.deepEqual(
+    [[], web, v1, v2, v3].map((each) => rankOf(history, each)),
+    [-1, -0.5, 0, 1, 1.5],
+  );
+});
+
+it("a schema, a schedule or a rename makes definitions newer, but their order does not", () => {
+  const other = service("other", { run });
+  const history = historyOf(define(service("shop", { a: run, b: run }), other));
+  assert.equal(rankOf(history, define(other, service("shop", { b: run, a: run }))), 0);
+  for (const options of [{ input: z.string() }, { schedule: { cron: "0 2 * * *" } }])
+    assert.equal(rankOf(history, define(service("shop", { a: handler(options, run), b: run }), other)), 0.5);
+  assert.equal(rankOf(history, define(service("store", { renamedFrom: "shop" }, { a: run }))), 0.5);
+});
+
+it("unrelated definitions stay below the log's services after they have led", () => {
+  const history = historyOf(v1, web);
+  assert.deepEqual(
+    [web, release("web", 2), v1, v2].map((each) => rankOf(history, each)),
+    [0, 0.5, 1, 1.5],
+  );
+});
+
+it("a full history drops its earliest record, not its lowest rank", () => {
+  const history = historyOf(
+    ...Array.from({ length: 120 }, (_, index) => release("shop", index)),
+    web,
+    release("web", 2),
+  );
+  assert.equal(history.entries.length, 100);
+  assert.deepEqual(
+    [web, release("web", 2), release("shop", 119)].map((each) => rankOf(history, each)),
+    [0, 1, 99],
+  );
+});
+
+it("definitions that were registered without a history count as older", () => {
+  const { rank, documents } = recordDefinitions(tablesWith(v1), v2, assert.fail);
+  assert.deepEqual([compareDefinitions(tablesWith(v2, documents[0].text), v1).rank, rank], [0, 1]);
+});
+
+it("an unreadable history is reported and left unchanged", (t) => {
+  const warn = t.mock.fn();
+  const tables = tablesWith(v1, '{"version":99}');
+  assert.deepEqual(recordDefinitions(tables, v2, warn), { rank: 0, documents: [] });
+  assert.deepEqual([warn.mock.callCount(), compareDefinitions(tables, v3).rank], [1, 0]);
+});
+
+it("only replicas that are known to have a lower rank delay their election", () => {
+  const tables = tablesWith(v2, DEFINITION_HISTORY.write(historyOf(v1, v2)));
+  assert.deepEqual(
+    [v3, v2, undefined, v1, web, []].map((own) => electionDelayMs(compareDefinitions(tables, own))),
+    [0, 0, 0, 2_000, 4_000, 4_000],
+  );
+  assert.equal(compareDefinitions(tables, undefined).rank, 1);
+  assert.equal(electionDelayMs(compareDefinitions(tablesWith([]), v1)), 0);
+});
+
+it("a leader hands over only to a higher rank, and less often if that fails", () => {
+  const follower = { name: "a", epoch: 1, rank: 1, fingerprint: "crashing" };
+  const admitted = (backoff: HandoverBackoff, ownRank: number, length: number) =>
+    Array.from({ length }, (_, second) => second).filter((second) =>
+      backoff.admit(ownRank, follower, second * 1_000),
+    );
+  const backoff = new HandoverBackoff();
+  assert.deepEqual(admitted(backoff, 1, 10), []);
+  assert.deepEqual(admitted(backoff, 0, 200), [0, 5, 15, 35, 75, 135, 195]);
+  assert.equal(backoff.admit(0, { ...follower, fingerprint: "fixed" }, 200_000), true);
+  assert.deepEqual(admitted(new HandoverBackoff(), NO_SERVICES_RANK, 16), [0, 5, 10, 15]);
+});

@@ -1,0 +1,112 @@
+/**
+ * Moves the leadership to the live replica whose definitions have the highest rank. See `definition-history.ts`.
+ *
+ * Followers report their rank, and the leader hands over only to a strictly higher one, so handovers cannot form a cycle. In an
+ * election, a replica with a lower rank only waits longer, so a dead replica blocks nothing. The wrong replica can therefore win.
+ * That costs one more handover, and `held-requests.ts` keeps other replicas' work away from it meanwhile.
+ */
+
+import { type DocumentChange, findDeploymentByUrl, IN_PROCESS_SCHEME, type Tables } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+
+import type { RankedFollower } from "../../../cluster/index.ts";
+import { EMBEDDED_ENDPOINT, readDocument } from "../../../runtime/index.ts";
+import {
+  DEFINITION_HISTORY,
+  type DefinitionHistory,
+  type Definitions,
+  definitionsOf,
+  fingerprintOf,
+  NO_SERVICES_RANK,
+  rankOf,
+  withDefinitions,
+} from "./definition-history.ts";
+
+const HISTORY_DOCUMENT = "embedded-definitions";
+/** The head start that a replica gives the others if its definitions are older, and if they share no service with the log, in ms. */
+const [OLDER_DELAY_MS, UNRELATED_DELAY_MS] = [2_000, 4_000];
+/** The interval between handovers to the same definitions doubles within these bounds, in ms. */
+const [REPEAT_MS_MIN, REPEAT_MS_MAX] = [5_000, 60_000];
+
+/** Compares a replica's definitions with those that the most recent leader with services has registered. */
+export type DefinitionComparison = {
+  readonly own: Definitions;
+  readonly registered: Definitions;
+  readonly fingerprint: string;
+  readonly rank: number;
+  readonly registeredRank: number;
+};
+
+export type RecordedDefinitions = { readonly rank: number; readonly documents: readonly DocumentChange[] };
+
+/** Reads the history. Release 0.5 recorded none, and a leader can crash before it does, so this adds the registered definitions. */
+function readDefinitions(tables: Tables): {
+  registered: Definitions;
+  history: DefinitionHistory | HoldfastError;
+} {
+  const registered = definitionsOf(findDeploymentByUrl(tables, IN_PROCESS_SCHEME + EMBEDDED_ENDPOINT));
+  const text = readDocument(tables, HISTORY_DOCUMENT);
+  const stored = text === undefined ? { entries: [] } : DEFINITION_HISTORY.tryRead(HISTORY_DOCUMENT, text);
+  return {
+    registered,
+    history: stored instanceof HoldfastError ? stored : withDefinitions(stored, registered),
+  };
+}
+
+/** Without a readable history, all replicas with services are equal. */
+function rankIn(history: DefinitionHistory | HoldfastError, definitions: Definitions): number {
+  if (history instanceof HoldfastError) return definitions.length === 0 ? NO_SERVICES_RANK : 0;
+  return rankOf(history, definitions);
+}
+
+/** `own` is undefined until a `services` function has been called. Such a replica displaces only a leader without services. */
+export function compareDefinitions(tables: Tables, own: Definitions | undefined): DefinitionComparison {
+  const { registered, history } = readDefinitions(tables);
+  const registeredRank = rankIn(history, registered);
+  const rank = own === undefined ? Math.max(0, registeredRank) : rankIn(history, own);
+  return { own: own ?? [], registered, fingerprint: fingerprintOf(own ?? registered), rank, registeredRank };
+}
+
+/** Returns a new leader's rank, and the changes that record it. Call this before the leader registers its definitions. */
+export function recordDefinitions(
+  tables: Tables,
+  own: Definitions,
+  onWarning: (message: string) => void,
+): RecordedDefinitions {
+  const { history } = readDefinitions(tables);
+  if (history instanceof HoldfastError) {
+    onWarning(`Replicas with newer definitions are not preferred as the leader: ${history.message}`);
+    return { rank: rankIn(history, own), documents: [] };
+  }
+  const next = withDefinitions(history, own);
+  return {
+    rank: rankOf(next, own),
+    documents: [{ key: HISTORY_DOCUMENT, text: DEFINITION_HISTORY.write(next) }],
+  };
+}
+
+export function electionDelayMs({ own, registered, rank, registeredRank }: DefinitionComparison): number {
+  if (rank !== NO_SERVICES_RANK && rank >= registeredRank) return 0;
+  const sharesService = own.some(({ name }) => registered.some((other) => other.name === name));
+  return sharesService ? OLDER_DELAY_MS : UNRELATED_DELAY_MS;
+}
+
+/** Spaces out handovers, so that a release that crashes whenever it leads leaves the older replicas time to work. */
+export class HandoverBackoff {
+  #last: { readonly fingerprint: string; readonly intervalMs: number; readonly at: number } | undefined;
+
+  /** Returns true if the leader should hand over now, and counts that attempt. `now` is a `Clock.elapsed` time. */
+  admit(ownRank: number, { rank, fingerprint }: RankedFollower, now: number): boolean {
+    if (rank <= ownRank) return false;
+    const last = this.#last?.fingerprint === fingerprint ? this.#last : undefined;
+    if (last !== undefined && now - last.at < last.intervalMs) return false;
+    // A leader without services does no work in the meantime.
+    const doubledMs = ownRank === NO_SERVICES_RANK ? 0 : 2 * (last?.intervalMs ?? 0);
+    this.#last = {
+      fingerprint,
+      at: now,
+      intervalMs: Math.min(Math.max(REPEAT_MS_MIN, doubledMs), REPEAT_MS_MAX),
+    };
+    return true;
+  }
+}

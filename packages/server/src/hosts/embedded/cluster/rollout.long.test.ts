@@ -1,0 +1,228 @@
+/** Tests replicas with different definitions, and their graceful stop. The log is in PostgreSQL. */
+
+import assert from "node:assert/strict";
+import { fork } from "node:child_process";
+import { createHmac } from "node:crypto";
+import { once } from "node:events";
+import { DatabaseSync } from "node:sqlite";
+import { after, before, describe, it, type TestContext } from "node:test";
+
+import { handler, raw, service, verifyGitHub, workflow } from "@holdfast/sdk";
+import { postgresPrograms, PostgresServer, TemporaryDirectory, until } from "@holdfast/testkit";
+import { z } from "zod";
+
+import { Holdfast } from "../../../index.ts";
+import { Invoker } from "../../../runtime/invoker/invoker.ts";
+import { paid, v1, v2 } from "../testing/shop-releases.ts";
+import { formatEvents } from "../testing/stream-harness.ts";
+
+const whenReady = ({ cluster }: Holdfast) => until(() => cluster.notReadyReason === undefined);
+const whenReported = (leader: Holdfast, replicas: number) =>
+  until(async () => (await leader.metrics()).includes(`holdfast_cluster_servers ${replicas}\n`));
+
+/** Returns the results of the event's subscribers. */
+async function emit(engine: Holdfast, id: string): Promise<unknown[]> {
+  const { started } = await engine.emit(paid, id);
+  return Promise.all(started.map(({ invocationId }) => engine.handle(invocationId).attach()));
+}
+
+describe(
+  "a rollout of embedded replicas",
+  { skip: postgresPrograms() === undefined && "needs PostgreSQL" },
+  () => {
+    let folder: TemporaryDirectory;
+    let postgres: PostgresServer;
+    let count = 0;
+    before(async () => {
+      folder = new TemporaryDirectory();
+      postgres = await PostgresServer.start();
+    });
+    after(async () => {
+      await postgres.stop();
+      folder[Symbol.dispose]();
+    });
+    /** Starts a leader on a new log. `open` adds a replica. */
+    const start = async (t: TestContext, first, options = {}) => {
+      const log = postgres.url(`log_${count++}`);
+      const open = async (services, cluster = {}) => {
+        const engine = await Holdfast.open({
+          dir: folder.file(`replica-${count++}`),
+          services,
+          cluster: { log, takeOverAfter: "1m", ...cluster },
+          log() {},
+          onWarning() {},
+          ...options,
+        });
+        t.after(() => engine.close());
+        return engine;
+      };
+      const leader = await open(first);
+      await leader.cluster.whenLeader();
+      const spawnV2 = () => {
+        const program = new URL("../testing/shop-releases.ts", import.meta.url);
+        const child = fork(program, [folder.file(`replica-${count++}`), log], { execArgv: [] });
+        const exited = once(child, "exit");
+        t.after(async () => {
+          child.kill("SIGKILL");
+          await exited;
+        });
+        return child;
+      };
+      return { leader, open, spawnV2 };
+    };
+
+    it("the newest definitions lead through a restart of old code, a rollback and a second rollout", async (t) => {
+      const { leader: old, open } = await start(t, [v1]);
+      const next = await open([v2]);
+      const early = Promise.all([
+        emit(next, "a"),
+        next.call(v2.price, "1"),
+        next.schedules.create("extra", v2.report, { cron: "0 3 * * *" }),
+      ]);
+      await whenReady(next);
+      assert.equal(next.cluster.isLeader, true);
+      assert.deepEqual((await early).slice(0, 2), [["a"], "1"]);
+      await old.close();
+      const restarted = await open([v1]);
+      await whenReady(restarted);
+      assert.equal(await restarted.call(v1.version), 2);
+      await next.close();
+      assert.equal(await restarted.call(v1.version), 1);
+      await assert.rejects(restarted.send(v2.report), { code: "handler-not-found" });
+      assert.deepEqual(await emit(await open([v2]), "b"), ["b"]);
+    });
+
+    it("an older replica replaces a frozen or killed newer one, and gives the leadership back", async (t) => {
+      const { leader, open, spawnV2 } = await start(t, [v1]);
+      const child = spawnV2();
+      const old = await open([v1], { takeOverAfter: "3s" });
+      await leader.close();
+      for (const signal of ["SIGSTOP", "SIGKILL"]) {
+        await until(async () => (await old.call(v1.version)) === 2);
+        child.kill(signal);
+        await old.cluster.whenLeader();
+        assert.equal(await old.call(v1.version), 1);
+        child.kill("SIGCONT");
+      }
+    });
+
+    it("an event waits for its replica's subscriber if other definitions are preferred", async (t) => {
+      const { leader: first, open } = await start(t, [v2]);
+      const preferred = await open([v1]);
+      await preferred.cluster.whenLeader();
+      const emitted = emit(first, "a");
+      assert.equal(await first.call(v2.version), 1);
+      const impatient = await open([v2], { requestTimeout: "1s" });
+      await whenReady(impatient);
+      await assert.rejects(impatient.emit(paid, "b"), { code: "not-ready", message: /shop\/mail/ });
+      await preferred.close();
+      assert.deepEqual(await emitted, ["a"]);
+    });
+
+    it("a leader without services keeps the triggers, and hands over even to a services function", async (t) => {
+      const { leader: worker, open } = await start(t, [v2]);
+      const web = await open([]);
+      await worker.close();
+      const { started } = await web.emit(paid, "a");
+      assert.equal((await web.schedules.get("shop/report")).handler, "report");
+      await open(() => [v2]);
+      assert.equal(await web.handle(started[0].invocationId).attach(), "a");
+    });
+
+    it("an unrelated replica leads only while it is alone", async (t) => {
+      const { leader: worker, open } = await start(t, [v2]);
+      const other = await open([service("other", { run: async () => {} })]);
+      await whenReady(other);
+      assert.equal(worker.cluster.isLeader, true);
+      await worker.close();
+      await other.cluster.whenLeader();
+      assert.deepEqual(await emit(await open([v2]), "a"), ["a"]);
+    });
+
+    it("work that needs new code survives a term of a replica with old code", async (t) => {
+      const version = (step: string) =>
+        workflow("order", { promises: { paid: z.boolean() } }, async (ctx) => [
+          await ctx.run(step, () => step),
+          await ctx.promise("paid"),
+        ]);
+      const order = version("new");
+      const tools = service("tools", {
+        echo: async (_ctx, input) => input,
+        ask: async (ctx) => {
+          const { id, promise } = ctx.awakeable();
+          ctx.stream("s").write(id);
+          return promise;
+        },
+      });
+      const { leader: old, open } = await start(t, [version("old"), v1]);
+      const next = await open([order, tools, v2]);
+      await whenReady(next);
+      const running = [await next.send(order, "a"), await next.send(tools.ask)];
+      const [id] = formatEvents([(await next.stream("s").next()).value]);
+      const delayed = await Promise.all(
+        [tools.echo, v2.mail, v2.price].map((ref) => next.send(ref, "late", { delay: "1d" })),
+      );
+      await next.close();
+      await assert.rejects(old.call(tools.echo, 1), { code: "service-not-found" });
+      await old.promise(order, "a", "paid").resolve(true);
+      await old.resolveAwakeable(id, "done");
+      for (const { invocationId } of delayed)
+        await old.handle(invocationId).act("reschedule", { delay: "0s" });
+      const ids = [...running, ...delayed].map(({ invocationId }) => invocationId);
+      await until(() =>
+        ids.every((each) => ["paused", "backing-off", "completed"].includes(old.describe(each).status)),
+      );
+      await open([order, tools, v2]);
+      assert.deepEqual(await Promise.all(ids.map((each) => old.handle(each).attach())), [
+        ["new", true],
+        "done",
+        "late",
+        "late",
+        "late",
+      ]);
+    });
+
+    for (const action of ["close", "handOver"])
+      it(`a leader serves calls, webhooks, outbox rows and streams until ${action} has finished a step`, async (t) => {
+        const finish = Promise.withResolvers<void>();
+        t.after(() => finish.resolve());
+        const step = t.mock.fn(() => finish.promise);
+        const jobs = service("jobs", {
+          slow: async (ctx) => [
+            await ctx.run("first", step),
+            await ctx.run("second", () => leader.cluster.isLeader),
+          ],
+          write: async (ctx) => void ctx.stream("s").write("item"),
+          push: handler({ input: raw, verify: verifyGitHub({ secret: "secret" }) }, async () => "pushed"),
+        });
+        const path = folder.file(`${action}.db`);
+        using db = new DatabaseSync(path, { timeout: 60_000 });
+        db.exec(`CREATE TABLE holdfast_outbox (id integer PRIMARY KEY, handler, object_key, input, delay, scope, limit_key,
+        idempotency_key, queue, created_at, claim, error)`);
+        const { leader, open } = await start(t, [jobs], {
+          drainTimeout: "2m",
+          outbox: { url: `sqlite:${path}` },
+        });
+        const follower = await open([jobs]);
+        const slow = await follower.send(jobs.slow);
+        await until(() => step.mock.callCount() === 1);
+        await whenReported(leader, 2);
+        const suspend = t.mock.method(Invoker.prototype, "askToSuspend");
+        const stopped = action === "close" ? leader.close() : leader.cluster.handOver();
+        await until(() => suspend.mock.calls.some(({ arguments: [id] }) => id === slow.invocationId));
+        const headers = {
+          "x-hub-signature-256": `sha256=${createHmac("sha256", "secret").update("body").digest("hex")}`,
+        };
+        const push = () =>
+          follower.call(jobs.push, "body", { headers: { ...headers, "x-github-delivery": `${count++}` } });
+        assert.equal(await push(), "pushed");
+        db.exec("INSERT INTO holdfast_outbox (handler) VALUES ('jobs/write')");
+        assert.deepEqual(formatEvents([(await follower.stream("s").next()).value]), ["item"]);
+        assert.equal(leader.cluster.isLeader, true);
+        finish.resolve();
+        while (!follower.cluster.isLeader) assert.equal(await push(), "pushed");
+        await stopped;
+        assert.deepEqual([(await slow.attach())[1], step.mock.callCount()], [false, 1]);
+      });
+  },
+);

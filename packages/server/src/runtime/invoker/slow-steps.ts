@@ -1,0 +1,46 @@
+/**
+ * Decides how long a stopping leader keeps serving before it drains. A drain starts no attempts, so it would block the calls of
+ * all replicas for as long as the slowest step takes. But a step that starts late has less time, and runs again if it is
+ * interrupted. The last part of the timeout is therefore always left to the drain.
+ */
+
+import type { Clock } from "../../base/index.ts";
+
+const POLL_MS = 20;
+/** A step is slow after this long, in ms. It is also the time that a handler gets to report a step that was already running. */
+const SLOW_MS = 500;
+/** The fraction of the timeout for which the leader serves during a step that was already running, and during a later one. */
+const [INITIAL_FRACTION, LATER_FRACTION] = [0.8, 0.5];
+
+export type SlowStepDeps = {
+  readonly clock: Pick<Clock, "elapsed" | "after">;
+  /** Returns each running attempt's invocation ID, and the IDs of the steps that it is executing. */
+  readonly running: () => ReadonlyArray<{ readonly id: string; readonly steps: readonly number[] }>;
+  /** Leaves an invocation's next steps, which may be slow too, to the next leader. It is called repeatedly. */
+  readonly defer: (id: string) => void;
+};
+
+/** Resolves when the drain should start. */
+export async function waitForSlowSteps(
+  { clock, running, defer }: SlowStepDeps,
+  timeoutMs: number,
+): Promise<void> {
+  const startedAt = clock.elapsed();
+  let firstSeen = new Map<string, number>();
+  for (let ms = 0; ms < INITIAL_FRACTION * timeoutMs; ms = clock.elapsed() - startedAt) {
+    const previous = firstSeen;
+    firstSeen = new Map();
+    const attempts = running();
+    let shouldServe = ms < SLOW_MS && attempts.length > 0;
+    for (const { id, steps } of attempts)
+      for (const step of steps) {
+        const seenMs = previous.get(`${id}/${step}`) ?? ms;
+        firstSeen.set(`${id}/${step}`, seenMs);
+        const [isInitial, isSlow] = [seenMs < SLOW_MS, ms - seenMs >= SLOW_MS];
+        if (isInitial && isSlow) defer(id);
+        shouldServe ||= isInitial || (isSlow && ms < LATER_FRACTION * timeoutMs);
+      }
+    if (!shouldServe) return;
+    await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
+  }
+}
