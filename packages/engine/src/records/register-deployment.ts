@@ -139,6 +139,8 @@ function withoutCapabilities(tables: Tables, manifest: EndpointManifest): object
       tables.hasBehavior("registrationIgnoresSinceNames") ? stripCtxSinceNames(manifest) : manifest,
     ),
     release: undefined,
+    // No log of an earlier edition has this field.
+    eventSchemas: undefined,
     signalsToNewest: undefined,
     tellsAwaited: undefined,
     keepsKeys: undefined,

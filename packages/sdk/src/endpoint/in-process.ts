@@ -9,7 +9,8 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { toRuntimeDefinitions } from "../definition/runtime-definition.ts";
+import { type ServiceSpec, toRuntimeDefinitions } from "../definition/runtime-definition.ts";
+import { schemaTraits } from "../definition/schema-traits.ts";
 import {
   defaultSessionEnvironment,
   SESSION_OPTION_KEYS,
@@ -39,7 +40,7 @@ export function inProcessEndpoint(
   const programs = new HandlerRegistry(defined, options.interceptors);
   const environment = defaultSessionEnvironment(options, overrides);
   const manifest: EndpointManifest = manifestWithRelease(
-    endpointManifest(defined, ["in-process"], options.interceptors),
+    { ...endpointManifest(defined, ["in-process"], options.interceptors), ...eventSchemasOf(defined) },
     release,
   );
   return {
@@ -52,4 +53,16 @@ export function inProcessEndpoint(
       return owner instanceof HandlerSession && owner.environment === environment ? owner.start : undefined;
     },
   };
+}
+
+function eventSchemasOf(definitions: readonly ServiceSpec[]): Pick<EndpointManifest, "eventSchemas"> {
+  const entries = definitions.flatMap(({ name: service, handlers }) => {
+    const fingerprints = [...handlers.values()]
+      .flatMap(({ subscription }) => subscription?.events ?? [])
+      .flatMap(({ name, schema }) =>
+        schema === undefined ? [] : [`${name} ${schemaTraits(schema).fingerprint}`],
+      );
+    return fingerprints.length === 0 ? [] : [[service, fingerprints.toSorted()] as const];
+  });
+  return entries.length === 0 ? {} : { eventSchemas: Object.fromEntries(entries) };
 }

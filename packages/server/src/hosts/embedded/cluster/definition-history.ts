@@ -12,8 +12,10 @@ import { type EndpointManifest, isJsonObject, type ServiceManifest } from "@hold
 
 import { DocumentCodec, shape } from "../../../base/index.ts";
 
-/** `state` has the schemas of a service's declared state. */
-export type Definitions = ReadonlyArray<ServiceManifest & { readonly state?: unknown }>;
+/** The services of a manifest, each with its part of the manifest's other schemas. */
+export type Definitions = ReadonlyArray<
+  ServiceManifest & { readonly state?: unknown; readonly eventSchemas?: unknown }
+>;
 
 /** `sequence` counts the recorded definitions. */
 type Entry = { readonly fingerprint: string; readonly services: string[]; readonly sequence: number };
@@ -40,8 +42,12 @@ export const DEFINITION_HISTORY: DocumentCodec<DefinitionHistory> = new Document
 });
 
 export function definitionsOf(endpoint: { readonly manifest: EndpointManifest } | undefined): Definitions {
-  const { services = [], state } = endpoint?.manifest ?? {};
-  return services.map((service) => ({ ...service, state: state?.[service.name] }));
+  const { services = [], state, eventSchemas } = endpoint?.manifest ?? {};
+  return services.map((service) => ({
+    ...service,
+    state: state?.[service.name],
+    eventSchemas: eventSchemas?.[service.name],
+  }));
 }
 
 /** Ignores the order of services, handlers and object keys. It is stored, so a change would make all definitions new. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { IN_PROCESS_SCHEME } from "@holdfast/engine";
-import { handler, service } from "@holdfast/sdk";
+import { event, handler, object, service } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createInProcessEndpoints, EMBEDDED_ENDPOINT } from "../../../runtime/index.ts";
@@ -47,6 +47,25 @@ it("a schema, a schedule or a rename makes definitions newer, but their order do
   for (const options of [{ input: z.string() }, { schedule: { cron: "0 2 * * *" } }])
     assert.equal(rankOf(history, define(service("shop", { a: handler(options, run), b: run }), other)), 0.5);
   assert.equal(rankOf(history, define(service("store", { renamedFrom: "shop" }, { a: run }))), 0.5);
+});
+
+it("the schemas of inputs, events and state count, except for their computed defaults", () => {
+  let count = 0;
+  const schemaOf = (total) => z.object({ total, id: z.number().default(() => count++) });
+  for (const using of [
+    (input) => service("shop", { a: handler({ input }, run) }),
+    (schema) => service("shop", { a: handler({ on: event("paid", { schema }) }, run) }),
+    (cart) => object("shop", { state: { cart } }, { a: run }),
+  ]) {
+    const [first, ...others] = [z.number(), z.number(), z.string()].map((total) =>
+      define(using(schemaOf(total))),
+    );
+    assert.deepEqual(
+      others.map((each) => rankOf(historyOf(first), each)),
+      [0, 0.5],
+      String(using),
+    );
+  }
 });
 
 it("unrelated definitions stay below the log's services after they have led", () => {
