@@ -47,9 +47,9 @@ it("work for a handler that the leader lacks waits, whichever replica is newer",
 });
 
 it("work for a changed handler waits only if the leader's version is older", () => {
-  for (const [change, request] of [
-    [{ inputSchema: {} }, call("ping")],
-    [{ on: ["paid"] }, paid],
+  for (const { change, request } of [
+    { change: { inputSchema: {} }, request: call("ping") },
+    { change: { on: ["paid"] }, request: paid },
   ])
     assert.deepEqual(
       [OLDER, NEWER, BEHIND_0_5].map((caller) =>

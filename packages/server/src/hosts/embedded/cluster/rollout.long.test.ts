@@ -106,6 +106,15 @@ describe(
       }
     });
 
+    it("a renamed subscriber gets each event of both releases once, also after a rollback", async (t) => {
+      const mail = (result: string) => ({ send: handler({ on: paid }, async () => result) });
+      const { leader: old, open } = await start(t, [service("mail", mail("old"))]);
+      const next = await open([service("receipts", { renamedFrom: "mail" }, mail("new"))]);
+      assert.deepEqual([await emit(next, "a"), await emit(old, "b")], [["new"], ["new"]]);
+      await next.close();
+      assert.deepEqual(await emit(old, "c"), ["old"]);
+    });
+
     it("an event waits for its replica's subscriber if other definitions are preferred", async (t) => {
       const { leader: first, open } = await start(t, [v2]);
       const preferred = await open([v1]);
@@ -192,7 +201,7 @@ describe(
             await ctx.run("first", step),
             await ctx.run("second", () => leader.cluster.isLeader),
           ],
-          write: async (ctx) => void ctx.stream("s").write("item"),
+          write: async (ctx) => ctx.stream("s").write("item"),
           push: handler({ input: raw, verify: verifyGitHub({ secret: "secret" }) }, async () => "pushed"),
         });
         const path = folder.file(`${action}.db`);
