@@ -139,8 +139,6 @@ function withoutCapabilities(tables: Tables, manifest: EndpointManifest): object
       tables.hasBehavior("registrationIgnoresSinceNames") ? stripCtxSinceNames(manifest) : manifest,
     ),
     release: undefined,
-    // No log of an earlier edition has this field.
-    eventSchemas: undefined,
     signalsToNewest: undefined,
     tellsAwaited: undefined,
     keepsKeys: undefined,
@@ -152,7 +150,7 @@ function withoutCapabilities(tables: Tables, manifest: EndpointManifest): object
       takesKeptCommands: undefined,
       readsTestTime: undefined,
     }),
-    ...(tables.hasBehavior("registrationIgnoresState") && { state: undefined }),
+    ...(tables.hasBehavior("registrationIgnoresState") && { state: undefined, eventSchemas: undefined }),
   };
 }
 
