@@ -45,3 +45,14 @@ test("a field of a nested, recursive struct is reported once", () => {
   });
   assert.deepEqual(addedFields(tree({}), tree({ flag: pointer })), ['pointer field "*/*/flag"']);
 });
+
+test("a pointer field in declared state is reported", () => {
+  const [before, after] = [{}, { flag: pointer }].map((fields) => ({
+    ...withInput({}),
+    state: { apps: { live: struct(fields) } },
+  }));
+  assert.match(
+    addedFieldWarnings(before, after, "apps").join(),
+    /^the state "live" adds the pointer field "flag"/,
+  );
+});

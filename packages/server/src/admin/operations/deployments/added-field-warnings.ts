@@ -25,6 +25,8 @@ function schemasBySubject(manifest: EndpointManifest, service: string): Readonly
   const schemas = new Map<string, unknown>();
   for (const { name, certain } of manifest.services.find((each) => each.name === service)?.handlers ?? [])
     schemas.set(`the input of ${service}/${name}`, certain?.input?.schema);
+  for (const [name, schema] of Object.entries(manifest.state?.[service] ?? {}))
+    schemas.set(`the state ${JSON.stringify(name)}`, schema);
   return schemas;
 }
 
