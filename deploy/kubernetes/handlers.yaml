@@ -1,6 +1,5 @@
-# Version 1 of the handlers, at its own address. To deploy the next version, copy this file and replace "orders-v1" with "orders-v2". Run
-# both until `holdfast deployments list` shows the old one as drained. To register a version:
-#   kubectl exec holdfast-0 -- holdfast deployments register http://orders-v1:9080
+# The template of one version of the handlers. deploy-handlers.sh replaces the names, the selectors and the first container's image.
+# See docs/operations/deploying-handlers.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -33,6 +32,9 @@ spec:
       containers:
         - name: orders
           image: orders:v1
+          envFrom:
+            # Provides IDENTITY_KEY, the server's public key.
+            - configMapRef: { name: holdfast-identity, optional: true }
           ports:
             - { name: handlers, containerPort: 9080 }
           readinessProbe:

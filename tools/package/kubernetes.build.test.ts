@@ -23,7 +23,7 @@ test(
     using python = new TemporaryDirectory();
     await runProgram("python3", ["-m", "venv", python.path]);
     await runProgram(python.file("bin/pip"), ["install", "--quiet", VALIDATOR]);
-    for (const name of readdirSync(MANIFESTS)) {
+    for (const name of readdirSync(MANIFESTS).filter((each) => each.endsWith(".yaml"))) {
       const said = await runProgram(python.file("bin/kubernetes-validate"), [
         "--strict",
         join(MANIFESTS, name),

@@ -1,7 +1,7 @@
 // Builds the artifacts of a release. It changes the checkout that it runs in, so only main.ts starts it, in a temporary clone.
 
 import { createHash } from "node:crypto";
-import { copyFileSync, createReadStream, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, createReadStream, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { runQuietly } from "../package/run-quietly.ts";
@@ -26,6 +26,7 @@ try {
     await buildArtifact(artifact);
   }
   for (const name of ["CHANGELOG.md", "LICENSE"]) copyFileSync(join(ROOT, name), join(output, name));
+  cpSync(join(ROOT, "deploy/kubernetes"), join(output, "kubernetes"), { recursive: true });
   const description = JSON.stringify({ version, commit, artifacts, addresses }, undefined, 2);
   writeFileSync(join(output, "release.json"), `${description}\n`);
   await writeChecksums();

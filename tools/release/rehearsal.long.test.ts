@@ -93,6 +93,12 @@ describe("a published release", { skip }, () => {
     await run(process.execPath, ["--test"], project);
   });
 
+  it("includes the script that deploys handlers to Kubernetes, with its template", () => {
+    for (const directory of [output, join(project, "node_modules/holdfast/deploy")])
+      for (const path of ["kubernetes/deploy-handlers.sh", "kubernetes/handlers.yaml"])
+        assert.equal(read(directory, path), read(ROOT, `deploy/${path}`));
+  });
+
   it("links errors to its manual", async () => {
     const { stdout, stderr } = await new Child({
       command: executable,

@@ -122,6 +122,7 @@ export const AREAS: readonly Area[] = [
       "apps/slipway/demos/kubernetes/",
       "apps/slipway/test-servers/kubernetes",
       "deploy/helm/holdfast/",
+      "deploy/kubernetes/",
     ],
   },
   {

@@ -45,6 +45,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
     areas: ["kafka", "interop-jvm-rust"],
     paths: [`${STANDALONE}prometheus.long.`, "tools/package/package."],
   },
+  jq: { paths: ["apps/slipway/demos/kubernetes/deploy-handlers/"] },
   kubernetes: { areas: KUBERNETES },
   "kubernetes-tools": { areas: ["release"], paths: ["apps/slipway/demos/kubernetes/"] },
   mariadb: {

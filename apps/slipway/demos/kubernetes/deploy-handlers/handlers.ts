@@ -1,0 +1,18 @@
+/** The program in the handlers' pods. The name of its release selects its behavior, so that one image serves all versions. */
+
+import { serve, service } from "@holdfast/sdk";
+
+const { SERVICE = "", HOLDFAST_RELEASE = "", IDENTITY_KEY = "" } = process.env;
+
+const handlers = service(SERVICE, {
+  version: () => Promise.resolve(HOLDFAST_RELEASE),
+  finish: (ctx, id: string) => Promise.resolve(ctx.sendSignal(id, "finish", true)),
+  wait: async (ctx) => {
+    await ctx.run(HOLDFAST_RELEASE === "incompatible" ? "charge" : "reserve", () => true);
+    await ctx.signal("finish");
+    return HOLDFAST_RELEASE;
+  },
+});
+
+const endpoint = await serve({ services: [handlers], host: "0.0.0.0", identityKeys: [IDENTITY_KEY] });
+process.once("SIGTERM", () => void endpoint.close());
