@@ -11,7 +11,7 @@
 set -euo pipefail
 
 readonly LEASE_SECONDS=60 RENEW_SECONDS=10 POLL_SECONDS=2
-readonly EXIT_NOT_FOUND=3 EXIT_CONFLICT=4
+readonly EXIT_CONFLICT=4
 # A version's name includes a hash of its namespace, so the first label of a host name identifies the version.
 readonly JQ_HOST='def host: (.url // "" | capture("//(?<name>[^.:/]+)").name) // "";'
 readonly USAGE="Usage: deploy-handlers.sh deploy APPLICATION VERSION IMAGE [OPTIONS]
@@ -25,6 +25,7 @@ prune removes the versions that have drained, except for rollback targets.
   --exec POD         run holdfast in this pod of the namespace, instead of using HOLDFAST_ADMIN_URL
   --timeout SECONDS  the limit of each wait: for another run, the pods and their address (default: 600)
   --strict           pass --strict to holdfast check
+  --accept NAME      pass --accept NAME to holdfast check (repeatable)
   --no-check         do not require holdfast check to pass
   --breaking         allow removing handlers and triggers"
 
@@ -35,6 +36,7 @@ fail() {
 
 parse_arguments() {
   manifest=$(dirname "$0")/handlers.yaml namespace="" server_pod="" timeout=600 strict="" no_check="" breaking=""
+  accepted=()
   local operands=()
   while (($# > 0)); do
     case $1 in
@@ -42,6 +44,7 @@ parse_arguments() {
       --namespace) namespace=${2:?--namespace requires a name} && shift ;;
       --exec) server_pod=${2:?--exec requires a pod} && shift ;;
       --timeout) timeout=${2:?--timeout requires a number} && shift ;;
+      --accept) accepted+=("--accept=${2:?--accept requires a name}") && shift ;;
       --strict) strict=yes ;;
       --no-check) no_check=yes ;;
       --breaking) breaking=yes ;;
@@ -152,7 +155,7 @@ render_version() {
     jq --slurp 'map((.items // [.])[]) | sort_by(.kind) | reverse')
   jq --exit-status 'map(.kind) == ["Service", "Deployment"]' <<<"$template" >/dev/null ||
     fail "$manifest must contain exactly one Service and one Deployment. Apply other objects separately." 2
-  namespace=$(jq --raw-output '.[0].metadata.namespace // "default"' <<<"$template")
+  namespace=$(jq --exit-status --raw-output '.[0].metadata.namespace' <<<"$template")
   # The template's own selector is removed from the pods. A Service that was applied from the same file would route to them.
   template=$(jq --arg version "$version" --arg image "$image" '
     (.[0].spec.selector // {} | keys | map([.])) as $selector
@@ -185,8 +188,10 @@ load_versions() {
   ' <<<"$services$deployments")
 }
 
-active_services() {
-  jq --raw-output '[.[].deployments[] | select(.status == "active") | .services[].name] | unique[]' <<<"$versions"
+# Sets routes to the services whose new calls go to one of the versions.
+load_routes() {
+  routes=$(admin services list --json) || fail "Cannot list the server's services. Run the command again when it responds."
+  routes=$(jq --slurp '[.[0][].deployments[].id] as $ids | .[1] | map(select(.deployment | IN($ids[])))' <<<"$versions$routes")
 }
 
 start_version() {
@@ -218,11 +223,14 @@ plan_registration() {
 check_version() {
   local services service
   services=$(jq --raw-output '.changes[].service' <<<"$plan")
-  [[ -z $strict ]] || services=$({ echo "$services" && active_services; } | sort -u)
+  if [[ -n $strict ]]; then
+    load_routes
+    services=$({ echo "$services" && jq --raw-output '.[].name' <<<"$routes"; } | sort -u)
+  fi
   for service in $services; do
     echo "Checking the service $service."
-    admin check "$url" --service="$service" ${strict:+--strict} ||
-      fail "The check of $name failed. Routing is unchanged. To accept the findings, use --no-check."
+    admin check "$url" --service="$service" ${strict:+--strict} ${accepted[@]+"${accepted[@]}"} ||
+      fail "The check of $name failed. Routing is unchanged. To deploy anyway, use --no-check."
   done
 }
 
@@ -238,6 +246,16 @@ route_to_version() {
     # Registering a known address again would not route calls to it.
     admin deployments activate "$id" ${breaking:+--breaking}
   fi
+}
+
+verify_routing() {
+  local missing
+  missing=$(jq --slurp --raw-output --arg name "$name" '
+    [.[0][] | select(.name == $name).deployments[].id] as $ids
+    | [.[1].changes[].service] - [.[2][] | select(.deployment | IN($ids[])).name] | join(", ")
+  ' <<<"$versions$plan$routes")
+  [[ -z $missing ]] || fail "$name was registered, but receives no calls to $missing.
+If a service is retired, delete it from the code, or run holdfast services reinstate NAME. Then deploy again."
   echo "New calls go to $application $version at $url."
 }
 
@@ -245,13 +263,10 @@ route_to_version() {
 # the earlier releases that holdfast services rollback chooses from: the last healthy one, and the last that is not broken.
 load_rollback_targets() {
   local services service history
-  services=$(active_services)
+  services=$(jq --raw-output '.[].name' <<<"$routes")
   targets=""
   for service in $services; do
-    history=$(admin services releases "$service" --json) || {
-      (($? == EXIT_NOT_FOUND)) || fail "Cannot read the releases of $service. Run the command again."
-      continue
-    }
+    history=$(admin services releases "$service" --json) || fail "Cannot read the releases of $service. Run the command again."
     targets+=" "$(jq --raw-output '
       .changes[1].release as $previous | .releases
       | (map(.status) | index("current")) as $current | select($current != null)
@@ -266,14 +281,15 @@ load_rollback_targets() {
 
 # The server decides whether a deployment is in use: without --force, it rejects the removal.
 unregister_drained() {
-  local rows object id status invocations waiting
+  local rows services object id status invocations waiting
   rows=$(jq --raw-output \
     '.[] | .name as $name | .deployments[] | [$name, .id, .status, .activeInvocations, .waitingCalls // 0] | @tsv' <<<"$versions")
   [[ -n $rows ]] || return 0
   if [[ $rows == *$'\tdrained\t'* ]]; then load_rollback_targets; fi
   while read -r object id status invocations waiting; do
     if [[ $status == active ]]; then
-      echo "Keeping $object ($id): it receives new calls."
+      services=$(jq --raw-output --arg id "$id" 'map(select(.deployment == $id).name) | join(", ")' <<<"$routes")
+      echo "Keeping $object ($id): it receives new calls to $services."
     elif [[ $status != drained ]]; then
       echo "Keeping $object ($id): it is $status (in-flight invocations: $invocations, waiting calls and batches: $waiting)."
     elif [[ $targets == *"$id"* ]]; then
@@ -302,7 +318,6 @@ delete_unregistered() {
 }
 
 prune() {
-  load_versions
   unregister_drained
   delete_unregistered
   jq --raw-output --arg application "$application" --arg option "${namespace:+ -n $namespace}" '
@@ -324,4 +339,7 @@ if [[ $action == deploy ]]; then
   plan_registration
   route_to_version
 fi
+load_versions
+load_routes
+if [[ $action == deploy ]]; then verify_routing; fi
 prune

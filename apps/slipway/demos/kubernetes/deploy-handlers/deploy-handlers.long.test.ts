@@ -28,9 +28,9 @@ const [SECOND, THIRD] = ["+", "_"].map((separator) => `Feature/2.0${separator}${
 let site;
 
 const deploy = (version, image = IMAGE) => DEPLOY.replace(/1\.4\.0 \S+/, `${version} ${image}`);
-const withoutExec = (line) => line.replace(" --exec holdfast-0", "");
+const withoutExec = (line) => line.replace("--exec holdfast-0", "--namespace shop");
 const list = async (kind, group = "api/v1") =>
-  JSON.parse(await site.cluster.read(`/${group}/namespaces/default/${kind}`)).items;
+  JSON.parse(await site.cluster.read(`/${group}/namespaces/shop/${kind}`)).items;
 
 async function run(line, { code = 0, environment = {} } = {}) {
   const child = site.shell(line, environment);
@@ -79,7 +79,7 @@ async function startWork(service) {
 }
 
 /** Asserts that exactly these versions of "orders" have a Deployment and a Service. */
-async function assertVersions(...expected) {
+async function assertVersions(...expected: string[]) {
   const selector = "?labelSelector=holdfast/application=orders";
   const deployments = await list(`deployments${selector}`, "apis/apps/v1");
   const releases = deployments.map(({ spec }) => spec.template.spec.containers[0].env[0].value);
@@ -119,8 +119,8 @@ describe("deploying handlers to Kubernetes", { skip }, () => {
   it("deploys another application with an operator's token and the documented role", async () => {
     const { cluster, project, adminUrl } = site;
     await run(`${CREATE_ROLE} && kubectl create serviceaccount ci &&
-      kubectl create rolebinding ci --role=deploy-handlers --serviceaccount=default:ci`);
-    const user = { token: await cluster.tokenOf("default", "ci", 3_600) };
+      kubectl create rolebinding ci --role=deploy-handlers --serviceaccount=shop:ci`);
+    const user = { token: await cluster.tokenOf("shop", "ci", 3_600) };
     pipeline = {
       KUBECONFIG: project.file("kubeconfig"),
       HOLDFAST_ADMIN_URL: adminUrl,
@@ -128,7 +128,7 @@ describe("deploying handlers to Kubernetes", { skip }, () => {
     };
     writeFileSync(pipeline.KUBECONFIG, buildKubeconfig([{ cluster, user }]));
     const line = withoutExec(deploy("1.4.0")).replace("orders", "billing");
-    await run(`${line} --manifest billing.yaml --namespace default --strict`, { environment: pipeline });
+    await run(`${line} --manifest billing.yaml --strict --accept 'order paid'`, { environment: pipeline });
     finishInvoice = await startWork("billing");
   });
 
@@ -147,6 +147,13 @@ describe("deploying handlers to Kubernetes", { skip }, () => {
     await first.says(/Starting/);
     const second = site.shell(deploy(THIRD));
     await second.says(/Waiting for the run/);
+    await first.says(/successfully rolled out/);
+    const renewTime = async () =>
+      (
+        await list("leases?fieldSelector=metadata.name=orders-deploy-handlers", "apis/coordination.k8s.io/v1")
+      )[0].spec.renewTime;
+    const earlier = await renewTime();
+    await until(async () => (await renewTime()) !== earlier, "a renewal of the Lease", { pauseMs: 250 });
     writeFileSync(site.project.file("proceed"), "");
     for (const child of [first, second]) assert.equal((await child.ended).code, 0, child.output);
     assert.equal(await call("orders/version"), THIRD);
@@ -172,7 +179,7 @@ describe("deploying handlers to Kubernetes", { skip }, () => {
       [{ HOLDFAST_ADMIN_URL: `http://127.0.0.1:${await freePort()}` }, 1, /Cannot list/],
       [{ HOLDFAST_TOKEN: "wrong" }, 1, /Cannot list/],
       [{ HOLDFAST_ADMIN_URL: (await other.event("ready")).adminUrl }, 0, /this server does not list it/],
-    ])
+    ] as const)
       assert.match(
         await run(withoutExec(PRUNE), { code, environment: { ...pipeline, ...variables } }),
         message,
@@ -219,7 +226,32 @@ describe("deploying handlers to Kubernetes", { skip }, () => {
   });
 
   it("has not changed the other application or the version that was applied directly", async () => {
-    assert.equal(await finishInvoice(), "1.4.0");
+    assert.equal(await call("billing/version"), "1.4.0");
     await run("kubectl rollout status deployment/orders-v1 && kubectl get service/orders-v1");
+  });
+
+  it("removes a handler only with --breaking", async () => {
+    const line = `${deploy("breaking").replace("orders", "billing")} --manifest billing.yaml --no-check`;
+    assert.match(await run(line, { code: 1 }), /--breaking.*did not accept/s);
+    assert.doesNotMatch(await run(`${line} --breaking`), /Checking the service/);
+    assert.equal(await call("billing/release"), "breaking");
+  });
+
+  it("keeps the versions of a deleted service until it is retired", async () => {
+    const line = `${deploy("2").replace("orders", "billing")} --manifest invoices.yaml`;
+    assert.match(await run(`${line} --strict`, { code: 1 }), /The check of \S+ failed/);
+    assert.match(await run(line), /Keeping billing-breaking-.*new calls to billing\./);
+    assert.equal(await finishInvoice(), "1.4.0");
+    await run(`kubectl exec holdfast-0 -- holdfast services retire billing --yes`);
+    await run(PRUNE.replace("orders", "billing"));
+    assert.equal((await list("services?labelSelector=holdfast/application=billing")).length, 1);
+    assert.equal(await call("invoices/version"), "2");
+  });
+
+  it("fails for a version whose service is retired, until the service is reinstated", async () => {
+    const line = `${deploy("1.4.0").replace("orders", "billing")} --manifest billing.yaml`;
+    assert.match(await run(line, { code: 1 }), /receives no calls to billing/);
+    await run(`kubectl exec holdfast-0 -- holdfast services reinstate billing --yes && ${line}`);
+    assert.equal(await call("billing/version"), "1.4.0");
   });
 });

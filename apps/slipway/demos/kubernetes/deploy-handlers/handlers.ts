@@ -5,7 +5,7 @@ import { serve, service } from "@holdfast/sdk";
 const { SERVICE = "", HOLDFAST_RELEASE = "", IDENTITY_KEY = "" } = process.env;
 
 const handlers = service(SERVICE, {
-  version: () => Promise.resolve(HOLDFAST_RELEASE),
+  [HOLDFAST_RELEASE === "breaking" ? "release" : "version"]: () => Promise.resolve(HOLDFAST_RELEASE),
   finish: (ctx, id: string) => Promise.resolve(ctx.sendSignal(id, "finish", true)),
   wait: async (ctx) => {
     await ctx.run(HOLDFAST_RELEASE === "incompatible" ? "charge" : "reserve", () => true);

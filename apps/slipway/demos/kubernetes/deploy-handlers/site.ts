@@ -39,10 +39,13 @@ export async function startSite(resources: AsyncDisposableStack): Promise<Site> 
   const node = resources.use(await KubernetesNode.start(cluster, "node"));
   resources.use(await startDns(cluster));
   await startKubeProxy(cluster, node);
+  await cluster.kubectl(["create", "namespace", "shop"]);
+  await cluster.kubectl(["config", "set-context", "--current", "--namespace=shop"]);
+  await until(() => cluster.has("/api/v1/namespaces/shop/serviceaccounts/default"));
 
   cpSync(join(ROOT, "deploy/kubernetes"), project.path, { recursive: true });
   writeFileSync(project.file("handlers.yaml"), template("orders"));
-  writeFileSync(project.file("billing.yaml"), template("billing"));
+  for (const name of ["billing", "invoices"]) writeFileSync(project.file(`${name}.yaml`), template(name));
   const launcher = `#!/bin/sh\nexec "${process.execPath}" "${HOLDFAST}" "$@"`;
   writeFileSync(project.file("holdfast"), launcher, { mode: 0o755 });
 
@@ -70,7 +73,7 @@ export async function startSite(resources: AsyncDisposableStack): Promise<Site> 
 /** Returns the shipped template, with one replica of handlers.ts. */
 function template(serviceName: string): string {
   const text = readFileSync(join(ROOT, "deploy/kubernetes/handlers.yaml"), "utf8");
-  const [service, deployment] = parseAllDocuments(text).map((each): unknown => each.toJS()) as [
+  const [service, deployment] = parseAllDocuments(text).map((each) => each.toJS() as unknown) as [
     object,
     { spec: { replicas: number; template: { spec: PodSpec } } },
   ];
@@ -126,7 +129,7 @@ async function startServer(cluster: KubernetesCluster, programs: string): Promis
   const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "holdfast-0" }, spec };
   await cluster.kubectl(["create", "--filename=-"], JSON.stringify(pod));
   const readyAddress = async (): Promise<string | false> => {
-    const text = (await cluster.read("/api/v1/namespaces/default/pods/holdfast-0")) ?? "";
+    const text = (await cluster.read("/api/v1/namespaces/shop/pods/holdfast-0")) ?? "";
     const { status } = JSON.parse(text) as {
       status: { phase: string; podIP: string; containerStatuses?: { ready: boolean }[] };
     };
