@@ -208,6 +208,7 @@ const schedules: readonly CliCommandInfo[] = commands(() => import("./commands/s
   run: "run a schedule immediately",
   backfill: "run past occurrences of a schedule",
   delete: "delete a schedule",
+  purge: "delete a schedule and erase its name and key",
 });
 
 const rules: readonly CliCommandInfo[] = commands(() => import("./commands/limit-rules.ts"), {

@@ -178,6 +178,8 @@ export type ScheduleChange =
   | { readonly op: "pause"; readonly reason: string }
   | { readonly op: "resume" }
   | { readonly op: "delete" }
+  /** Removes what deletions have kept. `profiles` are row keys, which the server finds because no index has their names. */
+  | { readonly op: "purge"; readonly profiles: readonly string[] }
   | {
       readonly op: "run" | "backfill";
       readonly times: readonly DueOccurrence[];

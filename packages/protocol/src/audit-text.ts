@@ -28,6 +28,7 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ["pause schedule", "paused the schedule"],
   ["purge", "purged"],
   ["purge journal", "purged the journal of"],
+  ["purge schedule", "purged the schedule"],
   ["record-outcome", "recorded a step outcome for"],
   ["register deployment", "registered the deployment at"],
   ["reject awakeable", "rejected an awakeable of"],

@@ -299,6 +299,21 @@ const remove: CliCommand = defineCommand({
 });
 export { remove as delete };
 
+export const purge: CliCommand = defineCommand({
+  description:
+    "A deleted schedule leaves its name, key and run periods, so that a backfill does not repeat its occurrences. " +
+    "This command erases them, and first deletes the schedule if it still exists.",
+  args: [NAME_ARGUMENT],
+  options: mutationFlags,
+  examples: [{ line: "holdfast schedules purge sync.acme", help: "erase a former customer's schedule" }],
+  async run({ args: [name = ""], out, admin }) {
+    const { purged } = await admin.schedules.purge(name);
+    out.result({ name, purged }, () =>
+      out.print(escapeLine(purged ? `${name} purged` : `Nothing is stored for ${name}`)),
+    );
+  },
+});
+
 export const backfill: CliCommand = defineCommand({
   description:
     "Runs the occurrences from --from to --to, inclusive, one at a time. The occurrences are computed from the current settings. " +

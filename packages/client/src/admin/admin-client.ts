@@ -549,6 +549,7 @@ function scheduleAdmin(transport: ClientTransport): Schedules {
     pause: (name, reason) => transport.exchange("POST", ["schedules", name, "pause"], { reason }),
     resume: (name) => transport.exchange("POST", ["schedules", name, "resume"], {}),
     run: (name, options = {}) => transport.exchange("POST", ["schedules", name, "run"], options),
+    purge: (name) => transport.exchange("POST", ["schedules", name, "purge"], {}),
     backfill: (name, request) => transport.exchange("POST", ["schedules", name, "backfill"], request),
     delete: (name) => transport.json(["schedules", name], { method: "DELETE" }),
   };

@@ -29,6 +29,10 @@ export function applyChangeSchedule(
   const { schedules } = context.tables;
   const known = schedules.get(name);
   if (change.op === "create") return create(context, name, change);
+  if (change.op === "purge") {
+    schedules.purgeDeleted(name, change.profiles);
+    return OK;
+  }
   if (known === undefined) return rejectRecord("schedule-not-found", `Schedule "${name}" does not exist`);
   const row = schedules.edit(name);
   switch (change.op) {

@@ -21,8 +21,9 @@ const DELETED = "schedule-deleted/";
  * The key prefixes for the profiles of deleted schedules. Many schedules can be created at run time, so their profiles are
  * grouped by the hash of their arguments.
  */
-const DECLARED_PROFILES = "schedule-profiles/code/";
-const CREATED_PROFILES = "schedule-profiles/made/";
+const PROFILES = "schedule-profiles/";
+const DECLARED_PROFILES = `${PROFILES}code/`;
+const CREATED_PROFILES = `${PROFILES}made/`;
 const TOTALS_KEY = "schedule-totals";
 /** Sorts after every character of a name. */
 const AFTER_NAMES = "\u007f";
@@ -85,6 +86,10 @@ export class ScheduleTables {
     this.#deleted.insert(DELETED + name, period);
   }
 
+  hasDeleted(name: string): boolean {
+    return this.#deleted.get(DELETED + name) !== undefined;
+  }
+
   /** Removes and returns the period that `rememberDeleted` stored. */
   takeDeleted(name: string): ScheduleRunPeriod | undefined {
     const period = this.#deleted.get(DELETED + name);
@@ -105,6 +110,18 @@ export class ScheduleTables {
   *deletedProfiles(argumentsHash: number): Iterable<BackfillProfile> {
     for (const from of [DECLARED_PROFILES, `${CREATED_PROFILES}${argumentsHash}/`])
       for (const [, row] of scanInPages(this.#profiles, from, from + AFTER_NAMES, PAGE_ROWS)) yield row;
+  }
+
+  /** The profiles of all deleted schedules, with their row keys. */
+  allProfiles(): Iterable<readonly [string, BackfillProfile]> {
+    return scanInPages(this.#profiles, PROFILES, PROFILES + AFTER_NAMES, PAGE_ROWS);
+  }
+
+  /** Removes the period and these profiles of a deleted schedule. */
+  purgeDeleted(name: string, profileKeys: readonly string[]): void {
+    this.takeDeleted(name);
+    for (const key of profileKeys)
+      if (key.startsWith(PROFILES) && this.#profiles.get(key)?.name === name) this.#profiles.delete(key);
   }
 
   *declared(): Iterable<Readonly<ScheduleRow>> {

@@ -149,4 +149,9 @@ export interface Schedules {
   backfill(name: string, request: BackfillRequest): Promise<BackfillResponse>;
   /** Deletes a schedule and its history, and returns the schedule. In-flight runs continue. */
   delete(name: string): Promise<ScheduleInfo>;
+  /**
+   * Deletes a schedule if it exists, and erases the name, key and run periods that a deletion keeps. A later backfill can then
+   * repeat its occurrences. `purged` is false if nothing was stored under the name.
+   */
+  purge(name: string): Promise<{ readonly purged: boolean }>;
 }

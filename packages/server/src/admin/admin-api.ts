@@ -173,6 +173,7 @@ const ROUTES: readonly Row[] = [
   ["POST", "/schedules/:name/resume", "operator", scheduleRoutes.resume],
   ["POST", "/schedules/:name/run", "operator", scheduleRoutes.run],
   ["POST", "/schedules/:name/backfill", "operator", scheduleRoutes.backfill],
+  ["POST", "/schedules/:name/purge", "operator", scheduleRoutes.purge],
   ["GET", "/events", "viewer", listEvents],
   ["DELETE", "/events", "operator", deleteEventsRoute],
   ["POST", "/events/redeliver", "operator", redeliverEvents],

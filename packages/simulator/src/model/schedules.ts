@@ -44,6 +44,8 @@ export function changeSchedule(
     if (!change.paused || schedule.pause !== undefined) return outcome;
     return changeSchedule(state, { kind: "change-schedule", name, change: { op: "pause", reason: "" } });
   }
+  // The model keeps nothing of a deleted schedule.
+  if (change.op === "purge") return undefined;
   if (schedule === undefined) throw new Refused("schedule-not-found");
   switch (change.op) {
     case "update": {

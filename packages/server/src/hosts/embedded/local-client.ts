@@ -579,6 +579,7 @@ function localSchedules(backend: ClientBackend, warn: (message: string) => void)
     run: (name, options) => change("run", name, options),
     backfill: async (name, request) => change("backfill", name, cloneJson(request)),
     delete: (name) => change("delete", name),
+    purge: (name) => change("purge", name, {}),
   };
 }
 

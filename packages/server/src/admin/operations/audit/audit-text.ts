@@ -324,6 +324,7 @@ function scheduleEntry({ name, change }: RecordOfKind<"change-schedule">): Audit
     case "run":
     case "resume":
     case "delete":
+    case "purge":
       return described;
   }
 }

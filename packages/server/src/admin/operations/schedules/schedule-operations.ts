@@ -63,6 +63,7 @@ import { checkLargeNumbers } from "../values/large-numbers.ts";
 import { BACKFILL_FIELD_PARSERS, planBackfill } from "./backfill-plan.ts";
 import { findScheduleOverlaps, duplicateScheduleWarnings } from "./duplicate-schedules.ts";
 
+const PROFILES_PER_RECORD = 200;
 const NEXT_MAX = 10;
 export const SCHEDULE_PAGE_DEFAULT = 100;
 export const SCHEDULE_PAGE_MAX = 1_000;
@@ -197,6 +198,23 @@ export class ScheduleOperations {
     return before;
   }
 
+  /** A purge that was interrupted can be repeated, because it does not need the schedule. */
+  async purge(name: string, request: unknown): Promise<{ readonly purged: boolean }> {
+    readFields(request, {});
+    const { schedules } = this.#engine.tables;
+    const exists = schedules.get(name) !== undefined;
+    if (exists) await this.delete(name);
+    const profiles: string[] = [];
+    for (const [key, profile] of schedules.allProfiles()) {
+      if (profile.name === name) profiles.push(key);
+      await this.#engine.pause();
+    }
+    const purged = exists || profiles.length > 0 || schedules.hasDeleted(name);
+    while (profiles.length > 0 || schedules.hasDeleted(name))
+      await this.#propose(name, { op: "purge", profiles: profiles.splice(0, PROFILES_PER_RECORD) });
+    return whenDurable(this.#engine, { purged });
+  }
+
   async run(name: string, request: unknown): Promise<ScheduleTime> {
     const input = readFields(request, { overlap });
     const time = dueOccurrence(this.#engine, this.#row(name), this.#engine.now());
@@ -258,7 +276,7 @@ export class ScheduleOperations {
   }
 
   async #propose(name: string, change: ScheduleChange): Promise<ApplyOutcomeDetail | undefined> {
-    if (change.op !== "create") this.#row(name);
+    if (change.op !== "create" && change.op !== "purge") this.#row(name);
     const outcome = await this.#engine.propose({ kind: "change-schedule", name, change });
     if (!outcome.ok) throw rejectionToError(outcome, { name });
     return outcome.detail;

@@ -61,6 +61,7 @@ export const scheduleRoutes = {
   ),
   update: scheduleRoute((operations, name, body) => operations.update(name, body)),
   delete: scheduleRoute((operations, name) => operations.delete(name)),
+  purge: scheduleRoute((operations, name, body) => operations.purge(name, body)),
   pause: scheduleRoute((operations, name, body, { operator }) =>
     operations.pause(name, body, operator.reason),
   ),
