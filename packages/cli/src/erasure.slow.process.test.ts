@@ -1,6 +1,5 @@
 /** Runs the FAQ's procedure for erasing a customer, and searches every API for the customer's data. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { OPEN_STATUSES } from "@holdfast/protocol";
@@ -9,8 +8,8 @@ import { until } from "@holdfast/testkit";
 
 import { ADMIN_OPERATIONS } from "../../server/src/admin/testing/admin-operations.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
+import { erasureCommands } from "./testing/erasure-procedure.ts";
 
-const FAQ = new URL("../../../docs/guides/faq.md", import.meta.url);
 const ADDRESSES = { ada: "12 Elm Street", bob: "7 Oak Avenue" };
 /** `/changes` never ends, and the FAQ states that backups keep deleted data. */
 const UNSEARCHED = new Set(["/changes", "/backup"]);
@@ -49,14 +48,6 @@ const markers = service("markers", {
 
 const harness = await CommandHarness.open([chat, mail, signup, markers]);
 const { client, commands, server } = harness;
-
-/** Returns the words of each command in the procedure. */
-function documentedCommands(): string[][] {
-  const [, section = ""] = /^### How do I erase.*?\n(.*?)^##/ms.exec(readFileSync(FAQ, "utf8")) ?? [];
-  return [...section.matchAll(/^ +holdfast (.+)$/gm)].map(([, line = ""]) =>
-    [...line.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word),
-  );
-}
 
 /** Returns every path of a GET route for these values of its parameters. */
 function pathsOf(ids: readonly string[]): string[] {
@@ -142,11 +133,13 @@ test("the documented procedure erases one customer from every API but the audit 
   ])
     assert.ok(before.includes(source), `${source} is not among ${before.join(", ")}`);
 
-  for (const words of documentedCommands()) {
+  for (const words of erasureCommands("ada")) {
     if (words[0] !== "sql") await commands.text(...words);
     else
-      for (const { id } of await commands.lines(...words))
-        await commands.text("invocations", "purge", id, "--yes");
+      for (const { kind, id } of await commands.lines(
+        ...words.map((word) => word.replace("'ada'", `'"ada"'`)),
+      ))
+        if (kind === "invocation") await commands.text("invocations", "purge", id, "--yes");
     if (words[1] === "cancel") await until(async () => (await inFlight()) === 1, "the cancellation");
   }
 

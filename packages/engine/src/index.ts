@@ -269,7 +269,13 @@ export {
 export { toIndexedColumns } from "./tables/invocation-table.ts";
 export type { InvocationSearchRow } from "./tables/packed-writes.ts";
 export { idAliasKey } from "./tables/partition-tables.ts";
-export { oldestOffset, splitStreamKey, streamKey } from "./tables/stream-list-tables.ts";
+export {
+  listRowKey,
+  oldestOffset,
+  splitStreamKey,
+  streamKey,
+  streamOrListPageKey,
+} from "./tables/stream-list-tables.ts";
 export type { HandlerRename, RoutingFacts } from "./routing-rows.ts";
 export { renamesAfter, retirementsAfter, stopsAfter } from "./rules/deployments/routing-facts.ts";
 export {

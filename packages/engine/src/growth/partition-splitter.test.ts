@@ -135,3 +135,16 @@ test("growth is rejected while an event is on its way to a workflow whose ID is 
   );
   assert.throws(() => grow(old, 4), { message: "A workflow is still being sent to partition 0" });
 });
+
+test("no new partition repeats the version of deleted state", () => {
+  const patch = (partition: StateMachine, names: readonly string[]) => {
+    const entries = names.map((name) => [name, bytesOf("1")] as const);
+    const body = { kind: "patch-state", service: "order", key: "ada", expectedVersion: -1, entries } as const;
+    return partition.apply({ at: 0, body }).outcome;
+  };
+  const old = storesOf(1, (partition) => {
+    for (const names of [["a"], ["b"], []]) patch(partition, names);
+  });
+  for (const tables of grow(old, 3)[0])
+    assert.deepEqual(patch(new StateMachine(tables), ["a"]), { ok: true, detail: { version: 3 } });
+});

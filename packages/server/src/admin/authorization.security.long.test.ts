@@ -200,7 +200,7 @@ describe("SQL", () => {
       assert.ok(!holdsCanary(JSON.stringify(seen)), name);
       if (holdsCanary(JSON.stringify(whole))) holding.push(name);
     }
-    assert.deepEqual(holding, ["sys_journal", "state", "sys_promise"]);
+    assert.deepEqual(holding, ["sys_journal", "state", "sys_promise", "sys_retained_data"]);
   });
 
   it("does not let viewers filter by payloads", async () => {

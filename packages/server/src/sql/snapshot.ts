@@ -31,6 +31,7 @@ import type { SnapshotRows } from "./view.ts";
 import { integerSequenceJsonArray } from "./views/journal-views.ts";
 import { isExclusiveCall } from "./views/lock-views.ts";
 import { objectKeyPart, listEntityNamesAsJson } from "./views/object-views.ts";
+import { retainedPartsOf } from "./views/retained-data-view.ts";
 import { sqlViews } from "./views/views.ts";
 
 /** The number of decoded rows to cache. Without the cache, each column would decode its row again. */
@@ -66,7 +67,7 @@ export type SqlSnapshotOptions = {
 export class SqlSnapshot implements SnapshotRows {
   readonly tables: Tables;
   readonly #database: DatabaseSync;
-  readonly #rows: Pick<StoreRowReader, "get" | "scan" | "invocationByNumber">;
+  readonly store: Pick<StoreRowReader, "get" | "scan" | "invocationByNumber">;
   readonly #invocations = new Map<number, Invocation>();
   readonly #journals: SqlJournalCache;
   readonly #authorizer: QueryAuthorizer;
@@ -100,12 +101,12 @@ export class SqlSnapshot implements SnapshotRows {
       createViews(database, prefix, options);
       return new StoreRowReader(database, path);
     });
-    this.#rows = {
+    this.store = {
       get: (...args) => authorizer.trusted(() => rows.get(...args)),
       scan: (...args) => authorizer.trusted(() => rows.scan(...args)),
       invocationByNumber: (number) => authorizer.trusted(() => rows.invocationByNumber(number)),
     };
-    this.tables = new Tables(this.#rows);
+    this.tables = new Tables(this.store);
     this.#journals = new SqlJournalCache(this.tables);
   }
 
@@ -143,7 +144,7 @@ export class SqlSnapshot implements SnapshotRows {
   invocation(number: number): Invocation {
     const known = this.#invocations.get(number);
     if (known !== undefined) return known;
-    const value = this.#rows.invocationByNumber(number);
+    const value = this.store.invocationByNumber(number);
     if (value === undefined) throw new Error(`The store has no invocation number ${number}`);
     const row = decodeInvocation(value);
     if (this.#invocations.size >= INVOCATIONS_KEPT || this.#invocationBytes >= INVOCATION_BYTES_KEPT) {
@@ -178,6 +179,9 @@ export class SqlSnapshot implements SnapshotRows {
     );
     this.#database.function("holdfast_events", (input) =>
       integerSequenceJsonArray(number(input).events.length),
+    );
+    this.#database.function("holdfast_parts", (table, key) =>
+      integerSequenceJsonArray(retainedPartsOf(this, String(table), String(argumentOf(key))).length),
     );
     this.#database.function("holdfast_address", { deterministic: true }, (part, rowKey) =>
       toSqlCell(objectKeyPart(String(part), String(argumentOf(rowKey)))),

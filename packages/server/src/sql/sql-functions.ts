@@ -4,6 +4,7 @@ import type { AggregateOptions, DatabaseSync, SQLOutputValue } from "node:sqlite
 
 import { parseDuration } from "@holdfast/protocol";
 
+import { payloadContains } from "./payload-search.ts";
 import { invalidQuery, type QueryRefusal } from "./query-task.ts";
 import { toSqlTime } from "./sqlite-cell.ts";
 
@@ -51,14 +52,6 @@ const TRUNCATED: ReadonlyMap<string, readonly [length: number, rest: string]> = 
   ["month", [7, "-01T00:00:00.000Z"]],
   ["year", [4, "-01-01T00:00:00.000Z"]],
 ]);
-
-/** Also searches inside bytes values, such as the body of a webhook, which are stored in Base64. */
-function payloadContains(payload: Uint8Array, text: string): boolean {
-  const stored = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
-  if (stored.includes(text)) return true;
-  const [, ...encoded] = stored.toString("latin1").split('"$bytes":"');
-  return encoded.some((rest) => Buffer.from(rest.slice(0, rest.indexOf('"')), "base64").includes(text));
-}
 
 /** Defines the helper functions. All instants that they return have the same format, so they compare chronologically. */
 export function defineSqlFunctions(database: DatabaseSync, now = Date.now()): void {

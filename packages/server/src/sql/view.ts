@@ -1,6 +1,6 @@
 /** Defines a view: its columns, their meaning and how each is computed. `docs/reference/sql.md` is generated from the definitions. */
 
-import type { Invocation, Tables } from "@holdfast/engine";
+import type { Invocation, StoreReader, Tables } from "@holdfast/engine";
 
 import { truncateForDetail } from "../base/truncation.ts";
 import type { LazyJournal } from "./journal-reader.ts";
@@ -9,6 +9,8 @@ import type { ColumnType, SqlCellInput } from "./sqlite-cell.ts";
 /** The engine's rows as of one commit. View columns are computed from them. */
 export interface SnapshotRows {
   readonly tables: Tables;
+  /** The encoded rows. */
+  readonly store: StoreReader;
   /** Returns an invocation by its row number in the store. */
   invocation(number: number): Readonly<Invocation>;
   journal(number: number): LazyJournal;

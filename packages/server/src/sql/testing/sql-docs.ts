@@ -34,7 +34,7 @@ Queries use the SQLite dialect, including joins, subqueries, \`WITH\`, window fu
 - \`now()\`, \`now() - interval '1 hour'\`, \`to_timestamp('2026-11-23T10:00:00Z')\` and \`date_trunc('hour', created_at)\`
 
 \`ago('1h')\` is a shorthand for \`now() - interval '1 hour'\`. \`payload_contains(raw, 'text')\` is true if a binary column contains the
-text, also inside a bytes value such as the body of a webhook.
+text, also with JSON escapes or inside a bytes value such as the body of a webhook.
 
 | Type or feature | Behavior |
 |---|---|

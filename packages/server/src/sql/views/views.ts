@@ -8,6 +8,7 @@ import { sysJournalEventsSqlView, journalView } from "./journal-views.ts";
 import { limitBucketSqlView, sysRulesSqlView } from "./limit-views.ts";
 import { inboxView, keyedServiceStatusView, sysLocksSqlView } from "./lock-views.ts";
 import { promiseSqlView, stateView } from "./object-views.ts";
+import { retainedDataView } from "./retained-data-view.ts";
 import { vqueueViews } from "./vqueue-views.ts";
 
 export const sqlViews: readonly SqlView[] = [
@@ -26,6 +27,7 @@ export const sqlViews: readonly SqlView[] = [
   sysRulesSqlView,
   limitBucketSqlView,
   auditView,
+  retainedDataView,
   ...vqueueViews,
 ];
 

@@ -1,0 +1,47 @@
+/** The searchable parts of the documents that `ingress/webhook-queue.ts` stores for a delivery. */
+
+import type { HeaderPair } from "@holdfast/protocol";
+
+import { DocumentCodec, shape } from "../../base/document-codec.ts";
+import { requireRow } from "../view.ts";
+import type { SplitRow } from "./row-parts.ts";
+
+type RequestHeaders = {
+  readonly headers: readonly HeaderPair[];
+  readonly storedNames: readonly string[];
+  readonly secretNames: readonly string[];
+};
+
+const REQUEST = new DocumentCodec({
+  name: "queued webhook request",
+  shape: shape.object<RequestHeaders>({
+    headers: shape.array(shape.tuple<HeaderPair>(shape.string, shape.string)),
+    storedNames: shape.array(shape.string),
+    secretNames: shape.array(shape.string),
+  }),
+});
+
+function deliveryDocument(contentOf: (text: string, key: string) => Uint8Array): SplitRow {
+  return ({ tables }, { key }) => [
+    {
+      kind: "webhook",
+      id: key.slice(key.lastIndexOf("/") + 1),
+      read: () => contentOf(requireRow(tables.documents.get(key)).text, key),
+    },
+  ];
+}
+
+export const webhookTextParts: SplitRow = deliveryDocument((text) => Buffer.from(text));
+
+export const webhookBodyParts: SplitRow = deliveryDocument((text) => Buffer.from(text, "base64"));
+
+/** Includes only the headers that the invocation would store. The URL and the other headers can contain credentials. */
+export const webhookRequestParts: SplitRow = deliveryDocument((text, key) => {
+  const { headers, storedNames, secretNames } = REQUEST.read(key, text);
+  const secrets = new Set(secretNames.map((name) => name.toLowerCase()));
+  return Buffer.from(
+    JSON.stringify(
+      headers.filter(([name]) => storedNames.includes(name) && !secrets.has(name.toLowerCase())),
+    ),
+  );
+});
