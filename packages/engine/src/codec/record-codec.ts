@@ -521,14 +521,8 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       return readPatchState(reader);
     case "change-limit-rules":
       return { kind, changes: readLimitRuleChanges(reader) };
-    case "set-tag-paths": {
-      const [service, handler, paths] = reader.json() as [
-        string,
-        string | null,
-        Record<string, string | null>,
-      ];
-      return { kind, service, handler: handler ?? undefined, paths };
-    }
+    case "set-tag-paths":
+      return readTagPathsRecord(reader);
     case "retire-service":
       return { kind, service: reader.string(), isRetired: reader.bool() };
     case "configure-service":
@@ -578,6 +572,11 @@ function readLimitRuleChanges(reader: BinaryReader): LimitRuleChange[] {
     ...change,
     rule: change.rule === undefined ? undefined : { ...change.rule, concurrency: change.rule.concurrency },
   }));
+}
+
+function readTagPathsRecord(reader: BinaryReader): RecordBody {
+  const [service, handler, paths] = reader.json() as [string, string | null, Record<string, string | null>];
+  return { kind: "set-tag-paths", service, handler: handler ?? undefined, paths };
 }
 
 function readPatchState(reader: BinaryReader): RecordBody {

@@ -119,9 +119,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "drop-empty-objects":
       return dropEmptyObjects(state, body.keys);
     case "forget-events":
-      for (const [topic, position] of body.events)
-        if (state.expiredEvents.get(topic) === position) state.expiredEvents.delete(topic);
-      return;
+      return dropEventMarkers(state, body.events);
     case "delete-events":
     case "redeliver-event":
       throw new Error("The model does not cover an operator's changes to events");
@@ -130,6 +128,11 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     default:
       return applyAction(state, body);
   }
+}
+
+function dropEventMarkers(state: ModelState, events: ReadonlyArray<readonly [string, number]>): void {
+  for (const [topic, position] of events)
+    if (state.expiredEvents.get(topic) === position) state.expiredEvents.delete(topic);
 }
 
 /** Applies a record's document changes. They take effect only if the record itself changes something. */

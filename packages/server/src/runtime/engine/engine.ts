@@ -184,10 +184,7 @@ export class Engine implements EngineAccess {
       new FirstAttemptReplayGate({ engine: this, invoker: this.#invoker, processor, transportFor, check });
     this.#timeSlicer = new TimeSlicer({ clock: processor.clock, progress: () => processor.appliedPosition });
     this.#inFlightCounter = new InFlightCounter(this, processor.clock);
-    const expiredEvents = new ExpiredEventMarkerSweep(this);
-    const emptyObjects = new EmptyObjectSweep(this);
-    const afterSweep = (): Promise<void> => expiredEvents.run().then(() => emptyObjects.run());
-    const work = { pause: () => this.pause(), afterSweep };
+    const work = { pause: () => this.pause(), afterSweep: createRowSweeps(this) };
     [this.#retention, this.diskBudget] = createRetentionSweeper(options, processor, work);
     const warn = options.onOptionWarning ?? options.onWarning;
     processor.meters.onAccepted = (row) => warnOfMissingCancelKey(processor.tables, row, warn);
@@ -741,5 +738,13 @@ function engineHealth(
     deploymentsUnreachable: unreachable,
     deploymentRefusals,
     clockAheadMs: processor.clock.testClock === undefined ? processor.clock.aheadOfWall : 0,
+  };
+}
+
+/** Returns the function that removes unneeded rows after each retention sweep. */
+function createRowSweeps(engine: Engine): () => Promise<void> {
+  const sweeps = [new ExpiredEventMarkerSweep(engine), new EmptyObjectSweep(engine)];
+  return async () => {
+    for (const sweep of sweeps) await sweep.run();
   };
 }
