@@ -109,6 +109,7 @@ const DOCUMENT_LOCATIONS: Readonly<Record<string, Location>> = {
   "checked-calls": "system",
   "checked-release": "system",
   "early-removals": "system",
+  "embedded-definitions": "system",
   "embedded-leader": "system",
   history: "system",
   "ids-secret": "system",
