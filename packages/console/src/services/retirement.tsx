@@ -21,7 +21,7 @@ export function RetirementButton({ service, isRetired, onDone }: RetirementButto
   const { admin } = useSession();
   const { isBusy, problem, perform } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
-  if (!useHasMinRole("admin")) return null;
+  if (!useHasMinRole("operator")) return null;
   const action = isRetired ? "reinstate" : "retire";
   const verb = isRetired ? "Reinstate" : "Retire";
   const apply = async (): Promise<void> => {

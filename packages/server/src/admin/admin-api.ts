@@ -158,8 +158,8 @@ const ROUTES: readonly Row[] = [
   ["GET", "/services", "viewer", listServices],
   ["GET", "/services/:service", "viewer", getService],
   ["GET", "/services/:service/releases", "viewer", listReleases],
-  ["POST", "/services/:service/retire", "admin", retirementRoute("retire")],
-  ["POST", "/services/:service/reinstate", "admin", retirementRoute("reinstate")],
+  ["POST", "/services/:service/retire", "operator", retirementRoute("retire")],
+  ["POST", "/services/:service/reinstate", "operator", retirementRoute("reinstate")],
   ["POST", "/deployments/:id/activate", "operator", deployments.activateDeploymentAdminRoute],
   ["POST", "/services/:service/roll-back", "operator", deployments.rollBackServiceRoute],
   // This route forwards the request itself.
