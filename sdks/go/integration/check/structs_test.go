@@ -39,14 +39,14 @@ func billing[T any]() hf.Definition {
 }
 
 // serveReplaceable returns an address, and a function that replaces its code without a registration.
-func serveReplaceable(t *testing.T, first hf.Definition) (url string, replace func(hf.Definition)) {
+func serveReplaceable(t *testing.T, first ...hf.Definition) (url string, replace func(...hf.Definition)) {
 	var current atomic.Pointer[hf.HTTPHandler]
-	replace = func(definition hf.Definition) {
-		if previous := current.Swap(must(hf.NewHTTPHandler(must(hf.NewEndpoint(definition)), hf.ServeConfig{}))); previous != nil {
+	replace = func(definitions ...hf.Definition) {
+		if previous := current.Swap(must(hf.NewHTTPHandler(must(hf.NewEndpoint(definitions...)), hf.ServeConfig{}))); previous != nil {
 			previous.Shutdown(context.Background())
 		}
 	}
-	replace(first)
+	replace(first...)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { current.Load().ServeHTTP(w, r) }))
 	t.Cleanup(func() {
 		current.Load().Shutdown(context.Background())
@@ -116,6 +116,17 @@ func TestStructVersions(t *testing.T) {
 	paused = emit("us", "paused")
 	replace(billing[newUsage]())
 	expectHandled(paused, "us")
+}
+
+func TestCheckWarnsAboutStateAtTheSameAddress(t *testing.T) {
+	s, workflow := hftest.Start(t, billing[oldUsage]()), release{}.definition()
+	url, replace := serveReplaceable(t, workflow, hf.States("deploy", hf.NewState[oldUsage]("usage")))
+	holdfast(t, s, new(any), "deployments", "register", url)
+	replace(workflow, hf.States("deploy", hf.NewState[newUsage]("usage")))
+	var got struct{ Warnings []string }
+	if holdfast(t, s, &got, "check", url); !strings.Contains(fmt.Sprint(got.Warnings), `"usage" adds the pointer field "limit"`) {
+		t.Errorf("warnings %q", got.Warnings)
+	}
 }
 
 // fanOut records the usages after a step that returns failure, so that a restart can recognize them only by input.

@@ -61,7 +61,7 @@ export async function registerEndpoint(
   const usage = await loadDeploymentUsage(engine, { withReleases: true, withWaiting: true });
   // A real registration proceeds without a partition, and its response then reports that partition.
   if (dryRun) usage.requireComplete();
-  const { outcome, changes, triggers, declarations, before } = await deployments.change(
+  const { outcome, changes, triggers, declarations, addedFields, before } = await deployments.change(
     () => findDeploymentByUrl(engine.tables, url),
     (known) => prepareRegistration(engine, usage, url, input, known),
   );
@@ -79,15 +79,21 @@ export async function registerEndpoint(
     onCodeReplaced(row.id);
   const standby =
     row !== undefined && outcome.detail?.unchanged === true ? standbyServices(engine.tables, row) : [];
+  const compared =
+    row !== undefined && outcome.detail?.unchanged === true
+      ? repeatedRegistration(usage, row, declarations)
+      : { ...withDeclarations(changes, declarations), ...(triggers && { triggers }) };
   return {
     ...(row === undefined ? {} : { deployment: deploymentInfo(usage, row) }),
     created: outcome.detail?.existed !== true && !dryRun,
     ...(replaced && { replaced }),
     ...(standby.length > 0 && { standby }),
     dryRun,
-    ...(row !== undefined && outcome.detail?.unchanged === true
-      ? repeatedRegistration(usage, row, declarations)
-      : { ...withDeclarations(changes, declarations), ...(triggers && { triggers }) }),
+    ...compared,
+    changes: compared.changes.map((change) => ({
+      ...change,
+      warnings: [...change.warnings, ...(addedFields.get(change.service) ?? [])],
+    })),
   };
 }
 
@@ -122,12 +128,25 @@ async function prepareRegistration(
     return {
       ...changesOf(usage, manifest, known?.id, await describeRoutingPlan(engine, routing)),
       declarations: await compareDeclarations(engine, manifest, release?.services),
+      addedFields: addedFieldsByService(engine.tables, manifest),
       before: known && releaseOf(engine.tables, known),
       outcome: await engine.propose(
         withStops({ kind: "register-deployment", id: engine.deploymentId(), ...fields }, routing),
       ),
     };
   };
+}
+
+function addedFieldsByService(
+  tables: Tables,
+  next: EndpointManifest,
+): ReadonlyMap<string, readonly string[]> {
+  return new Map(
+    next.services.map(({ name }) => {
+      const current = tables.deployments.get(tables.service(name)?.deployment ?? "");
+      return [name, addedFieldWarnings(current?.manifest, next, name)];
+    }),
+  );
 }
 
 function standbyServices(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): string[] {
@@ -238,11 +257,10 @@ function standbyWarnings(engine: ReleaseDataSource, service: string, id: string)
 /** Describes the changes. The first service also gets the warnings about the triggers of services that the release lacks. */
 function changesOf(
   engine: ReleaseDataSource,
-  manifest: EndpointManifest,
+  { services }: EndpointManifest,
   deployment: string | undefined,
   triggers: readonly TriggerChange[],
 ): Pick<RegisterDeploymentResponse, "changes" | "triggers"> {
-  const { services } = manifest;
   const names = new Set(services.map(({ name }) => name));
   const byService = Map.groupBy(triggers, ({ service }) =>
     names.has(service) ? service : services[0]?.name,
@@ -250,8 +268,6 @@ function changesOf(
   const changes = services.map((service) => {
     const change = changeOf(engine, service, deployment);
     const warnings = byService.get(service.name)?.flatMap(({ warning }) => warning ?? []) ?? [];
-    const current = engine.tables.deployments.get(engine.tables.service(service.name)?.deployment ?? "");
-    warnings.push(...addedFieldWarnings(current?.manifest, manifest, service.name));
     return { ...change, warnings: [...change.warnings, ...warnings] };
   });
   return { changes, ...(triggers.length > 0 && { triggers }) };
