@@ -98,6 +98,24 @@ describe("a page that removes messages", () => {
     assert.deepEqual(await stored(harness), ["1", "A", "New", "Done."]);
   });
 
+  it("can mount again with only the end of the history, but cannot remove its start", async (t) => {
+    t.mock.method(console, "warn", () => {});
+    await using harness = await open(scriptedModel(["A"], ["B"], ["Done."]));
+    const first = await harness.tab();
+    for (const text of ["1", "2"]) await first.sendMessage({ text });
+    const { holdfast } = first;
+    const tab = new Tab(holdfast, (await holdfast.messages("c1")).slice(2), {});
+    await send(tab);
+    assert.equal(tab.error, undefined);
+    // In React, each render attaches a new object.
+    for (const start of [0, 2]) {
+      tab.messages = tab.messages.slice(start);
+      holdfast.attach({ id: tab.id, messages: tab.messages, clearError: tab.clearError });
+    }
+    await send(tab);
+    assert.match(tab.error.message, /has removed/);
+  });
+
   it("does not remove the failed message of another tab", async () => {
     await using harness = await open(scriptedModel(REJECTED, ["Done."]));
     const tab = await harness.tab();

@@ -29,6 +29,8 @@ export interface ChatTransportOptions {
 export interface ChatPage {
   readonly id: string;
   readonly messages: readonly UIMessage[];
+  /** Never called. It identifies the `Chat` instance, because `useChat` returns a new object for each render. */
+  readonly clearError?: unknown;
 }
 
 /** The last answer that a page has requested or resumed. */
@@ -119,6 +121,12 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
    */
   attach(page: ChatPage): void {
     const state = this.#chatState(page.id);
+    if (state.page !== undefined && state.page.clearError !== page.clearError) {
+      // A page that mounts again may start later in the history. It has not removed the earlier messages.
+      const previous = state.page.messages;
+      const start = previous.findIndex(({ id }) => id === page.messages[0]?.id);
+      for (const { id } of previous.slice(0, Math.max(start, 0))) state.shown.delete(id);
+    }
     state.page = page;
     for (const message of page.messages) {
       state.shown.add(message.id);
