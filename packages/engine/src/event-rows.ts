@@ -51,8 +51,10 @@ export type RetainedEventRow = EventRow & EventRowStatus;
 export type EventRowStatus = {
   /** The handlers that the event was delivered to, as "service/handler". Only in the coordinator, from the eighth edition on. */
   recipients?: readonly string[];
-  /** Set while the event counts in `OrphanedEventName.missed`. */
+  /** Set while an event that started no handler counts in `OrphanedEventName.missed`. */
   isMissed?: true;
+  /** The subscribers in whose partial `OrphanedEventName` the event counts. */
+  missedBy?: readonly string[];
   /** A deleted event has no payload and no wait sees it. Until it expires, it still identifies duplicates and cancels. */
   isDeleted?: true;
 };
@@ -65,12 +67,12 @@ export type OrphanedEventName = {
   readonly name: string;
   /** The former subscribers, as "service/handler". */
   subscribers: readonly string[];
-  /** The number of retained events that the former subscribers missed, and that have not been redelivered to all subscribers. */
+  /** The number of retained events that the former subscribers missed, and that have not been redelivered. */
   missed: number;
   /** The time at which `missed` last rose from 0. */
   since: number;
-  /** The remaining subscribers that received all of those events. Absent if there are none. */
-  receivedBy?: readonly string[];
+  /** Set if other subscribers remained. Each removed subscriber then has its own entry. */
+  readonly isPartial?: true;
   /** True if further events count as missed. */
   isCounting: boolean;
 };

@@ -162,7 +162,7 @@ export const redeliver: CliCommand = defineCommand({
   examples: [
     {
       line: "holdfast events redeliver order/paid receipts/send --missed",
-      help: "deliver the events that arrived while the name had no subscriber",
+      help: "deliver the events that arrived while the handler was not subscribed",
     },
   ],
   async run({ args: [name = "", subscriber = ""], options, out, admin }) {

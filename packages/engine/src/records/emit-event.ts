@@ -128,5 +128,5 @@ function eventStatus(
 ): EventRowStatus {
   if (!context.tables.hasBehavior("missedEventTracking")) return {};
   const recipients = starts.map(({ target }) => eventRecipientName(target));
-  return countMissedEvent(context, name, recipients) ? { recipients, isMissed: true } : { recipients };
+  return { recipients, ...countMissedEvent(context, name, recipients) };
 }

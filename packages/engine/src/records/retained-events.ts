@@ -6,7 +6,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { rejectEventIfOutboxFull } from "../rules/events/event-broadcast.ts";
 import { deleteEvent, editEvent } from "../rules/events/event-topics.ts";
-import { eventRecipientName, uncountMissedEvent } from "../rules/events/events-without-subscribers.ts";
+import { eventRecipientName, uncountRedeliveredEvent } from "../rules/events/events-without-subscribers.ts";
 import { queueSubscriberStarts, removeFromEventBatch } from "../rules/lifecycle/start-subscribers.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { EXPIRED_EVENT_PREFIX, splitTopicKey } from "../tables/event-tables.ts";
@@ -63,7 +63,7 @@ export function redeliverEvent(
   const isComplete = (tables.subscribers.get(topic.name) ?? [])
     .filter(({ kind }) => kind === "plain" || topic.key !== "")
     .every((each) => hasReceivedEvent(tables, row, eventRecipientName(each)) === true);
-  if (isComplete) uncountMissedEvent(tables, topic.name, row);
+  uncountRedeliveredEvent(tables, topic.name, row, { subscriber, isComplete });
   queueSubscriberStarts(context, {
     position,
     id,

@@ -1,11 +1,20 @@
 /**
  * Counts the events that a handler misses because a release removed its subscription. An event name that never had a subscriber is
- * not counted, because it may be meant only for waits. Counting stops when the name gains a subscriber, which may be a replacement.
+ * not counted, because it may be meant only for waits. Counting stops when the name gains a new subscriber, which may be a replacement.
+ *
+ * An event that started no handler is safe to deliver to any subscriber. Other events are missed only by the removed subscriber,
+ * because any other handler may have received them under an undeclared former name.
  */
 import { hasRenamedSubscriber } from "@holdfast/protocol";
 
-import type { EventCountersRow, OrphanedEventName, RetainedEventRow } from "../../event-rows.ts";
+import type {
+  EventCountersRow,
+  EventRowStatus,
+  OrphanedEventName,
+  RetainedEventRow,
+} from "../../event-rows.ts";
 import type { EventSubscriber } from "../../tables/configuration-indexes.ts";
+import { isSameHandler } from "../../tables/service-routing.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 
@@ -20,20 +29,31 @@ export function eventRecipientName({ service, handler }: { service: string; hand
 /** Call after the registered services have changed. */
 export function trackLostSubscriptions(tables: Tables, before: Tables["subscribers"]): void {
   if (!tables.hasBehavior("missedEventTracking") || !tables.partitions.isCoordinator) return;
-  const hasGained = (name: string): boolean => difference(tables.subscribers, before, name).length > 0;
+  const gained = (name: string): string[] =>
+    difference(tables.subscribers, before, name).map(eventRecipientName);
   const lost = [...before.keys()]
     .map((name) => [name, removedSubscribers(tables, before, name)] as const)
-    .filter(([name, removed]) => removed.length > 0 && !hasGained(name));
+    .filter(([name, removed]) => removed.length > 0 && gained(name).length === 0);
   if (lost.length === 0 && tables.events.log.lostSubscriptions === undefined) return;
   const log = tables.events.editLog();
   const all = (log.lostSubscriptions ??= []);
-  for (const each of all) if (hasGained(each.name)) each.isCounting = false;
-  for (const [name, handlers] of lost) {
-    const known = find(log, name);
-    const earlier = known?.isCounting === true ? known.subscribers : [];
-    const fields = { subscribers: [...earlier, ...handlers.map(eventRecipientName)], isCounting: true };
+  for (const [name, entries] of Map.groupBy(all, (each) => each.name))
+    for (const added of gained(name)) {
+      const own = entries.filter(({ subscribers }) => subscribers.includes(added));
+      // The return of one subscriber does not replace another.
+      for (const each of entries)
+        if (each.isPartial !== true || own.length === 0 || own.includes(each)) each.isCounting = false;
+    }
+  const startCounting = (name: string, subscribers: string[], isPartial?: true): void => {
+    const known = find(log, name, isPartial && subscribers[0]);
+    const fields = { subscribers, isCounting: true, ...(isPartial && { isPartial }) };
     if (known === undefined) all.push({ name, missed: 0, since: 0, ...fields });
     else Object.assign(known, fields);
+  };
+  for (const [name, handlers] of lost) {
+    const removed = handlers.map(eventRecipientName);
+    if (tables.subscribers.has(name)) for (const each of removed) startCounting(name, [each], true);
+    else startCounting(name, removed);
   }
   for (const each of all.filter(({ missed }) => missed === 0).slice(0, -IDLE_NAMES_MAX))
     each.isCounting = false;
@@ -60,29 +80,56 @@ function difference(a: Tables["subscribers"], b: Tables["subscribers"], name: st
   return (a.get(name) ?? []).filter((each) => !others.has(eventRecipientName(each)));
 }
 
-/** Call for each new event. Returns true if it counts as missed. */
+/** Call for each new event. Returns the fields that mark it as missed. */
 export function countMissedEvent(
   { tables, at }: ApplyContext,
   name: string,
   recipients: readonly string[],
+): EventRowStatus {
+  const applies = (lost: OrphanedEventName): boolean =>
+    lost.name === name &&
+    lost.isCounting &&
+    // Another partition may have resolved the recipients before the removal.
+    !recipients.some((each) => lost.isPartial !== true || lost.subscribers.includes(each));
+  const status: EventRowStatus = {};
+  if (tables.events.log.lostSubscriptions?.some(applies) !== true) return status;
+  for (const lost of tables.events.editLog().lostSubscriptions?.filter(applies) ?? []) {
+    if (lost.missed === 0) lost.since = at;
+    lost.missed += 1;
+    if (lost.isPartial === true) status.missedBy = [...(status.missedBy ?? []), ...lost.subscribers];
+    else status.isMissed = true;
+  }
+  return status;
+}
+
+/** Returns true if a redelivery of missed events to `subscriber` includes this event. */
+export function isEventMissedBy(
+  tables: Tables,
+  event: Readonly<RetainedEventRow>,
+  subscriber: string,
 ): boolean {
-  if (recipients.length > 0 && !tables.hasBehavior("partlyMissedEvents")) return false;
-  const known = find(tables.events.log, name);
-  // Another partition may have resolved the recipients before the removal.
-  const isMissed = known?.isCounting === true && known.subscribers.some((each) => !recipients.includes(each));
-  const lost = isMissed && find(tables.events.editLog(), name);
-  if (!lost) return false;
-  const receivedBy = recipients.filter((each) => lost.missed === 0 || lost.receivedBy?.includes(each));
-  if (receivedBy.length > 0) lost.receivedBy = receivedBy;
-  else delete lost.receivedBy;
-  if (lost.missed === 0) lost.since = at;
-  lost.missed += 1;
-  return true;
+  return event.isMissed === true || missedNames(tables, event, subscriber).length > 0;
+}
+
+/** Returns the names under which a subscriber is listed in `missedBy`. */
+function missedNames(tables: Tables, { missedBy = [] }: EventRowStatus, subscriber: string): string[] {
+  return missedBy.filter((each) => isSameHandler(tables.routingFacts.renames, each, subscriber));
+}
+
+/** Call after a redelivery. `isComplete` is true if all current subscribers have received the event. */
+export function uncountRedeliveredEvent(
+  tables: Tables,
+  name: string,
+  event: RetainedEventRow,
+  { subscriber, isComplete }: { readonly subscriber: string; readonly isComplete: boolean },
+): void {
+  for (const each of missedNames(tables, event, subscriber)) uncount(tables, name, event, each);
+  if (isComplete && event.isMissed === true) uncount(tables, name, event, undefined);
 }
 
 /**
- * Call when an event has been redelivered to all subscribers, is deleted or expires. If a missed event expires, the removal has
- * lasted for a whole retention period, so later events are not counted.
+ * Call when an event is deleted or expires. If a missed event expires, the removal has lasted for a whole retention period, so
+ * later events are not counted.
  */
 export function uncountMissedEvent(
   tables: Tables,
@@ -90,18 +137,38 @@ export function uncountMissedEvent(
   event: RetainedEventRow,
   hasExpired = false,
 ): void {
-  if (event.isMissed !== true) return;
-  delete event.isMissed;
+  for (const each of event.missedBy ?? []) uncount(tables, name, event, each, hasExpired);
+  if (event.isMissed === true) uncount(tables, name, event, undefined, hasExpired);
+}
+
+function uncount(
+  tables: Tables,
+  name: string,
+  event: RetainedEventRow,
+  subscriber: string | undefined,
+  hasExpired = false,
+): void {
+  const others = event.missedBy?.filter((each) => each !== subscriber) ?? [];
+  if (subscriber === undefined) delete event.isMissed;
+  else if (others.length > 0) event.missedBy = others;
+  else delete event.missedBy;
   const log = tables.events.editLog();
-  const lost = find(log, name);
+  const lost = find(log, name, subscriber);
   if (lost === undefined) return;
   lost.missed -= 1;
   if (hasExpired) lost.isCounting = false;
   prune(log);
 }
 
-function find(log: Readonly<EventCountersRow>, name: string): OrphanedEventName | undefined {
-  return log.lostSubscriptions?.find((each) => each.name === name);
+/** Returns the partial entry of `subscriber`. Without one, returns the entry for the events that started no handler. */
+function find(
+  log: EventCountersRow,
+  name: string,
+  subscriber: string | undefined,
+): OrphanedEventName | undefined {
+  return log.lostSubscriptions?.find(
+    (each) => each.name === name && (each.isPartial && each.subscribers[0]) === subscriber,
+  );
 }
 
 function prune(log: EventCountersRow): void {

@@ -93,7 +93,7 @@ test("the removal of one of two subscribers is a note, and a ticket once that su
   assert.deepEqual(await harness.kindsAfter(1), []);
 });
 
-test("a replaced subscriber misses nothing, and successive removals share an incident", async (t) => {
+test("a replaced subscriber misses nothing, and an earlier removal does not end the count of a later one", async (t) => {
   const harness = await WatchHarness.start(t, shop("bill", "ship"));
   const emitTo = async (...subscribers: string[]) => {
     await harness.release(`release-${subscribers.length}`, shop(...subscribers));
@@ -102,9 +102,12 @@ test("a replaced subscriber misses nothing, and successive removals share an inc
   };
   assert.deepEqual(await emitTo("bill", "mail"), []);
   await emitTo("bill");
-  const [{ severity, calls, cause }] = await emitTo();
-  assert.deepEqual([severity, calls], ["ticket", 2]);
-  assert.match(cause, /shop\/mail, shop\/bill$/);
+  await harness.after(6 * DAY_MINUTES);
+  await emitTo();
+  await harness.after(2 * DAY_MINUTES);
+  const { calls, cause } = (await emitTo()).find(({ severity }) => severity === "ticket");
+  assert.equal(calls, 2);
+  assert.match(cause, /of shop\/bill$/);
 });
 
 test("a retired subscriber is not reported, even if it was the last one or had already missed events", async (t) => {

@@ -1,6 +1,6 @@
 /** Finds the events that a handler missed because a release had removed its subscription. */
 
-import type { OrphanedEventName, Tables } from "@holdfast/engine";
+import { isSameHandler, type OrphanedEventName, type Tables } from "@holdfast/engine";
 import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
 import { consoleHref, formatHandler, shortenText, type Finding } from "./finding.ts";
@@ -19,13 +19,14 @@ export function findUnsubscribedEvents(tables: Tables): Finding[] {
 }
 
 function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
-  const { name, subscribers, missed, since, receivedBy = [] } = lost;
-  const isPartial = receivedBy.length > 0;
-  const current = (tables.subscribers.get(name) ?? []).map(formatHandler);
-  // The removal of only some subscribers is presumed to be intended until one of them returns.
-  const isIntended = isPartial && !subscribers.some((each) => current.includes(each));
-  const recipients = isIntended ? [] : current.filter((each) => !receivedBy.includes(each));
-  const absent = isPartial ? "one of its subscribers" : "a subscriber";
+  const { name, subscribers, missed, since, isPartial } = lost;
+  const removed = isPartial && subscribers[0];
+  const recipients = (tables.subscribers.get(name) ?? [])
+    .map(formatHandler)
+    .filter((each) => removed === undefined || isSameHandler(tables.routingFacts.renames, removed, each));
+  // The removal of one of several subscribers is presumed to be intended until it returns.
+  const isIntended = isPartial === true && recipients.length === 0;
+  const absent = isPartial ? `the subscriber ${removed}` : "a subscriber";
   const page = consoleHref(["events"], { name, missed: "true" });
   const redeliveries = recipients.slice(0, SUBSCRIBERS_MAX).map((subscriber) => ({
     ...suggestPage(
@@ -40,17 +41,15 @@ function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
     caution: "The handler runs for each event. Check that the work was not done in another way.",
   }));
   return {
-    identity: `missed-events ${name}`,
+    identity: isPartial ? `missed-subscriber ${removed} ${name}` : `missed-events ${name}`,
     kind: "missed-events",
     severity: isIntended ? "note" : "ticket",
     since,
     title:
       recipients.length === 0
         ? `The event ${name} has been arriving without ${absent} since ${formatIncidentTime(since)}`
-        : `Events named ${name} ${isPartial ? "missed" : "arrived without"} a subscriber, and have not been redelivered`,
-    impact: shortenText(
-      `${countNoun(missed, "event")} started ${isPartial ? `only ${receivedBy.join(", ")}` : "no handler"}`,
-    ),
+        : `Events named ${name} arrived without ${absent}, and have not been redelivered`,
+    impact: `${countNoun(missed, "event")} ${isPartial ? "did not start that handler" : "started no handler"}`,
     cause: shortenText(
       `A release removed the ${subscribers.length === 1 ? "subscription" : "subscriptions"} of ${subscribers.join(", ")}`,
     ),

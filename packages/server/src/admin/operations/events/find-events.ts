@@ -64,7 +64,11 @@ export function positionRange(
 }
 
 export function matchesEventRow({ id, missed }: ParsedEventFilter, row: Readonly<RetainedEventRow>): boolean {
-  return row.isDeleted !== true && (id ?? row.id) === row.id && (missed !== true || row.isMissed === true);
+  return (
+    row.isDeleted !== true &&
+    (id ?? row.id) === row.id &&
+    (missed !== true || row.isMissed === true || row.missedBy !== undefined)
+  );
 }
 
 function offsetOf(rowKey = ""): number {

@@ -2,6 +2,7 @@
 
 import {
   hasReceivedEvent,
+  isEventMissedBy,
   knownEventRecipients,
   EVENT_POSITIONS_PER_MS,
   splitTopicKey,
@@ -107,7 +108,7 @@ function infoOf({ topic, row }: FoundEvent, isBrief: boolean): EventInfo {
     acceptedAt: toIso(Math.floor(row.position / EVENT_POSITIONS_PER_MS)),
     value: previewValue(row.value, isBrief),
     ...(deliveredTo && { deliveredTo }),
-    ...(row.isMissed && { missed: true }),
+    ...((row.isMissed ?? row.missedBy) && { missed: true }),
   };
 }
 
@@ -194,6 +195,7 @@ export async function redeliverEvents(exchange: AdminRequest): Promise<AdminResp
   const change = auditedChange(exchange, "redeliver events", `${describe(filter)} to ${subscriber}`);
   const skipped = { alreadyDelivered: 0, unknown: 0, withoutKey: 0 };
   const deliver = async ({ pointer, topic: { key, scope }, row }: FoundEvent): Promise<boolean> => {
+    if (filter.missed === true && !isEventMissedBy(engine.tables, row, subscriber)) return false;
     const received = !again && hasReceivedEvent(engine.tables, row, subscriber);
     if (received !== false) skipped[received ? "alreadyDelivered" : "unknown"] += 1;
     else if (kind !== "plain" && key === "") skipped.withoutKey += 1;
