@@ -277,7 +277,7 @@ export {
   streamKey,
   streamOrListPageKey,
 } from "./tables/stream-list-tables.ts";
-export type { HandlerRename, RoutingFacts } from "./routing-rows.ts";
+export type { RoutingFacts } from "./routing-rows.ts";
 export { renamesAfter, retirementsAfter, stopsAfter } from "./rules/deployments/routing-facts.ts";
 export {
   activeManifests,

@@ -105,6 +105,16 @@ function completeInherited(
     cancelCall(state, caller, completionId, "caller");
 }
 
+/** The calls that a retired service awaits belong to work from before any retirement. */
+function workAcceptedAt(
+  state: ModelState,
+  { target, createdAt }: ModelInvocation,
+  { type }: Calling,
+): number {
+  const isRetired = state.retired.has(target.service) && serviceOf(state, target.service) !== undefined;
+  return isRetired && type === MessageType.Call ? 0 : createdAt;
+}
+
 function submitCall(
   state: ModelState,
   caller: ModelInvocation,
@@ -113,12 +123,7 @@ function submitCall(
   record: () => void,
 ): void {
   const { idempotencyKey, parameter, headers } = command;
-  const { service } = caller.target;
-  const finishesRetiredWork =
-    command.type === MessageType.Call &&
-    state.retired.has(service) &&
-    serviceOf(state, service) !== undefined;
-  const kind = resolve(state, command, finishesRetiredWork ? 0 : caller.createdAt);
+  const kind = resolve(state, command, workAcceptedAt(state, caller, command));
   const target = { ...addressOf(command), kind };
   if (idempotencyKey === "") throw new Refused("idempotency-key-invalid");
   const hasRule = command.cancellation !== undefined;

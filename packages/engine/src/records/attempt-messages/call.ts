@@ -109,12 +109,16 @@ type CallResult =
   | { readonly kind: "remote"; readonly to: number; readonly message: Omit<RemoteInvoke, "requester"> };
 
 /**
- * Dates the work that a call belongs to. All invocations of a retired service are accepted work, and so are the calls that they
+ * Finds the callee's handler. All invocations of a retired service are accepted work, and so are the calls that they
  * await. Their sends are not, because a handler that sends to itself would never end.
  */
-function workAcceptedAt({ context, row }: CommandContext, { type }: CallCommand | OneWayCallCommand): number {
+function resolveCallee(
+  { context, row }: CommandContext,
+  callee: CallCommand | OneWayCallCommand,
+): ReturnType<typeof resolveTarget> {
   const isRetired = context.tables.service(row.target.service)?.retiredAt !== undefined;
-  return isRetired && type === MessageType.Call ? 0 : row.createdAt;
+  const acceptedAt = isRetired && callee.type === MessageType.Call ? 0 : row.createdAt;
+  return resolveTarget(context, callee.service, callee.handler, callee.key, callee, acceptedAt);
 }
 
 /** Creates the callee invocation, or finds the existing one. If the call is rejected, the caller's row is not modified. */
@@ -125,14 +129,7 @@ function submitCallee(
 ): CallResult | Rejection {
   const { context, row } = attempt;
   let id = takePreassignedId(attempt);
-  const target = resolveTarget(
-    context,
-    callee.service,
-    callee.handler,
-    callee.key,
-    callee,
-    workAcceptedAt(attempt, callee),
-  );
+  const target = resolveCallee(attempt, callee);
   if (isRejection(target)) return target;
   if (callee.idempotencyKey === "")
     return { code: "idempotency-key-invalid", message: "The idempotency key is empty" };
