@@ -47,7 +47,8 @@ test("a removed cancelOn event has a warning, and an added one if an invocation 
   assert.deepEqual(await check(orders()), [1, "removed paid"]);
   assert.deepEqual(await check(orders(), "--accept", "paid"), [0, "removed paid"]);
   await text("send", "orders/a/remind", "--delay", "1d");
-  assert.deepEqual(await check(orders("settled"), "--accept", "paid"), [1, "removed paid", "added settled"]);
+  assert.deepEqual(await check(orders("paid", "settled")), [0, "added settled"]);
+  assert.deepEqual(await check(orders("settled")), [1, "removed paid", "added settled"]);
 
   const { url } = await serveCode([orders("settled")]);
   assert.deepEqual(summarize(await client.admin.deployments.check({ url })), [
@@ -56,6 +57,7 @@ test("a removed cancelOn event has a warning, and an added one if an invocation 
   ]);
   assert.match(await text("check", url), /"paid" will not cancel/);
   assert.match(await text("deployments", "register", url), /"paid" will not cancel/);
+  assert.deepEqual(await check(orders("settled")), [0]);
   assert.deepEqual(summarize(await json("services", "rollback", "orders", "--dry-run")), ["removed settled"]);
 });
 
@@ -88,12 +90,13 @@ test("declared state is compared while nothing is in flight", async (t) => {
   assert.deepEqual(await check(file), [1, "removed cents"]);
 });
 
-test("a first declaration is compared with stored state, and needs no forced registration", async (t) => {
+test("a first declaration passes despite outdated values, and needs no forced registration", async (t) => {
   const { client, check, current, serveCode } = await setUp(t, cart());
   await client.call(cart().add, "a");
   assert.deepEqual(await check(cart({ cents: z.number(), note: z.string() })), [0]);
-  assert.deepEqual(await check(cart({ amount: z.number() })), [1, "removed cents"]);
-  assert.deepEqual(await check(cart({ cents: z.string() })), [1, "changed cents"]);
+  // The SDK of release 0.5 does not report declarations, so these can be unchanged programs.
+  assert.deepEqual(await check(cart({ amount: z.number() })), [0]);
+  assert.deepEqual(await check(cart({ cents: z.string() })), [0]);
 
   const { url } = current;
   let endpoint = current;
@@ -147,7 +150,7 @@ test("a key function is evaluated on the events of in-flight invocations", async
   assert.deepEqual(await check(orders("customer")), [1, "unknown event-key"]);
 });
 
-test("a strict check rejects a release that ends or may double a trigger", async (t) => {
+test("a strict check rejects a release that ends a trigger", async (t) => {
   const mail = (name: string, options: object) => service(name, { send: handler(options, idle) });
   const [on, schedule] = [event("paid"), { cron: "0 2 1 1 *" }];
   const unchanged = mail("mail", { on, schedule });
@@ -155,12 +158,45 @@ test("a strict check rejects a release that ends or may double a trigger", async
   assert.deepEqual(await check(mail("mail", { on })), [1]);
   assert.deepEqual(await check(mail("mail", { schedule })), [1]);
   assert.deepEqual(await check(mail("mail", { schedule }), "--accept", "paid"), [0]);
-  assert.deepEqual(await check(mail("post", { on })), [1]);
   assert.deepEqual(await check([unchanged, mail("post", { on })]), [0]);
   assert.deepEqual(
     await check([unchanged, object("stock", { take: handler({ on: event("sold") }, idle) })]),
     [0],
   );
+});
+
+test("a strict check accepts other subscribers, but not a doubled one", async (t) => {
+  const on = event("paid", { key: (payment: Json) => payment.order });
+  const subscriber = (name: string) => service(name, { send: handler({ on }, idle) });
+  const shop = service("shop", { idle });
+  const { check } = await setUp(t, shop, subscriber("mail"));
+  const results = {
+    unrelated: await check(subscriber("audit")),
+    keyed: await check([shop, subscriber("mail"), object("stock", { take: handler({ on }, idle) })]),
+    leftBehind: await check(shop),
+    doubled: await check([shop, subscriber("post")]),
+  };
+  assert.deepEqual(results, { unrelated: [0], keyed: [0], leftBehind: [0], doubled: [1] });
+});
+
+test("an invocation moves to code with an added state read and an added optional field", async (t) => {
+  const order = (fields: object, names: string[]): Json => {
+    const state = { cart: z.object({ at: z.date(), ...fields }), outdated: z.string() };
+    return workflow("order", { state, versioning: "newest", inactivityTimeout: 0 }, async (ctx: Json) => {
+      for (const name of ["cart", "outdated", "undeclared"]) ctx.state.set(name, { at: new Date(0) });
+      await ctx.sleep("1d");
+      for (const name of [...names, "cart", "outdated"]) await ctx.state.get(name);
+      await ctx.run("ship", idle);
+    });
+  };
+  const [first, second] = [order({}, []), order({ note: z.string().optional() }, ["coupon"])];
+  const { server, client, check, serveCode } = await setUp(t, first);
+  const { invocationId } = await client.send(first, "a");
+  const row = () => server.engine.tables.invocations.get(invocationId);
+  await until(() => row().status === "suspended");
+  assert.deepEqual([await check(first), await check(second)], [[0], [0]]);
+  const { deployment } = await client.admin.deployments.register({ url: (await serveCode([second])).url });
+  await until(() => row().deployment === deployment.id);
 });
 
 test("the timeout of a finished wait can change", async (t) => {

@@ -31,6 +31,8 @@ import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 const PROGRESS_EVERY = 500;
 /** Half of the default of `admin.bodyBytesMax`. */
 const INPUT_SCHEMAS_LENGTH_MAX: number = 5 * 1024 * 1024;
+/** These trigger changes neither end nor repeat existing work, so their warnings do not fail a strict check. */
+const ADVISORY_CHANGES: ReadonlySet<string> = new Set(["added", "left-behind", "stopped"]);
 
 export const check: CliCommand = defineCommand({
   description:
@@ -47,7 +49,7 @@ export const check: CliCommand = defineCommand({
     "admin-url": stringFlag("URL", "same as --against URL"),
     strict: {
       type: "boolean",
-      help: "also exit with 1 if a verdict is unknown, if a trigger, a cancelOn event, an input field or declared state has a warning, or if the new code lacks the service of an invocation or schedule",
+      help: "also exit with 1 if a verdict is unknown, if a change of a trigger, a cancelOn event, an input field or declared state can lose or repeat work, or if the new code lacks the service of an invocation or schedule",
     },
     accept: listOption(
       "NAME",
@@ -122,8 +124,12 @@ function unacceptedChanges(
   { triggers, declarations = [] }: CheckTriggersResponse,
   accepted: readonly string[],
 ): string[] {
-  const risky = triggers.filter(({ warning, isAdvisory }) => warning !== undefined && isAdvisory !== true);
-  const names = new Set([...risky, ...declarations].map(({ name }) => name));
+  const risky = [
+    ...triggers.filter(({ change, warning }) => warning !== undefined && !ADVISORY_CHANGES.has(change)),
+    // With an added cancelOn event, earlier invocations behave as they did before the release.
+    ...declarations.filter(({ kind, change }) => kind !== "cancelOn" || change !== "added"),
+  ];
+  const names = new Set(risky.map(({ name }) => name));
   return [...names].filter((name) => !accepted.includes(name)).map((name) => `"${name}"`);
 }
 

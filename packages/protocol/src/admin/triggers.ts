@@ -28,8 +28,6 @@ export type TriggerChange = {
   readonly renamedFrom?: { readonly name: string; readonly service: string; readonly handler: string };
   /** Present if work may be lost, repeated or rejected. */
   readonly warning?: string;
-  /** The warning concerns no existing trigger, so `check --strict` ignores it. */
-  readonly isAdvisory?: true;
 };
 
 export const TRIGGER_KIND_LABELS: Readonly<Record<CallTriggerKind, string>> = {

@@ -18,7 +18,8 @@ const ZOD_OPTIONS = {
   override({ zodSchema, jsonSchema }: ZodConversion): void {
     const { type } = zodSchema._zod.def;
     if (EXTENDED_TYPES.has(type)) jsonSchema["type"] = type;
-    // State is never parsed, so a handler can read a value with additional fields.
+    // State is never parsed, so defaults do not apply, and a handler can read a value with additional fields.
+    delete jsonSchema["default"];
     if (jsonSchema["additionalProperties"] === false) delete jsonSchema["additionalProperties"];
   },
 };
@@ -34,5 +35,10 @@ export function stateManifest(definitions: readonly ServiceSpec[]): Pick<Endpoin
 
 /** `ctx.state` stores the output type. The option is not validated, so `schema` can be any value. */
 function storedSchema(schema: StandardSchema | undefined): unknown {
-  return toJsonSchema(schema, "output", "_zod" in Object(schema) ? ZOD_OPTIONS : undefined) ?? true;
+  const converted = toJsonSchema(schema, "output", "_zod" in Object(schema) ? ZOD_OPTIONS : undefined);
+  try {
+    return JSON.parse(JSON.stringify(converted ?? true));
+  } catch {
+    return true; // The library has returned a value that JSON cannot represent, such as a bigint.
+  }
 }

@@ -22,7 +22,6 @@ import { READ_CALLEES_RPC, READ_CALL_TREE_ROWS_RPC } from "./operations/call-tre
 import { COMPATIBILITY_JOB } from "./operations/check/compatibility-check.ts";
 import { EXPORT_JOURNALS_JOB } from "./operations/check/journal-export.ts";
 import { IGNORES_CANCEL_EVENT_RPC } from "./operations/declarations/cancel-on-changes.ts";
-import { SAMPLE_STATE_RPC } from "./operations/declarations/state-changes.ts";
 import {
   DEPLOYMENT_USAGE_PARTITION_JOB,
   localDeploymentUsage,
@@ -78,7 +77,6 @@ const PROCEDURES: ReadonlyArray<Rpc<never, unknown>> = [
   LIST_DECISIONS_RPC,
   COUNT_GROUPS_RPC,
   IGNORES_CANCEL_EVENT_RPC,
-  SAMPLE_STATE_RPC,
   COUNT_BY_TAG_RPC,
   GROUP_FAILURES_RPC,
   SEARCH_PARTITION_RPC,

@@ -26,7 +26,8 @@ export async function compareDeclarations(
     const before = stateOf(engine.tables.deployments.get(current.deployment)?.manifest, name);
     const after = stateOf(manifest, name);
     changes.push(await cancelOnChanges(engine, current.manifest, next), inputChanges(current.manifest, next));
-    if (after !== undefined) changes.push(await stateChanges(engine, name, before, after));
+    if (before !== undefined && after !== undefined)
+      changes.push(await stateChanges(engine, name, before, after));
   }
   return changes.flat().slice(0, CHANGES_MAX);
 }

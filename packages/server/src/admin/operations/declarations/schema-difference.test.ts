@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { encodeValue } from "@holdfast/protocol";
 import { inProcessEndpoint, object } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { schemaDifference, schemaOfStoredValue } from "./schema-difference.ts";
+import { schemaDifference } from "./schema-difference.ts";
 
 const declared = (value) =>
   inProcessEndpoint([object("cart", { state: { value } }, { get: async () => {} })]).manifest.state.cart
@@ -61,20 +60,21 @@ it("reports a removed field only if it was required or may be renamed, or if the
   );
 });
 
-it("compares stored values without quoting them", () => {
-  const compare = (value, schema) =>
-    schemaDifference(schemaOfStoredValue(encodeValue(value, "v")), declared(schema), "v");
-  assert.equal(compare({ secret: 1 }, z.record(text, text)), "v.* no longer accepts the type integer");
-  assert.equal(compare({ unused: 1 }, z.object({ note: text.optional() })), undefined);
-  assert.equal(
-    compare(
-      { at: new Date(), n: 1n, note: undefined },
-      z.object({ at: z.date(), n: z.bigint(), note: text.optional() }),
-    ),
-    undefined,
-  );
-  assert.equal(compare(["$encrypted", "…"], number), undefined);
-});
+const converting = (output) => ({ "~standard": { version: 1, vendor: "other", jsonSchema: { output } } });
+for (const [name, schema] of Object.entries({
+  "extended types": z.object({ at: z.date(), n: z.bigint().min(1n), map: z.map(text, z.set(text)) }),
+  "a bigint default": z.bigint().default(1n),
+  "a bigint literal": z.literal(2n ** 70n),
+  "a transform": z.object({ n: text.transform(Number), url: z.instanceof(URL) }),
+  "a generated default": z.object({ id: text.nullable().default(() => crypto.randomUUID()) }),
+  "no converter": { "~standard": { version: 1, vendor: "other" } },
+  "a converter that throws": converting(() => assert.fail()),
+  "a converter that returns a bigint": converting(() => ({ const: 1n })),
+  "no schema": null,
+}))
+  it(`declares state with ${name} as the same JSON on every start`, () => {
+    assert.deepEqual(JSON.parse(JSON.stringify(declared(schema))), declared(schema));
+  });
 
 it("treats malformed and endless schemas as unknown", () => {
   for (const schema of [

@@ -10,38 +10,10 @@ type Schema = Readonly<Record<string, unknown>>;
 /** Parts beyond these limits count as unknown. */
 const DEPTH_MAX = 32;
 const NODES_MAX = 20_000;
-/** The number of items of a stored array that are compared. */
-const ITEMS_MAX = 20;
-/** Marks the schema of a stored object. Its field names are user data, and the current code may ignore some of them. */
-const IS_STORED = "x-stored";
 
-const utf8 = new TextDecoder();
-
-/** Describes the first difference, starting with its path below `name`. The description contains no stored data. */
+/** Describes the first difference, starting with its path below `name`. */
 export function schemaDifference(before: unknown, after: unknown, name: string): string | undefined {
   return new SchemaComparison(before, after).compare(before, after, name);
-}
-
-export function schemaOfStoredValue(bytes: Uint8Array): Schema {
-  try {
-    return schemaOfValue(JSON.parse(utf8.decode(bytes)), 0);
-  } catch {
-    return {}; // A codec can write any bytes.
-  }
-}
-
-function schemaOfValue(value: unknown, depth: number): Schema {
-  const inner = (each: unknown): Schema => schemaOfValue(each, depth + 1);
-  if (depth >= DEPTH_MAX) return {};
-  if (Array.isArray(value))
-    return value[0] === "$encrypted"
-      ? {}
-      : { type: "array", prefixItems: value.slice(0, ITEMS_MAX).map(inner) };
-  if (!isJsonObject(value)) return { const: value };
-  // Such a field marks an extension of JSON, such as a date.
-  if (Object.keys(value).some((name) => name.startsWith("$"))) return {};
-  const properties = Object.fromEntries(Object.entries(value).map(([name, each]) => [name, inner(each)]));
-  return { type: "object", properties, required: Object.keys(value), [IS_STORED]: true };
 }
 
 class SchemaComparison {
@@ -124,7 +96,7 @@ class SchemaComparison {
     const losesData = rest === false || [...after.keys()].some((name) => !before.has(name));
     // After a rollback, the old code needs its required fields again.
     const lost = removed.find((name) => losesData || wasRequired.has(name));
-    if (lost !== undefined && old[IS_STORED] !== true) return `${path}.${lost} was removed or renamed`;
+    if (lost !== undefined) return `${path}.${lost} was removed or renamed`;
     return (
       firstDefined(after, ([name, field]) =>
         this.compare(before.get(name) ?? oldRest, field, `${path}.${name}`),

@@ -155,12 +155,8 @@ function findDuplicates({ bySource }: Comparison, trigger: Trigger): readonly Tr
 function added(comparison: Comparison, trigger: Trigger): TriggerChange {
   const { target, before, after } = comparison;
   const deployment = after.get(trigger.service)?.deployment ?? target;
-  if (deployment === target || before.get(trigger.service)?.deployment !== target) {
-    const warning = addedWarning(comparison, trigger);
-    const isAdvisory =
-      warning !== undefined && comparison.oldTriggers.every(({ source }) => source !== trigger.source);
-    return { ...changeOf(trigger, "added", warning), ...(isAdvisory && { isAdvisory }) };
-  }
+  if (deployment === target || before.get(trigger.service)?.deployment !== target)
+    return changeOf(trigger, "added", addedWarning(comparison, trigger));
   const [duplicate] = comparison.plan.after.doubles(trigger);
   return changeOf(
     trigger,
