@@ -53,8 +53,10 @@ func (r release) definition() hf.Definition {
 	}, hf.VersioningNewest)
 }
 
-func (r release) serve(t *testing.T) (url string) {
-	endpoint, err := hf.NewEndpoint(r.definition())
+func (r release) serve(t *testing.T) (url string) { return serveDefinitions(t, r.definition()) }
+
+func serveDefinitions(t *testing.T, definitions ...hf.Definition) (url string) {
+	endpoint, err := hf.NewEndpoint(definitions...)
 	if err != nil {
 		t.Fatal(err)
 	}
