@@ -179,6 +179,15 @@ test("a strict check accepts other subscribers, but not a doubled one", async (t
   assert.deepEqual(results, { unrelated: [0], keyed: [0], leftBehind: [0], doubled: [1] });
 });
 
+test("a check of a registered service passes if only another application has work", async (t) => {
+  const { run, text, serveCode } = await setUp(t, service("shop", { idle }));
+  const urlOf = async (name: string) => (await serveCode([service(name, { idle })])).url;
+  await text("deployments", "register", await urlOf("other"));
+  await text("send", "other/idle", "--delay", "1d");
+  assert.equal((await run("check", await urlOf("shop"))).code, 0);
+  assert.equal((await run("check", await urlOf("unknown"))).code, 1);
+});
+
 test("an invocation moves to code with an added state read and an added optional field", async (t) => {
   const order = (fields: object, names: string[]): Json => {
     const state = { cart: z.object({ at: z.date(), ...fields }), outdated: z.string() };

@@ -87,7 +87,7 @@ export const check: CliCommand = defineCommand({
       for (const warning of [...changeWarnings(outcome), ...(warnings ?? [])])
         out.print(out.paint("yellow", escapeLine(warning)));
     });
-    const reason = hasCheckedNothing(report) ? "no invocation or schedule could be verified" : failure;
+    const reason = hasCheckedNothing(outcome) ? "no invocation or schedule could be verified" : failure;
     if (reason !== undefined) out.note(`The check failed because ${reason}.`);
     const unaccepted = options.strict ? unacceptedChanges(outcome, options.accept) : [];
     if (unaccepted.length > 0)
@@ -113,6 +113,8 @@ type CheckOutcome = CheckTriggersResponse & {
   readonly report: CompatibilityReport;
   /** Why the check fails regardless of its verdicts. */
   readonly failure: string | undefined;
+  /** The URL serves a registered service, so the work of other services does not suggest a wrong URL. */
+  readonly hasRegisteredService?: boolean;
 };
 
 function changeWarnings({ triggers, declarations = [] }: CheckTriggersResponse): string[] {
@@ -199,7 +201,8 @@ async function checkUrl(
     ({ cause }) => cause === "unreachable",
   );
   const failure = isSilent ? "the deployment did not return every verdict" : undefined;
-  return { report, failure, ...compared, ...(warnings.length > 0 && { warnings }) };
+  const hasRegisteredService = changes.some(({ change }) => change === "updated" || change === "unchanged");
+  return { report, failure, hasRegisteredService, ...compared, ...(warnings.length > 0 && { warnings }) };
 }
 
 async function changedTriggers(
@@ -252,9 +255,11 @@ function hasUnchecked({
  * Returns true if there was something to check but nothing got a definite verdict. Schedules count only if no invocation is
  * in flight.
  */
-function hasCheckedNothing(report: CompatibilityReport): boolean {
-  const part = report.total > 0 || hasUnchecked(report) ? report : report.schedules;
-  return part.compatible + part.incompatible === 0 && hasUnchecked(part);
+function hasCheckedNothing({ report, hasRegisteredService }: CheckOutcome): boolean {
+  const part = [report, report.schedules].find(
+    (each) => each.total > 0 || (hasRegisteredService !== true && hasUnchecked(each)),
+  );
+  return part !== undefined && part.compatible + part.incompatible === 0;
 }
 
 function journalSource(
