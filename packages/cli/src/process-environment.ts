@@ -16,6 +16,8 @@ export type CliEnv = {
   readonly stdout: CliOutputStream;
   readonly stderr: CliOutputStream;
   readonly directory: string;
+  /** Replaces the `fetch` of the client with which commands reach the ingress and the admin API. */
+  readonly fetch?: typeof fetch;
   /** Milliseconds since the Unix epoch. */
   now(): number;
 };

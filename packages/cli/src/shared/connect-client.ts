@@ -16,7 +16,7 @@ export function connectClient(
   const token = HOLDFAST_CALLER_TOKEN?.trim() ?? "";
   return connect({
     exactValues: true,
-    ...definedFields({ url, adminUrl }),
+    ...definedFields({ url, adminUrl, fetch: environment.fetch }),
     ...(token === "" ? {} : { token }),
     ...(adminToken === "" ? {} : { adminToken }),
     ...(options.because === undefined ? {} : { reason: options.because }),

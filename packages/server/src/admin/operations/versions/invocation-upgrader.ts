@@ -67,6 +67,8 @@ export type InvocationUpgraderOptions = {
   readonly onInternalError: (error: unknown) => void;
   /** Called when invocations start waiting for a version that no deployment serves. */
   readonly onProblem?: (problem: ServerProblem) => void;
+  /** If false, only `unserved()` starts a round, so that nothing depends on real time. Default: true. */
+  readonly polls?: boolean;
 };
 
 /**
@@ -78,7 +80,7 @@ type Staying = { readonly journalLength: number; readonly isProvisional: boolean
 export class InvocationUpgrader {
   readonly #engine: Engine;
   readonly #options: InvocationUpgraderOptions;
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
   /** The round in progress, or the last one. */
   #round: Promise<void> = Promise.resolve();
@@ -120,7 +122,7 @@ export class InvocationUpgrader {
       else this.#recordCheck([]);
     }
     this.#followReplacements();
-    this.#timer = setInterval(() => this.#poll(), POLL_MS).unref();
+    if (options.polls !== false) this.#timer = setInterval(() => this.#poll(), POLL_MS).unref();
   }
 
   /** Call this when the code at a deployment's address may have changed. */

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { setImmediate as nextTick } from "node:timers/promises";
 
 import { evenLayout } from "@holdfast/engine";
-import type { HandlerEndpoint, LogSink, Servable } from "@holdfast/protocol";
+import { type HandlerEndpoint, type LogSink, MessageType, type Servable } from "@holdfast/protocol";
 import { inProcessEndpoint } from "@holdfast/sdk";
 import { OrphanedExecutions } from "@holdfast/sdk/internals";
 import { MemoryLog, MemoryLogData, MemoryStore, MemoryStoreData } from "@holdfast/storage";
@@ -14,6 +14,7 @@ import { MemoryLog, MemoryLogData, MemoryStore, MemoryStoreData } from "@holdfas
 import {
   createAdminApi,
   inProcessAdminFetch,
+  InvocationUpgrader,
   longestInboxes,
   MetricsHistory,
   replayCheckUnstartedCall,
@@ -43,6 +44,13 @@ export type VirtualServerOptions = {
   readonly log: LogSink;
 };
 
+type HandlerProcess = {
+  readonly start: () => HandlerEndpoint;
+  running?: HandlerEndpoint;
+  /** Each function asks one attempt to suspend after its running steps. An attempt that has ended ignores it. */
+  readonly drains: Set<() => void>;
+};
+
 export class VirtualServer {
   /** These addresses exist only for `fetch`. */
   readonly ingressUrl = "http://ingress.invalid";
@@ -50,10 +58,8 @@ export class VirtualServer {
   readonly clock: VirtualClock = new VirtualClock(TEST_START_TIME);
   readonly #options: VirtualServerOptions;
   readonly #disks: ReadonlyArray<{ readonly log: MemoryLogData; readonly store: MemoryStoreData }>;
-  readonly #deployments = new Map<
-    string,
-    { readonly start: () => HandlerEndpoint; running?: HandlerEndpoint }
-  >();
+  /** The processes that respond at each address, oldest first. */
+  readonly #deployments = new Map<string, readonly HandlerProcess[]>();
   readonly #errors: unknown[] = [];
   #engines: Engine[] = [];
   #apis = { ingress: [] as HttpHandler[], admin: [] as HttpHandler[] };
@@ -98,8 +104,17 @@ export class VirtualServer {
         { release, log: this.#options.log },
         { now, elapsed: now, timers, left: new OrphanedExecutions() },
       );
-    this.#deployments.set(url, { start });
+    this.#deployments.set(url, [{ start, drains: new Set() }]);
     return url;
+  }
+
+  /** Replaces the code at `url` with the code at `sourceUrl`. Until `finished` resolves, each attempt reaches either version. */
+  async rollOut(url: string, sourceUrl: string, finished: Promise<void>): Promise<void> {
+    const [previous, next] = [this.#processesAt(url), this.#processesAt(sourceUrl)];
+    this.#deployments.set(url, [...previous, ...next]);
+    await finished;
+    this.#deployments.set(url, next);
+    for (const { drains } of previous) for (const drain of drains) drain();
   }
 
   readonly fetch: typeof fetch = async (url, init) => {
@@ -124,7 +139,7 @@ export class VirtualServer {
     while (this.#pendingRequests > 0 || this.#starting !== undefined)
       await new Promise<void>((resolve) => void this.clock.after(1, resolve));
     this.#stop();
-    if (includesHandlers) for (const deployment of this.#deployments.values()) delete deployment.running;
+    if (includesHandlers) for (const each of [...this.#deployments.values()].flat()) delete each.running;
     this.#starting = this.#start(true).finally(() => (this.#starting = undefined));
     await this.#starting;
   }
@@ -180,10 +195,26 @@ export class VirtualServer {
     for (const engine of this.#engines) this.#serveApis(engine, onError);
   }
 
+  #processesAt(url: string): readonly HandlerProcess[] {
+    return this.#deployments.get(new URL(url).origin) ?? assert.fail(`Nothing is served at ${url}`);
+  }
+
+  /** Acts as a load balancer for the processes at the address. */
   #endpointAt(url: string): HandlerEndpoint {
-    const deployment =
-      this.#deployments.get(new URL(url).origin) ?? assert.fail(`Nothing is served at ${url}`);
-    return (deployment.running ??= deployment.start());
+    const pick = (): Required<HandlerProcess> => {
+      const processes = this.#processesAt(url);
+      const picked = processes[Math.floor(this.#options.random() * processes.length)] ?? assert.fail();
+      return { ...picked, running: (picked.running ??= picked.start()) };
+    };
+    return {
+      manifest: pick().running.manifest,
+      open: (start, engine) => {
+        const { running, drains } = pick();
+        const session = running.open(start, engine);
+        drains.add(() => session.receive({ type: MessageType.SuspendRequest, drains: true }));
+        return session;
+      },
+    };
   }
 
   #serveApis(engine: Engine, onError: (error: unknown) => void): void {
@@ -202,7 +233,14 @@ export class VirtualServer {
       authenticate: undefined,
       partitions: peers?.ingress,
     };
+    const versions = new InvocationUpgrader(engine, {
+      listedBy: "holdfast deployments unserved",
+      onInternalError: onError,
+      polls: false,
+    });
+    this.#process.signal.addEventListener("abort", () => versions.close());
     const admin = {
+      versions,
       ...common,
       ...watchIncidents(engine, this.adminUrl, onError),
       token: undefined,
