@@ -35,7 +35,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   gcc: { areas: ["go-sdk", "compatibility"], paths: ["interop/src/rust/"] },
   go: {
     areas: [...IMAGES.areas, "go-sdk", "compatibility", "examples", "interop-go-python", "slipway"],
-    paths: [CONNECTORS],
+    paths: [CONNECTORS, "fault-tests/src/outcome/go-releases."],
   },
   iproute2: {
     areas: [...KUBERNETES, "cluster-faults", "slipway-containers"],
@@ -75,6 +75,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
       "partition-faults",
       "slipway-kubernetes",
     ],
+    paths: ["fault-tests/src/outcome/replica-releases."],
   },
   prometheus: { paths: [`${STANDALONE}prometheus.long.`] },
   "ps-and-lsof": { paths: [`${SLIPWAY}processes/`] },
