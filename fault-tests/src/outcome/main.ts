@@ -22,7 +22,7 @@ await runCommand(HELP, async () => {
   const trace = options.trace === true ? console.log : undefined;
   let failedCount = 0;
   for (let seed = first; seed < first + count; seed++) {
-    const findings = await runSeed({ seed, trace, without: options.without?.split(",") });
+    const { findings } = await runSeed({ seed, trace, without: options.without?.split(",") });
     for (const { subject, problem } of findings) console.log(`seed ${seed}: ${subject}: ${problem}`);
     if (findings.length > 0) failedCount += 1;
   }

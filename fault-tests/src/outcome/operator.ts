@@ -51,6 +51,14 @@ export class Operator {
     let restarted = await this.#restart({ filter: { result: "failure", createdAfter } });
     const ids =
       this.#lastRestart?.failed.flatMap(({ message }) => RESTART_CALLEE_FIRST.exec(message)?.[1] ?? []) ?? [];
+    const rejected = this.#lastRestart;
+    // A handler that a release or a rollback has removed exists only on the deployment on which it failed.
+    for (const { id, code } of rejected?.failed ?? []) {
+      if (code !== "handler-not-found") continue;
+      const { deployment } = await this.#admin.invocations.get(id);
+      if (deployment !== undefined) restarted += await this.#restart({ filter: { ids: [id] }, deployment });
+    }
+    this.#lastRestart = rejected;
     if (ids.length > 0) restarted += await this.#restart({ filter: { ids } });
     return resumed.done + restarted > 0;
   }
@@ -71,11 +79,25 @@ export class Operator {
     }
   }
 
-  /** Rolls back, and accepts the offer to restart the invocations that have failed since the release. */
-  async rollBack(service: string, to: string): Promise<void> {
-    const { failed } = await this.#admin.services.rollBack(service, { to, reason: "The release is suspect" });
-    this.#scenario.trace(`operator: roll back to ${to}`, failed.ids);
-    if (failed.ids.length > 0) await this.#restart({ filter: { ids: failed.ids }, includeSkipped: false });
+  /** Moves the invocations that have paused again to the current code. A pinned caller of a removed handler cannot continue otherwise. */
+  async movePausedInvocations(): Promise<void> {
+    await this.#bulk({ action: "move", filter: { status: ["paused"] } });
+  }
+
+  /** Accepts a rollback's offer to restart the invocations that have failed since the release. */
+  async restartAfterRollback(ids: readonly string[]): Promise<void> {
+    if (ids.length > 0) await this.#restart({ filter: { ids }, includeSkipped: false });
+  }
+
+  /** Keeps the deployments that the restart of a failed invocation may need. */
+  async removeDrainedDeployments(): Promise<void> {
+    const deployments = await this.#admin.deployments.list();
+    const failures = await this.#remainingFailures();
+    for (const { id, status, release } of deployments) {
+      if (status !== "drained" || failures.some(({ deployment }) => deployment === id)) continue;
+      this.#scenario.trace(`operator: remove the deployment of ${release}`);
+      await this.#admin.deployments.remove(id);
+    }
   }
 
   /** Returns the subjects of the invocations that an open incident lists, or that the last restart has rejected. */
@@ -98,7 +120,7 @@ export class Operator {
   }
 
   /** Returns the number of restarted invocations. */
-  async #restart(selection: Pick<BulkRequest, "filter" | "includeSkipped">): Promise<number> {
+  async #restart(selection: Pick<BulkRequest, "filter" | "includeSkipped" | "deployment">): Promise<number> {
     const request: BulkRequest = { action: "restart", ...selection, fromCommand: "failed" };
     const choices: Partial<Record<"keep" | "rerun" | "undone", string[]>> = {};
     const choose = (list: keyof typeof choices, name: string): void =>

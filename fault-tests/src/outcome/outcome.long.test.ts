@@ -7,9 +7,13 @@ import { test } from "node:test";
 import { byDepth } from "@holdfast/testkit";
 
 import { unusedMembers } from "../../../packages/cli/src/testing/unused-members.ts";
-import { runSeed } from "./run-seed.ts";
+import { APPLICATIONS, CHANGES } from "./applications/index.ts";
+import { changeOf, runSeed } from "./run-seed.ts";
 
 const SEEDS = byDepth({ sample: 100, full: 2_000 });
+const SEEDS_PER_CHANGE = byDepth({ sample: 6, full: 40 });
+/** Some seed must reject each of these changes, and some seed must deploy each of the others. */
+const UNSAFE_CHANGES = new Set(["add-required", "remove-required", "rename", "rename-service"]);
 
 /** The options that no application uses, by reason. */
 const EXEMPTIONS = {
@@ -17,13 +21,6 @@ const EXEMPTIONS = {
     "ExecutionOptions.documentation",
     "ExecutionOptions.metadata",
     "ExecutionOptions.warnings",
-  ],
-  "They matter when a release changes a handler, and both releases have the same handlers.": [
-    "ExecutionOptions.versioning",
-    "ExecutionOptions.renamedFrom",
-    "HandlerSpec.input",
-    "HandlerSpec.output",
-    "RunOptions.output",
   ],
   "A seed ends within an hour, so nothing expires.": [
     "ExecutionOptions.journalRetention",
@@ -66,10 +63,36 @@ test("a seed always produces the same trace", async () => {
   }
 });
 
-test(`the books are right in ${SEEDS} seeds`, async () => {
+/** Asserts that the books are right, and returns the results of the releases, such as "field/rename: rejected". */
+async function runSeeds(count: number, without: readonly string[] = []): Promise<string[]> {
   const failures: string[] = [];
-  for (let seed = 1; seed <= SEEDS; seed++)
-    for (const { subject, problem } of await runSeed({ seed }))
-      failures.push(`${subject}: ${problem} (npm run test:outcome -- --seed ${seed} --trace)`);
+  const releases: string[] = [];
+  const flags = without.length > 0 ? ` --without ${without.join()}` : "";
+  for (let seed = 1; seed <= count; seed++) {
+    const { findings, release } = await runSeed({ seed, without });
+    const { kind, name } = changeOf(seed);
+    if (release !== undefined) releases.push(`${kind}/${name}: ${release}`);
+    for (const { subject, problem } of findings)
+      failures.push(`${subject}: ${problem} (npm run test:outcome -- --seed ${seed} --trace${flags})`);
+  }
   assert.deepEqual(failures, []);
+  return releases;
+}
+
+test(`the books are right in ${SEEDS} seeds`, async () => {
+  await runSeeds(SEEDS);
+});
+
+test("releases of each kind are rejected, deployed and rolled back, and the books are right", async () => {
+  const releases = await runSeeds(SEEDS_PER_CHANGE * CHANGES.length, Object.keys(APPLICATIONS));
+  const expected = CHANGES.flatMap(({ kind, name }) => [
+    `^${kind}/.*: rejected`,
+    `^${kind}/.*: rolling update and rollback`,
+    `^${kind}/.*: new address and rollback`,
+    `^${kind}/${name}: ${UNSAFE_CHANGES.has(name) ? "rejected" : "(?!rejected)"}`,
+  ]);
+  const missing = [...new Set(expected)].filter(
+    (pattern) => !releases.some((release) => new RegExp(pattern).test(release)),
+  );
+  assert.deepEqual(missing, []);
 });

@@ -1,19 +1,16 @@
 /** Runs the applications of one seed through outages, crashes, a release and repairs, and then audits the books. */
+import assert from "node:assert/strict";
 import { setImmediate as nextTick } from "node:timers/promises";
 
 import { type Client, connect } from "@holdfast/client";
 import { seededRandom } from "@holdfast/testkit";
 
 import { VirtualServer } from "../../../packages/server/src/hosts/standalone/testing/virtual-server.ts";
-import {
-  type Application,
-  type Finding,
-  hasLimitedUndoRetries,
-  type Release,
-} from "./applications/application.ts";
-import { APPLICATIONS } from "./applications/index.ts";
+import { type Application, type Finding, hasLimitedUndoRetries } from "./applications/application.ts";
+import { APPLICATIONS, CHANGES } from "./applications/index.ts";
 import { Operator } from "./operator.ts";
 import type { Provider } from "./provider.ts";
+import { deployFirstRelease, releaseAndRollBack, type ReleaseResult } from "./release-pipeline.ts";
 import { MINUTE, Scenario, SECOND, type SeedOptions, TRAFFIC_MS } from "./scenario.ts";
 
 /** Without an outage, all work ends within this time. */
@@ -30,8 +27,18 @@ interface World {
   readonly operator: Operator;
 }
 
-/** Returns what is wrong with the books. An error of the server or of a request is also a finding. */
-export async function runSeed(options: SeedOptions): Promise<readonly Finding[]> {
+interface SeedResult {
+  /** What is wrong with the books. An error of the server or of a request is also a finding. */
+  readonly findings: readonly Finding[];
+  readonly release?: ReleaseResult | undefined;
+}
+
+/** Consecutive seeds have consecutive changes, so that a small sample includes all of them. */
+export function changeOf(seed: number): (typeof CHANGES)[number] {
+  return CHANGES[seed % CHANGES.length] ?? assert.fail();
+}
+
+export async function runSeed(options: SeedOptions): Promise<SeedResult> {
   const { seed, without = [] } = options;
   const server = new VirtualServer({
     partitions: seed % 5 === 0 && !without.includes("partitions") ? 3 : 1,
@@ -45,7 +52,12 @@ export async function runSeed(options: SeedOptions): Promise<readonly Finding[]>
   const applications = Object.entries(APPLICATIONS)
     .filter(([name]) => scenario.has(name, name === main ? 1 : 0.3))
     .map(([, create]) => create(scenario));
-  if (applications.length === 0) return [];
+  if (scenario.has("release", 0.8)) {
+    const { kind, name, create } = changeOf(seed);
+    scenario.trace(`the change in v2 is ${kind}/${name}`);
+    applications.unshift(create(scenario));
+  }
+  if (applications.length === 0) return { findings: [] };
   const providers = applications.flatMap((application) => application.providers);
   const operator = new Operator(scenario, client.admin, applications);
   try {
@@ -55,27 +67,28 @@ export async function runSeed(options: SeedOptions): Promise<readonly Finding[]>
     );
   } catch (error) {
     scenario.trace(error instanceof Error ? String(error.stack) : String(error));
-    return [{ subject: "the run", problem: String(error) }];
+    return { findings: [{ subject: "the run", problem: String(error) }] };
   }
 }
 
-async function runWorld(world: World): Promise<readonly Finding[]> {
+async function runWorld(world: World): Promise<SeedResult> {
   const { scenario, client, applications, operator } = world;
-  await register(world, "v1");
-  await Promise.all([
+  const url = await deployFirstRelease(world);
+  const [release] = await Promise.all([
+    scenario.has("release") ? releaseAndRollBack(world, url) : undefined,
     ...applications.map((application) => application.traffic(client)),
     runOutages(world),
     scenario.has("crashes") && scenario.spread(scenario.subjects("crash", 3), (name) => crash(world, name)),
-    scenario.has("release", 0.4) && releaseAndRollBack(world),
     scenario.sleep(TRAFFIC_MS),
   ]);
   await scenario.sleep(DRAIN_MS);
   for (let repairs = 0; repairs < FINAL_REPAIRS_MAX && (await operator.repair()); repairs++) {
     await scenario.sleep(DRAIN_MS);
     await operator.recordRejectedSteps();
+    await operator.movePausedInvocations();
   }
 
-  return audit(world);
+  return { findings: await audit(world), release };
 }
 
 async function audit({ scenario, applications, providers, operator }: World): Promise<readonly Finding[]> {
@@ -129,24 +142,4 @@ async function crash({ scenario, server, providers }: World, name: string): Prom
 
   await server.crash({ includesHandlers: scenario.has(`${name}.handlers`) });
   scenario.trace(name);
-}
-
-async function register({ scenario, server, client, applications }: World, release: Release): Promise<void> {
-  const url = server.serve(
-    release,
-    applications.flatMap((application) => application.definitions(release)),
-  );
-  await client.admin.deployments.register({ url });
-  scenario.trace(`${release} is registered`);
-  for (const application of applications) application.onRelease?.(release);
-}
-
-async function releaseAndRollBack(world: World): Promise<void> {
-  const { scenario, providers, operator } = world;
-  await scenario.sleepUpTo("release.start", TRAFFIC_MS / 2);
-  await register(world, "v2");
-  if (!scenario.has("rollback", 0.7)) return;
-  await scenario.sleepUpTo("rollback.start", TRAFFIC_MS / 2);
-  // All services of the deployment are rolled back together.
-  await operator.rollBack(providers[0]?.service ?? "", "v1");
 }

@@ -6,7 +6,8 @@ import type { Item, Provider } from "../provider.ts";
 import type { Scenario } from "../scenario.ts";
 
 export type Definitions = Parameters<typeof serve>[0]["services"];
-export type Release = "v1" | "v2";
+/** "v1-restored" is the code of v1, deployed again after v2 has replaced it at the same address. */
+export type Release = "v1" | "v2" | "v1-restored";
 
 export interface Finding {
   readonly subject: string;
@@ -23,7 +24,7 @@ export interface Application {
   /** The description for operators: the steps that handle errors, or that depend on an earlier step with an undo. */
   readonly stepsToRerun?: readonly string[];
   definitions(release: Release): Definitions;
-  /** Called once a release has been registered. */
+  /** Called once a release has become current, through a registration or a rollback. */
   onRelease?(release: Release): void;
   /** Acts as the customers, and remembers which requests the server has accepted. */
   traffic(client: Client): Promise<void>;

@@ -8,6 +8,8 @@ import { payouts } from "./payouts.ts";
 import { reminders } from "./reminders.ts";
 import { sales } from "./sales.ts";
 
+export { CHANGES } from "./changes/index.ts";
+
 export const APPLICATIONS: Readonly<Record<string, (scenario: Scenario) => Application>> = {
   orders,
   reminders,
