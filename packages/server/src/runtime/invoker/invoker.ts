@@ -171,8 +171,9 @@ export class Invoker implements EffectRunner {
   readonly #askedToSuspend = new WeakSet<AttemptSession>();
   #areLossesPaused = false;
   #isDraining = false;
-  /** The invocations that `serveDuringSlowSteps` has left to the next leader. */
+  /** The invocations and the handlers that `serveDuringSlowSteps` has left to the next leader. */
   readonly #deferred = new Set<string>();
+  readonly #deferredHandlers = new Set<string>();
   #isQuiescing = false;
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
   #limits: Tables["limits"] | undefined;
@@ -325,6 +326,7 @@ export class Invoker implements EffectRunner {
     const row = tables.invocations.get(effect.id);
     // A later record may already have ended the attempt. That record's effects are performed next.
     if (row === undefined || row.status !== "running" || row.attempt !== effect.attempt) return;
+    if (this.#deferredHandlers.size > 0 && this.#deferredHandlers.has(handlerKey(row.target))) return;
     if (this.#budget.mustWait(row)) {
       this.#waitingForBudget.add(effect);
       this.#budget.scheduleCheck();
@@ -652,13 +654,19 @@ export class Invoker implements EffectRunner {
     const running: SlowStepDeps["running"] = () =>
       Array.from(this.#attempts.values(), (each) => ({
         id: each.id,
+        handler: handlerKey(each.target),
         steps: [...this.#watch.executingSteps(each)],
       }));
     const defer = (id: string): void => {
       if (!this.#deferred.has(id)) this.askToSuspend(id, true);
       this.#deferred.add(id);
     };
-    return waitForSlowSteps({ clock: this.#options.clock, running, defer }, timeoutMs);
+    const deferHandler = (handler: string): void => {
+      if (this.#deferredHandlers.has(handler)) return;
+      this.#deferredHandlers.add(handler);
+      for (const each of running()) if (each.handler === handler) defer(each.id);
+    };
+    return waitForSlowSteps({ clock: this.#options.clock, running, defer, deferHandler }, timeoutMs);
   }
 
   /**
@@ -766,4 +774,8 @@ function childIdOf(
     default:
       return undefined;
   }
+}
+
+function handlerKey({ service, handler }: AttemptSession["target"]): string {
+  return `${service}/${handler}`;
 }

@@ -1,7 +1,8 @@
 /**
  * Decides how long a stopping leader keeps serving before it drains. A drain starts no attempts, so it would block the calls of
  * all replicas for as long as the slowest step takes. But a step that starts late has less time, and runs again if it is
- * interrupted. The last part of the timeout is therefore always left to the drain.
+ * interrupted. The last part of the timeout is therefore always left to the drain, and a handler whose new steps
+ * need more than that part is left to the next leader.
  */
 
 import type { Clock } from "../../base/index.ts";
@@ -14,15 +15,21 @@ const [INITIAL_FRACTION, LATER_FRACTION] = [0.8, 0.5];
 
 export type SlowStepDeps = {
   readonly clock: Pick<Clock, "elapsed" | "after">;
-  /** Returns each running attempt's invocation ID, and the IDs of the steps that it is executing. */
-  readonly running: () => ReadonlyArray<{ readonly id: string; readonly steps: readonly number[] }>;
+  /** Returns each running attempt's invocation ID and handler, and the IDs of the steps that it is executing. */
+  readonly running: () => ReadonlyArray<{
+    readonly id: string;
+    readonly handler: string;
+    readonly steps: readonly number[];
+  }>;
   /** Leaves an invocation's next steps, which may be slow too, to the next leader. It is called repeatedly. */
   readonly defer: (id: string) => void;
+  /** Like `defer`, for all current and future invocations of a handler. */
+  readonly deferHandler: (handler: string) => void;
 };
 
 /** Resolves when the drain should start. */
 export async function waitForSlowSteps(
-  { clock, running, defer }: SlowStepDeps,
+  { clock, running, defer, deferHandler }: SlowStepDeps,
   timeoutMs: number,
 ): Promise<void> {
   const startedAt = clock.elapsed();
@@ -30,14 +37,18 @@ export async function waitForSlowSteps(
   for (let ms = 0; ms < INITIAL_FRACTION * timeoutMs; ms = clock.elapsed() - startedAt) {
     const previous = firstSeen;
     firstSeen = new Map();
+    // Once the initial steps have ended, new slow steps would only postpone the handover.
+    const hasInitialStep = [...previous.values()].some((seenMs) => seenMs < SLOW_MS);
+    const allowedMs = hasInitialStep ? (1 - INITIAL_FRACTION) * timeoutMs : SLOW_MS;
     const attempts = running();
     let shouldServe = ms < SLOW_MS && attempts.length > 0;
-    for (const { id, steps } of attempts)
+    for (const { id, handler, steps } of attempts)
       for (const step of steps) {
         const seenMs = previous.get(`${id}/${step}`) ?? ms;
         firstSeen.set(`${id}/${step}`, seenMs);
         const [isInitial, isSlow] = [seenMs < SLOW_MS, ms - seenMs >= SLOW_MS];
         if (isInitial && isSlow) defer(id);
+        if (!isInitial && ms - seenMs >= allowedMs) deferHandler(handler);
         shouldServe ||= isInitial || (isSlow && ms < LATER_FRACTION * timeoutMs);
       }
     if (!shouldServe) return;
