@@ -174,8 +174,8 @@ export type EndpointManifest = {
   readonly sdk: string;
   /** E.g. "node/24.21.0". */
   readonly runtime: string;
-  /** In-process only. For each service, the fingerprints of its subscribed events' schemas, by which replicas compare their code. */
-  readonly eventSchemas?: Readonly<Record<string, readonly string[]>>;
+  /** In-process only. For each service, the hashes of its input, promise and event schemas, by which replicas compare their code. */
+  readonly schemaHashes?: Readonly<Record<string, readonly string[]>>;
   /** Name of the release, such as a Git commit. Sent only in response to `ACCEPTS_RELEASE_HEADER`. */
   readonly release?: string;
   /** The SDK can deliver a named signal to the newest wait for that name. The engine requests this with each signal. */

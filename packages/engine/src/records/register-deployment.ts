@@ -150,7 +150,7 @@ function withoutCapabilities(tables: Tables, manifest: EndpointManifest): object
       takesKeptCommands: undefined,
       readsTestTime: undefined,
     }),
-    ...(tables.hasBehavior("registrationIgnoresState") && { state: undefined, eventSchemas: undefined }),
+    ...(tables.hasBehavior("registrationIgnoresState") && { state: undefined, schemaHashes: undefined }),
   };
 }
 

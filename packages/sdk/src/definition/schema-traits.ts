@@ -43,6 +43,11 @@ export function schemaTraits(schema: StandardSchema): SchemaTraits {
   return traits;
 }
 
+/** Like `SchemaTraits.fingerprint`, but ignores date bounds, which each process may compute from its clock. */
+export function stableSchemaHash(schema: StandardSchema): string {
+  return fnv1aHash(schemaStructure(schema, false) ?? "unknown");
+}
+
 /** Returns true if the issue comes from a function such as `refine`, whose result may depend on more than the value. */
 export function isRefinementIssue(issue: StandardIssue): boolean {
   const field = (name: string): unknown => Reflect.get(issue, name);
@@ -67,7 +72,7 @@ export function fnv1aHash(text: string): string {
 }
 
 function readTraits(schema: StandardSchema): SchemaTraits {
-  const structure = schemaStructure(schema);
+  const structure = schemaStructure(schema, true);
   const isZod = structure !== undefined && "_zod" in schema;
   return {
     fingerprint: fnv1aHash(structure ?? "unknown"),
@@ -77,12 +82,12 @@ function readTraits(schema: StandardSchema): SchemaTraits {
   };
 }
 
-function schemaStructure(schema: StandardSchema): string | undefined {
+function schemaStructure(schema: StandardSchema, includesDates: boolean): string | undefined {
   const vendor: unknown = Reflect.get(schema["~standard"], "vendor");
   // A handwritten wrapper around a library schema may report the library as its vendor without having its structure.
   const hasStructure = "_zod" in schema || "_def" in schema || (vendor === "valibot" && "type" in schema);
   try {
-    if (hasStructure) return serialize(schema, new Map(), 0);
+    if (hasStructure) return serialize(schema, new Map(), 0, includesDates);
     const described: unknown =
       vendor === "arktype" ? Reflect.get(schema, "json") : toJsonSchema(schema, "input");
     // Remove the names that arktype generates for user functions, because they depend on the order in which it encountered
@@ -93,11 +98,11 @@ function schemaStructure(schema: StandardSchema): string | undefined {
   }
 }
 
-function serialize(value: unknown, seen: Map<object, number>, depth: number): string {
+function serialize(value: unknown, seen: Map<object, number>, depth: number, includesDates: boolean): string {
   if (typeof value === "function") return "function";
   if (typeof value === "string") return JSON.stringify(value);
   if (typeof value !== "object" || value === null || value instanceof RegExp) return String(value);
-  if (value instanceof Date) return String(value.getTime());
+  if (value instanceof Date) return includesDates ? String(value.getTime()) : "date";
   if (seen.has(value) || seen.size >= OBJECTS_MAX || depth >= DEPTH_MAX) return `#${seen.get(value)}`;
   seen.set(value, seen.size);
   const node = value as { readonly _zod?: { readonly def?: object }; readonly _def?: object };
@@ -108,7 +113,9 @@ function serialize(value: unknown, seen: Map<object, number>, depth: number): st
     if (key.startsWith("~") || (definition !== value && key.startsWith("_"))) continue;
     const inner: unknown = THUNKS.has(key) ? Reflect.get(definition, key) : own;
     const isThunk = THUNKS.has(key) && typeof inner === "function";
-    parts.push(`${key}:${serialize(isThunk ? (inner as () => unknown)() : inner, seen, depth + 1)}`);
+    parts.push(
+      `${key}:${serialize(isThunk ? (inner as () => unknown)() : inner, seen, depth + 1, includesDates)}`,
+    );
   }
   return `{${parts.join(",")}}`;
 }

@@ -10,7 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import { type ServiceSpec, toRuntimeDefinitions } from "../definition/runtime-definition.ts";
-import { schemaTraits } from "../definition/schema-traits.ts";
+import { stableSchemaHash } from "../definition/schema-traits.ts";
 import {
   defaultSessionEnvironment,
   SESSION_OPTION_KEYS,
@@ -40,7 +40,7 @@ export function inProcessEndpoint(
   const programs = new HandlerRegistry(defined, options.interceptors);
   const environment = defaultSessionEnvironment(options, overrides);
   const manifest: EndpointManifest = manifestWithRelease(
-    { ...endpointManifest(defined, ["in-process"], options.interceptors), ...eventSchemasOf(defined) },
+    { ...endpointManifest(defined, ["in-process"], options.interceptors), ...schemaHashesOf(defined) },
     release,
   );
   return {
@@ -55,14 +55,16 @@ export function inProcessEndpoint(
   };
 }
 
-function eventSchemasOf(definitions: readonly ServiceSpec[]): Pick<EndpointManifest, "eventSchemas"> {
+function schemaHashesOf(definitions: readonly ServiceSpec[]): Pick<EndpointManifest, "schemaHashes"> {
   const entries = definitions.flatMap(({ name: service, handlers }) => {
-    const fingerprints = [...handlers.values()]
-      .flatMap(({ subscription }) => subscription?.events ?? [])
-      .flatMap(({ name, schema }) =>
-        schema === undefined ? [] : [`${name} ${schemaTraits(schema).fingerprint}`],
-      );
-    return fingerprints.length === 0 ? [] : [[service, fingerprints.toSorted()] as const];
+    const hashes = [...handlers.values()].flatMap(({ name: handler, input, promises, subscription }) =>
+      [
+        { name: "input", schema: input },
+        ...Object.entries(promises ?? {}).map(([name, schema]) => ({ name, schema })),
+        ...(subscription?.events ?? []),
+      ].flatMap(({ name, schema }) => (schema ? [`${handler} ${name} ${stableSchemaHash(schema)}`] : [])),
+    );
+    return hashes.length === 0 ? [] : [[service, hashes.toSorted()] as const];
   });
-  return entries.length === 0 ? {} : { eventSchemas: Object.fromEntries(entries) };
+  return entries.length === 0 ? {} : { schemaHashes: Object.fromEntries(entries) };
 }

@@ -410,8 +410,8 @@ export class Engine implements EngineAccess {
       );
     const rejection = scheduleLintError(this.tables, manifest.services);
     if (rejection !== undefined) throw incompatibleError(url, rejection);
-    // An older edition would treat declared state as a change of the definitions.
-    const { state: _state, ...withoutState } = manifest;
+    // An older edition would treat these fields as a change of the definitions.
+    const { state: _state, schemaHashes: _schemaHashes, ...withoutState } = manifest;
     return this.tables.hasBehavior("registrationIgnoresState") ? manifest : withoutState;
   }
 

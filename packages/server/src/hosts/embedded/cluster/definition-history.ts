@@ -14,14 +14,17 @@ import { DocumentCodec, shape } from "../../../base/index.ts";
 
 /** The services of a manifest, each with its part of the manifest's other schemas. */
 export type Definitions = ReadonlyArray<
-  ServiceManifest & { readonly state?: unknown; readonly eventSchemas?: unknown }
+  ServiceManifest & { readonly state?: unknown; readonly schemaHashes?: unknown }
 >;
 
 /** `sequence` counts the recorded definitions. */
 type Entry = { readonly fingerprint: string; readonly services: string[]; readonly sequence: number };
 
-/** The index of an entry is its rank. */
-export type DefinitionHistory = { readonly entries: Entry[] };
+/**
+ * The index of an entry is its rank. `registeredRank` belongs to the most recent leader with services. It cannot be derived from
+ * the registered manifest, which lacks some fields in the first term after an upgrade.
+ */
+export type DefinitionHistory = { readonly entries: Entry[]; readonly registeredRank: number };
 
 /** Definitions that have been dropped from the history count as new. */
 const ENTRIES_MAX = 100;
@@ -31,6 +34,7 @@ export const NO_SERVICES_RANK = -1;
 export const DEFINITION_HISTORY: DocumentCodec<DefinitionHistory> = new DocumentCodec({
   name: "history of the replicas' definitions",
   shape: shape.object<DefinitionHistory>({
+    registeredRank: shape.number,
     entries: shape.array(
       shape.object<Entry>({
         fingerprint: shape.string,
@@ -42,27 +46,39 @@ export const DEFINITION_HISTORY: DocumentCodec<DefinitionHistory> = new Document
 });
 
 export function definitionsOf(endpoint: { readonly manifest: EndpointManifest } | undefined): Definitions {
-  const { services = [], state, eventSchemas } = endpoint?.manifest ?? {};
+  const { services = [], state, schemaHashes } = endpoint?.manifest ?? {};
   return services.map((service) => ({
     ...service,
     state: state?.[service.name],
-    eventSchemas: eventSchemas?.[service.name],
+    schemaHashes: schemaHashes?.[service.name],
   }));
 }
 
-/** Ignores the order of services, handlers and object keys. It is stored, so a change would make all definitions new. */
+/**
+ * Ignores the order of services and handlers, and the fields that can differ between the processes of one release. `schemaHashes`
+ * replaces `certain`. The result is stored, so a change would make all definitions new.
+ */
 export function fingerprintOf(definitions: Definitions): string {
-  const services = definitions.map((service) => ({ ...service, handlers: byName(service.handlers) }));
-  const text = JSON.stringify(byName(services), (_key, value: unknown) =>
-    isJsonObject(value)
-      ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1)))
-      : value,
-  );
-  return createHash("sha256").update(text).digest("base64url");
+  const services = definitions.map((service) => ({ ...service, handlers: comparable(service.handlers) }));
+  return createHash("sha256")
+    .update(comparableJson(comparable(services)))
+    .digest("base64url");
 }
 
-function byName(items: ReadonlyArray<{ readonly name: string }>): object {
-  return Object.fromEntries(items.map((item) => [item.name, item]));
+function comparable(items: ReadonlyArray<{ readonly name: string }>): object {
+  return Object.fromEntries(
+    items.map((item) => [item.name, { ...item, metadata: undefined, certain: undefined }]),
+  );
+}
+
+/** Ignores the order of object keys, and the default values in schemas. */
+export function comparableJson(root: unknown): string {
+  return JSON.stringify(root, (_key, value: unknown) => {
+    if (!isJsonObject(value)) return value;
+    // In a map of fields or handlers, "default" is a name, and "type" is never a string.
+    const kept = typeof value["type"] === "string" ? { ...value, default: undefined } : value;
+    return Object.fromEntries(Object.entries(kept).toSorted(([a], [b]) => (a < b ? -1 : 1)));
+  });
 }
 
 /** The rank of unrecorded definitions is halfway between the entries that would be their neighbors. */
@@ -75,16 +91,19 @@ export function rankOf({ entries }: DefinitionHistory, definitions: Definitions)
   return entries.findLastIndex(({ services }) => services.some((name) => names.has(name))) + 0.5;
 }
 
-/** Adds the definitions, unless they are empty or already recorded. */
+/** Records a new leader's definitions, unless they are empty. */
 export function withDefinitions(history: DefinitionHistory, definitions: Definitions): DefinitionHistory {
   const rank = rankOf(history, definitions);
-  if (Number.isInteger(rank)) return history;
+  if (rank === NO_SERVICES_RANK) return history;
+  if (Number.isInteger(rank)) return { ...history, registeredRank: rank };
   const sequence = Math.max(0, ...history.entries.map((entry) => entry.sequence)) + 1;
   const added = {
     fingerprint: fingerprintOf(definitions),
     services: definitions.map(({ name }) => name),
     sequence,
   };
-  const entries = history.entries.toSpliced(Math.ceil(rank), 0, added);
-  return { entries: entries.filter((entry) => entry.sequence > sequence - ENTRIES_MAX) };
+  const entries = history.entries
+    .toSpliced(Math.ceil(rank), 0, added)
+    .filter((entry) => entry.sequence > sequence - ENTRIES_MAX);
+  return { entries, registeredRank: entries.indexOf(added) };
 }

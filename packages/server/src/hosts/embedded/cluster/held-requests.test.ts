@@ -19,9 +19,9 @@ function isHeld({ rank, leaderRank }, own, registered, [name, args, recorded = [
   return rule({ name, args: encodeProcedureValue(args), recorded }) !== undefined;
 }
 
-it("work for a handler that the leader lacks waits, whichever replica is newer", () => {
+it("work for a handler that an older leader lacks waits", () => {
   const events = [[{ name: "paid" }, { name: "other" }]];
-  for (const caller of [OLDER, NEWER, BEHIND_0_5]) {
+  for (const caller of [NEWER, BEHIND_0_5]) {
     const waits = (request) => isHeld(caller, shop(ping, mail), shop(ping), request);
     for (const request of [
       call("mail"),
@@ -70,4 +70,17 @@ it("a leader without services gets all work except webhooks", () => {
     [paid, call("mail"), call("hook")].map((request) => isHeld(caller, [], registered, request)),
     [false, false, true],
   );
+});
+
+it("a subscriber that a newer leader has removed holds its calls, but no events", () => {
+  const receipts = { ...shop(mail)[0], name: "receipts" };
+  for (const own of [shop(ping, mail), [...shop(ping), receipts]])
+    for (const name of ["paid", "refunded"]) {
+      assert.equal(isHeld(OLDER, own, shop(ping), ["emit", [{ name }]]), false);
+      assert.equal(isHeld(OLDER, own, shop(ping), ["emitAll", [[{ name }]]]), false);
+    }
+  assert.equal(isHeld(OLDER, shop(ping, mail), shop(ping), call("mail")), true);
+  // Neither an unrelated leader nor one without services has removed the subscriber.
+  assert.equal(isHeld(OLDER, [receipts], shop(ping), paid), true);
+  assert.equal(isHeld({ ...OLDER, leaderRank: NO_SERVICES_RANK }, shop(ping, mail), shop(ping), paid), true);
 });

@@ -14,8 +14,8 @@ import {
 
 import { decodeProcedureValue } from "../../../cluster/index.ts";
 import type { OperationArgs } from "../client-operations.ts";
-import { type Definitions, fingerprintOf, NO_SERVICES_RANK } from "./definition-history.ts";
-import type { DefinitionComparison } from "./leader-preference.ts";
+import { comparableJson, type Definitions, fingerprintOf, NO_SERVICES_RANK } from "./definition-history.ts";
+import { type DefinitionComparison, sharesService } from "./leader-preference.ts";
 import type { OperationRequest } from "./request-link.ts";
 
 /** Returns the reason why a request must wait, as a sentence fragment. */
@@ -37,13 +37,16 @@ const CONTRACT_FIELDS = [
 
 /** Returns the rule for one term. `leaderRank` is undefined for a leader of release 0.5. */
 export function createHoldRule(comparison: DefinitionComparison, leaderRank: number | undefined): HoldRule {
-  const { own, registered } = comparison;
+  const { own, registered, rank } = comparison;
   const unknown = own.flatMap((service) => unknownHandlers(service, comparison, leaderRank));
   // A leader without services can accept work for the registered handlers, but cannot run their verifiers.
   if (leaderRank === NO_SERVICES_RANK)
     unknown.push(...handlersOf(registered).filter(({ manifest }) => manifest.verifies === true));
   if (unknown.length === 0) return () => undefined;
+  // A newer release decides who subscribes. Waiting for a subscriber that it has removed would block the event's other ones.
+  const isSuperseded = leaderRank !== undefined && rank < leaderRank && sharesService(own, registered);
   return (request) => {
+    if (isSuperseded && (request.name === "emit" || request.name === "emitAll")) return undefined;
     const handler = unknown.find(usedBy(request, own));
     return (
       handler &&
@@ -75,7 +78,7 @@ function unknownHandlers(
     // A newer version of a handler replaces this one, including its schemas and subscriptions.
     if (rank < registeredRank) return false;
     // This leader will not hand over, and its SDK may describe the same code with fewer fields.
-    return CONTRACT_FIELDS.some((field) => JSON.stringify(manifest[field]) !== JSON.stringify(known[field]));
+    return CONTRACT_FIELDS.some((field) => comparableJson(manifest[field]) !== comparableJson(known[field]));
   });
 }
 

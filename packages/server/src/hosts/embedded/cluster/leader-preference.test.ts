@@ -123,3 +123,53 @@ it("a leader hands over only to a higher rank, and less often if that fails", ()
   assert.equal(backoff.admit(0, { ...follower, fingerprint: "fixed" }, 200_000), true);
   assert.deepEqual(admitted(new HandoverBackoff(), NO_SERVICES_RANK, 16), [0, 5, 10, 15]);
 });
+
+it("values that a process computes at startup do not make its definitions newer", () => {
+  const schemas = [
+    (seed: number) => z.object({ default: z.string().default(`host-${seed}`) }),
+    (seed: number) => z.object({ at: z.coerce.date().min(new Date(seed)) }),
+  ];
+  const variants = [
+    (seed) => service("shop", { metadata: { host: `${seed}` } }, { a: run }),
+    ...schemas.flatMap((schemaOf) => [
+      (seed) => service("shop", { a: handler({ input: schemaOf(seed) }, run) }),
+      (seed) => service("shop", { a: handler({ on: event("paid", { schema: schemaOf(seed) }) }, run) }),
+    ]),
+  ];
+  assert.deepEqual(
+    variants.map((variant) => rankOf(historyOf(define(variant(1))), define(variant(2)))),
+    [0, 0, 0, 0, 0],
+  );
+});
+
+it("a field counts even if it has the name of an ignored keyword, or no JSON Schema", () => {
+  for (const optionsOf of [
+    (type) => ({ output: z.object({ default: type }) }),
+    (type) => ({ output: z.object({ metadata: type }) }),
+    (type) => ({ input: z.object({ type, at: z.coerce.date() }) }),
+  ]) {
+    const [first, second] = [z.number(), z.string()].map((type) =>
+      define(service("shop", { a: handler(optionsOf(type), run) })),
+    );
+    assert.equal(rankOf(historyOf(first), second), 0.5);
+  }
+});
+
+it("no follower outranks a leader with the same code whose registration omitted the declared state", () => {
+  const own = define(object("shop", { state: { cart: z.number() } }, { a: run }));
+  const { rank, documents } = recordDefinitions(tablesWith([]), own, assert.fail);
+  const tables = tablesWith(own, documents[0].text);
+  assert.equal(compareDefinitions(tables, undefined).rank, rank);
+  assert.equal(electionDelayMs(compareDefinitions(tables, own)), 0);
+});
+
+it("a leader warns of the services that it removes", () => {
+  const warnings = (registered, own) => {
+    const messages: string[] = [];
+    recordDefinitions(tablesWith(registered), own, (message) => messages.push(message));
+    return messages.join();
+  };
+  for (const registered of [v1, [...v1, ...web]])
+    assert.match(warnings(registered, web), /services "shop", so/);
+  assert.deepEqual([warnings(v1, []), warnings(v1, v2)], ["", ""]);
+});

@@ -39,18 +39,18 @@ export type DefinitionComparison = {
 
 export type RecordedDefinitions = { readonly rank: number; readonly documents: readonly DocumentChange[] };
 
-/** Reads the history. Release 0.5 recorded none, and a leader can crash before it does, so this adds the registered definitions. */
+/** Reads the history. Release 0.5 recorded none, so it starts with the registered definitions. */
 function readDefinitions(tables: Tables): {
   registered: Definitions;
   history: DefinitionHistory | HoldfastError;
 } {
   const registered = definitionsOf(findDeploymentByUrl(tables, IN_PROCESS_SCHEME + EMBEDDED_ENDPOINT));
   const text = readDocument(tables, HISTORY_DOCUMENT);
-  const stored = text === undefined ? { entries: [] } : DEFINITION_HISTORY.tryRead(HISTORY_DOCUMENT, text);
-  return {
-    registered,
-    history: stored instanceof HoldfastError ? stored : withDefinitions(stored, registered),
-  };
+  const history =
+    text === undefined
+      ? withDefinitions({ entries: [], registeredRank: NO_SERVICES_RANK }, registered)
+      : DEFINITION_HISTORY.tryRead(HISTORY_DOCUMENT, text);
+  return { registered, history };
 }
 
 /** Without a readable history, all replicas with services are equal. */
@@ -62,7 +62,8 @@ function rankIn(history: DefinitionHistory | HoldfastError, definitions: Definit
 /** `own` is undefined until a `services` function has been called. Such a replica displaces only a leader without services. */
 export function compareDefinitions(tables: Tables, own: Definitions | undefined): DefinitionComparison {
   const { registered, history } = readDefinitions(tables);
-  const registeredRank = rankIn(history, registered);
+  const registeredRank =
+    history instanceof HoldfastError ? rankIn(history, registered) : history.registeredRank;
   const rank = own === undefined ? Math.max(0, registeredRank) : rankIn(history, own);
   return { own: own ?? [], registered, fingerprint: fingerprintOf(own ?? registered), rank, registeredRank };
 }
@@ -73,7 +74,8 @@ export function recordDefinitions(
   own: Definitions,
   onWarning: (message: string) => void,
 ): RecordedDefinitions {
-  const { history } = readDefinitions(tables);
+  const { registered, history } = readDefinitions(tables);
+  warnOfRemovedServices(registered, own, onWarning);
   if (history instanceof HoldfastError) {
     onWarning(`Replicas with newer definitions are not preferred as the leader: ${history.message}`);
     return { rank: rankIn(history, own), documents: [] };
@@ -87,8 +89,25 @@ export function recordDefinitions(
 
 export function electionDelayMs({ own, registered, rank, registeredRank }: DefinitionComparison): number {
   if (rank !== NO_SERVICES_RANK && rank >= registeredRank) return 0;
-  const sharesService = own.some(({ name }) => registered.some((other) => other.name === name));
-  return sharesService ? OLDER_DELAY_MS : UNRELATED_DELAY_MS;
+  return sharesService(own, registered) ? OLDER_DELAY_MS : UNRELATED_DELAY_MS;
+}
+
+export function sharesService(own: Definitions, others: Definitions): boolean {
+  return own.some(({ name }) => others.some((other) => other.name === name));
+}
+
+/** The log cannot distinguish a release that deletes a service from a process that was given only some of the services. */
+function warnOfRemovedServices(
+  registered: Definitions,
+  own: Definitions,
+  onWarning: (message: string) => void,
+): void {
+  const removed = registered.filter((service) => !sharesService([service], own));
+  if (own.length === 0 || removed.length === 0) return;
+  onWarning(
+    `This replica leads without the services ${removed.map(({ name }) => `"${name}"`).join(", ")}, so their subscribers and declared schedules stop. ` +
+      "Unless you meant to remove them, give every replica all services, or `services: []` if it only sends work",
+  );
 }
 
 /** Spaces out handovers, so that a release that crashes whenever it leads leaves the older replicas time to work. */

@@ -6,6 +6,7 @@ import { createHmac } from "node:crypto";
 import { once } from "node:events";
 import { DatabaseSync } from "node:sqlite";
 import { after, before, describe, it, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { handler, raw, service, verifyGitHub, workflow } from "@holdfast/sdk";
 import { postgresPrograms, PostgresServer, TemporaryDirectory, until } from "@holdfast/testkit";
@@ -115,17 +116,18 @@ describe(
       assert.deepEqual(await emit(old, "c"), ["old"]);
     });
 
-    it("an event waits for its replica's subscriber if other definitions are preferred", async (t) => {
+    it("after a release has removed a subscriber, an older replica's events proceed and its calls wait", async (t) => {
       const { leader: first, open } = await start(t, [v2]);
       const preferred = await open([v1]);
       await preferred.cluster.whenLeader();
-      const emitted = emit(first, "a");
+      const called = first.call(v2.report);
+      assert.deepEqual(await emit(first, "a"), []);
       assert.equal(await first.call(v2.version), 1);
       const impatient = await open([v2], { requestTimeout: "1s" });
       await whenReady(impatient);
-      await assert.rejects(impatient.emit(paid, "b"), { code: "not-ready", message: /shop\/mail/ });
+      await assert.rejects(impatient.send(v2.report), { code: "not-ready", message: /shop\/report/ });
       await preferred.close();
-      assert.deepEqual(await emitted, ["a"]);
+      assert.deepEqual([await called, await emit(first, "b")], ["report", ["b"]]);
     });
 
     it("a leader without services keeps the triggers, and hands over even to a services function", async (t) => {
@@ -189,6 +191,37 @@ describe(
         "late",
         "late",
       ]);
+    });
+
+    it("a stopping leader leaves a handler to its successor once a new step of it is slow", async (t) => {
+      const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      t.after(() => [first, second].map(({ resolve }) => resolve()));
+      const step = t.mock.fn(async (index: number) => {
+        await [first, second][index]?.promise;
+        return leader.cluster.isLeader;
+      });
+      const jobs = service("jobs", { work: (ctx, index) => ctx.run("step", () => step(index)) });
+      const { leader, open } = await start(t, [jobs, v1], { drainTimeout: "2m" });
+      const follower = await open([jobs, v1]);
+      const suspend = t.mock.method(Invoker.prototype, "askToSuspend");
+      const whenSuspending = ({ invocationId }) =>
+        until(() => suspend.mock.calls.some(({ arguments: [id] }) => id === invocationId));
+      const sent = [await follower.send(jobs.work, 0)];
+      await whenReported(leader, 2);
+      const stopped = leader.close();
+      await whenSuspending(sent[0]);
+      sent.push(await follower.send(jobs.work, 1));
+      await until(() => step.mock.callCount() === 2);
+      // The second step must count as slow before the first one ends.
+      await sleep(1_500);
+      first.resolve();
+      await whenSuspending(sent[1]);
+      sent.push(await follower.send(jobs.work, 2));
+      assert.equal(await follower.call(v1.version), 1);
+      second.resolve();
+      await stopped;
+      assert.deepEqual(await Promise.all(sent.map((each) => each.attach())), [true, true, false]);
+      assert.equal(step.mock.callCount(), 3);
     });
 
     for (const action of ["close", "handOver"])
