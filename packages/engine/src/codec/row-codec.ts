@@ -346,8 +346,9 @@ export function decodeTagPaths(value: Uint8Array): TagPathsRow {
 }
 
 export function encodePartitionMetaRow(row: PartitionMetaRow): Uint8Array {
-  const { deletedStateVersion = 0, mayHaveEmptyObjects = false } = row;
-  const version = deletedStateVersion > 0 || mayHaveEmptyObjects ? META_VERSION : VERSION;
+  const { deletedStateVersion = 0, mayHaveEmptyObjects = false, clearedServices = [] } = row;
+  const version =
+    deletedStateVersion > 0 || mayHaveEmptyObjects || clearedServices.length > 0 ? META_VERSION : VERSION;
   begin(version);
   writer.uint(row.now);
   writer.uint(row.nextTimerSeq);
@@ -356,6 +357,8 @@ export function encodePartitionMetaRow(row: PartitionMetaRow): Uint8Array {
   if (version === META_VERSION) {
     writer.uint(deletedStateVersion);
     writer.bool(mayHaveEmptyObjects);
+    writer.uint(clearedServices.length);
+    for (const service of clearedServices) writer.string(service);
   }
   return writer.takeShared();
 }
@@ -373,5 +376,8 @@ export function decodePartitionMetaRow(value: Uint8Array): PartitionMetaRow {
   const deletedStateVersion = reader.uint();
   if (deletedStateVersion > 0) row.deletedStateVersion = deletedStateVersion;
   if (reader.bool()) row.mayHaveEmptyObjects = true;
+  const clearedServices: string[] = [];
+  for (let left = reader.uint(); left > 0; left--) clearedServices.push(reader.string());
+  if (clearedServices.length > 0) row.clearedServices = clearedServices;
   return row;
 }

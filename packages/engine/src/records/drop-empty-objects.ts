@@ -2,8 +2,9 @@
 import type { ApplyOutcome } from "../effect.ts";
 import type { DropEmptyObjectsRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { hasObjectState, resetStateVersion } from "../rules/core/state-versions.ts";
+import { hasObjectState, updateStateVersion } from "../rules/core/state-versions.ts";
 import { dropEmptyObject } from "../rules/dispatch/object-locks.ts";
+import { splitObjectRowKey } from "../tables/tables.ts";
 
 /** A row that is in use only loses its version, and is removed when that use ends. */
 export function applyDropEmptyObjects(
@@ -14,7 +15,7 @@ export function applyDropEmptyObjects(
     const known = tables.objects.get(key);
     if (known === undefined || hasObjectState(known)) continue;
     const object = tables.objects.edit(key);
-    resetStateVersion(tables, object);
+    updateStateVersion(tables, splitObjectRowKey(key).service, object);
     dropEmptyObject(tables, key, object);
   }
   if (isLast) delete tables.editMeta().mayHaveEmptyObjects;

@@ -63,7 +63,7 @@ export function applyPatchState(context: ApplyContext, record: PatchStateRecord)
   for (const name of record.removedLists ?? []) clearLists(context, changed, name);
   changed.state = state;
   changed.stateBytes = total;
-  updateStateVersion(context.tables, changed);
+  updateStateVersion(context.tables, service, changed);
   dropEmptyObject(context.tables, toObjectRowKey(record), changed);
   return { ok: true, detail: { version: changed.stateVersion } };
 }

@@ -3,8 +3,8 @@
 import type { BlockedBy, FailureInfo, InvocationSummary, ValuePreview } from "./invocations.ts";
 
 /**
- * The state of one object or workflow, in its stored JSON form. Every change increments `version`, which is 0 if there never
- * was any state.
+ * The state of one object or workflow, in its stored JSON form. `version` is 0 while the key has no entries and no lists.
+ * Any other version is higher than all earlier versions of the key.
  */
 export type StateInfo = {
   readonly service: string;

@@ -49,7 +49,7 @@ export function applyAppendList(attempt: CommandContext, command: AppendListComm
     list.hash = hashText(`${list.hash}/${hashBytes(value)}`);
     tables.sequences.append(list, { kind: "item", writer: "", tag: list.hash, value }, context.at);
   }
-  updateStateVersion(tables, object);
+  updateStateVersion(tables, row.target.service, object);
   return undefined;
 }
 

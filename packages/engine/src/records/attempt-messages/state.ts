@@ -58,7 +58,7 @@ export function applySetState(attempt: CommandContext, command: SetStateCommand)
   dropInheritedValue(row, command.key);
   object.state.set(command.key, command.value);
   object.stateBytes += grownBy;
-  updateStateVersion(context.tables, object);
+  updateStateVersion(context.tables, row.target.service, object);
   return undefined;
 }
 
@@ -69,12 +69,13 @@ export function applyClearState(attempt: CommandContext, command: ClearStateComm
   appendCommandToJournal(attempt);
   dropInheritedValue(row, command.key);
   const object = editObject(context.tables, row.target);
-  if (clearLists(context, object, command.key)) updateStateVersion(context.tables, object);
+  if (clearLists(context, object, command.key))
+    updateStateVersion(context.tables, row.target.service, object);
   const removed = object.state.get(command.key);
   if (removed === undefined) return undefined;
   object.state.delete(command.key);
   object.stateBytes -= removed.length + command.key.length;
-  updateStateVersion(context.tables, object);
+  updateStateVersion(context.tables, row.target.service, object);
   return undefined;
 }
 
@@ -88,7 +89,7 @@ export function clearAllState(attempt: CommandContext): Rejection | undefined {
   if (!clearLists(context, object) && object.state.size === 0) return undefined;
   object.state.clear();
   object.stateBytes = 0;
-  updateStateVersion(context.tables, object);
+  updateStateVersion(context.tables, row.target.service, object);
   return undefined;
 }
 

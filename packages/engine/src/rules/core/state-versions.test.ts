@@ -50,7 +50,7 @@ for (const [kind, write] of Object.entries(WRITES))
       remove(w);
       w.checkpoint();
       w.restart();
-      assert.deepEqual(rowKeys(w), []);
+      assert.deepEqual([rowKeys(w), w.tables.meta.clearedServices], [[], ["cart"]]);
       assert.equal(patch(w, { expectedVersion: 1 }), "state-version-conflict");
       call(w, write);
       assert.equal(patch(w, { expectedVersion: 1 }), "state-version-conflict");

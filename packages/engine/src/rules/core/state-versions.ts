@@ -12,9 +12,14 @@ export function hasObjectState({ state, lists }: Readonly<ObjectRow>): boolean {
 }
 
 /** Call after an entry or a list has changed. */
-export function updateStateVersion(tables: Tables, object: ObjectRow): void {
-  if (!hasObjectState(object) && tables.hasBehavior("emptyObjectRemoval")) resetStateVersion(tables, object);
-  else object.stateVersion = (object.stateVersion || (tables.meta.deletedStateVersion ?? 0)) + 1;
+export function updateStateVersion(tables: Tables, service: string, object: ObjectRow): void {
+  const { deletedStateVersion = 0, clearedServices = [] } = tables.meta;
+  if (hasObjectState(object) || !tables.hasBehavior("emptyObjectRemoval")) {
+    object.stateVersion = (object.stateVersion || deletedStateVersion) + 1;
+    return;
+  }
+  resetStateVersion(tables, object);
+  if (!clearedServices.includes(service)) tables.editMeta().clearedServices = [...clearedServices, service];
 }
 
 /** Call when the state of an object is deleted. */

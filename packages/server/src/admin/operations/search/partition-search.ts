@@ -155,7 +155,7 @@ async function keysWithState(engine: EngineAccess, query: KeyPrefixQuery): Promi
   return [...found].sort().map((key) => splitObjectRowKey(key));
 }
 
-/** A row remains after its state has been cleared, because it holds the state version. */
+/** A key without state has a row while it has a lock holder, a workflow run or a promise. */
 function hasState(row: ReturnType<Tables["objects"]["get"]>): boolean {
   return row !== undefined && (row.state.size > 0 || row.lists !== undefined);
 }

@@ -69,25 +69,30 @@ export async function listObjectStates(exchange: AdminRequest): Promise<AdminRes
   });
   const body = mergePages(pages, pageSize, ({ key }) => key);
   // The keys of a removed service are listed too.
-  if (cursor === undefined && body.items.every(({ version }) => version === 0))
-    requireStateful(exchange, service);
+  const hadState = pages.some((page) => page.hasClearedKeys) || body.items.some(({ version }) => version > 0);
+  if (cursor === undefined && !hadState) requireStateful(exchange, service);
   return { body };
+}
+
+function hasClearedKeys({ tables }: EngineAccess, service: string): boolean {
+  return tables.meta.clearedServices?.includes(service) === true;
 }
 
 type KeyRange = { readonly from: string; readonly to: string; readonly pageSize: number };
 
-export const LIST_STATE_KEYS_RPC: Rpc<KeyRange, Page<StateKeyInfo>> = {
-  name: "admin.state-keys",
-  async run(engine, { from, to, pageSize }) {
-    const items: StateKeyInfo[] = [];
-    for (const [key, row] of engine.tables.objects.each(from, to)) {
-      if (items.length === pageSize) return { items, nextCursor: items.at(-1)?.key ?? "" };
-      items.push(toStateKeyInfo(splitObjectRowKey(key).key, row));
-      await engine.pause();
-    }
-    return { items };
-  },
-};
+export const LIST_STATE_KEYS_RPC: Rpc<KeyRange, Page<StateKeyInfo> & { readonly hasClearedKeys?: boolean }> =
+  {
+    name: "admin.state-keys",
+    async run(engine, { from, to, pageSize }) {
+      const items: StateKeyInfo[] = [];
+      for (const [key, row] of engine.tables.objects.each(from, to)) {
+        if (items.length === pageSize) return { items, nextCursor: items.at(-1)?.key ?? "" };
+        items.push(toStateKeyInfo(splitObjectRowKey(key).key, row));
+        await engine.pause();
+      }
+      return { items, hasClearedKeys: hasClearedKeys(engine, splitObjectRowKey(from).service) };
+    },
+  };
 
 /** Sends the values as they are stored, because parsing them would multiply their size in memory. */
 export async function getObjectState(exchange: AdminRequest): Promise<undefined> {
@@ -195,8 +200,10 @@ export async function editObjectState(
   for (let attempts = 1; ; attempts++) {
     const row = stateRow(exchange, address);
     const version = expectedVersion ?? row?.stateVersion ?? 0;
-    // If the state changes while this pauses, its version changes too, and the record is rejected.
-    const edited = await entriesAfterStateEdits(engine, edits, mode === "patch" ? row?.state : undefined);
+    // If the state changes while this pauses, its version changes too, and the record is rejected. Version 0 can
+    // return after a clear, so an edit that expects it must not contain the current entries.
+    const base = mode === "patch" && version > 0 ? row?.state : undefined;
+    const edited = await entriesAfterStateEdits(engine, edits, base);
     const outcome = await engine.propose({
       kind: "patch-state",
       ...address,
@@ -209,6 +216,9 @@ export async function editObjectState(
       const body: StateChangeResponse = { version: outcome.detail?.version ?? version + 1 };
       return { body };
     }
+    // The engine returns these codes only for a key without state, so a repeated clear has nothing left to do.
+    const isServiceRemoved = outcome.code === "service-not-found" || outcome.code === "state-not-allowed";
+    if (isServiceRemoved && !expectedVersion && edited.entries.length === 0) return { body: { version: 0 } };
     const mayTryAgain = outcome.code === "state-version-conflict" && expectedVersion === undefined;
     if (mayTryAgain && attempts < ATTEMPTS_MAX) continue;
     throw rejectionToError(outcome, { ...address, version });
@@ -223,7 +233,7 @@ export function requireObjectName(
   const key = pathParam(exchange, "key");
   // State outlives its service, and must remain visible and erasable.
   const version = exchange.engine.tables.objects.get(objectRowKey(service, key, scope))?.stateVersion ?? 0;
-  if (version === 0) requireStateful(exchange, service);
+  if (version === 0 && !hasClearedKeys(exchange.engine, service)) requireStateful(exchange, service);
   requireValidKey(service, key, exchange.settings.keyBytesMax);
   return { service, key, ...validateScope(scope) };
 }
