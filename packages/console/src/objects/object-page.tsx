@@ -81,7 +81,7 @@ export function ObjectPage({
           <BlockingChainView by={value.blockedBy} />
         </>
       )}
-      <ObjectStatePanel {...address} newest={value.version} />
+      <ObjectStatePanel {...address} polled={{ version: value.version, at }} />
       <Section
         title="Queue history"
         actions={<TimeRangePicker range={range} presets={["1h", "6h", "24h", "7d", "30d"]} />}

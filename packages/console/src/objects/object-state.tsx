@@ -19,17 +19,19 @@ export type ObjectIdentityProps = {
 };
 
 type StateProps = ObjectIdentityProps & {
-  /** The current version on the server. */
-  readonly newest: number;
+  /** The version that the page last received, and when. A clear resets the version, so only the time shows which is newer. */
+  readonly polled: { readonly version: number; readonly at: number };
 };
 
-export function ObjectStatePanel({ service, name, scope, newest }: StateProps): JSX.Element {
+export function ObjectStatePanel({ service, name, scope, polled }: StateProps): JSX.Element {
   const { admin } = useSession();
   const inScope = scope === undefined ? {} : { scope };
-  const { value, error, refetch } = useFetch(
-    () => admin.state.get(service, name, inScope),
-    [service, name, scope],
-  );
+  const {
+    value,
+    error,
+    at = 0,
+    refetch,
+  } = useFetch(() => admin.state.get(service, name, inScope), [service, name, scope]);
   const [edited, setEdited] = useState<string>();
   const mayAct = useHasMinRole("operator");
   if (value === undefined) return <p class="lead">{error !== undefined && errorText(error)}</p>;
@@ -56,7 +58,7 @@ export function ObjectStatePanel({ service, name, scope, newest }: StateProps): 
       <h2>
         State <span>version {formatCount(version)}</span>
       </h2>
-      {newest > version && (
+      {polled.at > at && polled.version !== version && (
         <p class="lead" role="status">
           The state has changed since it was loaded. <button onClick={refetch}>Refresh</button>
         </p>

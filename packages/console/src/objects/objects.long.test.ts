@@ -123,6 +123,18 @@ describe("objects in the console", IN_BROWSER, () => {
     await summary(page, "This key is not locked");
   });
 
+  test("the page reports that its state has been cleared", async () => {
+    const { state } = harness.holdfast.admin;
+    await state.patch("cart", "cleared", { entries: { count: 1 } });
+    const page = await harness.open("/objects/cart/cleared");
+    await page.getByRole("button", { name: "Edit count" }).waitFor();
+    await state.clear("cart", "cleared");
+    await page.getByText("The state has changed since it was loaded.").waitFor();
+    await press(page, "Refresh");
+    await page.getByText("This key has no state.").waitFor();
+    assert.equal(await page.getByText("The state has changed").count(), 0);
+  });
+
   test("an entry is saved with the version that was read, and a conflict shows both values", async () => {
     const { state } = harness.holdfast.admin;
     const page = await harness.open("/objects/cart/bob");
