@@ -8,7 +8,10 @@ import { service } from "../../../../engine/src/testing/manifest-builders.ts";
 import { World } from "../../../../engine/src/testing/test-world.ts";
 import { findLocation } from "./locations.ts";
 
-const world = new World({ services: [service("mail", ["send"])] });
+const mail = service("mail", ["send"]);
+const world = new World({
+  services: [{ ...mail, handlers: [{ ...mail.handlers[0], secretHeaders: ["x-declared-later"] }] }],
+});
 
 function searchedText(table: string, key: string, value?: Uint8Array): string {
   const source = { tables: world.tables, store: { get: () => value }, listReaders: new Map() };
@@ -48,15 +51,22 @@ test("the credentials of a queued webhook request are omitted", () => {
   const headers = [
     ["x-customer", "ada"],
     ["x-token", "secret"],
+    ["x-declared-later", "secret"],
     ["cookie", "secret"],
   ];
   const request = {
     url: "/?token=secret",
     headers,
-    storedNames: ["x-customer", "x-token"],
+    storedNames: ["x-customer", "x-token", "x-declared-later"],
     secretNames: ["X-Token"],
   };
   const key = "webhook-queue/requests/whd_1";
-  world.apply({ kind: "keep-documents" }, [{ key, text: JSON.stringify({ version: 1, ...request }) }]);
+  world.apply({ kind: "keep-documents" }, [
+    { key, text: JSON.stringify({ version: 1, ...request }) },
+    {
+      key: "webhook-queue/entries/whd_1",
+      text: JSON.stringify({ version: 1, service: "mail", handler: "send" }),
+    },
+  ]);
   assert.equal(searchedText("meta", `documents/${key}`), '[["x-customer","ada"]]');
 });

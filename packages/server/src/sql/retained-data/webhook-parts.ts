@@ -1,5 +1,6 @@
 /** The searchable parts of the documents that `ingress/webhook-queue.ts` stores for a delivery. */
 
+import type { Tables } from "@holdfast/engine";
 import type { HeaderPair } from "@holdfast/protocol";
 
 import { DocumentCodec, shape } from "../../base/document-codec.ts";
@@ -21,12 +22,27 @@ const REQUEST = new DocumentCodec({
   }),
 });
 
-function deliveryDocument(contentOf: (text: string, key: string) => Uint8Array): SplitRow {
+const ENTRY = new DocumentCodec({
+  name: "queued webhook delivery",
+  shape: shape.object<{ readonly service: string; readonly handler: string }>({
+    service: shape.string,
+    handler: shape.string,
+  }),
+});
+
+/** A release can declare a header as secret after the request has arrived. */
+function currentSecretNames(tables: Tables, requestKey: string): readonly string[] {
+  const key = requestKey.replace("/requests/", "/entries/");
+  const { service, handler } = ENTRY.read(key, requireRow(tables.documents.get(key)).text);
+  return tables.service(service)?.handlers.get(handler)?.secretHeaders ?? [];
+}
+
+function deliveryDocument(contentOf: (text: string, key: string, tables: Tables) => Uint8Array): SplitRow {
   return ({ tables }, { key }) => [
     {
       kind: "webhook",
       id: key.slice(key.lastIndexOf("/") + 1),
-      read: () => contentOf(requireRow(tables.documents.get(key)).text, key),
+      read: () => contentOf(requireRow(tables.documents.get(key)).text, key, tables),
     },
   ];
 }
@@ -36,9 +52,11 @@ export const webhookTextParts: SplitRow = deliveryDocument((text) => Buffer.from
 export const webhookBodyParts: SplitRow = deliveryDocument((text) => Buffer.from(text, "base64"));
 
 /** Includes only the headers that the invocation would store. The URL and the other headers can contain credentials. */
-export const webhookRequestParts: SplitRow = deliveryDocument((text, key) => {
+export const webhookRequestParts: SplitRow = deliveryDocument((text, key, tables) => {
   const { headers, storedNames, secretNames } = REQUEST.read(key, text);
-  const secrets = new Set(secretNames.map((name) => name.toLowerCase()));
+  const secrets = new Set(
+    [...secretNames, ...currentSecretNames(tables, key)].map((name) => name.toLowerCase()),
+  );
   return Buffer.from(
     JSON.stringify(
       headers.filter(([name]) => storedNames.includes(name) && !secrets.has(name.toLowerCase())),
