@@ -46,6 +46,7 @@ const crm = service("crm", {
 });
 const cart = object("cart", {
   touch: async (ctx) => ctx.state.set("count", 1),
+  grow: async (ctx) => void (await ctx.run("load", () => CUSTOMER + "x".repeat(2_000_000))),
   fill: async (ctx) => {
     ctx.state.set(marker("entry-name", "state"), marker("state"));
     ctx.state.list(marker("list-name", "state")).append(marker("list-item", "state"));
@@ -204,11 +205,12 @@ test("the search finds every copy, and the removals leave only data that expires
   );
 });
 
-test("the search covers all partitions", async (t) => {
-  const served = await partitionedAdmin(t, [cart]);
+test("the search covers all partitions, also if the matching values exceed what a partition can send", async (t) => {
+  const served = await partitionedAdmin(t, [cart], { "query.memoryBytesMax": 256 * 1024 * 1024 });
   const keys = Array.from({ length: 9 }, (_, index) => `${CUSTOMER}-${index}`);
   for (const key of [...keys, "other"]) await served.send(`/cart/${key}/touch`);
-  await served.counted("status=completed", 10);
+  for (let entry = 0; entry < 9; entry++) await served.send(`/cart/${keys[0]}/grow`);
+  await served.counted("status=completed", 19);
   const matches = await search(
     CUSTOMER,
     commandsWith(() => ({ HOLDFAST_ADMIN_URL: served.adminUrl })),

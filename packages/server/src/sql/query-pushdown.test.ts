@@ -4,7 +4,11 @@ import { it } from "node:test";
 import { planPushdown } from "./query-pushdown.ts";
 
 const STATUS = 'SELECT "id", "status" FROM "sys_invocation"';
+const SEARCH = `FROM "sys_journal" WHERE (payload_contains(raw, 'a'))`;
 const PLANS = {
+  "SELECT id FROM sys_journal WHERE payload_contains(raw, 'a')": `SELECT "id", CAST('a' AS BLOB) ${SEARCH}`,
+  "SELECT 1 FROM sys_journal WHERE payload_contains(raw, 'a') ORDER BY raw": `SELECT "raw" ${SEARCH}`,
+  "SELECT 1 FROM sys_journal WHERE NOT payload_contains(raw, 'a')": `SELECT "raw" FROM "sys_journal" WHERE (NOT payload_contains(raw, 'a'))`,
   "SELECT 1 FROM sys_service": "",
   "SELECT count(*) FROM sys_inbox": 'SELECT NULL FROM "sys_inbox"',
   "SELECT i.id FROM sys_invocation i WHERE i.status = 'a' AND random() > 0 AND id BETWEEN 'a' AND 'b'": `${STATUS} WHERE (status = 'a') AND (id BETWEEN 'a' AND 'b')`,

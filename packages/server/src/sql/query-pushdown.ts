@@ -57,7 +57,8 @@ export function planPushdown(sql: string, parameters: readonly SqlBindValue[]): 
       const used = filtered
         .flatMap(({ conditions }) => conditions.flat())
         .filter((token) => isSqlSymbol(token, "?"));
-      const list = columns.length === 0 ? "NULL" : columns.map((name) => `"${name}"`).join(", ");
+      const required = uses.length === 1 && !needsAll ? (uses[0]?.conditions ?? []) : [];
+      const list = columns.map((name) => copiedExpression(name, tokens, required)).join(", ") || "NULL";
       const rest = uses.length === 1 ? textOf(uses[0]?.rest ?? []) : "";
       return {
         view: view.name,
@@ -66,6 +67,20 @@ export function planPushdown(sql: string, parameters: readonly SqlBindValue[]): 
         parameters: used.map((token) => parameters[placeholders.indexOf(token)] ?? null),
       };
     });
+}
+
+/**
+ * If the only use of a column is the required condition `payload_contains(column, 'text')`, the text is copied instead of the
+ * payload. It satisfies the condition too, and the size of the matches then does not count toward the limit of the copy.
+ */
+function copiedExpression(column: string, tokens: readonly SqlToken[], required: Use["conditions"]): string {
+  const mentions = tokens.filter(
+    (token) => lowerName(token) === column || token.text.toLowerCase() === `'${column}'`,
+  );
+  const text = required.find(
+    (part) => part.length === 6 && isWord(part[0], "payload_contains") && part[2] === mentions[0],
+  )?.[4];
+  return mentions.length === 1 && text?.kind === "string" ? `CAST(${text.text} AS BLOB)` : `"${column}"`;
 }
 
 /** Returns false if the statement has a name that this module could mistake for something else. */
