@@ -234,6 +234,8 @@ export type InvocationExtras = OptionalCallFields & {
   readonly outcomes?: readonly OperatorStepOutcome[];
   /** Increases with every change of `outcomes`. */
   readonly outcomesVersion?: number;
+  /** The hash of the input without its zero and removed struct fields, if the idempotency key outlives the journal. */
+  readonly structInputHash?: number;
   /** Set on a failure with a key, if its row and journal outlive `keptUntil`. See `restarts/failure-retention.ts`. */
   readonly restartableUntil?: number;
   /** Set once `keptUntil` has passed for such a failure. The next call with its key replaces it. */

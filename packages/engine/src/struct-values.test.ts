@@ -38,6 +38,7 @@ test("zero and removed struct fields equal absent ones", () => {
 test("pointers, untyped values and every digit count", () => {
   for (const text of ['{"flag":false}', '{"extra":0}', '{"extra":{"a":0}}', '{"unknown":1}'])
     assert.equal(canonical(text), text);
+  for (const text of ['{"extra":1e999}', '{"unknown":1e-999}']) assert.notEqual(canonical(text), "{}");
   assert.notEqual(canonical('{"count":9007199254740993}'), canonical('{"count":9007199254740992}'));
 });
 

@@ -10,8 +10,8 @@ export type StructSchema = Readonly<Record<string, unknown>>;
 /** Values beyond these limits must match exactly, because they would be parsed within one record. */
 const BYTES_MAX = 256 * 1024;
 const DEPTH_MAX = 64;
-/** A double distinguishes all numbers of up to this many characters. */
-const EXACT_NUMBER_LENGTH = 15;
+/** A double distinguishes all numbers of this form. */
+const EXACT_NUMBER = /^[-\d.]{1,15}(?:e[+-]?\d\d?)?$/i;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const ZERO_STRINGS = new Set(["", "0001-01-01T00:00:00Z", "00000000-0000-0000-0000-000000000000"]);
 const EMPTY_TEXTS = new Set(["false", "0", '""', "[]", "{}"]);
@@ -56,7 +56,7 @@ export function canonicalStructText(schema: unknown, bytes: Uint8Array): string 
     // The pattern takes linear time only on valid JSON.
     JSON.parse(text);
     const exact = text.replace(STRING_OR_NUMBER, (token) =>
-      token.startsWith('"') || token.length <= EXACT_NUMBER_LENGTH ? token : `{"$digits":"${token}"}`,
+      token.startsWith('"') || EXACT_NUMBER.test(token) ? token : `{"$digits":"${token}"}`,
     );
     return canonicalText(schema, schema, JSON.parse(exact), 0);
   } catch {

@@ -63,6 +63,7 @@ import { startText } from "./start-text.ts";
 import { checkOutdated } from "./state-validation.ts";
 import { retireVersion } from "./state-versions.ts";
 import { closeExecutions, endStreams } from "./streams.ts";
+import { inputFieldsOf } from "./struct-inputs.ts";
 import {
   cancelsOwnCallees,
   defer,
@@ -350,6 +351,8 @@ function retain(state: ModelState, invocation: ModelInvocation): void {
         : undefined;
   invocation.keptUntil = keyPeriod === undefined ? invocation.journalUntil : until(keyPeriod);
   invocation.outlivesKey = isExtended && keyPeriod !== undefined && !isSet(state, invocation, keyPeriod);
+  if (keyPeriod === "idempotencyRetentionMs" && invocation.journalUntil < invocation.keptUntil)
+    invocation.inputFields = inputFieldsOf(state, invocation);
   if (invocation.keptUntil > state.now) keepOriginals(state, invocation, invocation.keptUntil);
   expire(state, invocation);
 }

@@ -121,6 +121,8 @@ export type ModelInvocation = {
   ending?: { next: number | Failure; readonly since: number; isWaiting: boolean };
   /** True if a send started the invocation, and a call could join it. */
   isSent?: boolean;
+  /** The input without its zero and removed struct fields, if the idempotency key outlives the journal. */
+  inputFields?: string | undefined;
   /**
    * The number of counted failures since the last progress. `lostAttempts` is the number of consecutive lost attempts, which
    * are not counted.

@@ -45,6 +45,18 @@ for (const [name, create, isAccepted] of [
   });
 }
 
+test("an idempotency key accepts an added zero field after the journal has expired", () => {
+  const world = newWorld(
+    { evolvesStructs: true },
+    { watcher: modelWatcher(), settings: { journalRetentionMs: 0 } },
+  );
+  const { id } = world.attempt(world.invoke("job/run")).call("job/run", { input: OLD, idempotencyKey: "k" });
+  world.attempt(id).return("done");
+  assert.equal(world.tables.invocations.get(id).journalLength, 0);
+  const isAccepted = (input) => world.tryInvoke("job/run", { input, idempotencyKey: "k" }).ok;
+  assert.deepEqual([UNUSED, USED].map(isAccepted), [true, false]);
+});
+
 test("a restart recognizes a kept call with an added zero field", () => {
   const world = newWorld({ evolvesStructs: true });
   const [id, newId] = ["inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k", "inv_1iSeuvPiscwc0mp0CogdZCE2HG1uNV9TsR"];

@@ -15,11 +15,13 @@ export function structSchemaOf(
   );
 }
 
-export function hasSameFields(state: ModelState, known: ModelInvocation, input: Uint8Array): boolean {
+export function inputFieldsOf(state: ModelState, known: ModelInvocation): string | undefined {
   const first = known.journal[0]?.message;
-  if (first?.type !== MessageType.Input || hashJson(first.value) !== known.inputHash) return false;
-  const [old, repeated] = [first.value, input].map((each) =>
-    canonicalStructText(structSchemaOf(state, known.target), each),
-  );
-  return old !== undefined && old === repeated;
+  if (first?.type !== MessageType.Input || hashJson(first.value) !== known.inputHash) return undefined;
+  return canonicalStructText(structSchemaOf(state, known.target), first.value);
+}
+
+export function hasSameFields(state: ModelState, known: ModelInvocation, input: Uint8Array): boolean {
+  const old = inputFieldsOf(state, known) ?? known.inputFields;
+  return old !== undefined && old === canonicalStructText(structSchemaOf(state, known.target), input);
 }

@@ -67,3 +67,34 @@ func TestSameIgnoresOnlyZeroAndRemovedFields(t *testing.T) {
 		}
 	}
 }
+
+type textID [2]byte
+
+func (textID) MarshalText() ([]byte, error) { return []byte("0000"), nil }
+func (*textID) UnmarshalText([]byte) error  { return nil }
+
+type jsonLevel int
+
+func (jsonLevel) MarshalJSON() ([]byte, error) { return []byte(`""`), nil }
+func (*jsonLevel) UnmarshalJSON([]byte) error  { return nil }
+
+func TestSchemaStatesTheZeroValuesThatAreWritten(t *testing.T) {
+	s, _ := For(reflect.TypeFor[struct {
+		ID      textID    `json:",omitempty"`
+		At      time.Time `json:",omitempty"`
+		Omitted textID    `json:",omitzero"`
+		Level   jsonLevel
+		Name    string
+	}]())
+	var rendered struct {
+		Properties map[string]struct{ Default any }
+	}
+	if err := json.Unmarshal(s.Render(Validation), &rendered); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]any{"ID": "0000", "At": "0001-01-01T00:00:00Z", "Omitted": nil, "Level": "", "Name": nil} {
+		if got := rendered.Properties[name].Default; got != want {
+			t.Errorf("the default of %s is %#v, want %#v", name, got, want)
+		}
+	}
+}

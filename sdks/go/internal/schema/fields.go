@@ -10,12 +10,13 @@ import (
 
 // field is a struct field that encoding/json reads and writes.
 type field struct {
-	name     string
-	typ      reflect.Type
-	index    []int // the path through embedded structs
-	tagged   bool  // the name comes from a tag
-	quoted   bool  // the "string" option applies
-	optional bool  // the encoder may omit the field
+	name      string
+	typ       reflect.Type
+	index     []int // the path through embedded structs
+	tagged    bool  // the name comes from a tag
+	quoted    bool  // the "string" option applies
+	optional  bool  // the encoder may omit the field
+	omitsZero bool  // the encoder omits its zero value
 }
 
 // fieldsOf returns the JSON fields of a struct, in declaration order.
@@ -85,6 +86,8 @@ func collectFields(t reflect.Type, index []int, enclosing []reflect.Type, option
 		found.quoted = slices.Contains(options, "string") && scalarType(base.Kind()) != ""
 		found.optional = optional || slices.Contains(options, "omitzero") ||
 			slices.Contains(options, "omitempty") && f.Type.Kind() != reflect.Struct
+		found.omitsZero = slices.Contains(options, "omitzero") ||
+			slices.Contains(options, "omitempty") && f.Type.Kind() != reflect.Struct && f.Type.Kind() != reflect.Array
 		fields = append(fields, found)
 	}
 	return fields, nil

@@ -127,8 +127,8 @@ func (r *renderer) describeZero(p property) object {
 	case r.purpose != Validation:
 	case p.isPointer:
 		return object{{"x-holdfast-pointer", true}}
-	case p.optional || p.schema.jsonType == "object":
-	case !slices.Contains([]any{nil, false, "", json.Number("0")}, p.zero()):
+	case p.omitsZero || p.schema.jsonType == "object" || p.schema.ref != nil || p.zero() == nil:
+	case p.schema.jsonType == "" || !slices.Contains([]any{false, "", json.Number("0")}, p.zero()):
 		return object{{"default", p.zero()}}
 	}
 	return nil

@@ -35,6 +35,7 @@ type property struct {
 	name      string
 	schema    *Schema
 	optional  bool
+	omitsZero bool
 	isPointer bool
 	zero      func() any // returns the parsed JSON of the zero value
 }
@@ -184,7 +185,7 @@ func (b builder) fillStruct(s *Schema, t reflect.Type, addressable bool) error {
 			inner = &Schema{jsonType: "string", nullable: inner.nullable, quoted: true}
 		}
 		s.properties = append(s.properties, property{
-			name: f.name, schema: inner, optional: f.optional, isPointer: f.typ.Kind() == reflect.Pointer,
+			name: f.name, schema: inner, optional: f.optional, omitsZero: f.omitsZero, isPointer: f.typ.Kind() == reflect.Pointer,
 			zero: sync.OnceValue(func() any { return f.encodeZero(inner.quoted) }),
 		})
 	}

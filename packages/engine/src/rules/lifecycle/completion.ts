@@ -13,6 +13,7 @@ import { finishKillJournalScan, removeJournal } from "../calls/restate-kill.ts";
 import { activeCallWaiters, runWaiterRemoval, removeWaitersOf, takeWaiters } from "../calls/waiters.ts";
 import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, isResultDeliveryTask } from "../core/deferred-tasks.ts";
+import { retainStructInputHash } from "../core/struct-inputs.ts";
 import { clearQueueExpiryTimer, clearRowTimer, clearTimer, recordTimePlus } from "../core/timers.ts";
 import { spendWorkBudget } from "../core/work-budget.ts";
 import { countReleaseOutcome } from "../deployments/release-outcomes.ts";
@@ -202,6 +203,8 @@ function retain(context: ApplyContext, row: Invocation): void {
   const isExtended = journalMs > settings.journalRetentionMs;
   if (isExtended && keyRetention !== undefined && settings.defaultRetentions.includes(keyRetention))
     setExtras(row, { restartableUntil: recordTimePlus(context, journalMs) });
+  if (keyRetention === "idempotencyRetentionMs" && journalMs < keptMs)
+    retainStructInputHash(context.tables, row);
   if (journalMs === 0) {
     removeJournal(context, row.id);
     row.nextRemovalAt = row.keptUntil;

@@ -159,6 +159,7 @@ export function findInheritedCall(
   const hasInput = (each: InheritedCall): boolean =>
     each.input === input || (neutral !== undefined && each.neutral?.input === neutral.input);
   const findByFields = (): InheritedCall | undefined => {
+    if (!calls.some((each) => each.fields !== undefined && hasTarget(each))) return undefined;
     const fields = structCallFingerprint(currentStructSchema(tables, command), command, caller);
     return fields === undefined ? undefined : calls.find((each) => hasTarget(each) && each.fields === fields);
   };
