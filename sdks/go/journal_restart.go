@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -52,7 +53,8 @@ type occurrence struct {
 
 type keptCommands struct {
 	byOccurrence map[occurrence]*keptCommand
-	seen         map[string]int // has an entry for each identity of the original
+	seen         map[string]int            // has an entry for each identity of the original
+	byPayload    map[string][]*keptCommand // by identity without the hash; Value is the payload
 	steps        map[uint32]*keptCommand
 	expected     []*keptCommand
 	failures     []uint32 // the positions of failed results
@@ -63,10 +65,16 @@ func parseKeptCommands(text string) (*keptCommands, error) {
 	if err := json.Unmarshal([]byte(text), &commands); err != nil {
 		return nil, err
 	}
-	k := &keptCommands{byOccurrence: map[occurrence]*keptCommand{}, seen: map[string]int{}, steps: map[uint32]*keptCommand{}}
+	k := &keptCommands{
+		byOccurrence: map[occurrence]*keptCommand{}, seen: map[string]int{}, byPayload: map[string][]*keptCommand{}, steps: map[uint32]*keptCommand{},
+	}
 	for _, command := range slices.DeleteFunc(commands, func(c *keptCommand) bool { return c == nil }) {
 		k.byOccurrence[occurrence{command.Identity, command.Occurrence}] = command
 		k.seen[command.Identity] = 0
+		hash, identity, _ := strings.Cut(command.Identity, ":")
+		if _, err := strconv.ParseInt(hash, 10, 64); err == nil && command.Value != nil {
+			k.byPayload[identity] = append(k.byPayload[identity], command)
+		}
 		if command.FailuresBefore != nil {
 			k.expected = append(k.expected, command)
 		}
@@ -96,6 +104,7 @@ func (k *keptCommands) count(command *wire.Command) bool {
 		}
 	}
 	// The order of some commands can change, so they also match by their payload.
+	k.restorePayload(command, identity)
 	parts := command.Items
 	if command.Stream != nil {
 		parts = command.Stream.Items
@@ -103,6 +112,29 @@ func (k *keptCommands) count(command *wire.Command) bool {
 		parts = [][]byte{payload}
 	}
 	return len(parts) > 0 && k.next(fmt.Sprint(hash32(parts...), ":", identity)) != nil || byOrder != nil
+}
+
+// restorePayload gives a command the payload of a kept one that differs only in the version of its struct. The hashes
+// then match, here and in the server's plan for a later restart.
+func (k *keptCommands) restorePayload(command *wire.Command, identity string) {
+	if command.ValueType == nil || len(k.byPayload[identity]) == 0 {
+		return
+	}
+	payload := &command.Result.Value
+	if command.Type == wire.TypeEmitEvent {
+		payload = &command.Value
+	} else if command.Stream != nil && len(command.Stream.Items) == 1 {
+		payload = &command.Stream.Items[0]
+	}
+	if _, isExact := k.seen[fmt.Sprint(hash32(*payload), ":", identity)]; isExact {
+		return
+	}
+	for _, kept := range k.byPayload[identity] {
+		if k.seen[kept.Identity] <= kept.Occurrence && value.Same(command.ValueType, kept.Value, *payload) {
+			*payload = kept.Value
+			return
+		}
+	}
 }
 
 func (k *keptCommands) countResult(n notification) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 	"unicode"
@@ -95,7 +96,7 @@ func (s *Stream[T]) Write(ctx context.Context, item T) error {
 		if err != nil {
 			return c.fail(err)
 		}
-		_, err = c.issue(&wire.Command{Type: wire.TypeWriteStream, Stream: target.write(data)})
+		_, err = c.issue(&wire.Command{Type: wire.TypeWriteStream, Stream: target.write(data), ValueType: reflect.TypeOf(item)})
 		return err
 	}
 	e := currentExecution(ctx, "Stream.Write")

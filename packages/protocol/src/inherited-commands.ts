@@ -14,7 +14,7 @@ export type InheritedCommand = {
    * this number of failures.
    */
   readonly failuresBefore?: number;
-  /** The stored result of a step, in base64. Absent if the step returned undefined. */
+  /** In base64, the stored result of a step unless it is undefined, or the payload whose hash is part of `identity`. */
   readonly value?: string;
   /** Set for a step that stays failed. */
   readonly failure?: Failure;

@@ -183,7 +183,7 @@ export type StartMessage = FlowControl & {
   givenEntries?: number;
   /** The code at the deployment's address may have changed since the last command was recorded. */
   mayBeReplaced?: true;
-  /** A client made the call. Requires `evolvesStructs` in the manifest. */
+  /** A client made the call, and neither a delay nor a release has intervened. Requires `evolvesStructs` in the manifest. */
   isFromIngress?: true;
   /** Set if a rate limit applies. When a step retry is due, the SDK then ends the attempt instead of retrying within it. */
   isMetered?: true;

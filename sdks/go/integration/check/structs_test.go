@@ -158,23 +158,56 @@ func TestRestartKeepsCallsOfAnotherStructVersion(t *testing.T) {
 	}
 }
 
-func TestRestartAsksAboutEventsOfReplacedCode(t *testing.T) {
-	used := hf.NewEvent[oldUsage]("used", nil)
-	definition := deploy.Handle(func(ctx hf.Context, _ string) (string, error) {
-		failed := hf.Do(ctx, "confirm", func(context.Context) error { return hf.Terminal(errors.New("outage")) })
-		return "", errors.Join(failed, used.Emit(ctx, oldUsage{App: "a"}), used.Emit(ctx, oldUsage{App: "b"}))
-	})
-	s := hftest.Start(t, definition)
+// emitAll is like fanOut, but emits events.
+func emitAll[T any](calls *atomic.Int32, usages ...T) []hf.Definition {
+	used := hf.NewEvent[T]("used", nil)
+	return []hf.Definition{
+		record[T]().Handle(func(hf.Context, T) (string, error) { return fmt.Sprint(calls.Add(1)), nil }, hf.On(used)),
+		deploy.Handle(func(ctx hf.Context, _ string) (string, error) {
+			failed := hf.Do(ctx, "confirm", func(context.Context) error { return hf.Terminal(errors.New("outage")) })
+			for _, usage := range usages {
+				if err := used.Emit(ctx, usage); err != nil {
+					return "", err
+				}
+			}
+			return "", failed
+		}),
+	}
+}
+
+func TestRestartKeepsEventsOfAnotherStructVersion(t *testing.T) {
+	var calls atomic.Int32
+	s := hftest.Start(t, emitAll(&calls, oldUsage{App: "a"}, oldUsage{App: "b"}, oldUsage{App: "a"})...)
 	run := hftest.Send(s, deploy, "k", "")
 	awaitStatus(t, s, run.ID, "completed")
-	for _, isReplaced := range []bool{false, true} {
-		if isReplaced {
-			s.Replace(definition, hf.ReleaseName("next"))
-		}
-		response := must(http.Post(s.AdminURL+"/invocations/"+run.ID+"/restart", "application/json", strings.NewReader(`{"fromCommand":"failed"}`)))
-		body := string(must(io.ReadAll(response.Body)))
-		if response.Body.Close(); strings.Contains(body, "may change with the deployment") != isReplaced {
-			t.Errorf("replaced: %t, response: %s", isReplaced, body)
-		}
+	s.Settle()
+	a, b, added := newUsage{App: "a"}, newUsage{App: "b"}, newUsage{App: "a", Region: "eu"}
+	s.Replace(emitAll(&calls, added, b, a, a, b)...)
+	response := must(http.Post(s.AdminURL+"/invocations/"+run.ID+"/restart", "application/json", strings.NewReader(`{"fromCommand":"failed"}`)))
+	defer response.Body.Close()
+	if body := string(must(io.ReadAll(response.Body))); !strings.Contains(body, "the first of 3 questions") || strings.Contains(body, "changed-input") {
+		t.Errorf("the only questions should be about continuing after the failure: %s", body)
+	}
+	holdfast(t, s, new(any), "invocations", "restart", run.ID, "--from", "failed", "--others", "keep")
+	if s.Settle(); calls.Load() != 5 {
+		t.Errorf("%d deliveries, want the original 3 and 2 new ones", calls.Load())
+	}
+}
+
+func TestDelayedSendWaitsForItsField(t *testing.T) {
+	s := hftest.Start(t, billing[oldUsage]())
+	// The server leaves this body to the handler, as it does for every type with a codec.
+	usage := newUsage{App: "$shop", Region: "eu"}
+	sent := must(ingress.Service(s.Client, record[newUsage]()).Send(t.Context(), usage, ingress.Delay(time.Second)))
+	awaitStatus(t, s, sent.ID, "paused")
+
+	// The invocation also resumes if the outcome of its handler is an error.
+	url, _ := serveReplaceable(t, record[newUsage]().Handle(func(hf.Context, newUsage) (string, error) {
+		return "", hf.Terminal(errors.New("unknown region"))
+	}, hf.On(hf.NewEvent[newUsage]("used", nil))))
+	holdfast(t, s, new(any), "deployments", "register", url)
+	awaitStatus(t, s, sent.ID, "completed")
+	if _, err := sent.Result(t.Context()); !strings.Contains(fmt.Sprint(err), "unknown region") {
+		t.Errorf("the result is %v", err)
 	}
 }

@@ -86,7 +86,10 @@ export class SessionOpener {
       if (attempt.attempt > 1 && manifest?.takesPassed === true)
         addProgressToStartMessage(start, row, journal);
       if (this.#replacements.mayBeReplaced(start, journal)) start.mayBeReplaced = true;
-      if (manifest?.evolvesStructs === true && row.source.kind === "ingress") start.isFromIngress = true;
+      // After a delay or a release, the client would not learn in time that a field was rejected.
+      const isImmediate = row.scheduledAt === 0 && start.isCodeReplaced !== true;
+      if (manifest?.evolvesStructs === true && row.source.kind === "ingress" && isImmediate)
+        start.isFromIngress = true;
       const span = tracer?.attempt(row, input);
       attempt.span = span;
       if (manifest?.needsTrace === true) start.trace = this.#attemptTraces.of(row, input, span);

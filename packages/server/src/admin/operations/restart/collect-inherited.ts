@@ -1,5 +1,11 @@
 /** Encodes the idempotency keys and the results that a restart keeps. */
-import { inheritedStepKeys, deriveRandomSeed, type InheritedCall, type PausableWork } from "@holdfast/engine";
+import {
+  inheritedStepKeys,
+  deriveRandomSeed,
+  type InheritedCall,
+  type PausableWork,
+  type Tables,
+} from "@holdfast/engine";
 import {
   STEP_NEEDS_UNDO_KEY,
   ALL_STEPS_ID,
@@ -10,6 +16,7 @@ import {
   stepDedupName,
   MessageType,
   commandBodyHash,
+  commandPayload,
   STEP_OUTCOME_KEY,
   stepIdempotencyKey,
   StepKeyGenerator,
@@ -35,6 +42,9 @@ export type RestartCutoff = {
   /** If true, steps after the cut also get the idempotency keys that they would have had in the original invocation. */
   readonly isSeamless?: boolean;
 };
+
+/** The SDK may compare a command with every payload. Beyond these limits, only the hash identifies a command. */
+const [PAYLOADS_MAX, PAYLOAD_BYTES_MAX] = [1_000, 256 * 1024];
 
 const INTERRUPTED: Failure = {
   code: 500,
@@ -66,14 +76,34 @@ export function inheritCallResult(history: JournalAnalysis, step: Step): Pick<In
   return step.command.type === MessageType.Call ? { result: resultOf(history, step) } : {};
 }
 
+/** An SDK with `evolvesStructs` needs the original's payload to recognize a command whose struct has changed. */
+function payloadEncoder(
+  tables: Tables,
+  { row }: JournalAnalysis,
+  usedBytes: number,
+): (step: Step) => Pick<InheritedCommand, "value"> {
+  const isNeeded = tables.deployments.get(tables.service(row.target.service)?.deployment ?? "")?.manifest
+    .evolvesStructs;
+  let [count, bytes] = [0, usedBytes];
+  return ({ command }) => {
+    const [payload] = commandPayload(command);
+    if (isNeeded !== true || payload === undefined) return {};
+    count += 1;
+    bytes += payload.length;
+    return count > PAYLOADS_MAX || bytes > PAYLOAD_BYTES_MAX ? {} : { value: encodeBase64(payload) };
+  };
+}
+
 /** Describes the commands in `steps` other than calls, and the inherited ones that the invocation did not reach. */
 export function* collectInheritedCommands(
+  tables: Tables,
   { history, choices }: RestartQuestionArgs,
-  before: number,
+  { before, budget }: RestartCutoff,
   steps: ReadonlySet<Step>,
   { isOrdered, isExpected }: RestartCommandMatcher,
 ): PausableWork<readonly InheritedCommand[]> {
   const { row } = history;
+  const payloadOf = payloadEncoder(tables, history, budget.bytes);
   const kept: InheritedCommand[] = [];
   const counts = new Map<string, number>();
   // The SDK also counts rejected signals and awakeables. Counting too many only extends the check.
@@ -98,7 +128,14 @@ export function* collectInheritedCommands(
       ...resultOf(history, step),
       origin: { journal, completionId: command.completionId },
     };
-    kept.push({ identity, occurrence, ...result, ...(isExpected(step) && { failuresBefore: failures }) });
+    const payload = identity !== identities[0] && payloadOf(step);
+    kept.push({
+      identity,
+      occurrence,
+      ...payload,
+      ...result,
+      ...(isExpected(step) && { failuresBefore: failures }),
+    });
   }
   const isUnreached = ({ identity, occurrence }: InheritedCommand): boolean =>
     occurrence < 0 || occurrence >= (counts.get(identity) ?? 0);

@@ -89,13 +89,12 @@ export function* createRestartCommandMatcher(
     if (isOrdered(step) || (step.index >= cause.end && !hasNamesake(step))) return true;
     if (step.role !== undefined || edit !== undefined)
       return keeps("cannot-keep", "it cannot be distinguished from others with the same name", ["rerun"]);
-    const hasOtherCode = isRedeployed || decisions.mayHaveOtherFields(step);
     // The engine recognizes a call regardless of its caller's IDs, but the SDK compares the whole payload of other commands.
     const mayChange =
-      hasOtherCode ||
+      isRedeployed ||
       mayChangePayload(step) ||
       (step.callee === undefined && stepBodyContainsId(step, idsChangedByRestart(history.row)));
-    const source = hasOtherCode ? "the deployment" : "a new result or ID";
+    const source = isRedeployed ? "the deployment" : "a new result or ID";
     return (
       !mayChange || keeps("changed-input", `only its input identifies it, which may change with ${source}`)
     );

@@ -25,7 +25,7 @@ import {
   UnsafeRestart,
   type JournalAnalysis,
 } from "../journal/command-history.ts";
-import { filterCooperatively } from "../journal/cooperative-work.ts";
+import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
 import {
   keepOrRerunStepName,
   stepHasSideEffect,
@@ -96,9 +96,7 @@ export function* planRestartInheritance(
     if (!("parameter" in command)) continue;
     const call = yield* inheritedCall(tables, decisions, step, decision, cut);
     if (call === undefined) continue;
-    const fields = structCallFingerprint(currentStructSchema(tables, command), command, row);
-    const fingerprints = { ...fingerprintsOf(command, row), ...(fields !== undefined && { fields }) };
-    calls.push({ ...fingerprints, takesAnyInput: isOrdered(step), ...call });
+    calls.push({ ...(yield* fingerprintsOf(tables, command, row)), takesAnyInput: isOrdered(step), ...call });
   }
   askAboutUnreached(decisions);
   const fateOf = (step: Step): RestartStepFate => {
@@ -114,7 +112,7 @@ export function* planRestartInheritance(
   const keys = yield* inheritStepKeys(history, { ...cut, isSeamless }, (step) => fates.get(step));
   const written = yield* planStateInheritance(decisions, state, cut.before);
   const kept = [
-    ...(yield* collectInheritedCommands(decisions, cut.before, keptLater, matching)),
+    ...(yield* collectInheritedCommands(tables, decisions, cut, keptLater, matching)),
     ...written.kept,
   ];
   cut.budget.entries +=
@@ -212,12 +210,19 @@ function reissuedDecision(
   return "retry";
 }
 
-function fingerprintsOf(
+function* fingerprintsOf(
+  tables: Tables,
   command: CallCommand | OneWayCallCommand,
   caller: JournalAnalysis["row"],
-): Pick<InheritedCall, "target" | "input" | "neutral"> {
+): PausableWork<Pick<InheritedCall, "target" | "input" | "neutral" | "fields">> {
+  yield command.parameter.length / BYTES_PER_WORK_UNIT;
+  const fields = structCallFingerprint(currentStructSchema(tables, command), command, caller);
   const neutral = stableCallFingerprint(command, caller);
-  return { ...restartCallIdentity(command), ...(neutral && { neutral }) };
+  return {
+    ...restartCallIdentity(command),
+    ...(neutral && { neutral }),
+    ...(fields !== undefined && { fields }),
+  };
 }
 
 function cannotKeep(context: RestartQuestionArgs, step: Step, why: string): "repeat" {
@@ -352,7 +357,7 @@ export function* inheritUnknownSteps(
       cannotKeep({ ...options, history }, step, "it cannot be recognized after the edit");
     else if ("parameter" in command)
       calls.push({
-        ...fingerprintsOf(command, history.row),
+        ...(yield* fingerprintsOf(tables, command, history.row)),
         takesAnyInput,
         ...(isInFlight && { callee: called.row.id }),
         inherited: inherited ?? NOTHING_INHERITED,

@@ -37,7 +37,6 @@ import {
   markContinuedCall,
   stepSubject,
 } from "./plan-rows.ts";
-import { mayStructHaveChanged } from "./struct-changes.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
 export const CALL_DEPTH_MAX = 100;
@@ -71,7 +70,6 @@ export type RestartPlanContext = RestartPlanOptions & {
   readonly canKeep: boolean;
   /** True if the restart runs on another deployment than the original did. */
   readonly isRedeployed: boolean;
-  readonly mayHaveOtherFields: (step: Step) => boolean;
 };
 
 export type RestartQuestionArgs = Pick<RestartPlanContext, "choices" | "history" | "depth">;
@@ -146,8 +144,7 @@ export function* decideRestartSteps(
     horizon = Math.min(horizon, step.doneAt);
   }
   const isRedeployed = (row.deployment ?? deployment) !== deployment;
-  const mayHaveOtherFields = ({ command }: Step): boolean => mayStructHaveChanged(tables, row, command);
-  return { ...context, cause, fates, again, horizon, firstUndone, canKeep, isRedeployed, mayHaveOtherFields };
+  return { ...options, history, cause, fates, again, horizon, firstUndone, canKeep, isRedeployed };
 }
 
 /**

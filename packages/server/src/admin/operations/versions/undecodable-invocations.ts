@@ -11,6 +11,7 @@ import {
 } from "@holdfast/engine";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
+import { isFullyReplayed } from "../check/compatibility-check.ts";
 import { allDeployments } from "../deployments/deployment-lookup.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import { hasProgressed, isPausedByOperator } from "./unserved-invocations.ts";
@@ -38,6 +39,7 @@ export async function resumeDecodableInvocations(
         filter: { deployment: id, status: ["paused"] },
         isReplayOnly: true,
         isStopped,
+        takes: (_row, verdict) => isFullyReplayed(verdict),
         isLeftOut: (row) => !isUndecodable(row) || (to !== id && !canMove(row)),
       });
     }
