@@ -41,6 +41,8 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ],
     ["dispatch-backlog-rows.ts", "The queues of the backlog and the circuit breakers of deployments"],
     ["restart-inheritance.ts", "What a restart inherits from its original"],
+    ["routing-rows.ts", "The retirements, renames and stopped triggers of services"],
+    ["struct-values.ts", "Compares values that different versions of a struct have encoded"],
     ["release-rows.ts", "The release history of a service"],
     ["partition-placement.ts", "Maps IDs and keys to partitions"],
     ["settings.ts", "The settings and limits of the state machine"],
