@@ -1,18 +1,14 @@
 /** Stores a customer's ID in every kind of location, follows the FAQ's search and removals, and then reads the store's rows. */
 import assert from "node:assert/strict";
-import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
 import { OPEN_STATUSES } from "@holdfast/protocol";
 import { event, handler, object, service, TerminalError, verifier, workflow } from "@holdfast/sdk";
-import { decompressBlob } from "@holdfast/storage/internals";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { partitionedAdmin } from "../../server/src/admin/testing/partitioned-admin.ts";
-import { findLocation } from "../../server/src/sql/retained-data/locations.ts";
-import { RETAINED_KINDS } from "../../server/src/sql/retained-data/row-parts.ts";
+import { RETAINED_KINDS, storedLocations } from "../../server/src/sql/testing/stored-locations.ts";
 import { CommandHarness, commandsWith } from "./testing/command-harness.ts";
 import { erasureCommands, REMOVALS } from "./testing/erasure-procedure.ts";
 
@@ -141,26 +137,6 @@ function search(text: string, { lines } = commands) {
   return lines(...erasureCommands(text).find(([command]) => command === "sql"));
 }
 
-/** Returns the tables and key prefixes whose rows contain the customer's ID, also in Base64. It does not use the view. */
-function storedLocations(): string[] {
-  using store = new DatabaseSync(join(harness.data, "checkpoint.db"), { readOnly: true, timeout: 60_000 });
-  const forms = [CUSTOMER, ...[0, 1, 2].map((skip) => btoa(CUSTOMER.slice(skip, skip + 9)))];
-  const found = new Set<string>();
-  for (const { name, sql } of store
-    .prepare("SELECT name, sql FROM sqlite_schema WHERE type = 'table'")
-    .all()) {
-    const keyBytes = sql.includes("key TEXT") ? "CAST(key AS BLOB)" : "''";
-    for (const { value, ...row } of store.prepare(`SELECT *, ${keyBytes} AS bytes FROM ${name}`).all()) {
-      const key = Buffer.from(row.bytes).toString();
-      assert.ok(findLocation(name, key), `${name} ${key} is neither searched nor exempt`);
-      const content = key + JSON.stringify(row) + Buffer.from(value ? decompressBlob(value) : "").toString();
-      if (forms.some((form) => content.includes(form)))
-        found.add(name === "meta" ? key.replace("documents/", "").split("/")[0] : name);
-    }
-  }
-  return [...found].toSorted();
-}
-
 test("the FAQ says how each kind of match is removed", () => {
   assert.deepEqual(new Set(REMOVALS.keys()), new Set(RETAINED_KINDS));
 });
@@ -177,7 +153,7 @@ test("the search finds every copy, and the removals leave only data that expires
     [],
   );
   for (const location of ["batches", "journal", "objects", "pages", "schedule-profiles", "webhook-queue"])
-    assert.ok(storedLocations().includes(location), location);
+    assert.ok(storedLocations(harness.data, CUSTOMER).includes(location), location);
 
   for (const { id } of await inFlight()) await run("invocations", "cancel", id);
   await until(async () => (await inFlight()).length === 0, "the cancellations");
@@ -195,7 +171,7 @@ test("the search finds every copy, and the removals leave only data that expires
   assert.deepEqual(new Set(remaining), new Set(["audit", "event-key", "internal"]));
   // Apart from the audit log, these rows have the key and ID of the deleted event.
   assert.deepEqual(
-    storedLocations().filter((name) => name !== "incidents"),
+    storedLocations(harness.data, CUSTOMER).filter((name) => name !== "incidents"),
     ["audit", "event-ids", "events", "timers", "topics"],
   );
   assert.deepEqual(await search(marker("event")), []);

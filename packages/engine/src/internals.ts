@@ -16,3 +16,5 @@ export {
 export type { Invocation, JournalEntry, ObjectRow } from "./rows.ts";
 export { RECEIVE_REPLY_BUDGET_BYTES } from "./settings.ts";
 export { sendToPartition } from "./rules/partitions/partition-outbox.ts";
+export { encodePartitionMessage } from "./codec/partition-message-codec.ts";
+export { editObject } from "./rules/dispatch/object-locks.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { StateMachine, Tables, type RecordBody } from "@holdfast/engine";
+import { editObject } from "@holdfast/engine/internals";
 
-import { editObject } from "../../../../engine/src/rules/dispatch/object-locks.ts";
 import { MemoryRows } from "../../../../engine/src/testing/memory-rows.ts";
 import { EmptyObjectSweep } from "./empty-object-sweep.ts";
 

@@ -4,7 +4,8 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { STORE_SCHEMA_SQL } from "../../../../storage/src/store/store-schema.ts";
+import { STORE_SCHEMA_SQL } from "@holdfast/storage/internals";
+
 import { findLocation } from "./locations.ts";
 
 const PACKAGES = join(import.meta.dirname, "../../../..");

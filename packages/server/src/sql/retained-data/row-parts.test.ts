@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { encodeInvocation } from "../../../../engine/src/codec/invocation-codec.ts";
-import { encodePartitionMessage } from "../../../../engine/src/codec/partition-message-codec.ts";
+import { encodeInvocation, encodePartitionMessage } from "@holdfast/engine/internals";
+
 import { service } from "../../../../engine/src/testing/manifest-builders.ts";
 import { World } from "../../../../engine/src/testing/test-world.ts";
 import { findLocation } from "./locations.ts";
