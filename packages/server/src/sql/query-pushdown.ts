@@ -13,6 +13,8 @@ import { partitionedViews } from "./views/views.ts";
 export type ViewPushdown = {
   readonly view: string;
   readonly columns: readonly string[];
+  /** A text that the column `raw` contains in every row that the statement needs. */
+  readonly searchText: string | undefined;
   readonly sql: string;
   readonly parameters: readonly SqlBindValue[];
 };
@@ -57,12 +59,19 @@ export function planPushdown(sql: string, parameters: readonly SqlBindValue[]): 
       const used = filtered
         .flatMap(({ conditions }) => conditions.flat())
         .filter((token) => isSqlSymbol(token, "?"));
-      const required = uses.length === 1 && !needsAll ? (uses[0]?.conditions ?? []) : [];
-      const list = columns.map((name) => copiedExpression(name, tokens, required)).join(", ") || "NULL";
+      const required = uses.length === 1 ? (uses[0]?.conditions ?? []) : [];
+      const search = searchArgument("raw", required);
+      const text =
+        search?.kind === "string"
+          ? search.text.slice(1, -1).replaceAll("''", "'")
+          : search && parameters[placeholders.indexOf(search)];
+      const list =
+        columns.map((name) => copiedExpression(name, tokens, needsAll ? [] : required)).join(", ") || "NULL";
       const rest = uses.length === 1 ? textOf(uses[0]?.rest ?? []) : "";
       return {
         view: view.name,
         columns,
+        searchText: typeof text === "string" ? text : undefined,
         sql: `SELECT ${list} FROM "${view.name}" ${where.length === 0 ? "" : `WHERE ${where.join(" OR ")}`} ${rest}`,
         parameters: used.map((token) => parameters[placeholders.indexOf(token)] ?? null),
       };
@@ -77,10 +86,15 @@ function copiedExpression(column: string, tokens: readonly SqlToken[], required:
   const mentions = tokens.filter(
     (token) => lowerName(token) === column || token.text.toLowerCase() === `'${column}'`,
   );
-  const text = required.find(
-    (part) => part.length === 6 && isWord(part[0], "payload_contains") && part[2] === mentions[0],
-  )?.[4];
+  const text = searchArgument(column, required);
   return mentions.length === 1 && text?.kind === "string" ? `CAST(${text.text} AS BLOB)` : `"${column}"`;
+}
+
+/** Returns the second argument of a condition that consists of `payload_contains(column, …)`. */
+function searchArgument(column: string, conditions: Use["conditions"]): SqlToken | undefined {
+  return conditions.find(
+    (part) => part.length === 6 && isWord(part[0], "payload_contains") && lowerName(part[2]) === column,
+  )?.[4];
 }
 
 /** Returns false if the statement has a name that this module could mistake for something else. */

@@ -6,6 +6,7 @@ import { encodeArrowBatch, arrowEndMarker, encodeArrowSchema } from "./arrow-str
 import { booleanResultColumns } from "./boolean-columns.ts";
 import { rowsAsJsonArrays, rowsAsJsonObjects } from "./json-response.ts";
 import { exportQueryRowChunks, loadPeerRowsIntoSqlSnapshot } from "./partition-row-transfer.ts";
+import { planPushdown } from "./query-pushdown.ts";
 import { type QueryLimitName, type QueryLimits, QueryRefusal, type QueryTask } from "./query-task.ts";
 import { inferSqlResultColumns, type ResultColumn } from "./result-column.ts";
 import { SqlSnapshot } from "./snapshot.ts";
@@ -15,6 +16,7 @@ import { sqlFiltersOnColumn, sqlStringLiterals, toSqliteSelect, requireSqlParame
 import { unmarkSqlColumnName } from "./time-comparisons.ts";
 import { CALLER_ID_COLUMN } from "./view-sql.ts";
 import { INDEX_LOOKUP_STATUSES } from "./views/invocation-views.ts";
+import { retainedDataView } from "./views/retained-data-view.ts";
 
 /** The size of a chunk. The engine's thread handles one chunk per tick. */
 const CHUNK_BYTES = 256 * 1024;
@@ -34,6 +36,9 @@ export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): nu
         INDEX_LOOKUP_STATUSES.has(String(text)),
       ),
       byCaller: sqlFiltersOnColumn(task.sql, CALLER_ID_COLUMN),
+      byText: task.hidesPayloads
+        ? undefined
+        : planPushdown(sql, task.parameters).find(({ view }) => view === retainedDataView.name)?.searchText,
     },
     hidesPayloads: task.hidesPayloads,
     now: task.partitions?.now,

@@ -31,7 +31,7 @@ import type { SnapshotRows } from "./view.ts";
 import { integerSequenceJsonArray } from "./views/journal-views.ts";
 import { isExclusiveCall } from "./views/lock-views.ts";
 import { objectKeyPart, listEntityNamesAsJson } from "./views/object-views.ts";
-import { retainedPartsOf } from "./views/retained-data-view.ts";
+import { findMatchingParts, retainedPartsOf, STORED_ROWS } from "./views/retained-data-view.ts";
 import { sqlViews } from "./views/views.ts";
 
 /** The number of decoded rows to cache. Without the cache, each column would decode its row again. */
@@ -95,6 +95,7 @@ export class SqlSnapshot implements SnapshotRows {
     defineSqlFunctions(database, options.now);
     defineTimeFunctions(database);
     this.#defineViewFunctions();
+    if (options.searched.byText !== undefined) this.#defineSearchFunction(options.searched.byText);
     const rows = authorizer.trusted(() => {
       // From its first read on, the transaction sees one consistent snapshot.
       database.exec("BEGIN");
@@ -162,6 +163,12 @@ export class SqlSnapshot implements SnapshotRows {
 
   close(): void {
     this.#database.close();
+  }
+
+  #defineSearchFunction(text: string): void {
+    let matches: string | undefined;
+    const search = () => findMatchingParts(this, this.#database.prepare(STORED_ROWS).iterate(), text);
+    this.#database.function("holdfast_matches", () => (matches ??= this.#authorizer.trusted(search)));
   }
 
   #defineViewFunctions(): void {

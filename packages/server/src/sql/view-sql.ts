@@ -45,6 +45,8 @@ export type QueryFilterUsage = {
   readonly byStatus: boolean;
   /** True if the statement looks up invocations by their caller. */
   readonly byCaller: boolean;
+  /** The text for which the statement searches the retained data. */
+  readonly byText?: string | undefined;
 };
 
 type ViewOptions = { readonly searched: QueryFilterUsage; readonly hidesPayloads: boolean };
@@ -54,11 +56,11 @@ type ViewOptions = { readonly searched: QueryFilterUsage; readonly hidesPayloads
  * user's statement.
  */
 export function createViews(database: DatabaseSync, prefix: string, options: ViewOptions): void {
-  const { byStatus, byCaller } = options.searched;
+  const { byStatus, byCaller, byText } = options.searched;
   if (byCaller) database.exec(CALLERS);
   for (const view of sqlViews) {
-    const { whole, byStatus: several } = view.branches;
-    const branches = byStatus && several !== undefined ? several : [whole];
+    const { whole, byStatus: several, byText: matching = whole } = view.branches;
+    const branches = byStatus && several !== undefined ? several : [byText === undefined ? whole : matching];
     const selects = branches.map((branch) =>
       selectOf(view, byCaller ? withCallers(view, branch) : branch, options.hidesPayloads),
     );

@@ -59,9 +59,13 @@ export type ViewRowSource = {
 /**
  * The sources of a view's rows. With the single branch `whole`, SQLite applies ORDER BY and LIMIT before it computes the
  * columns that appear only in the output. With `byStatus`, SQLite reads only the branches that can contain the requested
- * status.
+ * status. `byText` has only the rows that contain the text for which the statement searches.
  */
-export type ViewRowSources = { readonly whole: ViewRowSource; readonly byStatus?: readonly ViewRowSource[] };
+export type ViewRowSources = {
+  readonly whole: ViewRowSource;
+  readonly byText?: ViewRowSource;
+  readonly byStatus?: readonly ViewRowSource[];
+};
 
 export type ViewDefinition<Row> = {
   readonly name: string;

@@ -1,5 +1,6 @@
 /** The view that finds every retained copy of a value or key. */
 
+import { payloadContains } from "../payload-search.ts";
 import { findLocation, TABLE_LOCATIONS } from "../retained-data/locations.ts";
 import {
   RETAINED_KINDS,
@@ -30,7 +31,7 @@ export function retainedPartsOf(snapshot: SnapshotRows, table: string, key: stri
   return scan.last.parts;
 }
 
-const STORED_ROWS = [
+export const STORED_ROWS: string = [
   ...Object.keys(TABLE_LOCATIONS).filter((table) => typeof TABLE_LOCATIONS[table] === "function"),
   "meta",
 ]
@@ -39,6 +40,32 @@ const STORED_ROWS = [
       `SELECT '${table}' AS source, CAST(${table === "invocations" ? "id" : "key"} AS BLOB) AS key FROM main.${table}`,
   )
   .join(" UNION ALL ");
+
+/**
+ * Returns the parts that contain a text, as a JSON array of `[table, hexadecimal key, indexes]`. `rows` is the result of
+ * `STORED_ROWS`. SQLite cannot do this scan: `node:sqlite` retains the arguments and results of all function calls until the
+ * statement returns a row, so a search with few matches would hold the whole store in memory.
+ */
+export function findMatchingParts(
+  snapshot: SnapshotRows,
+  rows: Iterable<Record<string, unknown>>,
+  text: string,
+): string {
+  const matches: Array<[string, string, number[]]> = [];
+  for (const row of rows) {
+    const table = String(row["source"]);
+    const key = Buffer.from(row["key"] as Uint8Array);
+    const parts = retainedPartsOf(snapshot, table, key.toString());
+    const indexes: number[] = [];
+    for (let index = 0; index < parts.length; index++)
+      if (payloadContains(requireRow(parts.at(index)).read(), text)) indexes.push(index);
+    if (indexes.length > 0) matches.push([table, key.toString("hex"), indexes]);
+  }
+  return JSON.stringify(matches);
+}
+
+const MATCHING_ROWS =
+  "SELECT value ->> 0 AS source, unhex(value ->> 1) AS key, value -> 2 AS indexes FROM json_each(holdfast_matches())";
 
 /** An address counts as a payload, because it can contain keys that no other view shows to viewers. */
 function addressColumn(name: "id" | "name" | "key" | "scope", meaning: string): ViewColumn<RetainedPart> {
@@ -66,8 +93,11 @@ export const retainedDataView = defineView<RetainedPart>({
       read: (part) => part.read(),
     },
   ],
-  branches: { whole: { from: `(${STORED_ROWS}) AS r, json_each(holdfast_parts(r.source, r.key)) AS e` } },
-  row: ["r.source", "r.key", "e.key"],
+  branches: {
+    whole: { from: `(${STORED_ROWS}) AS r, json_each(holdfast_parts(r.source, r.key)) AS e` },
+    byText: { from: `(${MATCHING_ROWS}) AS r, json_each(r.indexes) AS e` },
+  },
+  row: ["r.source", "r.key", "e.value"],
   find: (snapshot, table, key, index) =>
     requireRow(retainedPartsOf(snapshot, String(table), String(key)).at(Number(index))),
 });
