@@ -39,3 +39,23 @@ test("only a delayed call that the release cannot run keeps the earlier deployme
   await until(async () => (await deployments.get(op.first.id)).status === "drained");
   await deployments.remove(op.first.id);
 });
+
+test("a removal right after a release waits until the delayed calls have been checked", async (t) => {
+  const op = await Operator.start(t, [service("usage", { idle })]);
+  const { deployments, services } = op.client.admin;
+  await services.send("usage", "idle", { delay: "1h" });
+  const { url } = await op.serve([service("usage", { idle })]);
+  await deployments.register({ url, checkCalls: true });
+  await deployments.remove(op.first.id);
+});
+
+test("an earlier deployment drains again after another release at the current address", async (t) => {
+  const op = await Operator.start(t, [service("usage", { idle })]);
+  const { deployments, services } = op.client.admin;
+  await services.send("usage", "idle", { delay: "1h" });
+  const { url } = await op.serve([service("usage", { idle })]);
+  for (const release of ["v2", "v3"]) {
+    await deployments.register({ url, release, checkCalls: true });
+    await until(async () => (await deployments.get(op.first.id)).status === "drained");
+  }
+});

@@ -285,8 +285,9 @@ export const move: CliCommand = defineCommand({
 
 export const remove: CliCommand = defineCommand({
   description:
-    "Fails with exit code 4 unless the deployment is drained. With --force, new calls are " +
-    "rejected, and pinned invocations pause at their next attempt. Resume them on another deployment.",
+    "Fails with exit code 4 unless the deployment is drained. With --force, new calls and triggers go to an older deployment " +
+    "that has the service, if there is one. To prevent this, use services retire first. " +
+    "Pinned invocations pause at their next attempt. Resume them on another deployment.",
   args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
   options: {
     force: {

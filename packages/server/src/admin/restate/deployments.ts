@@ -111,7 +111,7 @@ export async function removeRestateDeployment(exchange: RestateRequest): Promise
   const { engine } = exchange;
   const { id } = requireDeployment(engine.tables, pathParam(exchange, "id"));
   const force = restateBooleanParam(exchange, "force");
-  const outcome = await proposeUnregister(engine, await usageBeforeRemoval(engine, force), id, force);
+  const outcome = await proposeUnregister(engine, await usageBeforeRemoval(engine, [id], force), id, force);
   if (!outcome.ok) throw rejectionToError(outcome, { deploymentId: id });
   return { status: 202 };
 }
@@ -216,7 +216,7 @@ export async function removeRestateDeployments(exchange: RestateRequest): Promis
   }
   const unique = [...new Set(ids)];
   const failed: Failed[] = [];
-  const use = await usageBeforeRemoval(engine, force);
+  const use = await usageBeforeRemoval(engine, unique, force);
   for (let at = 0; at < unique.length; at += SLICE) {
     const slice = unique.slice(at, at + SLICE);
     const outcomes = await Promise.all(slice.map((id) => proposeUnregister(engine, use, id, force)));

@@ -1,5 +1,7 @@
 /** Collects how all partitions use the deployments. Each partition counts only its own invocations and their outcomes. */
 
+import { setTimeout as wait } from "node:timers/promises";
+
 import { releaseHistory, type DeploymentRow, type ApplyOutcome, type StoredRelease } from "@holdfast/engine";
 import { countNoun, type DeploymentInfo, HoldfastError } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
@@ -8,11 +10,20 @@ import { type EngineAccess, type PartitionJob, tryPartitionJob } from "../../../
 import type { ReleaseDataSource } from "../history/release-health.ts";
 import { formerNameConflictReason } from "../triggers/rename-warnings.ts";
 import { allDeployments } from "./deployment-lookup.ts";
-import { countWaitingCalls } from "./waiting-calls.ts";
+import { countWaitingCalls, deploymentsAwaitingCheck } from "./waiting-calls.ts";
 
-type PartitionUsage = {
+/** How long a removal waits for the check of waiting calls, and how often it counts them, in ms. */
+const CHECK_WAIT_MS = 20_000;
+const CHECK_POLL_MS = 500;
+
+/** Empty unless it was requested. A partition that runs release 0.5 never reports it. */
+type WaitingUsage = {
+  readonly waiting?: ReadonlyMap<string, number>;
+  readonly awaitingCheck?: readonly string[];
+};
+
+type PartitionUsage = WaitingUsage & {
   readonly live: ReadonlyMap<string, number>;
-  readonly waiting: ReadonlyMap<string, number>;
   readonly away: ReadonlySet<string>;
   readonly releases: ReadonlyMap<string, readonly StoredRelease[]>;
   readonly groups: readonly InvocationCount[];
@@ -26,20 +37,28 @@ type UsageDetails = {
   readonly withWaiting?: boolean;
 };
 
-export const DEPLOYMENT_USAGE_PARTITION_JOB: PartitionJob<UsageDetails, PartitionUsage> = {
+/** A partition that runs release 0.5 sends only the value of `withReleases`. */
+export const DEPLOYMENT_USAGE_PARTITION_JOB: PartitionJob<UsageDetails | boolean, PartitionUsage> = {
   job: "deployment-use",
 };
+
+async function localWaitingUsage(engine: EngineAccess): Promise<WaitingUsage> {
+  // Read the checks first, because one may finish during the count.
+  return { awaitingCheck: deploymentsAwaitingCheck(engine.tables), waiting: await countWaitingCalls(engine) };
+}
 
 export async function localDeploymentUsage(
   engine: EngineAccess,
   unreachable: ReadonlySet<string> | undefined,
-  { withReleases = false, withWaiting = false }: UsageDetails,
+  details: UsageDetails | boolean,
 ): Promise<PartitionUsage> {
+  const { withReleases = false, withWaiting = false } =
+    typeof details === "boolean" ? { withReleases: details } : details;
   const { tables, store } = engine;
   const services = withReleases ? [...tables.services.keys()] : [];
   const usage = {
     // Count these first, so that a call that is pinned in between is not missed.
-    waiting: withWaiting ? await countWaitingCalls(engine) : new Map<string, number>(),
+    ...(withWaiting && (await localWaitingUsage(engine))),
     live: new Map(allDeployments(tables).map(({ id, live }) => [id, live])),
     away: unreachable ?? new Set<string>(),
     releases: new Map(services.map((name) => [name, releaseHistory(tables, name)?.releases ?? []])),
@@ -57,13 +76,13 @@ export class DeploymentUsage implements ReleaseDataSource {
   readonly health: EngineAccess["health"];
   /** The partitions that did not respond. */
   readonly unavailable: readonly number[];
-  readonly #waiting: PartitionUsage["waiting"];
+  readonly #waiting: readonly WaitingUsage[];
   readonly #others: readonly PartitionUsage[];
 
   /** `responses` has an element for each other partition. */
   constructor(
     engine: EngineAccess,
-    waiting: PartitionUsage["waiting"],
+    waiting: WaitingUsage,
     responses: ReadonlyArray<PartitionUsage | undefined>,
   ) {
     const others = responses.filter((usage) => usage !== undefined);
@@ -73,7 +92,7 @@ export class DeploymentUsage implements ReleaseDataSource {
     };
     this.unavailable = engine.tables.partitions.others.filter((_, index) => responses[index] === undefined);
     this.health = () => engine.health();
-    this.#waiting = waiting;
+    this.#waiting = [waiting, ...others];
     this.#others = others;
   }
 
@@ -84,10 +103,14 @@ export class DeploymentUsage implements ReleaseDataSource {
 
   /** Returns the number of calls and open batches that have not started and need the deployment. Requires `withWaiting`. */
   waiting({ id }: Readonly<DeploymentRow>): number {
-    return this.#others.reduce(
-      (sum, usage) => sum + (usage.waiting.get(id) ?? 0),
-      this.#waiting.get(id) ?? 0,
-    );
+    return this.#waiting.reduce((sum, { waiting }) => sum + (waiting?.get(id) ?? 0), 0);
+  }
+
+  /** Returns true if the deployment may be drained once its waiting calls have been checked. Requires `withWaiting`. */
+  isAwaitingCheck(id: string): boolean {
+    const row = this.tables.deployments.get(id);
+    if (row === undefined || this.live(row) > 0 || this.status(row) !== "draining") return false;
+    return this.#waiting.some(({ awaitingCheck = [] }) => awaitingCheck.includes(id));
   }
 
   /** A deployment is in use unless it is drained. Requires `withWaiting`. */
@@ -120,20 +143,32 @@ export async function loadDeploymentUsage(
   details: UsageDetails = {},
 ): Promise<DeploymentUsage> {
   const { others } = engine.tables.partitions;
-  const waiting = details.withWaiting === true ? await countWaitingCalls(engine) : new Map<string, number>();
+  const waiting = details.withWaiting === true ? await localWaitingUsage(engine) : {};
   const responses = others.map((each) =>
     tryPartitionJob(engine, each, DEPLOYMENT_USAGE_PARTITION_JOB, details),
   );
   return new DeploymentUsage(engine, waiting, await Promise.all(responses));
 }
 
-/** Returns the use that a removal must respect. Without force, it throws unless all partitions respond. */
-export async function usageBeforeRemoval(engine: EngineAccess, force: boolean): Promise<DeploymentUsage> {
+/**
+ * Returns the use that the removal of `ids` must respect. Without force, it throws unless all partitions respond. It also waits
+ * for the check that follows a release, because scripts remove the previous deployment right after a registration.
+ */
+export async function usageBeforeRemoval(
+  engine: EngineAccess,
+  ids: readonly string[],
+  force: boolean,
+): Promise<DeploymentUsage> {
+  const deadline = performance.now() + CHECK_WAIT_MS;
   for (;;) {
     const { services } = engine.tables;
     const usage = await loadDeploymentUsage(engine, { withWaiting: !force });
     if (force) return usage;
     usage.requireComplete();
+    if (performance.now() < deadline && ids.some((id) => usage.isAwaitingCheck(id))) {
+      await wait(CHECK_POLL_MS);
+      continue;
+    }
     // A deployment that was replaced in the meantime may have received calls after it was counted.
     if (engine.tables.services === services) return usage;
   }

@@ -30,6 +30,18 @@ export function checkedCallsDocument(
   return { key: `checked-calls/${service}`, text };
 }
 
+function isCheckPending(tables: Tables, service: string): boolean {
+  const { key, text } = checkedCallsDocument(tables, service);
+  return allowsReplays(tables, service) && readDocument(tables, key) !== text;
+}
+
+/** Returns the deployments that may drain when this partition has checked its waiting calls. */
+export function deploymentsAwaitingCheck(tables: Tables): readonly string[] {
+  return [...tables.services.keys()]
+    .filter((service) => isCheckPending(tables, service))
+    .flatMap((service) => earlierDeployments(tables, service, 0));
+}
+
 /** Counts this partition's calls and open batches by the deployment that they need. Yields to other work. */
 export async function countWaitingCalls(engine: EngineAccess): Promise<ReadonlyMap<string, number>> {
   const { tables } = engine;
@@ -96,8 +108,7 @@ function neededDeployments(
   if (!allowsReplays(tables, service)) return [];
   // A batch is checked only when it starts.
   if (isBatch) return earlier().filter((id) => inputSchemaText(handlerOn(id)) !== inputSchemaText(current));
-  const { key, text } = checkedCallsDocument(tables, service);
-  return readDocument(tables, key) === text ? [] : earlier();
+  return isCheckPending(tables, service) ? earlier() : [];
 }
 
 function inputSchemaText(handler: HandlerManifest | undefined): string {

@@ -25,6 +25,7 @@ import {
   autoUpgradeHandlers,
   isEndpointDown,
 } from "../deployments/deployment-lookup.ts";
+import { checkedCallsDocument } from "../deployments/waiting-calls.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import { resumeDecodableInvocations } from "./undecodable-invocations.ts";
 import {
@@ -94,7 +95,7 @@ export class InvocationUpgrader {
   readonly #replaced = new Set<string>();
   /** The release numbers at the last comparison, by deployment and service. Undefined if there is only one partition. */
   #releases: Map<string, number> | undefined;
-  /** For each service, the deployment and revision against which its delayed and queued calls were checked. */
+  /** For each service, the release and revision against which its delayed and queued calls were checked. */
   readonly #checkedCode = new Map<string, string>();
   #missingHandlers: readonly HandlerGroupKey[] = [];
   readonly #incompatible = new Map<string, IncompatibleVerdict>();
@@ -273,8 +274,8 @@ export class InvocationUpgrader {
   }
 
   async #pinIncompatibleCalls(): Promise<void> {
-    for (const [service, { deployment, revision }] of Array.from(this.#engine.tables.services)) {
-      const code = `${deployment} ${revision}`;
+    for (const [service, { revision }] of Array.from(this.#engine.tables.services)) {
+      const code = `${checkedCallsDocument(this.#engine.tables, service).text} ${revision}`;
       if (this.#isClosed || this.#checkedCode.get(service) === code) continue;
       await pinIncompatibleCalls(this.#engine, service, () => this.#isClosed);
       this.#checkedCode.set(service, code);

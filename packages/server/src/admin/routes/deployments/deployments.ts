@@ -105,7 +105,7 @@ export async function removeDeploymentRoute(exchange: AdminRequest): Promise<Adm
   const { force } = readQuery(exchange, "force");
   const { id } = requireDeployment(engine.tables, pathParam(exchange, "id"));
   const isForced = booleanParam(force, "force");
-  const usage = await usageBeforeRemoval(engine, isForced);
+  const usage = await usageBeforeRemoval(engine, [id], isForced);
   const row = requireDeployment(engine.tables, id);
   const outcome = await proposeUnregister(engine, usage, id, isForced);
   if (!outcome.ok) throw rejectionToError(outcome, { deploymentId: row.id, invocations: usage.live(row) });
