@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
 
 import { shop, startReleaseSeries } from "./testing/release-series.ts";
 
@@ -67,4 +68,32 @@ test("a rollback does not stop a schedule whose duplicate is paused", async (t) 
     triggers.filter(({ change }) => change === "stopped").map(({ kind }) => kind),
     ["event"],
   );
+});
+
+test("a release of only the stopped service is reported as doubled until the other service follows", async (t) => {
+  const { admin, deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const wallet = (label: string) => service("wallet", { credit: subscriber(label) });
+  const first = await deploy(shop({ credit: subscriber("v1") }));
+  const second = await deploy(shop(), wallet("v2"));
+  await rollBack(first.id);
+  const { triggers } = await deploy(wallet("v3"));
+  assert.deepEqual(await emit(), ["v1", "v3"]);
+  assert.deepEqual(
+    triggers.map((each) => `${each.change} ${each.service}`),
+    ["doubled shop", "added wallet"],
+  );
+  await admin.deployments.remove(second.id);
+  await until(async () => (await admin.incidents()).open.some(({ kind }) => kind === "doubled-trigger"));
+  await deploy(shop());
+  assert.deepEqual(await emit(), ["v3"]);
+});
+
+test("a release that ends the restored trigger warns that the stopped one runs again", async (t) => {
+  const { deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const first = await deploy(shop({ credit: subscriber("v1") }));
+  await deploy(shop(), service("wallet", { credit: subscriber("v2") }));
+  await rollBack(first.id);
+  const { triggers } = await deploy(shop());
+  assert.deepEqual(await emit(), ["v2"]);
+  assert.match(String(triggers.find((each) => each.service === "wallet").warning), /services retire wallet/);
 });

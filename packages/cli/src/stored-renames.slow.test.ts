@@ -36,3 +36,28 @@ test("a former name that is given to another handler does not hide that handler'
   await op.text("events", "redeliver", "paid", "shop/credit", "--yes");
   assert.deepEqual(await takeRuns(), ["credit"]);
 });
+
+test("a rollback does not stop another application that reuses a former name", async (t) => {
+  const { deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const release = (name: string, options = {}) => deploy(service(name, options, { send: subscriber(name) }));
+  await release("notify", { renamedFrom: "mail" });
+  const good = await release("notify");
+  await release("mail");
+  await release("notify");
+  await rollBack(good.id, "notify");
+  assert.deepEqual(await emit(), ["mail", "notify"]);
+});
+
+test("a second rename after a rollback repeats no event of the first new name", async (t) => {
+  const { op, deploy, subscriber, emit, rollBack, takeRuns } = await startReleaseSeries(t);
+  const release = (name: string, options = {}) => deploy(service(name, options, { send: subscriber(name) }));
+  const first = await release("mail");
+  await release("notify", { renamedFrom: "mail" });
+  assert.deepEqual(await emit(), ["notify"]);
+  await rollBack(first.id, "mail");
+  assert.deepEqual(await emit(), ["mail"]);
+  await release("inbox", { renamedFrom: "mail" });
+  assert.deepEqual(await emit(), ["inbox"]);
+  await op.text("events", "redeliver", "paid", "inbox/send", "--yes");
+  assert.deepEqual(await takeRuns(), []);
+});

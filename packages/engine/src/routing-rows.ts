@@ -8,17 +8,22 @@ export type Retirement = {
   readonly deployment: string;
 };
 
-/** A rename that a manifest has declared. Both names have the form "service/handler". */
+/** A rename that manifests have declared or implied. Both names have the form "service/handler". */
 export type HandlerRename = {
   readonly from: string;
   readonly to: string;
-  /** Set if `from` has become the name of another handler: the position of the newest event at that time. */
+  /** Set if the rename applies only to the events up to this position, for example because `from` now names another handler. */
   readonly until?: number;
+};
+
+export type TriggerStop = StoppedTrigger & {
+  /** Set if a release has started the trigger again. The stop then only records that the triggers belong to one application. */
+  readonly isLifted?: true;
 };
 
 export type RoutingFacts = {
   readonly retired: readonly Retirement[];
   /** Oldest first. */
   readonly renames: readonly HandlerRename[];
-  readonly stopped: readonly StoppedTrigger[];
+  readonly stopped: readonly TriggerStop[];
 };

@@ -44,13 +44,17 @@ export function routeServices(
         });
     }
   }
-  for (const stop of stopped) {
-    const [route, other] = [routes.get(stop.service), routes.get(stop.duplicateOf.service)];
-    if (route === undefined || other === undefined || other.retiredAt !== undefined) continue;
-    if (route.deployment !== other.deployment && declaresTrigger(other.manifest, stop.duplicateOf))
-      route.stopped.push(stop);
-  }
+  for (const stop of stopped)
+    if (stop.isLifted !== true && isDuplicateServed(routes, stop))
+      routes.get(stop.service)?.stopped.push(stop);
   return routes;
+}
+
+/** Returns true if another deployment serves the trigger that caused the stop. */
+export function isDuplicateServed(routes: ReadonlyMap<string, ServiceRoute>, stop: StoppedTrigger): boolean {
+  const [route, other] = [routes.get(stop.service), routes.get(stop.duplicateOf.service)];
+  if (route === undefined || other === undefined || other.retiredAt !== undefined) return false;
+  return route.deployment !== other.deployment && declaresTrigger(other.manifest, stop.duplicateOf);
 }
 
 export function declaresTrigger(

@@ -2,8 +2,8 @@
 import { TAGS_MAX, type ServiceManifest, type StoppedTrigger, type TagJsonPath } from "@holdfast/protocol";
 
 import type { RetireServiceRecord } from "../../log-record.ts";
-import type { HandlerRename, Retirement } from "../../routing-rows.ts";
-import { otherHandlerNames } from "../../tables/service-routing.ts";
+import type { HandlerRename, Retirement, TriggerStop } from "../../routing-rows.ts";
+import { isDuplicateServed, otherHandlerNames } from "../../tables/service-routing.ts";
 import type { Tables } from "../../tables/tables.ts";
 
 /** The number of renames that are remembered. */
@@ -26,20 +26,23 @@ export function stopsAfter(
   deployment: string,
   services: readonly string[],
   added: readonly StoppedTrigger[] = [],
-): StoppedTrigger[] {
-  const kept = tables.routingFacts.stopped.filter(
-    ({ service }) => !services.includes(service) && tables.service(service)?.deployment !== deployment,
+): TriggerStop[] {
+  const known = tables.routingFacts.stopped.map((stop): TriggerStop =>
+    services.includes(stop.service) || tables.service(stop.service)?.deployment === deployment
+      ? { ...stop, isLifted: true }
+      : stop,
   );
-  return [...kept, ...added];
+  return [...new Map([...known, ...added].map((stop) => [stopKey(stop), stop])).values()];
+}
+
+function stopKey({ kind, service, handler, name }: StoppedTrigger): string {
+  return `${kind} ${service}/${handler} ${name}`;
 }
 
 /** Deletes the stops that have ended, so that a later change cannot put them into effect again. */
 export function pruneStops(tables: Tables): void {
-  const applied = new Set(
-    [...tables.services.values()].flatMap(({ stopped }) => stopped.map((each) => JSON.stringify(each))),
-  );
   tables.setRoutingFacts({
-    stopped: tables.routingFacts.stopped.filter((each) => applied.has(JSON.stringify(each))),
+    stopped: tables.routingFacts.stopped.filter((each) => isDuplicateServed(tables.services, each)),
   });
 }
 
@@ -61,9 +64,19 @@ export function renamesAfter(tables: Tables, services: readonly ServiceManifest[
   const known = renames.map((each) =>
     each.until === undefined && isReused(each.from) ? { ...each, until: tables.events.log.position } : each,
   );
-  return [...new Map([...known, ...declared].map((each) => [renameKey(each), each])).values()].slice(
-    -RENAMES_MAX,
-  );
+  // A handler can get another new name after a rollback. The events of the abandoned name then count as received.
+  const knownKeys = new Set(renames.map(renameKey));
+  const implied = declared
+    .filter((each) => !knownKeys.has(renameKey(each)))
+    .flatMap(({ from, to }) =>
+      renames
+        .filter((each) => each.from === from && each.until === undefined && !ownNames.has(each.to))
+        .map((each) => ({ from: each.to, to, until: tables.events.log.position })),
+    )
+    .filter((each) => !knownKeys.has(renameKey(each)));
+  return [
+    ...new Map([...known, ...implied, ...declared].map((each) => [renameKey(each), each])).values(),
+  ].slice(-RENAMES_MAX);
 }
 
 /** Stores the renames of a deployment. The first declaration of a rename also copies the operator's tag paths. */

@@ -113,15 +113,7 @@ function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): Tri
   const { stops } = comparison.plan;
   changes.push(...stops.map((stop) => changeOf(stop, "stopped", stoppedTriggerWarning(stop))));
   for (const trigger of gone) {
-    if (
-      stops.some(
-        (stop) =>
-          stop.kind === trigger.kind &&
-          stop.name === trigger.name &&
-          handlerLabel(stop) === handlerLabel(trigger),
-      )
-    )
-      continue;
+    if (stops.some((stop) => isStopOf(stop, trigger))) continue;
     const deployment = comparison.before.get(trigger.service)?.deployment;
     const fallback = deployment === comparison.target ? undefined : deployment;
     const warning = isActive(trigger)
@@ -135,6 +127,12 @@ function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): Tri
     changes.push(changeOf(trigger, "removed", warning));
   }
   return changes;
+}
+
+function isStopOf(stop: StoppedTrigger, trigger: Trigger): boolean {
+  return (
+    stop.kind === trigger.kind && stop.name === trigger.name && handlerLabel(stop) === handlerLabel(trigger)
+  );
 }
 
 function changeOf(
@@ -151,11 +149,13 @@ function findDuplicates({ bySource }: Comparison, trigger: Trigger): readonly Tr
   return (bySource.get(trigger.source) ?? []).filter((other) => other !== trigger);
 }
 
-/** Describes a trigger that becomes active. It belongs to the release, unless its service returns to an older deployment. */
+/** Describes a trigger that becomes active. It belongs to the release, unless it resumes on an older deployment. */
 function added(comparison: Comparison, trigger: Trigger): TriggerChange {
   const { target, before, after } = comparison;
   const deployment = after.get(trigger.service)?.deployment ?? target;
-  if (deployment === target || before.get(trigger.service)?.deployment !== target)
+  const route = before.get(trigger.service);
+  const wasStopped = route?.stopped.some((stop) => isStopOf(stop, trigger)) === true;
+  if (deployment === target || (route?.deployment !== target && !wasStopped))
     return changeOf(trigger, "added", addedWarning(comparison, trigger));
   const [duplicate] = comparison.plan.after.doubles(trigger);
   return changeOf(
@@ -317,11 +317,11 @@ function orphanTriggerWarning(trigger: Trigger, deployment: string, duplicate: T
   return `${fact} ${effect} ${renameAdvice(trigger, duplicate)}`;
 }
 
-/** `deployment` is the older deployment that serves the trigger's service again. */
+/** `deployment` is the older deployment that serves the trigger's service. */
 function reactivatedWarning(trigger: Trigger, deployment: string, duplicate: Trigger | undefined): string {
   const effect = duplicate === undefined ? "" : ` It then runs in addition to ${handlerLabel(duplicate)}.`;
   return (
-    `${subjectOf(trigger)} becomes active again, because ${trigger.service} returns to the older deployment ${deployment}.` +
+    `${subjectOf(trigger)} becomes active again, because the older deployment ${deployment} still has ${trigger.service}.` +
     `${effect} To prevent this, run: holdfast services retire ${trigger.service}`
   );
 }

@@ -81,7 +81,8 @@ function selectStops(
     deployedRelease(releaseHistory(tables, trigger.service), after.deploymentOf(trigger))?.registeredAt ?? 0;
   const isRolledBack = (trigger: Trigger, kept: Trigger): boolean => {
     if (returning.length === 0) return false;
-    if (after.isRenamed(trigger, kept)) return true;
+    // If both names were already running, another application may have reused the former one.
+    if (!before.has(kept) && after.isRenamed(trigger, kept)) return true;
     const isRestored = !before.has(kept) || before.deploymentOf(kept) === target;
     const isLeft = after.servicesWith(trigger).some(({ name }) => returning.includes(name));
     return isRestored && isLeft && registeredAt(trigger) >= registeredAt(kept);

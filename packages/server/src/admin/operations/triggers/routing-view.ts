@@ -61,7 +61,8 @@ export class RoutingView {
 
   /**
    * Returns the triggers with the same source that run on another version of the same application, although neither version
-   * declares both. Two deployments are versions of one application if they share a service, or a rename connects the handlers.
+   * declares both. Two deployments are versions of one application if they share a service, or if a rename or an earlier stop
+   * connects the handlers.
    */
   doubles(trigger: Trigger): readonly Trigger[] {
     if (trigger.source === undefined || !isActive(trigger)) return [];
@@ -70,9 +71,20 @@ export class RoutingView {
       if (this.deploymentOf(other) === this.deploymentOf(trigger)) return false;
       if (this.isRenamed(trigger, other)) return true;
       const theirs = this.servicesWith(other);
-      const isRelated = own.some(({ name }) => theirs.some((each) => each.name === name));
+      const isRelated =
+        own.some(({ name }) => theirs.some((each) => each.name === name)) ||
+        this.#wasStoppedFor(trigger, other) ||
+        this.#wasStoppedFor(other, trigger);
       return isRelated && !this.#declares(own, other) && !this.#declares(theirs, trigger);
     });
+  }
+
+  #wasStoppedFor(trigger: Trigger, other: Trigger): boolean {
+    return this.#facts.stopped.some(
+      (stop) =>
+        handlerLabel(stop) === handlerLabel(trigger) &&
+        handlerLabel(stop.duplicateOf) === handlerLabel(other),
+    );
   }
 
   /** Returns true if the services declare the trigger under any of its names. */
