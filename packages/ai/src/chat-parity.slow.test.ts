@@ -89,6 +89,21 @@ describe("a page that removes messages", () => {
       assert.deepEqual(await stored(harness), ["1", "A", "2", "B", "New", "Done."]);
     });
 
+  for (const type of ["text", "file"])
+    it(`gets an error after removing a ${type} from a message, until it submits that edit`, async () => {
+      await using harness = await open(scriptedModel(["A"], ["B"], ["Done."]));
+      const tab = await harness.tab();
+      const files = [{ type: "file", mediaType: "text/plain", url: "data:text/plain;base64,YQ==" }];
+      await tab.sendMessage({ text: "1", files });
+      const [{ id, role, parts }] = tab.messages;
+      tab.messages = tab.messages.with(0, { id, role, parts: parts.filter((part) => part.type !== type) });
+      await send(tab);
+      assert.match(tab.error.message, /changed an earlier message/);
+      await tab.sendMessage({ text: "one", messageId: id });
+      await send(tab);
+      assert.deepEqual(await stored(harness), ["one", "B", "New", "Done."]);
+    });
+
   it("can show only the end of the history that it has loaded", async (t) => {
     t.mock.method(console, "warn", () => {});
     await using harness = await open(scriptedModel(["A"], ["Done."]));

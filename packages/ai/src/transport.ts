@@ -155,6 +155,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
     const state = this.#chatState(options.chatId);
+    rejectRemovedParts(state, options.messages);
     const submission = {
       ...toSubmission(options, state.unsent, state.known, state.page !== undefined),
       ...hiddenMessages(state, options.messages),
@@ -504,6 +505,22 @@ function toSubmission(
     textLength: uiMessageTextLength(message),
     ...toolResponses(message),
   };
+}
+
+/** The server has its own copy of each earlier message, so a text or a file that the page has removed would reach the model. */
+function rejectRemovedParts({ known, unsent }: ChatState, messages: readonly UIMessage[]): void {
+  const texts = ({ parts }: UIMessage): string[] =>
+    parts.flatMap((part) => (part.type === "text" ? part.text : []));
+  // A page may replace a file's URL for display.
+  const fileCount = ({ parts }: UIMessage): number => parts.filter(({ type }) => type === "file").length;
+  for (const message of messages.slice(0, -1)) {
+    const isShown = (stored: UIMessage): boolean =>
+      fileCount(stored) <= fileCount(message) && texts(stored).every((text) => texts(message).includes(text));
+    if (!unsent.has(message.id) && known.get(message.id)?.some(isShown) === false)
+      throw new Error(
+        "Nothing was sent, because this page has changed an earlier message without submitting it. Edit that message, or reload the chat.",
+      );
+  }
 }
 
 /** A page may show only a part of what it has loaded. Unless it is attached, it may also have removed the rest. */
