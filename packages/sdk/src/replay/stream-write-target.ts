@@ -7,14 +7,13 @@ import {
   streamNameProblem,
   type StartMessage,
   type StreamWrite,
-  UnstorableValueError,
 } from "@holdfast/protocol";
 
 import { toMilliseconds } from "../definition/durations.ts";
 import { requireBoolean } from "../definition/execution-options.ts";
 import { MessageTooLargeError, describeArg, UsageError } from "../errors.ts";
 import type { StreamOptions } from "../stream-types.ts";
-import { logWarning, type LogContext } from "./error-conversion.ts";
+import { logWarning, type LogContext, errorString } from "./error-conversion.ts";
 import type { SessionSerde } from "./session-codec.ts";
 
 export type StreamWriteTarget = Omit<StreamWrite, "items">;
@@ -56,7 +55,7 @@ const warned = new WeakSet<StartMessage>();
 
 /**
  * The encoder replaces an invalid item with a marker. An exception would end the process if an event listener wrote the item, and a
- * failure would stop a program that expects to catch that exception. Other errors of a codec may be temporary, so it throws them.
+ * failure would stop a program that expects to catch that exception. It throws only if the codec also rejects the marker.
  */
 export function streamItemEncoder(
   attempt: LogContext & { readonly values: SessionSerde },
@@ -79,9 +78,10 @@ export function streamItemEncoder(
     try {
       bytes = values.encode(item, what, location);
     } catch (error) {
-      if (error instanceof MessageTooLargeError) return omit(OVERSIZED_MARKER, error.message);
-      if (error instanceof UnstorableValueError) return omit(UNSTORABLE_MARKER, error.message);
-      throw error;
+      return omit(
+        error instanceof MessageTooLargeError ? OVERSIZED_MARKER : UNSTORABLE_MARKER,
+        errorString(error),
+      );
     }
     if (bytes.length <= STREAM_ITEM_BYTES_MAX) return bytes;
     return omit(

@@ -42,7 +42,8 @@ describe("an invalid write from an event listener", () => {
 
 describe("an invalid item", () => {
   const write = (source) => {
-    for (const item of ["first", LONG_LINE, () => {}, "last"]) source.stream("log").write(item);
+    const unreadable = Object.defineProperty({}, "text", { enumerable: true, get: () => assert.fail() });
+    for (const item of ["first", LONG_LINE, () => {}, unreadable, "last"]) source.stream("log").write(item);
   };
   const bodies = {
     "in a step": (ctx) => ctx.run("compile", write),
@@ -57,7 +58,14 @@ describe("an invalid item", () => {
       await run.engine.handle(run.invocationId).attach();
       assert.deepEqual(
         (await readNow(run.engine, LOG)).filter((event) => event !== "<recorded>"),
-        ["first", "[item omitted: too large]", "[item omitted: cannot be stored]", "last", "<succeeded>"],
+        [
+          "first",
+          "[item omitted: too large]",
+          "[item omitted: cannot be stored]",
+          "[item omitted: cannot be stored]",
+          "last",
+          "<succeeded>",
+        ],
       );
       assert.match(JSON.stringify(lines), /the limit is 1048576/);
     });
