@@ -24,13 +24,13 @@ import {
   recordOf,
 } from "../../base/index.ts";
 import { rejectionToError } from "../../ingress/index.ts";
-import { allDeployments, requireDeployment } from "../operations/deployments/deployment-lookup.ts";
 import {
   loadDeploymentUsage,
   proposeUnregister,
   usageBeforeRemoval,
 } from "../operations/deployments/deployment-usage.ts";
 import { deploymentInfo, parseBaseUrl, requireValidHeaders } from "../operations/deployments/registration.ts";
+import { allDeployments, requireDeployment } from "../operations/registry/deployment-lookup.ts";
 import {
   protocolVersionRange,
   toRestateDeployment,

@@ -20,9 +20,9 @@ import {
 import { EPOCH_MS_MAX, truncateForList } from "../../../base/index.ts";
 import { rejectionToError, throwIfCancelWasLate } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { resolveDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import { runYielding } from "../journal/cooperative-work.ts";
+import { resolveDeployment } from "../registry/deployment-lookup.ts";
 import { performRestart, previewRestart, type RestartOptions } from "../restart/perform-restart.ts";
 import { prepareCompleteStep, prepareManualStepOutcome } from "./complete-step.ts";
 import { noopMoveTargetId, noopMoveResponse, prepareInvocationMove } from "./move-to-deployment.ts";

@@ -7,8 +7,8 @@ import type { Invocation, MoveInvocationRecord } from "@holdfast/engine";
 import { HoldfastError, type InvocationActionResponse, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { resolveDeployment, requireDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
+import { resolveDeployment, requireDeployment } from "../registry/deployment-lookup.ts";
 
 /** Returns the move's target deployment if the invocation is already pinned to it or would start on it. */
 export function noopMoveTargetId(

@@ -5,9 +5,9 @@ import type { InvocationActionResponse, Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { runCompatCheck } from "../check/compatibility-check.ts";
-import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
 import { requireInvocation } from "../invocations/invocation-lookup.ts";
+import { requireDeployment } from "../registry/deployment-lookup.ts";
 import { runCallAction } from "./invocation-actions.ts";
 import { resolveMoveDeployment, cachedMoveVerdict } from "./move-to-deployment.ts";
 

@@ -8,8 +8,8 @@ import type { InvocationCount } from "@holdfast/storage";
 
 import { type EngineAccess, type PartitionJob, tryPartitionJob } from "../../../runtime/index.ts";
 import type { ReleaseDataSource } from "../history/release-health.ts";
+import { allDeployments } from "../registry/deployment-lookup.ts";
 import { formerNameConflictReason } from "../triggers/rename-warnings.ts";
-import { allDeployments } from "./deployment-lookup.ts";
 import { countWaitingCalls, deploymentsAwaitingCheck } from "./waiting-calls.ts";
 
 /** How long a removal waits for the check of waiting calls, and how often it counts them, in ms. */

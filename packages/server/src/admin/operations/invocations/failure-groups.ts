@@ -12,7 +12,7 @@ import {
 
 import { toIso } from "../../../base/index.ts";
 import { callAllPartitions, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
-import { servesHandler } from "../deployments/deployment-lookup.ts";
+import { servesHandler } from "../registry/deployment-lookup.ts";
 import { awaitFreshStore } from "./invocation-counts.ts";
 
 const PARTS = 24;

@@ -11,7 +11,7 @@ import {
   type Rpc,
   targetText,
 } from "../../../runtime/index.ts";
-import { expandDeploymentId } from "../deployments/deployment-lookup.ts";
+import { expandDeploymentId } from "../registry/deployment-lookup.ts";
 import type { ParsedFilter } from "./invocation-search.ts";
 
 const ID_LENGTH = 38;

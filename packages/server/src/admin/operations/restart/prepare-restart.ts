@@ -9,7 +9,6 @@ import {
 } from "@holdfast/protocol";
 
 import { invalidRequest, toEncodedValue, truncateForList } from "../../../base/index.ts";
-import { resolveDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import {
   callFailureOf,
@@ -19,6 +18,7 @@ import {
   analyzeJournal,
   UnsafeRestart,
 } from "../journal/command-history.ts";
+import { resolveDeployment } from "../registry/deployment-lookup.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 import { planWithAllQuestions } from "./collect-questions.ts";
 import { RestartInputEdit } from "./input-edit.ts";

@@ -12,8 +12,8 @@ import { HoldfastError, type EndpointManifest, type ReleaseInfo } from "@holdfas
 
 import { invalidRequest, toIso } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { requireDeployment, rediscoverManifest } from "../deployments/deployment-lookup.ts";
 import type { RatedRelease, ServiceReleases } from "../history/release-health.ts";
+import { requireDeployment, rediscoverManifest } from "../registry/deployment-lookup.ts";
 import { formerServiceNames } from "./rollback-warnings.ts";
 
 export type RollbackPick = {

@@ -8,18 +8,18 @@ import { requireActiveService } from "../../../ingress/index.ts";
 import { type EngineAccess, type PartitionJob, broadcastJob } from "../../../runtime/index.ts";
 import type { OperatorInfo } from "../access/operator-auth.ts";
 import { compareDeclarations } from "../declarations/compare-declarations.ts";
-import {
-  requireDeployment,
-  expandDeploymentId,
-  requireServiceReleases,
-  releaseActivationError,
-} from "../deployments/deployment-lookup.ts";
 import { DeploymentPatcher } from "../deployments/deployment-updater.ts";
 import { loadDeploymentUsage } from "../deployments/deployment-usage.ts";
 import type { ServiceReleases } from "../history/release-health.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { activePauseRules } from "../limits/limit-rule-usage.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
+import {
+  requireDeployment,
+  expandDeploymentId,
+  requireServiceReleases,
+  releaseActivationError,
+} from "../registry/deployment-lookup.ts";
 import { describeRoutingPlan } from "../triggers/compare.ts";
 import { planRouting, withStops } from "../triggers/plan-routing.ts";
 import { limitRuleRenameWarnings, triggerRenames } from "../triggers/rename-warnings.ts";

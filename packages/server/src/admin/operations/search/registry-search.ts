@@ -13,7 +13,7 @@ import {
 import type { TagAndKeyMatches } from "@holdfast/storage";
 
 import { type EngineAccess, callAllPartitions } from "../../../runtime/index.ts";
-import { allDeployments } from "../deployments/deployment-lookup.ts";
+import { allDeployments } from "../registry/deployment-lookup.ts";
 import {
   bestSearchHits,
   SEARCH_RANKS,

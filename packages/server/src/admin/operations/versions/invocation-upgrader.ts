@@ -19,13 +19,13 @@ import { HoldfastError, type CompatibilityReport, UNSERVED_CAUSES } from "@holdf
 import { type MetricSample, type ServerProblem, toSample } from "../../../base/index.ts";
 import { type Engine, submitDocuments } from "../../../runtime/index.ts";
 import { runCompatCheck, isFullyReplayed, type CompatOptions } from "../check/compatibility-check.ts";
+import { checkedCallsDocument } from "../deployments/waiting-calls.ts";
 import {
   allDeployments,
   deploymentsFor,
   autoUpgradeHandlers,
   isEndpointDown,
-} from "../deployments/deployment-lookup.ts";
-import { checkedCallsDocument } from "../deployments/waiting-calls.ts";
+} from "../registry/deployment-lookup.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import { resumeDecodableInvocations } from "./undecodable-invocations.ts";
 import {

@@ -9,7 +9,7 @@ import { HoldfastError, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { runCompatCheck, type CompatOptions } from "../check/compatibility-check.ts";
-import { requireDeployment } from "../deployments/deployment-lookup.ts";
+import { requireDeployment } from "../registry/deployment-lookup.ts";
 import { lacksCompatibleCode } from "./unserved-invocations.ts";
 
 /** The delays, in milliseconds, before rechecking invocations that were running or have made progress since their verdict. */

@@ -12,7 +12,7 @@ import {
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { isFullyReplayed } from "../check/compatibility-check.ts";
-import { allDeployments } from "../deployments/deployment-lookup.ts";
+import { allDeployments } from "../registry/deployment-lookup.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import { hasProgressed, isPausedByOperator } from "./unserved-invocations.ts";
 

@@ -18,8 +18,8 @@ import type { ServerProblem } from "../../../base/index.ts";
 import { type EngineAccess, LEGACY_INCOMPATIBLE_MESSAGE } from "../../../runtime/index.ts";
 import { eachOpenInvocation } from "../check/compatibility-check.ts";
 import { toReplayCheckCallRef } from "../check/replay-cases.ts";
-import { servesHandler } from "../deployments/deployment-lookup.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
+import { servesHandler } from "../registry/deployment-lookup.ts";
 
 export type UnservedCounts = Readonly<Record<UnservedCause, number>>;
 

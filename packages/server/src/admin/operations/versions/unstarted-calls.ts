@@ -26,9 +26,9 @@ import {
 import { eachOpenInvocation, HTTP_REPLAY_CONCURRENCY } from "../check/compatibility-check.ts";
 import { ReplayBaselines } from "../check/replay-baselines.ts";
 import { toReplayCase, runReplayCheckWithEvents } from "../check/replay-cases.ts";
-import { isEndpointDown } from "../deployments/deployment-lookup.ts";
 import { allowsReplays, checkedCallsDocument } from "../deployments/waiting-calls.ts";
 import { startingEvents } from "../invocations/starting-events.ts";
+import { isEndpointDown } from "../registry/deployment-lookup.ts";
 
 /** The calls that the background pass has replayed against `release` and accepted, with their `replayInputs`. */
 type AcceptedCalls = { readonly release: number; readonly calls: Map<string, string> };

@@ -8,8 +8,8 @@ import type { SinceName } from "@holdfast/protocol";
 
 import { type EngineAccess, type PartitionJob, broadcastJob } from "../../../runtime/index.ts";
 import { runCompatCheck, isFullyReplayed, type CompatOptions } from "../check/compatibility-check.ts";
-import { allDeployments } from "../deployments/deployment-lookup.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
+import { allDeployments } from "../registry/deployment-lookup.ts";
 
 const EXAMPLES_MAX = 10;
 

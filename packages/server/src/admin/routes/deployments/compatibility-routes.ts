@@ -31,12 +31,12 @@ import { COMPATIBILITY_JOB } from "../../operations/check/compatibility-check.ts
 import { journalExportBody } from "../../operations/check/journal-export.ts";
 import { mergeCompatReports } from "../../operations/check/merge-reports.ts";
 import { compareDeclarations } from "../../operations/declarations/compare-declarations.ts";
-import { requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
 import { loadDeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
 import { parseBaseUrl, requireValidHeaders } from "../../operations/deployments/registration.ts";
 import { retirementWarnings, visibilityWarnings } from "../../operations/deployments/service-warnings.ts";
 import { expandFilterIds } from "../../operations/invocations/invocation-lookup.ts";
 import { parseCallFilter } from "../../operations/invocations/invocation-search.ts";
+import { requireDeployment } from "../../operations/registry/deployment-lookup.ts";
 import { compareTriggers } from "../../operations/triggers/compare.ts";
 import { handlerRenames, limitRuleRenameWarnings } from "../../operations/triggers/rename-warnings.ts";
 import {

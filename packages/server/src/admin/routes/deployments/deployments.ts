@@ -8,7 +8,6 @@ import { rejectionToError } from "../../../ingress/index.ts";
 import { type EngineAccess, type PartitionJob, broadcastJob } from "../../../runtime/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
 import { mergeCompatReports } from "../../operations/check/merge-reports.ts";
-import { allDeployments, requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
 import {
   loadDeploymentUsage,
   proposeUnregister,
@@ -20,6 +19,7 @@ import {
   deploymentInfo,
   parseBaseUrl,
 } from "../../operations/deployments/registration.ts";
+import { allDeployments, requireDeployment } from "../../operations/registry/deployment-lookup.ts";
 import { toRestateDeployment } from "../../operations/restate-views/service-view.ts";
 import { runRollback } from "../../operations/rollback/rollback.ts";
 import { findUnservedCalls, unregisteredHandlers } from "../../operations/versions/unserved-invocations.ts";

@@ -17,13 +17,13 @@ import {
 import { asBoolean, readFields, toIso, sdkTakesLargeNumbers } from "../../../base/index.ts";
 import { requireService } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
+import { loadDeploymentUsage, type DeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
+import { changeRetirement, listRetiredServices } from "../../operations/deployments/retirement.ts";
 import {
   allDeployments,
   autoUpgradeHandlers,
   requireServiceReleases,
-} from "../../operations/deployments/deployment-lookup.ts";
-import { loadDeploymentUsage, type DeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
-import { changeRetirement, listRetiredServices } from "../../operations/deployments/retirement.ts";
+} from "../../operations/registry/deployment-lookup.ts";
 import { toRestateService } from "../../operations/restate-views/service-view.ts";
 import { jsonBody, pathParam, readQuery, type AdminResponse, type AdminRequest } from "../request-context.ts";
 

@@ -20,7 +20,6 @@ import {
   formatMetrics,
 } from "../../../base/index.ts";
 import { callAllPartitions } from "../../../runtime/index.ts";
-import { allDeployments } from "../../operations/deployments/deployment-lookup.ts";
 import { serverProblems, serverProblemMetrics } from "../../operations/health/server-problems.ts";
 import {
   gatherPartitionHealth,
@@ -32,6 +31,7 @@ import {
 import { countByStatus } from "../../operations/invocations/invocation-counts.ts";
 import { activePauseRules } from "../../operations/limits/limit-rule-usage.ts";
 import { sumBy } from "../../operations/pagination/merge-pages.ts";
+import { allDeployments } from "../../operations/registry/deployment-lookup.ts";
 import type { ClusterAdmin } from "../admin-settings.ts";
 import {
   type AdminRequest,
