@@ -27,7 +27,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/testkit": [],
   examples: ["sdk", "client", "server", "ai"],
   bench: ["server", "sdk", "testkit"],
-  "fault-tests": ["server", "sdk", "client", "protocol", "testkit"],
+  "fault-tests": ["cli", "server", "sdk", "client", "protocol", "testkit"],
   fuzz: ["server", "storage", "sdk", "engine", "protocol", "testkit"],
   interop: ["server", "sdk", "engine", "protocol", "testkit"],
   tools: ["testkit"],
@@ -45,7 +45,6 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/ai": ["server", "client"],
   "packages/console": ["sdk", "server"],
   examples: ["ui"],
-  "fault-tests": ["cli"],
   tools: ["sdk"],
 };
 
@@ -56,6 +55,7 @@ const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
   "packages/cli/bin/current-build.mjs": ["tools"],
   "packages/cli/src/init/go/checkout-sources.ts": ["tools"],
   "packages/cli/src/init/go/module-path.ts": ["tools"],
+  "tools/go/testing/go-checks.ts": ["fault-tests"],
   "tools/package/embed-threads.mjs": ["packages/cli"],
   "tools/package/entry-points.mjs": ["packages/cli"],
   "tools/package/older-node.mjs": ["packages/cli"],
