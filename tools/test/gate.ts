@@ -19,6 +19,8 @@ export const GATE_FILES: readonly string[] = [
   "packages/log-mysql/src/mysql.long.test.ts",
   "packages/log-postgres/src/postgres.long.test.ts",
   "fault-tests/src/outcome/outcome.long.test.ts",
+  "fault-tests/src/outcome/go-releases.long.test.ts",
+  "fault-tests/src/outcome/replica-releases.long.test.ts",
   "fault-tests/src/kills.long.test.ts",
   "fault-tests/src/storage.long.test.ts",
   "tools/package/tutorial.long.test.ts",
