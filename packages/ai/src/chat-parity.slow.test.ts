@@ -104,6 +104,33 @@ describe("a page that removes messages", () => {
       assert.deepEqual(await stored(harness), ["one", "B", "New", "Done."]);
     });
 
+  it("resends the rejected message after restoring a removed text", async () => {
+    await using harness = await open(scriptedModel(["A"], ["Done."]));
+    const tab = await harness.tab();
+    await tab.sendMessage({ text: "1" });
+    const [original] = tab.messages;
+    tab.messages = tab.messages.with(0, { ...original, parts: [] });
+    await tab.sendMessage({ text: "2" });
+    assert.match(tab.error.message, /changed an earlier message/);
+    tab.messages = tab.messages.with(0, original);
+    await send(tab);
+    assert.deepEqual(await stored(harness), ["1", "A", "2", "New", "Done."]);
+  });
+
+  it("can start with a shortened message, but cannot shorten it later", async () => {
+    await using harness = await open(scriptedModel(["A"], ["Done."]));
+    await (await harness.tab()).sendMessage({ text: "Context: 1" });
+    const transport = new HoldfastChatTransport({ fetch: harness.fetch });
+    const [question, answer] = await transport.messages("c1");
+    const tab = new Tab(transport, [{ ...question, parts: [{ type: "text", text: "1" }] }, answer], {});
+    await send(tab);
+    assert.deepEqual(await stored(harness), ["Context: 1", "A", "New", "Done."]);
+    tab.messages = tab.messages.with(0, { ...question, parts: [] });
+    transport.attach(tab);
+    await send(tab);
+    assert.match(tab.error.message, /changed an earlier message/);
+  });
+
   it("can show only the end of the history that it has loaded", async (t) => {
     t.mock.method(console, "warn", () => {});
     await using harness = await open(scriptedModel(["A"], ["Done."]));

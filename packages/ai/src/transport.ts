@@ -52,6 +52,8 @@ type ChatState = {
   writeCount: number;
   /** The versions of each user message that the page may have shown before an edit, by ID. They identify a retry. */
   readonly known: Map<string, readonly UIMessage[]>;
+  /** Each user message as the page first showed it, until the page submits it. A page may shorten a loaded message for display. */
+  readonly initial: Map<string, UIMessage>;
   /** The IDs of the user messages whose submission the route has not confirmed. */
   readonly unsent: Set<string>;
   /** The IDs of the messages that the page has shown, and of those that were loaded for it. */
@@ -129,6 +131,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     }
     state.page = page;
     for (const message of page.messages) {
+      if (message.role === "user" && !state.shown.has(message.id)) state.initial.set(message.id, message);
       state.shown.add(message.id);
       if (message.role !== "user") continue;
       const versions = state.known.get(message.id);
@@ -155,7 +158,6 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
     const state = this.#chatState(options.chatId);
-    rejectRemovedParts(state, options.messages);
     const submission = {
       ...toSubmission(options, state.unsent, state.known, state.page !== undefined),
       ...hiddenMessages(state, options.messages),
@@ -166,7 +168,10 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       state.unsent.add(message.id);
       // A submission can be accepted although its response is lost.
       state.known.set(message.id, [message]);
+      state.initial.delete(message.id);
     }
+    // The new message is already marked as unsent, so the next submission includes it if this one is rejected.
+    rejectRemovedParts(state, options.messages);
     const submitting = new AbortController();
     const pending: PendingResponse = { submission, connection: signalOf(submitting, options) };
     state.pending = pending;
@@ -234,6 +239,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   #chatState(chatId: string): ChatState {
     const state = this.#chats.get(chatId) ?? {
       known: new Map(),
+      initial: new Map(),
       unsent: new Set(),
       shown: new Set(),
       loaded: new Set(),
@@ -508,7 +514,7 @@ function toSubmission(
 }
 
 /** The server has its own copy of each earlier message, so a text or a file that the page has removed would reach the model. */
-function rejectRemovedParts({ known, unsent }: ChatState, messages: readonly UIMessage[]): void {
+function rejectRemovedParts({ known, initial, unsent }: ChatState, messages: readonly UIMessage[]): void {
   const texts = ({ parts }: UIMessage): string[] =>
     parts.flatMap((part) => (part.type === "text" ? part.text : []));
   // A page may replace a file's URL for display.
@@ -516,7 +522,8 @@ function rejectRemovedParts({ known, unsent }: ChatState, messages: readonly UIM
   for (const message of messages.slice(0, -1)) {
     const isShown = (stored: UIMessage): boolean =>
       fileCount(stored) <= fileCount(message) && texts(stored).every((text) => texts(message).includes(text));
-    if (!unsent.has(message.id) && known.get(message.id)?.some(isShown) === false)
+    const versions = known.get(message.id)?.concat(initial.get(message.id) ?? []);
+    if (!unsent.has(message.id) && versions?.some(isShown) === false)
       throw new Error(
         "Nothing was sent, because this page has changed an earlier message without submitting it. Edit that message, or reload the chat.",
       );
