@@ -119,7 +119,11 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 		return input, nil
 	}
 	if !mode.IsInvalid(err) {
-		err = fmt.Errorf("cannot decode the recorded input of %s as %s; deploy a matching type, or restart the invocation with an edited input: %w", h.target, h.inputType, err)
+		advice := "; deploy a matching type, or restart the invocation with an edited input"
+		if value.IsUnknownField(err) {
+			advice = ""
+		}
+		err = fmt.Errorf("cannot decode the recorded input of %s as %s%s: %w", h.target, h.inputType, advice, err)
 		return nil, &pauseError{err: err, incompatible: true}
 	}
 	mismatch := &schema.Mismatch{Path: []string{}, Message: err.Error()}

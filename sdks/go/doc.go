@@ -39,9 +39,11 @@
 //   - The ingress rejects a client's call, or its value for a declared promise, with [ErrInputInvalid]. Deploy a handler
 //     that has a new field before the clients that send it.
 //   - In other input, state and the results of steps, an unknown field is ignored if it is zero. Another value pauses the
-//     invocation until its code has the field, so release a new field before the code that sets it.
+//     invocation until its code has the field.
 //   - The results of calls, and the values of promises, signals, awakeables and awaited events, can be read in part.
-//     Their unknown fields are ignored.
+//     Their unknown fields are ignored, so code that writes such a value back erases them.
+//
+// Set a new field only after every deployment without it has drained. Outside a step, guard the assignment with [Since].
 //
 // To rename a field, keep its JSON name. To remove fields, list their JSON names in a blank field:
 //

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 
@@ -105,12 +106,28 @@ func decodeResult[T any](c *handlerContext, op *operation) (value T, err error) 
 	case op.result.Kind != wire.ResultValue && op.isLookup():
 		return value, nil
 	case op.isExternal():
-		return decodeExternal[T](c, op)
+		value, err = decodeExternal[T](c, op)
+	default:
+		if value, err = decodeValue[T](op.result.Value, op.decodeMode()); err != nil {
+			err = c.fail(fmt.Errorf("the result of %s: %w", op, err))
+		}
 	}
-	if value, err = decodeValue[T](op.result.Value, op.decodeMode()); err != nil {
-		return value, c.fail(fmt.Errorf("the result of %s: %w", op, err))
+	if err == nil {
+		c.session.warnOfPartialRead(op, reflect.TypeFor[T]())
 	}
-	return value, nil
+	return value, err
+}
+
+// warnOfPartialRead logs once for each type, because a handler may read a value in part on purpose.
+func (s *session) warnOfPartialRead(op *operation, t reflect.Type) {
+	if s.check != nil || op.step != nil || op.decodeMode() != value.Lenient {
+		return
+	}
+	if loss := value.FindLoss(t, op.result.Value); loss != nil {
+		if _, isLogged := s.runner.partlyReadTypes.LoadOrStore(t, true); !isLogged {
+			s.warn(fmt.Sprintf("%s holds only part of the value of %s, so writing it back would erase data: %s", t, op, loss.Message))
+		}
+	}
 }
 
 // isLookup reports whether a void result means that nothing was found. For other operations, it is an empty value.

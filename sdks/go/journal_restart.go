@@ -126,7 +126,7 @@ func (k *keptCommands) restorePayload(command *wire.Command, identity string) {
 	} else if command.Stream != nil && len(command.Stream.Items) == 1 {
 		payload = &command.Stream.Items[0]
 	}
-	if _, isExact := k.seen[fmt.Sprint(hash32(*payload), ":", identity)]; isExact {
+	if exact := fmt.Sprint(hash32(*payload), ":", identity); k.byOccurrence[occurrence{exact, k.seen[exact]}] != nil {
 		return
 	}
 	for _, kept := range k.byPayload[identity] {

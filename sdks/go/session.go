@@ -18,6 +18,8 @@ type runner struct {
 	logger   *slog.Logger
 	orphans
 
+	partlyReadTypes sync.Map // has each reflect.Type for which a partial read was logged
+
 	attemptsMu sync.Mutex
 	attempts   map[invocationKey]*session
 }

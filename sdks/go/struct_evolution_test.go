@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
 	"holdfast/internal/value"
+	"holdfast/internal/wire"
 )
 
 type extendedImage struct {
@@ -48,6 +51,18 @@ func TestReplayAcrossStructVersions(t *testing.T) {
 			expectEqual(t, replay(old, commandsWith(reducedImage{})), "goes-on")
 			expectEqual(t, replay(old, used), "stops")
 			expectEqual(t, replay(used, old), "stops")
+			expectEqual(t, replay(unused, used), "stops")
+			expectEqual(t, replay(used, unused), "stops")
+			guarded := func(before, after map[string]checkOp) map[string]checkOp {
+				return map[string]checkOp{name: func(ctx Context) error {
+					if Since(ctx, "region") {
+						return after[name](ctx)
+					}
+					return before[name](ctx)
+				}}
+			}
+			expectEqual(t, replay(old, guarded(unused, used)), "goes-on")
+			expectEqual(t, replay(used, guarded(used, unused)), "goes-on")
 		})
 	}
 }
@@ -124,4 +139,54 @@ func TestUnknownFieldsOfACodec(t *testing.T) {
 	if m, err := decodeValue[*message](data, value.Lenient); err != nil || m.Digest != "abc" {
 		t.Errorf("a result was read as %v, %v", m, err)
 	}
+}
+
+func TestEachKeptSignalSuppressesOneEqualSignal(t *testing.T) {
+	signal := func(payload string) *wire.Command {
+		return &wire.Command{Type: wire.TypeSendSignal, Result: wire.ValueResult([]byte(payload)), ValueType: reflect.TypeFor[reducedImage]()}
+	}
+	var originals []keptCommand
+	for _, payload := range []string{`{"region":"eu"}`, `{"digest":"abc"}`, `{}`} {
+		identity := fmt.Sprint(hash32([]byte(payload)), ":", commandIdentity(signal(payload)))
+		originals = append(originals, keptCommand{Identity: identity, Value: []byte(payload)})
+	}
+	text, _ := json.Marshal(originals)
+	kept, _ := parseKeptCommands(string(text))
+	for _, isKept := range []bool{true, true, false} {
+		expectEqual(t, kept.count(signal(`{}`)), isKept)
+	}
+}
+
+type logLines chan string
+
+func (lines logLines) Write(line []byte) (int, error) {
+	lines <- string(line)
+	return len(line), nil
+}
+
+func TestPartialReadIsLoggedOncePerType(t *testing.T) {
+	type image struct {
+		_   struct{} `holdfast:"removed=digest"`
+		Tag string
+	}
+	read := func(ctx Context) error { return errorOf(NewSignal[image]("built").Get(ctx)) }
+	e := newFakeEngine(t, handlerOf(read, read, read, func(ctx Context) error {
+		return errorOf(NewHandler[Void, oldImage]("images", "get").Call(ctx, Void{}))
+	}))
+	lines := make(logLines, 4)
+	e.runner.logger = slog.New(slog.NewTextHandler(lines, nil))
+	expectWarning := func(field string) {
+		if line := receiveFrom(t, lines); !strings.Contains(line, "removed="+field) || strings.Contains(line, "secret") {
+			t.Errorf("the warning about %s is %s", field, line)
+		}
+	}
+	e.open().signal("built", `{"digest":"abc","size":0}`)
+	e.signal("built", `{"region":"secret"}`)
+	expectWarning("region")
+	e.signal("built", `{"region":"secret"}`)
+	call := e.until(wire.TypeCall).(*wire.Command)
+	e.notify(&wire.Notification{Type: wire.TypeCallCompletion, CompletionID: call.CompletionID, Result: wire.ValueResult([]byte(`{"size":1}`))})
+	expectWarning("size")
+	e.expectOutput("done")
+	expectEqual(t, len(lines), 0)
 }

@@ -211,3 +211,20 @@ func TestDelayedSendWaitsForItsField(t *testing.T) {
 		t.Errorf("the result is %v", err)
 	}
 }
+
+func TestUnservedReportExplainsAnUnknownStateField(t *testing.T) {
+	s := hftest.Start(t, deploy.Handle(func(ctx hf.Context, _ string) (string, error) {
+		if err := hf.NewState[newUsage]("usage").Set(ctx, newUsage{Region: "eu"}); err != nil {
+			return "", err
+		}
+		usage, err := hf.NewState[oldUsage]("usage").Get(ctx)
+		return usage.App, err
+	}))
+	awaitStatus(t, s, hftest.Send(s, deploy, "k", "").ID, "paused")
+	var report json.RawMessage
+	holdfast(t, s, &report, "deployments", "unserved")
+	text := string(report)
+	if !strings.Contains(text, "undo a rollback") || !strings.Contains(text, "removed=region") || strings.Contains(text, "journal") {
+		t.Errorf("the report is %s", text)
+	}
+}

@@ -85,8 +85,8 @@ func (s *Schema) scanObject(data []byte, options scanOptions) (rest []byte, m *M
 		}
 		if member == nil {
 			if !options.allowsLoss && !s.removed[string(name)] && !isUntypedZero(parseFirst(rest)) {
-				return nil, unknownFieldf("the type has no field %.100q, so its value would be lost. Add a field with this JSON name, "+
-					"or discard the value by adding _ struct{} `holdfast:\"removed=%.100[1]s\"` to the struct", name)
+				return nil, unknownFieldf("the type has no field %.100q. Deploy code that has it (or undo a rollback), "+
+					"or discard its value with the field _ struct{} `holdfast:\"removed=%.100[1]s\"`", name)
 			}
 			rest = skipValue(rest)
 		} else if rest, m = member.scanValue(rest, options); m != nil {

@@ -181,9 +181,24 @@ const (
 // IsInvalid reports whether an error of decoding in this mode is the sender's fault. Otherwise, the value must wait for
 // code that can read it.
 func (mode Mode) IsInvalid(err error) bool {
+	return mode == Strict || mode == Validated && !IsUnknownField(err)
+}
+
+// IsUnknownField reports whether decoding failed because the type lacks a field.
+func IsUnknownField(err error) bool {
 	var mismatch *schema.Mismatch
-	isUnknownField := errors.As(err, &mismatch) && mismatch.IsUnknownField
-	return mode == Strict || mode == Validated && !isUnknownField
+	return errors.As(err, &mismatch) && mismatch.IsUnknownField
+}
+
+// FindLoss returns the first part of data that the mode [Lenient] has dropped. That mode must have accepted data for t.
+// Types that hold no data or have a codec are not examined.
+func FindLoss(t reflect.Type, data []byte) *schema.Mismatch {
+	s := infoOf(t).schema
+	if t.Size() == 0 || len(data) == 0 || s.AllowsAnything() {
+		return nil
+	}
+	data, _ = removeTags(data)
+	return s.FindLoss(data)
 }
 
 // Decode reads a value in the mode [Lenient].

@@ -3,18 +3,13 @@
  * old process after the registration, so no later registration would check the invocation again.
  */
 
-import {
-  checkCanRunOnDeployment,
-  lastAttemptFailure,
-  neverReachedHandler,
-  type Invocation,
-} from "@holdfast/engine";
+import { checkCanRunOnDeployment, type Invocation } from "@holdfast/engine";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { isFullyReplayed } from "../check/compatibility-check.ts";
 import { allDeployments } from "../registry/deployment-lookup.ts";
 import { moveInvocations } from "./move-invocations.ts";
-import { hasProgressed, isPausedByOperator } from "./unserved-invocations.ts";
+import { hasProgressed, isUndecodable } from "./unserved-invocations.ts";
 
 /**
  * Resumes each invocation whose own deployment can now replay it. One that has recorded nothing can also move to the current
@@ -44,13 +39,4 @@ export async function resumeDecodableInvocations(
       });
     }
   }
-}
-
-/** The server uses the same code for a call that it has held back, which a replay alone must not release. */
-function isUndecodable(row: Readonly<Invocation>): boolean {
-  return (
-    lastAttemptFailure(row)?.code === "incompatible-code" &&
-    !neverReachedHandler(row) &&
-    !isPausedByOperator(row)
-  );
 }

@@ -3,7 +3,13 @@
  * and a metric.
  */
 
-import { IN_PROCESS_SCHEME, lastAttemptFailure, type Invocation, type Tables } from "@holdfast/engine";
+import {
+  IN_PROCESS_SCHEME,
+  lastAttemptFailure,
+  neverReachedHandler,
+  type Invocation,
+  type Tables,
+} from "@holdfast/engine";
 import {
   VerdictAggregator,
   missingHandlerFinding,
@@ -57,6 +63,15 @@ export function lacksCompatibleCode(row: Readonly<Invocation>): boolean {
   if (isPausedByOperator(row)) return false;
   const { code = "", message = "" } = lastAttemptFailure(row) ?? {};
   return INCOMPATIBLE_CODES.has(code) || LEGACY_INCOMPATIBLE_MESSAGE.test(message);
+}
+
+/** The server uses the same code for a call that it has held back, which a replay alone must not release. */
+export function isUndecodable(row: Readonly<Invocation>): boolean {
+  return (
+    lastAttemptFailure(row)?.code === "incompatible-code" &&
+    !neverReachedHandler(row) &&
+    !isPausedByOperator(row)
+  );
 }
 
 export function isPausedByOperator({ status, events }: Readonly<Invocation>): boolean {
@@ -194,12 +209,21 @@ function unservedReason(
   const known =
     missingCodeReason(tables, handlerDeploymentRef(row)) ?? (isCurrent ? cached.finding : undefined);
   if (known !== undefined || !lacksCompatibleCode(row)) return known;
+  const detail = lastAttemptFailure(row)?.message ?? "";
+  // The SDK's message names the value and the remedy. Only a paused invocation is safe from its retry policy.
+  if (isUndecodable(row) && tables.deployments.get(deployment)?.manifest.evolvesStructs === true)
+    return {
+      kind: "stops",
+      cause: row.status === "paused" ? "schema" : "replaced",
+      reason: "the code cannot run the invocation",
+      detail,
+    };
   return {
     kind: "stops",
     cause: "replaced",
     reason: "the code is incompatible with the journal",
     edit: `Restore the code that recorded the journal, or put the change in a since guard. ${CODE_REPLACEMENT_WARNING}`,
-    detail: lastAttemptFailure(row)?.message ?? "",
+    detail,
   };
 }
 
