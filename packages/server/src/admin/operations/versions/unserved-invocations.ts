@@ -7,6 +7,7 @@ import {
   IN_PROCESS_SCHEME,
   lastAttemptFailure,
   neverReachedHandler,
+  otherHandlerNames,
   type Invocation,
   type Tables,
 } from "@holdfast/engine";
@@ -110,7 +111,7 @@ function missingCodeReason(tables: Tables, pinned: HandlerGroupKey): ReplayFindi
   if (latestDeploymentToMoveTo(tables, pinned) === undefined)
     return {
       ...missingHandlerFinding(pinned),
-      edit: "Deploy code that restores this handler. Invocations that have not executed any step then resume automatically",
+      edit: `${restorationEdit(tables, pinned)}. Invocations that have not executed any step then resume automatically`,
     };
   return {
     kind: "stops",
@@ -118,6 +119,23 @@ function missingCodeReason(tables: Tables, pinned: HandlerGroupKey): ReplayFindi
     reason: `deployment ${deployment} has no handler ${service}/${handler}, but the latest deployment has it`,
     edit: `To move the compatible invocations there and resume paused ones, run: ${toLatest(deployment)} --service ${service} --handler ${handler} --resume`,
   };
+}
+
+/** After the rollback of a rename, the code still has the handler under its other name. */
+function restorationEdit(tables: Tables, missing: HandlerGroupKey): string {
+  for (const name of otherHandlerNames(
+    tables.routingFacts.renames,
+    `${missing.service}/${missing.handler}`,
+  )) {
+    const [service = "", handler = ""] = name.split("/");
+    if (tables.service(service)?.handlers.has(handler) !== true) continue;
+    const options = [
+      service !== missing.service && `renamedFrom: "${missing.service}" on the service ${service}`,
+      handler !== missing.handler && `renamedFrom: "${missing.handler}" on the handler ${name}`,
+    ];
+    return `Deploy code with ${options.filter(Boolean).join(" and ")}`;
+  }
+  return "Deploy code that restores this handler";
 }
 
 function unreachableEdit(tables: Tables, pinned: HandlerGroupKey, unreachable: ReadonlySet<string>): string {
