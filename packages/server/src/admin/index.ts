@@ -35,6 +35,7 @@ export {
 } from "./operations/history/release-health.ts";
 export { FINE_TIER_STEP_MS } from "./operations/history/time-series-store.ts";
 export { metricMean } from "./operations/history/metric-trends.ts";
+export { findEvents, type FoundEvent } from "./operations/events/find-events.ts";
 export type { TimelineEvent } from "./operations/incidents/incident-timeline.ts";
 export { parseCallAction } from "./operations/invocations/action-request.ts";
 export { lockBlockerChain } from "./operations/invocations/blocking-chain.ts";

@@ -50,6 +50,7 @@ import {
   toInvokeRecord,
   dedupeWebhook,
   type ParsedCall,
+  requireActiveService,
   requireIngressCallable,
   validateCall,
   workflowNotFound,
@@ -225,6 +226,7 @@ async function submit(
   const isDelivery = manifest?.verifies === true;
   // Do not validate a recorded call again, because the code or the rules may have changed.
   if (recorded !== undefined) return toSubmitted(recorded, "", isDelivery);
+  if (engine.tables.retirement(service) !== undefined) requireActiveService(engine.tables, service);
   const prepared = prepareEmbeddedInput(
     engine,
     manifest,

@@ -24,7 +24,12 @@ type Entry = { readonly fingerprint: string; readonly services: string[]; readon
  * The index of an entry is its rank. `registeredRank` belongs to the most recent leader with services. It cannot be derived from
  * the registered manifest, which lacks some fields in the first term after an upgrade.
  */
-export type DefinitionHistory = { readonly entries: Entry[]; readonly registeredRank: number };
+export type DefinitionHistory = {
+  readonly entries: Entry[];
+  readonly registeredRank: number;
+  /** Set while only replicas without services have led. The events after this position wait for their subscribers. */
+  readonly earlyEventsAfter?: number | undefined;
+};
 
 /** Definitions that have been dropped from the history count as new. */
 const ENTRIES_MAX = 100;
@@ -35,6 +40,7 @@ export const DEFINITION_HISTORY: DocumentCodec<DefinitionHistory> = new Document
   name: "history of the replicas' definitions",
   shape: shape.object<DefinitionHistory>({
     registeredRank: shape.number,
+    earlyEventsAfter: shape.optional(shape.number),
     entries: shape.array(
       shape.object<Entry>({
         fingerprint: shape.string,

@@ -27,12 +27,14 @@ import type { EmbeddedHost, EmbeddedHostSetup } from "../embedded-host.ts";
 import { type LeaderServices, startLeaderServices } from "../leader-services.ts";
 import { EmbeddedStreams } from "../local-streams.ts";
 import { type Definitions, definitionsOf } from "./definition-history.ts";
+import { deliverEarlyEvents } from "./early-events.ts";
 import { createHoldRule, type HoldRule } from "./held-requests.ts";
 import {
   compareDefinitions,
   type DefinitionComparison,
   electionDelayMs,
   HandoverBackoff,
+  isSuperseded,
   recordDefinitions,
   type RecordedDefinitions,
 } from "./leader-preference.ts";
@@ -41,6 +43,7 @@ import { readReplicaSettings, type ReplicaSettings } from "./replica-settings.ts
 import { RequestExecutor } from "./request-executor.ts";
 import { acceptRequestLinks, type LinkListener, openRequestLink } from "./request-link.ts";
 import { RequestRouter } from "./request-router.ts";
+import { skippedSubscriberWarnings } from "./skipped-subscribers.ts";
 import { warnOfStalls } from "./stall-warning.ts";
 
 /** The key of the document in which each leader stores its `StoredLeader`. */
@@ -206,9 +209,13 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     return isCurrent ? stored : undefined;
   }
 
-  #compareWith({ epoch }: StoredLeader): DefinitionComparison {
-    if (this.#comparison?.epoch !== epoch)
-      this.#comparison = { ...compareDefinitions(this.readable.tables, this.#definitions), epoch };
+  #compareWith({ epoch, rank }: StoredLeader): DefinitionComparison {
+    if (this.#comparison?.epoch === epoch) return this.#comparison;
+    const engine = this.readable;
+    this.#comparison = { ...compareDefinitions(engine.tables, this.#definitions), epoch };
+    if (isSuperseded(this.#comparison, rank))
+      for (const warning of skippedSubscriberWarnings(engine.tables, this.#comparison.own, engine.now()))
+        queueMicrotask(() => this.#deps.setup.onWarning(warning));
     return this.#comparison;
   }
 
@@ -229,7 +236,8 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   #connect(listener: LinkListener): void {
     const { lead } = this.watch;
     const leader = this.#readLeader();
-    this.#holdRule = leader && createHoldRule(this.#compareWith(leader), leader.rank);
+    const isRetired = (service: string): boolean => this.#current?.tables.retirement(service) !== undefined;
+    this.#holdRule = leader && createHoldRule(this.#compareWith(leader), leader.rank, isRetired);
     if (this.#executor !== undefined) {
       const { epoch, signal } = this.#executor.term;
       signal.addEventListener("abort", listener.onClose);
@@ -321,6 +329,8 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     opened: AsyncDisposableStack,
   ): Promise<void> {
     const { setup, consoleServer, node, settings } = this.#deps;
+    if (recorded.earlyEventsAfter !== undefined)
+      await deliverEarlyEvents(engine, recorded.earlyEventsAfter, term.signal, setup.onWarning);
     // The term can end during any await, after which `opened` accepts no resources.
     await using started = new AsyncDisposableStack();
     const services = await startLeaderServices(engine, { ...setup, consoleServer, cluster: this }, started);

@@ -15,7 +15,7 @@ import {
 import { decodeProcedureValue } from "../../../cluster/index.ts";
 import type { OperationArgs } from "../client-operations.ts";
 import { comparableJson, type Definitions, fingerprintOf, NO_SERVICES_RANK } from "./definition-history.ts";
-import { type DefinitionComparison, sharesService } from "./leader-preference.ts";
+import { type DefinitionComparison, isSuperseded } from "./leader-preference.ts";
 import type { OperationRequest } from "./request-link.ts";
 
 /** Returns the reason why a request must wait, as a sentence fragment. */
@@ -36,18 +36,23 @@ const CONTRACT_FIELDS = [
 ] as const;
 
 /** Returns the rule for one term. `leaderRank` is undefined for a leader of release 0.5. */
-export function createHoldRule(comparison: DefinitionComparison, leaderRank: number | undefined): HoldRule {
-  const { own, registered, rank } = comparison;
+export function createHoldRule(
+  comparison: DefinitionComparison,
+  leaderRank: number | undefined,
+  isRetired: (service: string) => boolean,
+): HoldRule {
+  const { own, registered } = comparison;
   const unknown = own.flatMap((service) => unknownHandlers(service, comparison, leaderRank));
   // A leader without services can accept work for the registered handlers, but cannot run their verifiers.
   if (leaderRank === NO_SERVICES_RANK)
     unknown.push(...handlersOf(registered).filter(({ manifest }) => manifest.verifies === true));
   if (unknown.length === 0) return () => undefined;
   // A newer release decides who subscribes. Waiting for a subscriber that it has removed would block the event's other ones.
-  const isSuperseded = leaderRank !== undefined && rank < leaderRank && sharesService(own, registered);
+  const sendsEvents = isSuperseded(comparison, leaderRank);
   return (request) => {
-    if (isSuperseded && (request.name === "emit" || request.name === "emitAll")) return undefined;
-    const handler = unknown.find(usedBy(request, own));
+    if (sendsEvents && (request.name === "emit" || request.name === "emitAll")) return undefined;
+    // No leader would accept work for a retired service.
+    const handler = unknown.filter(usedBy(request, own)).find(({ service }) => !isRetired(service));
     return (
       handler &&
       `the leader does not have this replica's version of ${handler.service}/${handler.manifest.name}`

@@ -37,7 +37,12 @@ export type DefinitionComparison = {
   readonly registeredRank: number;
 };
 
-export type RecordedDefinitions = { readonly rank: number; readonly documents: readonly DocumentChange[] };
+export type RecordedDefinitions = {
+  readonly rank: number;
+  readonly documents: readonly DocumentChange[];
+  /** If set, the leader must deliver the events after this position before it stores the documents. */
+  readonly earlyEventsAfter?: number | undefined;
+};
 
 /** Reads the history. Release 0.5 recorded none, so it starts with the registered definitions. */
 function readDefinitions(tables: Tables): {
@@ -80,8 +85,12 @@ export function recordDefinitions(
     onWarning(`Replicas with newer definitions are not preferred as the leader: ${history.message}`);
     return { rank: rankIn(history, own), documents: [] };
   }
-  const next = withDefinitions(history, own);
+  const hasNoServices = own.length === 0 && history.entries.length === 0;
+  const next = hasNoServices
+    ? { ...history, earlyEventsAfter: history.earlyEventsAfter ?? tables.events.log.position }
+    : withDefinitions(history, own);
   return {
+    earlyEventsAfter: hasNoServices ? undefined : history.earlyEventsAfter,
     rank: rankOf(next, own),
     documents: [{ key: HISTORY_DOCUMENT, text: DEFINITION_HISTORY.write(next) }],
   };
@@ -92,7 +101,15 @@ export function electionDelayMs({ own, registered, rank, registeredRank }: Defin
   return sharesService(own, registered) ? OLDER_DELAY_MS : UNRELATED_DELAY_MS;
 }
 
-export function sharesService(own: Definitions, others: Definitions): boolean {
+/** Returns true if a newer release of the same application leads. */
+export function isSuperseded(
+  { own, registered, rank }: DefinitionComparison,
+  leaderRank: number | undefined,
+): boolean {
+  return leaderRank !== undefined && rank < leaderRank && sharesService(own, registered);
+}
+
+function sharesService(own: Definitions, others: Definitions): boolean {
   return own.some(({ name }) => others.some((other) => other.name === name));
 }
 

@@ -74,6 +74,8 @@ it("a held request blocks no others, and is sent to the next leader", async () =
   );
   const requests = [router.run("cancel", ["id"]), router.run("resume", ["id"])];
   held = "resume";
+  link.onOpen(1, record);
+  assert.equal(sent.pop(), "resume");
   link.onOpen(2, record);
   assert.deepEqual(sent, ["resume", "cancel"]);
   await Promise.all([

@@ -39,7 +39,7 @@ export type RequestRouterDeps = {
   readonly connect: (listener: LinkListener) => void;
   /** Returns true if this replica's tables are readable and contain the position. Otherwise, starts to read the log. */
   readonly hasApplied: (position: number) => boolean;
-  /** Applies to the open link. It must not change within an epoch, because the leader ignores a request that arrives out of order. */
+  /** Applies to the open link. It is called once per request and epoch, because the leader ignores a request that arrives out of order. */
   readonly whyHeld: HoldRule;
   readonly whyNotReady: () => string | undefined;
   readonly onWarning: (message: string) => void;
@@ -52,6 +52,8 @@ type Pending = PromiseWithResolvers<unknown> & {
   sentIn?: number | undefined;
   /** The reason why the request was not sent on the latest link. */
   heldBecause?: string | undefined;
+  /** The epoch to which `heldBecause` applies. */
+  checkedIn?: number;
   /** The awaited result as this replica read it from the log. It is used if the leader has removed the invocation. */
   localResult?: Result;
 };
@@ -192,7 +194,8 @@ export class RequestRouter {
     if (this.#link === undefined) return;
     const { epoch, send } = this.#link;
     const { name, recorded } = pending.request;
-    pending.heldBecause = this.#deps.whyHeld(pending.request);
+    if (pending.checkedIn !== epoch) pending.heldBecause = this.#deps.whyHeld(pending.request);
+    pending.checkedIn = epoch;
     if (pending.heldBecause !== undefined) {
       // All earlier epochs have been applied, so a request without records has had no effect.
       if (recorded.length === 0) pending.sentIn = undefined;

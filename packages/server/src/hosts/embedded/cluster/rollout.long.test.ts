@@ -8,7 +8,7 @@ import { DatabaseSync } from "node:sqlite";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { handler, raw, service, verifyGitHub, workflow } from "@holdfast/sdk";
+import { event, handler, object, raw, service, verifyGitHub, workflow } from "@holdfast/sdk";
 import { postgresPrograms, PostgresServer, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
@@ -138,6 +138,93 @@ describe(
       assert.equal((await web.schedules.get("shop/report")).handler, "report");
       await open(() => [v2]);
       assert.equal(await web.handle(started[0].invocationId).attach(), "a");
+    });
+
+    it("the events of a new log wait for the first services, in order, and are delivered once", async (t) => {
+      const [ordered, refunded] = [event("ordered"), event("refunded")];
+      const seen: unknown[] = [];
+      const record = async (_ctx, id) => void seen.push(id);
+      const ledger = object("ledger", { add: handler({ on: [paid, ordered], cancelOn: refunded }, record) });
+      const warnings = [];
+      const { leader: first, open } = await start(t, [], { onWarning: (message) => warnings.push(message) });
+      const early = Array.from({ length: 70 }, (_, index) => `a${index}`);
+      await first.emit(paid, "without a key");
+      for (const id of early) await first.emit(paid, id, { key: "k" });
+      await first.emit(paid, "cancelled", { key: "other" });
+      await first.emit(refunded, "", { key: "other" });
+      const web = await open([]);
+      await first.close();
+      await web.emit(ordered, "b", { key: "k" });
+      await (await open([ledger])).emit(paid, "c", { key: "k" });
+      await web.call(ledger.add, "k", "d");
+      const late = object("late", { add: handler({ on: paid }, record) });
+      await (await open([ledger, late])).call(late.add, "k", "e");
+      assert.deepEqual(seen, [...early, "b", "c", "d", "e"]);
+      assert.match(warnings.join(), /did not reach all subscribers: .* needs a key/);
+    });
+
+    it("a release that returns to earlier definitions warns of its skipped subscriber, whose events can be redelivered", async (t) => {
+      const [warnings, seen] = [[], []];
+      const send = handler({ on: paid }, async () => {});
+      const points = service("points", {
+        add: handler({ on: paid }, async (_ctx, id) => void seen.push(id)),
+      });
+      const release = [service("notify", { renamedFrom: "mail" }, { send }), points];
+      const { leader, open } = await start(t, release, {
+        console: { port: 0 },
+        onWarning: (message) => warnings.push(message),
+      });
+      const reverted = await open([service("mail", { renamedFrom: "notify" }, { send })]);
+      await reverted.cluster.whenLeader();
+      await leader.close();
+      warnings.length = 0;
+      const again = await open(release);
+      await emit(again, "a");
+      assert.deepEqual(warnings.join().match(/redeliver \S+ \S+/g), ["redeliver paid points/add"]);
+      await reverted.close();
+      await again.cluster.whenLeader();
+      const [, time] = /--after (\S+Z)/.exec(warnings.join());
+      const response = await fetch(new URL("/events/redeliver", again.consoleUrl), {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify({ name: "paid", service: "points", handler: "add", after: time }),
+      });
+      assert.equal((await response.json()).delivered, 1);
+      await until(() => seen.includes("a"));
+    });
+
+    it("a call to a retired service is rejected on a follower that still has its code", async (t) => {
+      const points = service("points", { add: async () => {} });
+      const { leader, open } = await start(t, [v1, points]);
+      await leader.engine.propose({ kind: "retire-service", service: "points", isRetired: true });
+      await (await open([v1])).cluster.whenLeader();
+      await assert.rejects(leader.call(points.add), {
+        code: "service-not-found",
+        hint: /services reinstate points/,
+      });
+    });
+
+    it("after the rollback of a rename, the unserved calls name the renamedFrom options that resume them", async (t) => {
+      const run = async () => "sent";
+      const { leader: old, open } = await start(t, [service("mail", { send: run })]);
+      const notify = service(
+        "notify",
+        { renamedFrom: "mail" },
+        { post: handler({ renamedFrom: "send" }, run) },
+      );
+      const next = await open([notify]);
+      const { invocationId } = await next.send(notify.post, undefined, { delay: "1d" });
+      await next.close();
+      assert.match(
+        (await old.unserved()).groups[0].edit,
+        /renamedFrom: "notify" on the service mail and renamedFrom: "post" on the handler mail\/send/,
+      );
+      const fixed = await open([
+        service("mail", { renamedFrom: "notify" }, { send: handler({ renamedFrom: "post" }, run) }),
+      ]);
+      await fixed.cluster.whenLeader();
+      await fixed.handle(invocationId).act("reschedule", { delay: "0s" });
+      assert.equal(await fixed.handle(invocationId).attach(), "sent");
     });
 
     it("an unrelated replica leads only while it is alone", async (t) => {
