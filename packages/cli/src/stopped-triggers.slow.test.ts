@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { service } from "@holdfast/sdk";
+import { service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { shop, startReleaseSeries } from "./testing/release-series.ts";
@@ -88,12 +88,94 @@ test("a release of only the stopped service is reported as doubled until the oth
   assert.deepEqual(await emit(), ["v3"]);
 });
 
-test("a release that ends the restored trigger warns that the stopped one runs again", async (t) => {
-  const { deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+test("a stop outlasts the restored trigger and a rollback of the stopped service", async (t) => {
+  const { admin, deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const move = (label: string) => deploy(shop(), service("wallet", { credit: subscriber(label) }));
   const first = await deploy(shop({ credit: subscriber("v1") }));
-  await deploy(shop(), service("wallet", { credit: subscriber("v2") }));
+  const second = await move("v2");
+  await move("v3");
   await rollBack(first.id);
   const { triggers } = await deploy(shop());
-  assert.deepEqual(await emit(), ["v2"]);
-  assert.match(String(triggers.find((each) => each.service === "wallet").warning), /services retire wallet/);
+  assert.match(triggers[0].warning, /wallet stays stopped/);
+  await rollBack(second.id, "wallet");
+  await admin.services.retire("shop");
+  assert.deepEqual(await emit(), []);
+});
+
+test("a trigger that separate deployments moved is stopped and resumed, and a redelivery repeats nothing", async (t) => {
+  const { op, admin, deploy, subscriber, emit, rollBack, takeRuns } = await startReleaseSeries(t);
+  const first = await deploy(
+    shop({ credit: subscriber("shop") }),
+    service("wallet", { credit: async () => {} }),
+  );
+  const second = await deploy(shop());
+  const wallet = await deploy(service("wallet", { credit: subscriber("wallet") }));
+  for (const resume of [
+    () => rollBack(second.id),
+    () => deploy(shop()).then(() => admin.deployments.activate(wallet.id)),
+  ]) {
+    await rollBack(first.id);
+    assert.deepEqual(await emit(), ["shop"]);
+    await resume();
+    assert.deepEqual(await emit(), ["wallet"]);
+  }
+  await op.text("events", "redeliver", "paid", "wallet/credit", "--yes");
+  assert.deepEqual(await takeRuns(), []);
+});
+
+test("the events of several stopped subscribers count as missed", async (t) => {
+  const { op, admin, deploy, subscriber, emit, rollBack, takeRuns } = await startReleaseSeries(t);
+  const first = await deploy(shop({ credit: subscriber("shop") }));
+  const second = await deploy(
+    shop(),
+    ...["wallet", "audit"].map((name) => service(name, { on: subscriber(name) })),
+  );
+  await rollBack(first.id);
+  await emit();
+  await rollBack(second.id);
+  await until(async () =>
+    (await admin.incidents()).open.some(({ cause }) => cause.startsWith("audit/on was stopped")),
+  );
+  await op.text("events", "redeliver", "paid", "audit/on", "--missed", "--yes");
+  assert.deepEqual(await takeRuns(), ["audit"]);
+});
+
+test("a moved schedule with another timing opens an incident that suggests no retirement", async (t) => {
+  const { admin, deploy, subscriber, rollBack } = await startReleaseSeries(t);
+  const first = await deploy(shop({ credit: subscriber("v1", YEARLY) }));
+  await deploy(shop(), service("wallet", { credit: subscriber("v2", { schedule: { cron: "@monthly" } }) }));
+  const { triggers } = await rollBack(first.id);
+  assert.equal(triggers.find(({ name }) => name === "wallet/credit").change, "doubled");
+  const find = async () => (await admin.incidents()).open.find(({ kind }) => kind === "doubled-trigger");
+  await until(find);
+  assert.deepEqual(
+    (await find()).actions.map(({ command }) => command),
+    ["holdfast services describe shop", "holdfast services describe wallet"],
+  );
+});
+
+test("a reinstatement stops the later trigger, and names a release that was rolled back", async (t) => {
+  const { admin, deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const release = (name: string) => deploy(shop(), service(name, { send: subscriber(name) }));
+  const first = await release("mail");
+  await release("notify");
+  await admin.services.retire("mail");
+  await rollBack(first.id);
+  await admin.services.reinstate("mail");
+  assert.deepEqual(await emit(), ["mail"]);
+  await admin.services.retire("notify");
+  const { notes } = await admin.services.reinstate("notify");
+  assert.match(notes.join(" "), /\(release .*shop was rolled back from that release/);
+  assert.deepEqual(await emit(), ["mail"]);
+});
+
+test("the restart of a removed handler suggests another deployment", async (t) => {
+  const { op, admin, deploy, takeRuns } = await startReleaseSeries(t);
+  const first = await deploy(shop({ pay: () => Promise.reject(new TerminalError("declined")) }));
+  await admin.services.send("shop", "pay");
+  await takeRuns();
+  await deploy(shop());
+  const [{ id }] = await op.lines("invocations", "list");
+  await assert.rejects(admin.invocations.restart(id), { code: "handler-not-found", hint: /--on/ });
+  await op.text("invocations", "restart", id, "--on", first.id, "--yes");
 });

@@ -83,7 +83,7 @@ export type { CountRunningRecord } from "./partition-limit-permit-rows.ts";
 export { updatedScheduleOverrides } from "./records/change-schedule.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
 export { previewAdminAction } from "./records/operator-actions.ts";
-export { isEventMissedBy } from "./rules/events/events-without-subscribers.ts";
+export { findAmbiguousStop, isEventMissedBy } from "./rules/events/events-without-subscribers.ts";
 export { hasReceivedEvent, knownEventRecipients } from "./records/retained-events.ts";
 export { findBreakingChanges } from "./records/register-deployment.ts";
 export { buildRestartJournal, isRestartFromBeginning, replaceCalleeIds } from "./records/restart-journal.ts";
@@ -277,7 +277,7 @@ export {
   streamKey,
   streamOrListPageKey,
 } from "./tables/stream-list-tables.ts";
-export type { RoutingFacts } from "./routing-rows.ts";
+export type { RoutingFacts, TriggerStop } from "./routing-rows.ts";
 export { renamesAfter, retirementsAfter, stopsAfter } from "./rules/deployments/routing-facts.ts";
 export {
   activeManifests,

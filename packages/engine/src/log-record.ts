@@ -10,13 +10,13 @@ import type {
   ProtocolMessage,
   RestartChoices,
   Result,
-  StoppedTrigger,
 } from "@holdfast/protocol";
 
 import type { DeadlockCandidate } from "./deferred-task-rows.ts";
 import type { EventPointer, EventInput, EventRecipient } from "./event-rows.ts";
 import type { CountRunningRecord } from "./partition-limit-permit-rows.ts";
 import type { PartitionMessagesRecord, SetPlacementRecord } from "./partition-rows.ts";
+import type { TriggerStop } from "./routing-rows.ts";
 import type {
   OptionalCallFields,
   LimitRuleContent,
@@ -340,8 +340,8 @@ export type RegistrationReleaseOptions = {
   readonly intent?: "activation" | "rollback";
   /** The services whose new calls are routed to the deployment. Defaults to all of its services. */
   readonly services?: readonly string[];
-  /** The triggers of other deployments that stop. The proposer selects them, because only one partition has the schedules. */
-  readonly stops?: readonly StoppedTrigger[];
+  /** The stops that begin, continue or end. The proposer selects them, because only one partition has the schedules. */
+  readonly stops?: readonly TriggerStop[];
 };
 /** Changes the address or the headers of a deployment, and optionally its manifest. */
 export type UpdateDeploymentRecord = {
@@ -362,6 +362,8 @@ export type RetireServiceRecord = {
   readonly kind: "retire-service";
   readonly service: string;
   readonly isRetired: boolean;
+  /** The stops that begin. Only a reinstatement has them. */
+  readonly stops?: readonly TriggerStop[];
 };
 
 /** Options that an operator sets for the newest revision of a service and all its handlers. Omitted options are unchanged. */

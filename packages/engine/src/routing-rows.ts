@@ -17,8 +17,12 @@ export type HandlerRename = {
 };
 
 export type TriggerStop = StoppedTrigger & {
-  /** Set if a release has started the trigger again. The stop then only records that the triggers belong to one application. */
-  readonly isLifted?: true;
+  /** The deployments that the rollback left. A return to one of them undoes the rollback, and ends the stop. */
+  readonly rolledBackFrom?: readonly string[];
+  /** Set if several triggers were stopped for `duplicateOf`, so it is unknown which of them does the same work. */
+  readonly isAmbiguous?: true;
+  /** The position of the last event before the stop ended. An ended stop still records that the triggers are related. */
+  readonly until?: number;
 };
 
 export type RoutingFacts = {

@@ -48,6 +48,7 @@ import { readEmitEventRecord, writeEmitEventRecord } from "./event-codec.ts";
 import { readPartitionMessagesRecord, writePartitionMessagesRecord } from "./partition-message-codec.ts";
 import { decodeRestartSliceRecord, writeRestartSlice } from "./restart-slice-codec.ts";
 import { readBinaryResult, writeOptionalBinaryResult, writeBinaryResult } from "./result-codec.ts";
+import { readRetirement, writeRetirement } from "./retirement-codec.ts";
 import {
   decodeFlowControl,
   readCallSource,
@@ -305,8 +306,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "set-tag-paths":
       return writer.json([body.service, body.handler ?? null, body.paths]);
     case "retire-service":
-      writer.string(body.service);
-      return writer.bool(body.isRetired);
+      return writeRetirement(writer, body);
     case "configure-service":
       writer.string(body.service);
       writer.json(body.options);
@@ -524,7 +524,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "set-tag-paths":
       return readTagPathsRecord(reader);
     case "retire-service":
-      return { kind, service: reader.string(), isRetired: reader.bool() };
+      return readRetirement(reader);
     case "configure-service":
       return { kind, service: reader.string(), options: reader.json() as ServiceOverrides };
     case "update-deployment":

@@ -19,7 +19,7 @@ export function applyRegisterDeployment(
   const { tables } = context;
   const known = findDeploymentByUrl(tables, record.url);
   const manifest = toStoredManifest(record.manifest);
-  if (known !== undefined && !isRollback(tables, known, record)) {
+  if (known !== undefined && !isRollback(tables, known, record) && !endsStops(tables, known, record)) {
     const isSame = isSameRegistration(known, record, manifest);
     // Ignore differences that come from restarting the same services on a newer runtime or SDK, which can describe the same
     // schemas in more detail.
@@ -81,11 +81,23 @@ export function applyRegisterDeployment(
   return { ok: true, detail };
 }
 
+/** An activation starts the stopped triggers of a deployment, even if it already receives all calls. */
+function endsStops(
+  tables: Tables,
+  { manifest }: Readonly<DeploymentRow>,
+  { release }: RegisterDeploymentRecord,
+): boolean {
+  return (
+    release?.intent !== undefined &&
+    manifest.services.some(({ name }) => (tables.service(name)?.stopped.length ?? 0) > 0)
+  );
+}
+
 function storeDeployment(tables: Tables, row: DeploymentRow, { release }: RegisterDeploymentRecord): void {
   if (tables.deployments.peek(row.id) !== undefined) tables.deployments.delete(row.id);
   tables.deployments.insert(row.id, row);
   const services = release?.services ?? row.manifest.services.map(({ name }) => name);
-  tables.setRoutingFacts({ stopped: stopsAfter(tables, row.id, services, release?.stops) });
+  tables.setRoutingFacts({ stopped: stopsAfter(tables, release?.stops, { deployment: row.id, services }) });
   recordRenames(tables, row.manifest.services);
   tables.refreshServices();
 }

@@ -49,20 +49,20 @@ export function redeliverEvent(
 ): ApplyOutcome {
   const { tables } = context;
   const row = editEvent(tables, event);
-  const subscriber = eventRecipientName(recipient);
-  if (row === undefined || (!again && hasReceivedEvent(tables, row, subscriber) !== false))
-    return NO_OP_RESULT;
   const topic = splitTopicKey(event[0]);
+  const subscriber = eventRecipientName(recipient);
+  if (row === undefined || (!again && hasReceivedEvent(tables, topic.name, row, subscriber) !== false))
+    return NO_OP_RESULT;
   const { position, id, value } = row;
   const plan = planEventDelivery(context, { ...topic, value }, [recipient]);
   if ("code" in plan) return { ok: false, ...plan };
   if (plan.starts.length === 0)
     return rejectRecord("request-invalid", `${subscriber} does not subscribe to ${topic.name}`);
-  if (hasReceivedEvent(tables, row, subscriber) !== true)
+  if (hasReceivedEvent(tables, topic.name, row, subscriber) !== true)
     row.recipients = [...(row.recipients ?? [UNKNOWN]), subscriber];
   const isComplete = (tables.subscribers.get(topic.name) ?? [])
     .filter(({ kind }) => kind === "plain" || topic.key !== "")
-    .every((each) => hasReceivedEvent(tables, row, eventRecipientName(each)) === true);
+    .every((each) => hasReceivedEvent(tables, topic.name, row, eventRecipientName(each)) === true);
   uncountRedeliveredEvent(tables, topic.name, row, { subscriber, isComplete });
   queueSubscriberStarts(context, {
     position,
@@ -81,6 +81,7 @@ const UNKNOWN = "?";
 /** Returns undefined if the event was accepted before its recipients were recorded. */
 export function hasReceivedEvent(
   tables: Tables,
+  eventName: string,
   { recipients = [UNKNOWN], position }: Readonly<RetainedEventRow>,
   subscriber: string,
 ): boolean | undefined {
@@ -88,11 +89,29 @@ export function hasReceivedEvent(
   const otherNames = [
     ...otherHandlerNames(tables.routingFacts.renames, subscriber, position),
     ...findFormerNames(tables, subscriber),
+    ...findSubstitutes(tables, eventName, subscriber, position),
   ];
   // After a rollback, the subscriber is a former name of the recipient.
   const isSubscriber = (name: string): boolean =>
     name === subscriber || otherNames.includes(name) || findFormerNames(tables, name).includes(subscriber);
   return recipients.some(isSubscriber) || (recipients.includes(UNKNOWN) ? undefined : false);
+}
+
+/** Returns the handlers that a stop identifies as doing the subscriber's work for the event at `position`. */
+function findSubstitutes(
+  tables: Tables,
+  eventName: string,
+  subscriber: string,
+  position: number,
+): readonly string[] {
+  return tables.routingFacts.stopped
+    .filter(
+      ({ kind, name, isAmbiguous, until = Infinity }) =>
+        kind === "event" && name === eventName && isAmbiguous !== true && position <= until,
+    )
+    .map((stop) => [stop, stop.duplicateOf].map(eventRecipientName))
+    .filter((pair) => pair.includes(subscriber))
+    .flat();
 }
 
 function findFormerNames(tables: Tables, name: string): readonly string[] {

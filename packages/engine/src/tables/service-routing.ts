@@ -44,17 +44,12 @@ export function routeServices(
         });
     }
   }
-  for (const stop of stopped)
-    if (stop.isLifted !== true && isDuplicateServed(routes, stop))
-      routes.get(stop.service)?.stopped.push(stop);
+  for (const { kind, name, service, handler, duplicateOf, until } of stopped) {
+    const [stop, route] = [{ kind, name, service, handler, duplicateOf }, routes.get(service)];
+    if (until === undefined && route !== undefined && declaresTrigger(route.manifest, stop))
+      route.stopped.push(stop);
+  }
   return routes;
-}
-
-/** Returns true if another deployment serves the trigger that caused the stop. */
-export function isDuplicateServed(routes: ReadonlyMap<string, ServiceRoute>, stop: StoppedTrigger): boolean {
-  const [route, other] = [routes.get(stop.service), routes.get(stop.duplicateOf.service)];
-  if (route === undefined || other === undefined || other.retiredAt !== undefined) return false;
-  return route.deployment !== other.deployment && declaresTrigger(other.manifest, stop.duplicateOf);
 }
 
 export function declaresTrigger(

@@ -347,6 +347,7 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   }),
   body("update-deployment", { id: anyText, url: anyText, headers: strings, manifest }),
   body("retire-service", { service: anyText, isRetired: fc.boolean() }),
+  body("retire-service", { service: anyText, isRetired: fc.constant(false), stops: fc.constant([]) }),
   body("configure-service", { service: anyText, options: overrides }),
   body("set-tag-paths", {
     service: anyText,

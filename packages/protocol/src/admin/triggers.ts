@@ -8,7 +8,7 @@ export type CallTriggerKind = "schedule" | "event" | "batch" | "kafka" | "webhoo
 /** A subscription or a schedule that a handler declares. `name` is the event's name or the schedule's full name. */
 export type DeclaredTrigger = Pick<TriggerChange, "kind" | "name" | "service" | "handler">;
 
-/** A trigger that does not run until its service is released again, or the current code no longer declares `duplicateOf`. */
+/** A trigger that does not run until its service is released again or rolled forward. */
 export type StoppedTrigger = DeclaredTrigger & { readonly duplicateOf: DeclaredTrigger };
 
 /** What a release does to one trigger. */
@@ -46,7 +46,7 @@ export function formerTriggerName({ kind, renamedFrom }: TriggerChange): string 
 }
 
 export function formatStoppedTrigger({ kind, name, handler, duplicateOf: other }: StoppedTrigger): string {
-  return `The ${kind} ${name} does not start ${handler}, because it duplicates a trigger of ${other.service}/${other.handler}.`;
+  return `The ${kind} ${name} does not start ${handler}, because it was stopped as a duplicate of a trigger of ${other.service}/${other.handler}.`;
 }
 
 export function triggerWarnings(triggers: readonly TriggerChange[] = []): string[] {

@@ -3,7 +3,7 @@ import { TAGS_MAX, type ServiceManifest, type StoppedTrigger, type TagJsonPath }
 
 import type { RetireServiceRecord } from "../../log-record.ts";
 import type { HandlerRename, Retirement, TriggerStop } from "../../routing-rows.ts";
-import { isDuplicateServed, otherHandlerNames } from "../../tables/service-routing.ts";
+import { declaresTrigger, otherHandlerNames } from "../../tables/service-routing.ts";
 import type { Tables } from "../../tables/tables.ts";
 
 /** The number of renames that are remembered. */
@@ -20,30 +20,32 @@ export function retirementsAfter(
   return [...retired, { service, at, deployment: tables.service(service)?.deployment ?? "" }];
 }
 
-/** Returns the stops after `services` switch to a deployment. All triggers that are then routed to it run again. */
+/** Returns the stops after `services` switch to a deployment. The stops of its services end, unless `changes` repeats them. */
 export function stopsAfter(
   tables: Tables,
-  deployment: string,
-  services: readonly string[],
-  added: readonly StoppedTrigger[] = [],
+  changes: readonly TriggerStop[] = [],
+  routed?: { readonly deployment: string; readonly services: readonly string[] },
 ): TriggerStop[] {
-  const known = tables.routingFacts.stopped.map((stop): TriggerStop =>
-    services.includes(stop.service) || tables.service(stop.service)?.deployment === deployment
-      ? { ...stop, isLifted: true }
-      : stop,
+  const isRouted = (service: string): boolean =>
+    routed !== undefined &&
+    (routed.services.includes(service) || tables.service(service)?.deployment === routed.deployment);
+  const known = tables.routingFacts.stopped.map((stop) =>
+    isRouted(stop.service) ? { until: tables.events.log.position, ...stop } : stop,
   );
-  return [...new Map([...known, ...added].map((stop) => [stopKey(stop), stop])).values()];
+  return [...new Map([...known, ...changes].map((stop) => [stopKey(stop), stop])).values()];
 }
 
 function stopKey({ kind, service, handler, name }: StoppedTrigger): string {
   return `${kind} ${service}/${handler} ${name}`;
 }
 
-/** Deletes the stops that have ended, so that a later change cannot put them into effect again. */
+/** Deletes the stops of the triggers that no deployment declares. */
 export function pruneStops(tables: Tables): void {
-  tables.setRoutingFacts({
-    stopped: tables.routingFacts.stopped.filter((each) => isDuplicateServed(tables.services, each)),
-  });
+  const isDeclared = (stop: TriggerStop): boolean =>
+    tables
+      .deploymentRows()
+      .some(({ manifest }) => manifest.services.some((each) => declaresTrigger(each, stop)));
+  tables.setRoutingFacts({ stopped: tables.routingFacts.stopped.filter(isDeclared) });
 }
 
 function renameKey({ from, to }: HandlerRename): string {

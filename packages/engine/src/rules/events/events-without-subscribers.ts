@@ -13,6 +13,7 @@ import type {
   OrphanedEventName,
   RetainedEventRow,
 } from "../../event-rows.ts";
+import type { TriggerStop } from "../../routing-rows.ts";
 import type { EventSubscriber } from "../../tables/configuration-indexes.ts";
 import { isSameHandler } from "../../tables/service-routing.ts";
 import type { Tables } from "../../tables/tables.ts";
@@ -32,8 +33,15 @@ export function trackLostSubscriptions(tables: Tables, before: Tables["subscribe
   const gained = (name: string): string[] =>
     difference(tables.subscribers, before, name).map(eventRecipientName);
   const lost = [...before.keys()]
-    .map((name) => [name, removedSubscribers(tables, before, name)] as const)
-    .filter(([name, removed]) => removed.length > 0 && gained(name).length === 0);
+    .map((name) => {
+      const removed = gained(name).length === 0 ? removedSubscribers(tables, before, name) : [];
+      const stopped = difference(before, tables.subscribers, name).filter((each) => {
+        const stop = findAmbiguousStop(tables, name, eventRecipientName(each));
+        return stop !== undefined && stop.until === undefined;
+      });
+      return [name, [...removed, ...stopped]] as const;
+    })
+    .filter(([, handlers]) => handlers.length > 0);
   if (lost.length === 0 && tables.events.log.lostSubscriptions === undefined) return;
   const log = tables.events.editLog();
   const all = (log.lostSubscriptions ??= []);
@@ -58,6 +66,17 @@ export function trackLostSubscriptions(tables: Tables, before: Tables["subscribe
   for (const each of all.filter(({ missed }) => missed === 0).slice(0, -IDLE_NAMES_MAX))
     each.isCounting = false;
   prune(log);
+}
+
+/** A subscriber with such a stop may be independent of the restored one, so its events count as missed. */
+export function findAmbiguousStop(tables: Tables, name: string, subscriber: string): TriggerStop | undefined {
+  return tables.routingFacts.stopped.find(
+    (stop) =>
+      stop.isAmbiguous === true &&
+      stop.kind === "event" &&
+      stop.name === name &&
+      eventRecipientName(stop) === subscriber,
+  );
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Finds the events and schedules that start handlers in two versions of one application. */
 
-import { deployedRelease, releaseHistory, type Tables } from "@holdfast/engine";
+import { releaseHistory, type Tables } from "@holdfast/engine";
 import { formatIncidentTime } from "@holdfast/protocol";
 
 import { RoutingView } from "../../admin/index.ts";
@@ -13,16 +13,22 @@ type Trigger = RoutingView["triggers"][number];
 export function findDoubledTriggers(tables: Tables): Finding[] {
   if (!tables.partitions.isCoordinator || tables.deploymentRows().length < 2) return [];
   const view = new RoutingView(tables);
-  const registeredAt = (trigger: Trigger): number =>
-    deployedRelease(releaseHistory(tables, trigger.service), view.deploymentOf(trigger))?.registeredAt ?? 0;
-  const isNewer = (a: Trigger, b: Trigger): boolean =>
-    registeredAt(a) === registeredAt(b)
-      ? view.deploymentOf(a) > view.deploymentOf(b)
-      : registeredAt(a) > registeredAt(b);
   return view.triggers.flatMap((trigger) => {
-    const doubles = view.doubles(trigger).filter((other) => isNewer(other, trigger));
+    const doubles = view.doubles(trigger).filter((other) => view.isLater(other, trigger));
     return doubles.length === 0 ? [] : findingOf(tables, view, trigger, doubles);
   });
+}
+
+/** Returns true if a release that is still in effect dropped the service of `older`, and added that of `newer`. */
+function isReplacedBy(view: RoutingView, older: Trigger, newer: Trigger): boolean {
+  const namesWith = (trigger: Trigger): string[] => view.servicesWith(trigger).map(({ name }) => name);
+  const [before, after] = [namesWith(older), namesWith(newer)];
+  return (
+    before.some((name) => after.includes(name)) &&
+    !before.includes(newer.service) &&
+    !after.includes(older.service) &&
+    view.rolledBackSiblings(newer.service).length === 0
+  );
 }
 
 function findingOf(
@@ -36,7 +42,11 @@ function findingOf(
   const since = Math.max(...all.map((each) => releaseHistory(tables, each.service)?.changes.at(-1)?.at ?? 0));
   const others = doubles.map(formatHandler).join(", ");
   const page = consoleHref(["services", service]);
-  const source = kind === "event" ? `The event ${name}` : `Each occurrence of ${name}`;
+  const source = kind === "event" ? `The event ${name} has` : "Schedules with the same input have";
+  const isReplaced = doubles.every((other) => isReplacedBy(view, trigger, other));
+  const advice = isReplaced
+    ? `If ${service} was replaced, retire it`
+    : "Release these services together, with only the trigger that must run";
   return {
     // Another double is another incident, so an acknowledgement does not cover it.
     identity: `doubled-trigger ${kind} ${all
@@ -49,20 +59,24 @@ function findingOf(
     service,
     handler,
     title: shortenText(
-      `${source} has been starting both ${formatHandler(trigger)} and ${others} since ${formatIncidentTime(since)}`,
+      `${source} been starting both ${formatHandler(trigger)} and ${others} since ${formatIncidentTime(since)}`,
     ),
     cause: shortenText(
       `The older deployment ${view.deploymentOf(trigger)} still serves ${service}, and no release declares its trigger together with that of ${others}`,
     ),
-    outlook: `The same work may be done twice. If ${service} was replaced, retire it. If both handlers must run, acknowledge this incident`,
+    outlook: `The same work may be done twice. ${advice}. If both handlers must run, acknowledge this incident`,
     calls: 0,
     tags: [],
     page,
-    actions: [
-      {
-        ...suggestPage(`Retire ${service}`, page, "services", "retire", service),
-        caution: `All triggers of ${service} stop, and new calls to it are rejected.`,
-      },
-    ],
+    actions: isReplaced
+      ? [
+          {
+            ...suggestPage(`Retire ${service}`, page, "services", "retire", service),
+            caution: `All triggers of ${service} stop, and new calls to it are rejected.`,
+          },
+        ]
+      : [...new Set(all.map((each) => each.service))].map((each) =>
+          suggestPage(`Inspect ${each}`, consoleHref(["services", each]), "services", "describe", each),
+        ),
   };
 }

@@ -1,6 +1,6 @@
 /** Finds the events that a handler missed because a release had removed its subscription. */
 
-import { isSameHandler, type OrphanedEventName, type Tables } from "@holdfast/engine";
+import { findAmbiguousStop, isSameHandler, type OrphanedEventName, type Tables } from "@holdfast/engine";
 import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
 import { consoleHref, formatHandler, shortenText, type Finding } from "./finding.ts";
@@ -26,6 +26,8 @@ function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
     .filter((each) => removed === undefined || isSameHandler(tables.routingFacts.renames, removed, each));
   // The removal of one of several subscribers is presumed to be intended until it returns.
   const isIntended = isPartial === true && recipients.length === 0;
+  const stop = removed === undefined ? undefined : findAmbiguousStop(tables, name, removed);
+  const substitute = stop && formatHandler(stop.duplicateOf);
   const absent = isPartial ? `the subscriber ${removed}` : "a subscriber";
   const page = consoleHref(["events"], { name, missed: "true" });
   const redeliveries = recipients.slice(0, SUBSCRIBERS_MAX).map((subscriber) => ({
@@ -38,7 +40,10 @@ function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
       subscriber,
       "--missed",
     ),
-    caution: "The handler runs for each event. Check that the work was not done in another way.",
+    caution:
+      substitute === undefined
+        ? "The handler runs for each event. Check that the work was not done in another way."
+        : `${substitute} received these events. If ${subscriber} replaces it, acknowledge this incident instead.`,
   }));
   return {
     identity: isPartial ? `missed-subscriber ${removed} ${name}` : `missed-events ${name}`,
@@ -51,7 +56,9 @@ function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
         : `Events named ${name} arrived without ${absent}, and have not been redelivered`,
     impact: `${countNoun(missed, "event")} ${isPartial ? "did not start that handler" : "started no handler"}`,
     cause: shortenText(
-      `A release removed the ${subscribers.length === 1 ? "subscription" : "subscriptions"} of ${subscribers.join(", ")}`,
+      substitute !== undefined
+        ? `${removed} was stopped, because it may duplicate ${substitute}`
+        : `A release removed the ${subscribers.length === 1 ? "subscription" : "subscriptions"} of ${subscribers.join(", ")}`,
     ),
     outlook:
       recipients.length === 0

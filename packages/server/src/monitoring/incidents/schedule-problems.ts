@@ -124,7 +124,7 @@ function undeclared({ tables, row }: ScheduleFacts): ScheduleProblem | undefined
   if (row.paused !== undefined || row.counts.ran === 0) return undefined;
   const { service } = scheduleSettings(row);
   const isStopped = tables.routingFacts.stopped.some(
-    ({ kind, name }) => kind === "schedule" && name === row.name,
+    ({ kind, name, until }) => kind === "schedule" && name === row.name && until === undefined,
   );
   if (isStopped || tables.retirement(service) !== undefined) return undefined;
   const since = row.absences?.at(-1)?.from ?? row.modifiedAt;

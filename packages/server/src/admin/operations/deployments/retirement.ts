@@ -1,6 +1,6 @@
 /** Retires and reinstates services, and describes the consequences. */
 
-import { retirementsAfter, type ServiceRoute, type Tables } from "@holdfast/engine";
+import { deployedRelease, releaseHistory, type ServiceRoute, type Tables } from "@holdfast/engine";
 import {
   countNoun,
   OPEN_STATUSES,
@@ -12,9 +12,11 @@ import {
 import { invalidRequest, toIso } from "../../../base/index.ts";
 import { rejectionToError, requireService } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
+import { nameOfRelease } from "../history/release-health.ts";
 import { countAllByField } from "../invocations/invocation-counts.ts";
 import { describeRoutingPlan } from "../triggers/compare.ts";
-import { RoutingView } from "../triggers/routing-view.ts";
+import { planRetirement } from "../triggers/plan-routing.ts";
+import type { RoutingView } from "../triggers/routing-view.ts";
 import type { DeploymentPatcher } from "./deployment-updater.ts";
 
 type RetirementRequest = { readonly service: string; readonly isRetired: boolean; readonly dryRun: boolean };
@@ -41,20 +43,16 @@ export async function changeRetirement(
   return await deployments.exclusively(async () => {
     const record = { kind: "retire-service", service, isRetired } as const;
     const changed = isRetired !== (tables.retirement(service) !== undefined);
-    const after = new RoutingView(tables, { retired: retirementsAfter(tables, record, engine.now()) });
-    const triggers = await describeRoutingPlan(engine, {
-      target: "",
-      before: new RoutingView(tables),
-      after,
-      stops: [],
-    });
-    const outcome = dryRun ? undefined : await engine.propose(record);
+    const plan = planRetirement(tables, record, engine.now());
+    const { after, stops } = plan;
+    const triggers = await describeRoutingPlan(engine, plan);
+    const outcome = dryRun
+      ? undefined
+      : await engine.propose({ ...record, ...(stops.length > 0 && { stops }) });
     if (outcome?.ok === false) throw rejectionToError(outcome, { service });
     const route = after.routes.get(service);
     const notes = [
-      ...(isRetired
-        ? retirementNotes(service, route, inFlight)
-        : [reinstatementNote(tables, service, route)]),
+      ...(isRetired ? retirementNotes(service, route, inFlight) : reinstatementNotes(tables, service, after)),
       ...triggerWarnings(triggers),
     ];
     return {
@@ -86,10 +84,19 @@ function retirementNotes(service: string, route: ServiceRoute | undefined, inFli
   return notes;
 }
 
-function reinstatementNote(tables: Tables, service: string, route: ServiceRoute | undefined): string {
-  return route === undefined
-    ? `No deployment serves ${service}. It accepts calls again when you register one.`
-    : `New calls to ${service} go to ${route.deployment} at ${tables.deployments.get(route.deployment)?.url}.`;
+function reinstatementNotes(tables: Tables, service: string, after: RoutingView): string[] {
+  const id = after.routes.get(service)?.deployment;
+  if (id === undefined)
+    return [`No deployment serves ${service}. It accepts calls again when you register one.`];
+  const release = deployedRelease(releaseHistory(tables, service), id);
+  const name = release === undefined ? "" : ` (release ${nameOfRelease(release)})`;
+  const notes = [`New calls to ${service} go to ${id}${name} at ${tables.deployments.get(id)?.url}.`];
+  const [sibling] = after.rolledBackSiblings(service);
+  if (sibling !== undefined)
+    notes.push(
+      `${sibling} was rolled back from that release. To choose another one, then run: holdfast services rollback ${service} --to RELEASE --reason TEXT`,
+    );
+  return notes;
 }
 
 export function listRetiredServices(tables: Tables): RetiredService[] {

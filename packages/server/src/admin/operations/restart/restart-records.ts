@@ -126,11 +126,12 @@ export function restartPointError(invocationId: string, from: string, reason: st
 }
 
 function requireAccepted({ id, deployment }: RestartRecord, outcome: ApplyOutcome | undefined): void {
-  if (outcome?.ok === false)
-    throw rejectionToError(outcome, {
-      invocationId: id,
-      ...(deployment === undefined ? {} : { deploymentId: deployment }),
-    });
+  if (outcome?.ok !== false) return;
+  const details = { invocationId: id, ...(deployment === undefined ? {} : { deploymentId: deployment }) };
+  if (outcome.code !== "handler-not-found") throw rejectionToError(outcome, details);
+  const hint =
+    "Restart it on a deployment that has the handler, with --on DEPLOYMENT. If there is none, register that code again.";
+  throw new HoldfastError(outcome.code, details, { message: outcome.message, hint });
 }
 
 /** Returns a restart that depends on nothing but the journal. Throws if the state machine would reject its record. */

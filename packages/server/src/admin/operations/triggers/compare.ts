@@ -50,8 +50,10 @@ export async function describeRoutingPlan(engine: EngineAccess, plan: RoutingPla
   const { target } = plan;
   const [before, after] = [plan.before.routes, plan.after.routes];
   const superseded = new Set(
-    [...before].flatMap(([name, { deployment }]) =>
-      deployment !== target && after.get(name)?.deployment === target ? deployment : [],
+    [...before].flatMap(([name, { deployment, retiredAt }]) =>
+      retiredAt === undefined && deployment !== target && after.get(name)?.deployment === target
+        ? deployment
+        : [],
     ),
   );
   const leftBehind = new Set(
@@ -110,10 +112,12 @@ function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): Tri
     const renamedFrom = { name: former.name, service: former.service, handler: former.handler };
     return [{ ...changeOf(trigger, "renamed", timingWarning(comparison, trigger)), renamedFrom }];
   });
-  const { stops } = comparison.plan;
+  const stops = [...comparison.after.values()]
+    .flatMap(({ stopped, retiredAt }) => (retiredAt === undefined ? stopped : []))
+    .filter((stop) => comparison.plan.stops.some((each) => isSameTrigger(stop, each)));
   changes.push(...stops.map((stop) => changeOf(stop, "stopped", stoppedTriggerWarning(stop))));
   for (const trigger of gone) {
-    if (stops.some((stop) => isStopOf(stop, trigger))) continue;
+    if (stops.some((stop) => isSameTrigger(stop, trigger))) continue;
     const deployment = comparison.before.get(trigger.service)?.deployment;
     const fallback = deployment === comparison.target ? undefined : deployment;
     const warning = isActive(trigger)
@@ -124,15 +128,28 @@ function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): Tri
           comparison.after.get(trigger.service)?.retiredAt !== undefined,
         )
       : undefined;
-    changes.push(changeOf(trigger, "removed", warning));
+    changes.push(changeOf(trigger, "removed", warning && warning + remainingStopNotes(comparison, trigger)));
   }
   return changes;
 }
 
-function isStopOf(stop: StoppedTrigger, trigger: Trigger): boolean {
-  return (
-    stop.kind === trigger.kind && stop.name === trigger.name && handlerLabel(stop) === handlerLabel(trigger)
-  );
+/** Names the triggers that stay stopped although `removed`, which ran in their place, ends without a replacement. */
+function remainingStopNotes({ after, bySource }: Comparison, removed: Trigger): string {
+  if (bySource.has(removed.source)) return "";
+  return [...after.values()]
+    .filter(
+      ({ stopped, retiredAt }) =>
+        retiredAt === undefined && stopped.some(({ duplicateOf }) => isSameTrigger(duplicateOf, removed)),
+    )
+    .map(
+      ({ manifest, deployment }) =>
+        ` Its duplicate in ${manifest.name} stays stopped until you release that service or activate ${deployment}.`,
+    )
+    .join("");
+}
+
+function isSameTrigger(a: DeclaredTrigger, b: DeclaredTrigger): boolean {
+  return a.kind === b.kind && a.name === b.name && handlerLabel(a) === handlerLabel(b);
 }
 
 function changeOf(
@@ -154,7 +171,7 @@ function added(comparison: Comparison, trigger: Trigger): TriggerChange {
   const { target, before, after } = comparison;
   const deployment = after.get(trigger.service)?.deployment ?? target;
   const route = before.get(trigger.service);
-  const wasStopped = route?.stopped.some((stop) => isStopOf(stop, trigger)) === true;
+  const wasStopped = route?.stopped.some((stop) => isSameTrigger(stop, trigger)) === true;
   if (deployment === target || (route?.deployment !== target && !wasStopped))
     return changeOf(trigger, "added", addedWarning(comparison, trigger));
   const [duplicate] = comparison.plan.after.doubles(trigger);
@@ -295,7 +312,7 @@ function removedTriggerWarning(
 function stoppedTriggerWarning(stop: StoppedTrigger): string {
   return (
     `${subjectOf(stop)} will stop, because it duplicates a trigger of ${handlerLabel(stop.duplicateOf)}. ` +
-    `It runs again when a release includes ${stop.service}, or when you return to its deployment.`
+    `It runs again when a release includes ${stop.service}, or when you activate its deployment.`
   );
 }
 
@@ -313,7 +330,9 @@ function orphanTriggerWarning(trigger: Trigger, deployment: string, duplicate: T
   const effect =
     trigger.kind === "event"
       ? `${handlerLabel(duplicate)} also subscribes, so each event starts both handlers.`
-      : `${duplicate.name} has the same timing and input, so each occurrence starts both handlers.`;
+      : duplicate.source !== trigger.source
+        ? `${duplicate.name} has the same input and another timing, and both schedules run.`
+        : `${duplicate.name} has the same timing and input, so each occurrence starts both handlers.`;
   return `${fact} ${effect} ${renameAdvice(trigger, duplicate)}`;
 }
 

@@ -39,6 +39,7 @@ export type Trigger = {
   readonly schedule?: {
     readonly settings: ScheduleSettings;
     readonly row: Readonly<ScheduleRow> | undefined;
+    readonly argumentsHash: string;
   };
   /** For open batches, the number of events in them. */
   readonly events?: number;
@@ -107,8 +108,17 @@ function scheduleTrigger(
   row: Readonly<ScheduleRow> | undefined,
 ): Trigger {
   const { service, handler, key, scope, limitKey, input } = settings;
-  const source = `schedule ${scheduleTimingHash(settings)} ${hashText(JSON.stringify([key, scope, limitKey, input]))}`;
-  return { kind: "schedule", name, service, handler, id: name, source, schedule: { settings, row } };
+  const argumentsHash = String(hashText(JSON.stringify([key, scope, limitKey, input])));
+  const source = `schedule ${scheduleTimingHash(settings)} ${argumentsHash}`;
+  return {
+    kind: "schedule",
+    name,
+    service,
+    handler,
+    id: name,
+    source,
+    schedule: { settings, row, argumentsHash },
+  };
 }
 
 /** Returns the Kafka subscriptions, run-time schedules and open batches of the given handlers. Yields to other work. */

@@ -1,14 +1,19 @@
-/** Previews the routing after a release, and selects the triggers that the release stops. */
+/**
+ * Previews the routing after a command, and decides which triggers are stopped.
+ *
+ * A stop begins when a return to earlier code would double a trigger: the later of the two stops. It ends only when the operator
+ * routes the stopped service forward, or undoes the rollback. What happens to the other trigger never ends it.
+ */
 
 import {
-  deployedRelease,
-  releaseHistory,
   renamesAfter,
+  retirementsAfter,
   stopsAfter,
   type RecordBody,
   type Tables,
+  type TriggerStop,
 } from "@holdfast/engine";
-import type { DeclaredTrigger, ServiceManifest, StoppedTrigger } from "@holdfast/protocol";
+import type { DeclaredTrigger, ServiceManifest } from "@holdfast/protocol";
 
 import type { Trigger } from "./list-triggers.ts";
 import { RoutingView } from "./routing-view.ts";
@@ -33,8 +38,8 @@ export type RoutingPlan = {
   readonly after: RoutingView;
   /** The services that return to registered code. */
   readonly returning?: readonly string[];
-  /** The stops that the registration record must include. */
-  readonly stops: readonly StoppedTrigger[];
+  /** The stops that the record must include. Those without `until` are in effect afterward. */
+  readonly stops: readonly TriggerStop[];
 };
 
 export function planRouting(tables: Tables, release: ProposedServiceRouting): RoutingPlan {
@@ -50,17 +55,31 @@ export function planRouting(tables: Tables, release: ProposedServiceRouting): Ro
     { id: target, manifest: { services }, revisions },
   ];
   const renames = renamesAfter(tables, services);
-  const viewWith = (stops: readonly StoppedTrigger[]): RoutingView =>
-    new RoutingView(tables, { renames, stopped: stopsAfter(tables, target, only, stops) }, deployments);
-  const plan = {
-    target,
-    before,
-    after: viewWith([]),
-    returning: release.isReturn === true ? only : [],
-    stops: [],
-  };
-  const stops = tables.hasBehavior("routingFacts") ? selectStops(tables, plan) : [];
-  return stops.length === 0 ? plan : { ...plan, after: viewWith(stops), stops };
+  const viewWith = (stops: readonly TriggerStop[]): RoutingView =>
+    new RoutingView(
+      tables,
+      { renames, stopped: stopsAfter(tables, stops, { deployment: target, services: only }) },
+      deployments,
+    );
+  const returning = release.isReturn === true ? only : [];
+  const plan = { target, before, after: viewWith([]), returning, stops: [] };
+  if (!tables.hasBehavior("routingFacts")) return plan;
+  const existing = reviseStops(tables, plan);
+  const stops = [...existing, ...selectStops({ ...plan, after: viewWith(existing) })];
+  return { ...plan, after: viewWith(stops), stops };
+}
+
+type Retirement = Extract<RecordBody, { readonly kind: "retire-service" }>;
+
+/** A reinstatement restores triggers, so it follows the rule of a rollback. */
+export function planRetirement(tables: Tables, record: Retirement, now: number): RoutingPlan {
+  const retired = retirementsAfter(tables, record, now);
+  const [before, after] = [new RoutingView(tables), new RoutingView(tables, { retired })];
+  if (record.isRetired || tables.retirement(record.service) === undefined)
+    return { target: "", before, after, stops: [] };
+  const plan = { target: after.deploymentOf(record), before, after, returning: [record.service], stops: [] };
+  const stops = selectStops(plan);
+  return { ...plan, after: new RoutingView(tables, { retired, stopped: stopsAfter(tables, stops) }), stops };
 }
 
 type Registration = Extract<RecordBody, { readonly kind: "register-deployment" }>;
@@ -69,34 +88,55 @@ export function withStops(record: Registration, { stops }: RoutingPlan): Registr
   return stops.length === 0 ? record : { ...record, release: { ...record.release, stops } };
 }
 
-/**
- * Selects the triggers of other deployments that double a trigger of the target, in two cases: a rollback leaves the release
- * that added them, or they were not running and would start as a side effect.
- */
-function selectStops(
-  tables: Tables,
-  { target, before, after, returning = [] }: RoutingPlan,
-): StoppedTrigger[] {
-  const registeredAt = (trigger: Trigger): number =>
-    deployedRelease(releaseHistory(tables, trigger.service), after.deploymentOf(trigger))?.registeredAt ?? 0;
-  const isRolledBack = (trigger: Trigger, kept: Trigger): boolean => {
-    if (returning.length === 0) return false;
-    // If both names were already running, another application may have reused the former one.
-    if (!before.has(kept) && after.isRenamed(trigger, kept)) return true;
-    const isRestored = !before.has(kept) || before.deploymentOf(kept) === target;
-    const isLeft = after.servicesWith(trigger).some(({ name }) => returning.includes(name));
-    return isRestored && isLeft && registeredAt(trigger) >= registeredAt(kept);
-  };
-  return after.triggers.flatMap((trigger) => {
-    const kept = after
-      .doubles(trigger)
-      .find(
-        (other) =>
-          after.deploymentOf(other) === target && (!before.has(trigger) || isRolledBack(trigger, other)),
-      );
-    if (kept === undefined) return [];
-    return { ...toDeclared(trigger), duplicateOf: toDeclared(kept) };
+/** Returns true if the service is reinstated, or switches to earlier code. */
+function isGoingBack({ before, after, returning = [] }: RoutingPlan, service: string): boolean {
+  if (!returning.includes(service)) return false;
+  return (
+    before.routes.get(service)?.retiredAt !== undefined ||
+    after.registeredAt(service) < before.registeredAt(service)
+  );
+}
+
+/** Returns the existing stops that end because the rollback is undone, or continue although their service switches. */
+function reviseStops(tables: Tables, plan: RoutingPlan): TriggerStop[] {
+  const { target, after, returning = [] } = plan;
+  return tables.routingFacts.stopped.flatMap((stop) => {
+    if (stop.until !== undefined || returning.length === 0) return [];
+    if (stop.rolledBackFrom?.includes(target) === true) return { ...stop, until: tables.events.log.position };
+    // If the target serves both services, its code decides which of them has the trigger.
+    return isGoingBack(plan, stop.service) && after.deploymentOf(stop.duplicateOf) !== target ? stop : [];
   });
+}
+
+function selectStops(plan: RoutingPlan): TriggerStop[] {
+  const { target, before, after, returning = [] } = plan;
+  const mustYield = (trigger: Trigger, kept: Trigger): boolean => {
+    // Schedules with different timing may be independent, so they are only reported.
+    if (trigger.source !== kept.source) return false;
+    const isLater = after.isLater(trigger, kept);
+    if (after.deploymentOf(trigger) === target)
+      return isLater && !before.has(trigger) && isGoingBack(plan, trigger.service);
+    if (after.deploymentOf(kept) !== target) return false;
+    // A double never starts as a side effect on another deployment.
+    if (!before.has(trigger)) return true;
+    if (!before.has(kept)) return returning.length > 0 && (isLater || after.isRenamed(trigger, kept));
+    // Both were already running, so the trigger stops only if the rollback leaves its release.
+    const isLeft = after.servicesWith(trigger).some(({ name }) => returning.includes(name));
+    return isLater && isLeft && before.deploymentOf(kept) === target;
+  };
+  const pairs = after.triggers.flatMap((trigger) => {
+    const kept = after.doubles(trigger).find((other) => mustYield(trigger, other));
+    // If each would yield to the other, the target's trigger runs.
+    if (kept === undefined || (after.deploymentOf(trigger) === target && mustYield(kept, trigger))) return [];
+    return { trigger, kept };
+  });
+  const left = new Set(returning.map((service) => before.deploymentOf({ service })));
+  return pairs.map(({ trigger, kept }) => ({
+    ...toDeclared(trigger),
+    duplicateOf: toDeclared(kept),
+    rolledBackFrom: [...left].filter((id) => id !== target),
+    ...(pairs.some((other) => other.kept === kept && other.trigger !== trigger) && { isAmbiguous: true }),
+  }));
 }
 
 function toDeclared({ kind, name, service, handler }: Trigger): DeclaredTrigger {

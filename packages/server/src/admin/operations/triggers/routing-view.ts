@@ -2,8 +2,10 @@
 
 import {
   declaresTrigger,
+  deployedRelease,
   isSameHandler,
   otherHandlerNames,
+  releaseHistory,
   routeServices,
   type RoutableDeployment,
   type RoutingFacts,
@@ -20,13 +22,19 @@ import {
   triggerKey,
 } from "./list-triggers.ts";
 
+/** Only triggers with the same key can be doubles. */
+function groupKey({ schedule, source }: Trigger): string | undefined {
+  return schedule?.argumentsHash ?? source;
+}
+
 export class RoutingView {
   readonly routes: ServiceRouting;
   /** The triggers that the routed code declares, except those that are stopped. */
   readonly triggers: readonly Trigger[];
+  readonly #tables: Tables;
   readonly #facts: RoutingFacts;
   readonly #services: ReadonlyMap<string, readonly ServiceManifest[]>;
-  readonly #bySource: ReadonlyMap<string | undefined, readonly Trigger[]>;
+  readonly #groups: ReadonlyMap<string | undefined, readonly Trigger[]>;
   readonly #keys: ReadonlySet<string>;
 
   constructor(
@@ -34,11 +42,12 @@ export class RoutingView {
     changes: Partial<RoutingFacts> = {},
     deployments: readonly RoutableDeployment[] = tables.deploymentRows(),
   ) {
+    this.#tables = tables;
     this.#facts = { ...tables.routingFacts, ...changes };
     this.routes = routeServices(deployments, this.#facts);
     this.triggers = declaredTriggers(tables, this.routes);
     this.#services = new Map(deployments.map(({ id, manifest }) => [id, manifest.services]));
-    this.#bySource = Map.groupBy(this.triggers.filter(isActive), ({ source }) => source);
+    this.#groups = Map.groupBy(this.triggers.filter(isActive), groupKey);
     this.#keys = new Set(this.triggers.map(triggerKey));
   }
 
@@ -46,13 +55,34 @@ export class RoutingView {
     return this.#keys.has(triggerKey(trigger));
   }
 
-  deploymentOf({ service }: Trigger): string {
+  deploymentOf({ service }: Pick<Trigger, "service">): string {
     return this.routes.get(service)?.deployment ?? "";
   }
 
   /** Returns the services in the manifest of the trigger's deployment. */
-  servicesWith(trigger: Trigger): readonly ServiceManifest[] {
+  servicesWith(trigger: Pick<Trigger, "service">): readonly ServiceManifest[] {
     return this.#services.get(this.deploymentOf(trigger)) ?? [];
+  }
+
+  /** Returns the time at which the code that serves a service was registered, in epoch ms. */
+  registeredAt(service: string): number {
+    const id = this.deploymentOf({ service });
+    const release = deployedRelease(releaseHistory(this.#tables, service), id);
+    return release?.registeredAt ?? this.#tables.deployments.get(id)?.createdAt ?? Infinity;
+  }
+
+  isLater(a: Trigger, b: Trigger): boolean {
+    const [first, second] = [this.registeredAt(a.service), this.registeredAt(b.service)];
+    return first === second ? this.deploymentOf(a) > this.deploymentOf(b) : first > second;
+  }
+
+  /** Returns the other services of a service's deployment that have returned to earlier code. */
+  rolledBackSiblings(service: string): string[] {
+    return this.servicesWith({ service }).flatMap(({ name }) =>
+      this.routes.get(name)?.retiredAt === undefined && this.registeredAt(name) < this.registeredAt(service)
+        ? name
+        : [],
+    );
   }
 
   isRenamed(a: Trigger, b: Trigger): boolean {
@@ -62,14 +92,17 @@ export class RoutingView {
   /**
    * Returns the triggers with the same source that run on another version of the same application, although neither version
    * declares both. Two deployments are versions of one application if they share a service, or if a rename or an earlier stop
-   * connects the handlers.
+   * connects the handlers. Schedules may differ in their timing if one was restored by a rollback from the other's deployment.
    */
   doubles(trigger: Trigger): readonly Trigger[] {
     if (trigger.source === undefined || !isActive(trigger)) return [];
     const own = this.servicesWith(trigger);
-    return (this.#bySource.get(trigger.source) ?? []).filter((other) => {
+    return (this.#groups.get(groupKey(trigger)) ?? []).filter((other) => {
       if (this.deploymentOf(other) === this.deploymentOf(trigger)) return false;
-      if (this.isRenamed(trigger, other)) return true;
+      if (other.source === trigger.source) {
+        if (this.isRenamed(trigger, other)) return true;
+      } else if (!this.#isRolledBackFrom(trigger, other) && !this.#isRolledBackFrom(other, trigger))
+        return false;
       const theirs = this.servicesWith(other);
       const isRelated =
         own.some(({ name }) => theirs.some((each) => each.name === name)) ||
@@ -77,6 +110,13 @@ export class RoutingView {
         this.#wasStoppedFor(other, trigger);
       return isRelated && !this.#declares(own, other) && !this.#declares(theirs, trigger);
     });
+  }
+
+  #isRolledBackFrom({ service }: Trigger, later: Trigger): boolean {
+    return (
+      this.servicesWith(later).some(({ name }) => name === service) &&
+      this.registeredAt(service) < this.registeredAt(later.service)
+    );
   }
 
   #wasStoppedFor(trigger: Trigger, other: Trigger): boolean {

@@ -194,9 +194,9 @@ export async function redeliverEvents(exchange: AdminRequest): Promise<AdminResp
   const kind = subscriberKind(engine, required(filter.name, "name"), subscriber);
   const change = auditedChange(exchange, "redeliver events", `${describe(filter)} to ${subscriber}`);
   const skipped = { alreadyDelivered: 0, unknown: 0, withoutKey: 0 };
-  const deliver = async ({ pointer, topic: { key, scope }, row }: FoundEvent): Promise<boolean> => {
+  const deliver = async ({ pointer, topic: { name, key, scope }, row }: FoundEvent): Promise<boolean> => {
     if (filter.missed === true && !isEventMissedBy(engine.tables, row, subscriber)) return false;
-    const received = !again && hasReceivedEvent(engine.tables, row, subscriber);
+    const received = !again && hasReceivedEvent(engine.tables, name, row, subscriber);
     if (received !== false) skipped[received ? "alreadyDelivered" : "unknown"] += 1;
     else if (kind !== "plain" && key === "") skipped.withoutKey += 1;
     else if (dryRun) return true;
