@@ -15,7 +15,7 @@ import type {
 } from "../../event-rows.ts";
 import type { TriggerStop } from "../../routing-rows.ts";
 import type { EventSubscriber } from "../../tables/configuration-indexes.ts";
-import { isSameHandler } from "../../tables/service-routing.ts";
+import { isSameHandler, otherHandlerNames } from "../../tables/service-routing.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 
@@ -31,11 +31,11 @@ export function eventRecipientName({ service, handler }: { service: string; hand
 export function trackLostSubscriptions(tables: Tables, before: Tables["subscribers"]): void {
   if (!tables.hasBehavior("missedEventTracking") || !tables.partitions.isCoordinator) return;
   const gained = (name: string): string[] =>
-    difference(tables.subscribers, before, name).map(eventRecipientName);
+    difference(tables, tables.subscribers, before, name).map(eventRecipientName);
   const lost = [...before.keys()]
     .map((name) => {
       const removed = gained(name).length === 0 ? removedSubscribers(tables, before, name) : [];
-      const stopped = difference(before, tables.subscribers, name).filter((each) => {
+      const stopped = difference(tables, before, tables.subscribers, name).filter((each) => {
         const stop = findAmbiguousStop(tables, name, eventRecipientName(each));
         return stop !== undefined && stop.until === undefined;
       });
@@ -84,7 +84,7 @@ export function findAmbiguousStop(tables: Tables, name: string, subscriber: stri
  * subscriber has absorbed with `renamedFrom`.
  */
 function removedSubscribers(tables: Tables, before: Tables["subscribers"], name: string): EventSubscriber[] {
-  const removed = difference(before, tables.subscribers, name);
+  const removed = difference(tables, before, tables.subscribers, name);
   if (!tables.hasBehavior("partlyMissedEvents")) return tables.subscribers.has(name) ? [] : removed;
   return removed.filter((each) => {
     if (tables.service(each.service)?.handlers.get(each.handler)?.on?.includes(name) === true) return false;
@@ -93,10 +93,18 @@ function removedSubscribers(tables: Tables, before: Tables["subscribers"], name:
   });
 }
 
-/** Returns the subscribers of an event name that are in `a` but not in `b`. */
-function difference(a: Tables["subscribers"], b: Tables["subscribers"], name: string): EventSubscriber[] {
+/** Returns the subscribers of an event name that are in `a` but not in `b`, under any of their names. */
+function difference(
+  tables: Tables,
+  a: Tables["subscribers"],
+  b: Tables["subscribers"],
+  name: string,
+): EventSubscriber[] {
   const others = new Set(b.get(name)?.map(eventRecipientName));
-  return (a.get(name) ?? []).filter((each) => !others.has(eventRecipientName(each)));
+  const renames = tables.hasBehavior("routingFacts") ? tables.routingFacts.renames : [];
+  const isInOthers = (subscriber: string): boolean =>
+    others.has(subscriber) || otherHandlerNames(renames, subscriber).some((each) => others.has(each));
+  return (a.get(name) ?? []).filter((each) => !isInOthers(eventRecipientName(each)));
 }
 
 /** Call for each new event. Returns the fields that mark it as missed. */

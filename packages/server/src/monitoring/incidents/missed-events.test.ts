@@ -110,6 +110,19 @@ test("a replaced subscriber misses nothing, and an earlier removal does not end 
   assert.match(cause, /of shop\/bill$/);
 });
 
+test("a declared rename, or its rollback, does not replace a removed subscriber", async (t) => {
+  const renamed = service("points", { renamedFrom: "credits" }, { grant: handler({ on: paid }, () => {}) });
+  const harness = await WatchHarness.start(t, [...shop("bill"), ...credits({ on: paid })]);
+  for (const [index, others] of [[renamed], credits({ on: paid })].entries()) {
+    await harness.release(`release-${index}`, [...shop(), ...others]);
+    await harness.past.client.emit(paid, 1);
+    assert.deepEqual(
+      (await harness.after(1)).open.map(({ calls, cause }) => [calls, cause]),
+      [[index + 1, "A release removed the subscription of shop/bill"]],
+    );
+  }
+});
+
 test("a retired subscriber is not reported, even if it was the last one or had already missed events", async (t) => {
   const harness = await WatchHarness.start(t, [...shop("bill"), ...credits({ on: paid })]);
   await harness.release("dropped", [...shop("bill"), ...credits({})]);
