@@ -62,17 +62,25 @@ function requireUp(): never {
   throw new Error("The booking system is down");
 }
 
-/** Opens a data directory with a virtual clock. Disposing of the result stops the engine without a checkpoint, like a crash. */
 export async function openAt(path: string, at: number, { isDown = false } = {}) {
   const steps: string[] = [];
   const services = servicesOf(steps, isDown);
+  return { ...services, steps, ...(await openServices(path, at, Object.values(services))) };
+}
+
+/** Opens a data directory with a virtual clock. Disposing of the result stops the engine without a checkpoint, like a crash. */
+export async function openServices(
+  path: string,
+  at: number,
+  services: Parameters<typeof createInProcessEndpoints>[0],
+) {
   const clock = new VirtualClock(at);
   const directory = await openDataDirectory(path, { segmentBytes: 16 * 1024 });
   const engine = await Engine.open({
     clock,
     log: directory.log,
     store: directory.store,
-    endpoints: createInProcessEndpoints(Object.values(services), { clock, log: () => {} }),
+    endpoints: createInProcessEndpoints(services, { clock, log: () => {} }),
     checkpoints: { intervalMs: 1_000 * MINUTE },
     onFailed: (reason) => {
       throw reason;
@@ -87,8 +95,6 @@ export async function openAt(path: string, at: number, { isDown = false } = {}) 
     }
   };
   return {
-    ...services,
-    steps,
     engine,
     client: new LocalClient(engine),
     async advance(ms: number): Promise<void> {
