@@ -23,10 +23,10 @@ export async function deliverEarlyEvents(
   const { tables } = engine;
   // The application already ran on a remote deployment, so this is an ordinary release that adds subscribers.
   if (tables.deploymentRows().length > 1) return;
-  const events: EarlyEvent[] = [];
+  const found: EarlyEvent[] = [];
   for await (const { pointer, topic, row } of findEvents(engine, {}))
-    if (row.position > position && tables.subscribers.has(topic.name)) events.push({ pointer, topic });
-  events.sort((a, b) => a.pointer[1] - b.pointer[1]);
+    if (row.position > position && tables.subscribers.has(topic.name)) found.push({ pointer, topic });
+  const events = await sortByPosition(engine, found);
   let rejection: string | undefined;
   for (let next = 0; next < events.length;) {
     signal.throwIfAborted();
@@ -43,6 +43,27 @@ export async function deliverEarlyEvents(
   }
   if (rejection !== undefined)
     onWarning(`Some events that preceded the first services did not reach all subscribers: ${rejection}`);
+}
+
+/** A merge sort that yields to other work, because the number of events is not bounded. */
+async function sortByPosition(
+  engine: EngineAccess,
+  events: readonly EarlyEvent[],
+  start = 0,
+  end = events.length,
+): Promise<EarlyEvent[]> {
+  if (end - start <= 1) return events.slice(start, end);
+  const middle = (start + end) >>> 1;
+  const left = await sortByPosition(engine, events, start, middle);
+  const right = await sortByPosition(engine, events, middle, end);
+  const merged: EarlyEvent[] = [];
+  for (let fromLeft = 0; ; await engine.pause()) {
+    const [a, b] = [left[fromLeft], right[merged.length - fromLeft]];
+    const next = a === undefined || (b !== undefined && b.pointer[1] < a.pointer[1]) ? b : a;
+    if (next === undefined) return merged;
+    if (next === a) fromLeft += 1;
+    merged.push(next);
+  }
 }
 
 function deliveriesOf(

@@ -149,7 +149,8 @@ describe(
       const { leader: first, open } = await start(t, [], { onWarning: (message) => warnings.push(message) });
       const early = Array.from({ length: 70 }, (_, index) => `a${index}`);
       await first.emit(paid, "without a key");
-      for (const id of early) await first.emit(paid, id, { key: "k" });
+      for (const [index, id] of early.entries())
+        await first.emit(index % 3 === 0 ? ordered : paid, id, { key: "k" });
       await first.emit(paid, "cancelled", { key: "other" });
       await first.emit(refunded, "", { key: "other" });
       const web = await open([]);
