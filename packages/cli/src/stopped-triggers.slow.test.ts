@@ -123,21 +123,75 @@ test("a trigger that separate deployments moved is stopped and resumed, and a re
   assert.deepEqual(await takeRuns(), []);
 });
 
-test("the events of several stopped subscribers count as missed", async (t) => {
-  const { op, admin, deploy, subscriber, emit, rollBack, takeRuns } = await startReleaseSeries(t);
-  const first = await deploy(shop({ credit: subscriber("shop") }));
-  const second = await deploy(
-    shop(),
-    ...["wallet", "audit"].map((name) => service(name, { on: subscriber(name) })),
-  );
+for (const [added, severity] of [
+  [["audit"], "note"],
+  [["wallet", "audit"], "ticket"],
+] as const)
+  test(`a stop of ${added.join(" and ")} opens a ${severity}, and its events are redelivered only with --again`, async (t) => {
+    const { op, admin, deploy, subscriber, emit, rollBack, takeRuns } = await startReleaseSeries(t);
+    const first = await deploy(shop({ credit: subscriber("shop") }));
+    await emit();
+    const second = await deploy(shop(), ...added.map((name) => service(name, { on: subscriber(name) })));
+    await emit();
+    await rollBack(first.id);
+    await emit();
+    await rollBack(second.id);
+    const command = "events redeliver paid audit/on --missed --again";
+    const find = async () =>
+      (await admin.incidents()).open.find(({ actions }) => actions[0]?.command === `holdfast ${command}`);
+    await until(find);
+    assert.equal((await find()).severity, severity);
+    await op.text("events", "redeliver", "paid", `${added[0]}/on`, "--yes");
+    assert.deepEqual(await takeRuns(), []);
+    for (const expected of [["audit"], []]) {
+      await op.text(...command.split(" "), "--yes");
+      assert.deepEqual(await takeRuns(), expected);
+    }
+  });
+
+test("a rollback also moves a service whose stopped trigger the target declares", async (t) => {
+  const { deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const move = (label: string) => deploy(shop(), service("wallet", { credit: subscriber(label) }));
+  const first = await deploy(shop({ credit: subscriber("v1") }));
+  const second = await move("v2");
+  await move("v3");
   await rollBack(first.id);
-  await emit();
   await rollBack(second.id);
-  await until(async () =>
-    (await admin.incidents()).open.some(({ cause }) => cause.startsWith("audit/on was stopped")),
-  );
-  await op.text("events", "redeliver", "paid", "audit/on", "--missed", "--yes");
-  assert.deepEqual(await takeRuns(), ["audit"]);
+  assert.deepEqual(await emit(), ["v2"]);
+});
+
+test("the rollback of a third service does not end a stop", async (t) => {
+  const { deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const mail = service("mail", { send: async () => {} });
+  const first = await deploy(shop({ credit: subscriber("v1") }));
+  const second = await deploy(shop(), service("wallet", { credit: subscriber("v2") }), mail);
+  await rollBack(first.id);
+  await deploy(mail);
+  await rollBack(second.id, "mail");
+  assert.deepEqual(await emit(), ["v1"]);
+  await rollBack(second.id);
+  assert.deepEqual(await emit(), ["v2"]);
+});
+
+test("an undeclared rename of an application's only service is reported, but never stopped", async (t) => {
+  const { op, admin, deploy, subscriber, emit } = await startReleaseSeries(t);
+  const sender = (name: string) => service(name, { send: subscriber(name, YEARLY) });
+  await deploy(sender("mail"));
+  await deploy(service("crm", { note: subscriber("crm", YEARLY) }));
+  await deploy(service("sms", { send: subscriber("sms") }));
+  const { url } = await op.serve([sender("notify")]);
+  const check = async (...flags: string[]) => (await op.run("check", url, "--strict", ...flags)).code;
+  assert.deepEqual([await check(), await check("--accept", "paid", "--accept", "mail/send")], [1, 0]);
+  await admin.deployments.register({ url });
+  const commands = async () =>
+    (await admin.incidents()).open.flatMap(({ kind, actions }) =>
+      kind === "doubled-trigger" ? actions[0].command : [],
+    );
+  await until(async () => (await commands()).length > 0);
+  assert.deepEqual(await commands(), ["holdfast services retire mail", "holdfast services retire mail"]);
+  await admin.services.retire("mail");
+  await admin.services.reinstate("mail");
+  assert.deepEqual(await emit(), ["crm", "mail", "notify", "sms"]);
 });
 
 test("a moved schedule with another timing opens an incident that suggests no retirement", async (t) => {

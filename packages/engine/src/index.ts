@@ -83,7 +83,7 @@ export type { CountRunningRecord } from "./partition-limit-permit-rows.ts";
 export { updatedScheduleOverrides } from "./records/change-schedule.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
 export { previewAdminAction } from "./records/operator-actions.ts";
-export { findAmbiguousStop, isEventMissedBy } from "./rules/events/events-without-subscribers.ts";
+export { findSubscriberStop, isEventMissedBy } from "./rules/events/events-without-subscribers.ts";
 export { hasReceivedEvent, knownEventRecipients } from "./records/retained-events.ts";
 export { findBreakingChanges } from "./records/register-deployment.ts";
 export { buildRestartJournal, isRestartFromBeginning, replaceCalleeIds } from "./records/restart-journal.ts";

@@ -19,8 +19,6 @@ export type HandlerRename = {
 export type TriggerStop = StoppedTrigger & {
   /** The deployments that the rollback left. A return to one of them undoes the rollback, and ends the stop. */
   readonly rolledBackFrom?: readonly string[];
-  /** Set if several triggers were stopped for `duplicateOf`, so it is unknown which of them does the same work. */
-  readonly isAmbiguous?: true;
   /** The position of the last event before the stop ended. An ended stop still records that the triggers are related. */
   readonly until?: number;
 };

@@ -97,7 +97,7 @@ export function hasReceivedEvent(
   return recipients.some(isSubscriber) || (recipients.includes(UNKNOWN) ? undefined : false);
 }
 
-/** Returns the handlers that a stop identifies as doing the subscriber's work for the event at `position`. */
+/** Returns the handlers that may have done the subscriber's work for the event at `position`, according to a stop. */
 function findSubstitutes(
   tables: Tables,
   eventName: string,
@@ -105,10 +105,7 @@ function findSubstitutes(
   position: number,
 ): readonly string[] {
   return tables.routingFacts.stopped
-    .filter(
-      ({ kind, name, isAmbiguous, until = Infinity }) =>
-        kind === "event" && name === eventName && isAmbiguous !== true && position <= until,
-    )
+    .filter(({ kind, name, until = Infinity }) => kind === "event" && name === eventName && position <= until)
     .map((stop) => [stop, stop.duplicateOf].map(eventRecipientName))
     .filter((pair) => pair.includes(subscriber))
     .flat();

@@ -35,10 +35,10 @@ export function trackLostSubscriptions(tables: Tables, before: Tables["subscribe
   const lost = [...before.keys()]
     .map((name) => {
       const removed = gained(name).length === 0 ? removedSubscribers(tables, before, name) : [];
-      const stopped = difference(tables, before, tables.subscribers, name).filter((each) => {
-        const stop = findAmbiguousStop(tables, name, eventRecipientName(each));
-        return stop !== undefined && stop.until === undefined;
-      });
+      // A stopped subscriber may be independent of the restored one.
+      const stopped = difference(tables, before, tables.subscribers, name).filter(
+        (each) => findSubscriberStop(tables, name, eventRecipientName(each)) !== undefined,
+      );
       return [name, [...removed, ...stopped]] as const;
     })
     .filter(([, handlers]) => handlers.length > 0);
@@ -68,11 +68,16 @@ export function trackLostSubscriptions(tables: Tables, before: Tables["subscribe
   prune(log);
 }
 
-/** A subscriber with such a stop may be independent of the restored one, so its events count as missed. */
-export function findAmbiguousStop(tables: Tables, name: string, subscriber: string): TriggerStop | undefined {
+/** Returns the stop of a subscription, unless it ended before the event position `since`. */
+export function findSubscriberStop(
+  tables: Tables,
+  name: string,
+  subscriber: string,
+  since = Infinity,
+): TriggerStop | undefined {
   return tables.routingFacts.stopped.find(
     (stop) =>
-      stop.isAmbiguous === true &&
+      (stop.until ?? Infinity) >= since &&
       stop.kind === "event" &&
       stop.name === name &&
       eventRecipientName(stop) === subscriber,

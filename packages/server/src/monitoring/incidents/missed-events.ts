@@ -1,6 +1,13 @@
 /** Finds the events that a handler missed because a release had removed its subscription. */
 
-import { findAmbiguousStop, isSameHandler, type OrphanedEventName, type Tables } from "@holdfast/engine";
+import {
+  EVENT_POSITIONS_PER_MS,
+  findSubscriberStop,
+  isSameHandler,
+  type OrphanedEventName,
+  type Tables,
+  type TriggerStop,
+} from "@holdfast/engine";
 import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
 import { consoleHref, formatHandler, shortenText, type Finding } from "./finding.ts";
@@ -18,15 +25,29 @@ export function findUnsubscribedEvents(tables: Tables): Finding[] {
     .map((each) => findingOf(tables, each));
 }
 
+/** A single stopped subscriber has probably replaced the restored one. Of several, some probably do other work. */
+function isOnlyStop(tables: Tables, stop: TriggerStop): boolean {
+  return !tables.routingFacts.stopped.some(
+    (other) =>
+      other !== stop &&
+      other.name === stop.name &&
+      formatHandler(other.duplicateOf) === formatHandler(stop.duplicateOf),
+  );
+}
+
 function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
   const { name, subscribers, missed, since, isPartial } = lost;
   const removed = isPartial && subscribers[0];
   const recipients = (tables.subscribers.get(name) ?? [])
     .map(formatHandler)
     .filter((each) => removed === undefined || isSameHandler(tables.routingFacts.renames, removed, each));
+  const stop =
+    removed === undefined
+      ? undefined
+      : findSubscriberStop(tables, name, removed, since * EVENT_POSITIONS_PER_MS);
   // The removal of one of several subscribers is presumed to be intended until it returns.
-  const isIntended = isPartial === true && recipients.length === 0;
-  const stop = removed === undefined ? undefined : findAmbiguousStop(tables, name, removed);
+  const isIntended =
+    (isPartial === true && recipients.length === 0) || (stop !== undefined && isOnlyStop(tables, stop));
   const substitute = stop && formatHandler(stop.duplicateOf);
   const absent = isPartial ? `the subscriber ${removed}` : "a subscriber";
   const page = consoleHref(["events"], { name, missed: "true" });
@@ -39,6 +60,7 @@ function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
       name,
       subscriber,
       "--missed",
+      ...(stop === undefined ? [] : ["--again"]),
     ),
     caution:
       substitute === undefined
@@ -61,9 +83,11 @@ function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
         : `A release removed the ${subscribers.length === 1 ? "subscription" : "subscriptions"} of ${subscribers.join(", ")}`,
     ),
     outlook:
-      recipients.length === 0
-        ? "The senders received no error. Register a subscriber, and redeliver the events before they expire. If the removal was intended, acknowledge this incident"
-        : "New events are delivered again. Redeliver the missed events before they expire",
+      substitute !== undefined
+        ? `If both handlers do the same work, acknowledge this incident. Otherwise, redeliver the events when ${removed} runs again`
+        : recipients.length === 0
+          ? "The senders received no error. Register a subscriber, and redeliver the events before they expire. If the removal was intended, acknowledge this incident"
+          : "New events are delivered again. Redeliver the missed events before they expire",
     calls: missed,
     tags: [],
     page,

@@ -64,7 +64,7 @@ export function planRouting(tables: Tables, release: ProposedServiceRouting): Ro
   const returning = release.isReturn === true ? only : [];
   const plan = { target, before, after: viewWith([]), returning, stops: [] };
   if (!tables.hasBehavior("routingFacts")) return plan;
-  const existing = reviseStops(tables, plan);
+  const existing = reviseStops(tables, plan, services);
   const stops = [...existing, ...selectStops({ ...plan, after: viewWith(existing) })];
   return { ...plan, after: viewWith(stops), stops };
 }
@@ -98,10 +98,17 @@ function isGoingBack({ before, after, returning = [] }: RoutingPlan, service: st
 }
 
 /** Returns the existing stops that end because the rollback is undone, or continue although their service switches. */
-function reviseStops(tables: Tables, plan: RoutingPlan): TriggerStop[] {
+function reviseStops(tables: Tables, plan: RoutingPlan, services: readonly ServiceManifest[]): TriggerStop[] {
   const { target, after, returning = [] } = plan;
   return tables.routingFacts.stopped.flatMap((stop) => {
     if (stop.until !== undefined || returning.length === 0) return [];
+    // A rollback that moves neither service does not undo anything if the restored service stays behind.
+    const { service } = stop.duplicateOf;
+    const staysBehind =
+      services.some(({ name }) => name === service) &&
+      after.deploymentOf({ service }) !== target &&
+      tables.retirement(service) === undefined;
+    if (staysBehind && !returning.includes(stop.service)) return stop;
     if (stop.rolledBackFrom?.includes(target) === true) return { ...stop, until: tables.events.log.position };
     // If the target serves both services, its code decides which of them has the trigger.
     return isGoingBack(plan, stop.service) && after.deploymentOf(stop.duplicateOf) !== target ? stop : [];
@@ -111,8 +118,8 @@ function reviseStops(tables: Tables, plan: RoutingPlan): TriggerStop[] {
 function selectStops(plan: RoutingPlan): TriggerStop[] {
   const { target, before, after, returning = [] } = plan;
   const mustYield = (trigger: Trigger, kept: Trigger): boolean => {
-    // Schedules with different timing may be independent, so they are only reported.
-    if (trigger.source !== kept.source) return false;
+    // Schedules with different timing, and services that only look alike, may be independent. They are only reported.
+    if (trigger.source !== kept.source || !after.isRelated(trigger, kept)) return false;
     const isLater = after.isLater(trigger, kept);
     if (after.deploymentOf(trigger) === target)
       return isLater && !before.has(trigger) && isGoingBack(plan, trigger.service);
@@ -135,7 +142,6 @@ function selectStops(plan: RoutingPlan): TriggerStop[] {
     ...toDeclared(trigger),
     duplicateOf: toDeclared(kept),
     rolledBackFrom: [...left].filter((id) => id !== target),
-    ...(pairs.some((other) => other.kept === kept && other.trigger !== trigger) && { isAmbiguous: true }),
   }));
 }
 

@@ -36,6 +36,7 @@ export class RoutingView {
   readonly #services: ReadonlyMap<string, readonly ServiceManifest[]>;
   readonly #groups: ReadonlyMap<string | undefined, readonly Trigger[]>;
   readonly #keys: ReadonlySet<string>;
+  readonly #outlines = new Map<string, string>();
 
   constructor(
     tables: Tables,
@@ -89,10 +90,45 @@ export class RoutingView {
     return isSameHandler(this.#facts.renames, handlerLabel(a), handlerLabel(b));
   }
 
+  /** Returns true if the triggers' deployments share a service, or if a rename or an earlier stop connects their handlers. */
+  isRelated(a: Trigger, b: Trigger): boolean {
+    const theirs = this.servicesWith(b);
+    return (
+      this.servicesWith(a).some(({ name }) => theirs.some((each) => each.name === name)) ||
+      this.isRenamed(a, b) ||
+      this.#wasStoppedFor(a, b) ||
+      this.#wasStoppedFor(b, a)
+    );
+  }
+
   /**
-   * Returns the triggers with the same source that run on another version of the same application, although neither version
-   * declares both. Two deployments are versions of one application if they share a service, or if a rename or an earlier stop
-   * connects the handlers. Schedules may differ in their timing if one was restored by a rollback from the other's deployment.
+   * Returns true if the triggers are counterparts in services with the same handler names and triggers, as after an undeclared
+   * rename. This is a guess, so it must not decide what runs.
+   */
+  looksRenamed(a: Trigger, b: Trigger): boolean {
+    return a.handler === b.handler && this.#outlineOf(a) === this.#outlineOf(b);
+  }
+
+  #outlineOf({ service }: Trigger): string {
+    const outline =
+      this.#outlines.get(service) ??
+      JSON.stringify([
+        this.routes
+          .get(service)
+          ?.manifest.handlers.map(({ name }) => name)
+          .sort(),
+        this.triggers
+          .filter((each) => each.service === service)
+          .map(({ handler, kind, source }) => `${handler} ${source ?? kind}`)
+          .sort(),
+      ]);
+    this.#outlines.set(service, outline);
+    return outline;
+  }
+
+  /**
+   * Returns the triggers with the same source on other deployments that are related or look renamed, although neither deployment
+   * declares both. Schedules may differ in their timing if one was restored by a rollback from the other's deployment.
    */
   doubles(trigger: Trigger): readonly Trigger[] {
     if (trigger.source === undefined || !isActive(trigger)) return [];
@@ -103,12 +139,8 @@ export class RoutingView {
         if (this.isRenamed(trigger, other)) return true;
       } else if (!this.#isRolledBackFrom(trigger, other) && !this.#isRolledBackFrom(other, trigger))
         return false;
-      const theirs = this.servicesWith(other);
-      const isRelated =
-        own.some(({ name }) => theirs.some((each) => each.name === name)) ||
-        this.#wasStoppedFor(trigger, other) ||
-        this.#wasStoppedFor(other, trigger);
-      return isRelated && !this.#declares(own, other) && !this.#declares(theirs, trigger);
+      if (!this.isRelated(trigger, other) && !this.looksRenamed(trigger, other)) return false;
+      return !this.#declares(own, other) && !this.#declares(this.servicesWith(other), trigger);
     });
   }
 
