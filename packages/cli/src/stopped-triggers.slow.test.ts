@@ -149,7 +149,7 @@ for (const [added, severity] of [
     }
   });
 
-test("a rollback also moves a service whose stopped trigger the target declares", async (t) => {
+test("a return to an intermediate release resumes the stopped trigger on that release", async (t) => {
   const { deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
   const move = (label: string) => deploy(shop(), service("wallet", { credit: subscriber(label) }));
   const first = await deploy(shop({ credit: subscriber("v1") }));
@@ -158,6 +158,35 @@ test("a rollback also moves a service whose stopped trigger the target declares"
   await rollBack(first.id);
   await rollBack(second.id);
   assert.deepEqual(await emit(), ["v2"]);
+});
+
+test("a return to a release that declares a stopped trigger resumes it, and keeps its service's own release", async (t) => {
+  const { deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const wallet = (label: string) => service("wallet", { credit: subscriber(label) });
+  const first = await deploy(
+    shop({ credit: subscriber("v1") }),
+    service("wallet", { credit: async () => {} }),
+  );
+  const second = await deploy(shop(), wallet("v2"));
+  const third = await deploy(shop(), wallet("v3"));
+  await deploy(wallet("own"));
+  for (const { id } of [third, second]) {
+    await rollBack(first.id);
+    assert.deepEqual(await emit(), ["v1"]);
+    await rollBack(id);
+    assert.deepEqual(await emit(), ["own"]);
+  }
+});
+
+test("a strict check fails if a release hands a trigger back to a rename that was rolled back", async (t) => {
+  const { op, deploy, subscriber, rollBack } = await startReleaseSeries(t);
+  const first = await deploy(service("mail", { send: subscriber("v1") }));
+  await deploy(service("notify", { renamedFrom: "mail" }, { send: subscriber("v2") }));
+  await rollBack(first.id, "mail");
+  const { url } = await op.serve([service("mail", { send: async () => {} })]);
+  const result = await op.run("check", url, "--strict");
+  assert.equal(result.code, 1);
+  assert.match(JSON.stringify(result), /becomes active again.*services retire notify/);
 });
 
 test("the rollback of a third service does not end a stop", async (t) => {

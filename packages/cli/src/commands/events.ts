@@ -130,7 +130,10 @@ function recipientsText({ deliveredTo, missed }: EventInfo): string {
 }
 
 const SKIP_REASONS: ReadonlyArray<readonly [keyof RedeliveredEvents["skipped"], string]> = [
-  ["alreadyDelivered", "that the handler has already received"],
+  [
+    "alreadyDelivered",
+    "that the handler has already received, or that another handler received in its place",
+  ],
   ["unknown", "whose recipients an older server did not record. Use --again to include such events"],
   ["withoutKey", "without a key, because the handler needs one"],
 ];

@@ -1,6 +1,6 @@
 /** Determines the services that a rollback affects, the deployments whose invocations move, and how to undo it. */
 
-import { declaresTrigger, type DeploymentRow } from "@holdfast/engine";
+import type { DeploymentRow } from "@holdfast/engine";
 import type { RollBack } from "@holdfast/protocol";
 
 import {
@@ -20,7 +20,7 @@ export type ServiceRollback = {
 /**
  * Returns one rollback per affected service, starting with the requested service. Another service that the target deployment
  * contains is included if it currently runs on a deployment that the requested service is leaving. A service that has moved
- * to an unrelated deployment stays there, unless the target needs one of its stopped triggers.
+ * to an unrelated deployment stays there.
  */
 export function planServiceRollbacks(
   engine: ReleaseDataSource,
@@ -30,20 +30,16 @@ export function planServiceRollbacks(
 ): readonly [ServiceRollback, ...ServiceRollback[]] {
   const named = planServiceRollback(history, target);
   const left = new Set(named.sources.map(({ info }) => info.deployment));
-  const others = to.manifest.services.flatMap((manifest): ServiceRollback[] => {
-    const { name } = manifest;
+  const others = to.manifest.services.flatMap(({ name }): ServiceRollback[] => {
     const other = name === history.service ? undefined : serviceReleases(engine, name);
     const own = other?.releases.findLast(({ info }) => info.deployment === to.id);
     if (other === undefined || engine.tables.retirement(name) !== undefined) return [];
     const rollback = planServiceRollback(other, own ?? target);
-    const isNeeded =
-      history.current !== target &&
-      engine.tables.service(name)?.stopped.some((stop) => declaresTrigger(manifest, stop)) === true;
     // If an earlier rollback already moved the service, some of its invocations may have been left behind.
     const isAlong =
       other.current === own
         ? rollback.sources.some(({ info }) => left.has(info.deployment))
-        : isNeeded || left.has(other.current.info.deployment);
+        : left.has(other.current.info.deployment);
     return isAlong ? [rollback] : [];
   });
   return [named, ...others];

@@ -6,6 +6,7 @@
  */
 
 import {
+  declaresTrigger,
   renamesAfter,
   retirementsAfter,
   stopsAfter,
@@ -109,7 +110,9 @@ function reviseStops(tables: Tables, plan: RoutingPlan, services: readonly Servi
       after.deploymentOf({ service }) !== target &&
       tables.retirement(service) === undefined;
     if (staysBehind && !returning.includes(stop.service)) return stop;
-    if (stop.rolledBackFrom?.includes(target) === true) return { ...stop, until: tables.events.log.position };
+    const isNeeded = returning.includes(service) && services.some((each) => declaresTrigger(each, stop));
+    if (isNeeded || stop.rolledBackFrom?.includes(target) === true)
+      return { ...stop, until: tables.events.log.position };
     // If the target serves both services, its code decides which of them has the trigger.
     return isGoingBack(plan, stop.service) && after.deploymentOf(stop.duplicateOf) !== target ? stop : [];
   });
