@@ -178,15 +178,23 @@ test("a return to a release that declares a stopped trigger resumes it, and keep
   }
 });
 
-test("a strict check fails if a release hands a trigger back to a rename that was rolled back", async (t) => {
-  const { op, deploy, subscriber, rollBack } = await startReleaseSeries(t);
-  const first = await deploy(service("mail", { send: subscriber("v1") }));
-  await deploy(service("notify", { renamedFrom: "mail" }, { send: subscriber("v2") }));
+test("removing a trigger does not revive its rename that was rolled back", async (t) => {
+  const { admin, deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const first = await deploy(service("mail", { send: subscriber("v1", YEARLY) }));
+  const second = await deploy(service("notify", { renamedFrom: "mail" }, { send: subscriber("v2", YEARLY) }));
+  const active = async () => [
+    ...(await emit()),
+    ...(await admin.schedules.list()).items.flatMap(({ name, status }) => (status === "active" ? name : [])),
+  ];
   await rollBack(first.id, "mail");
-  const { url } = await op.serve([service("mail", { send: async () => {} })]);
-  const result = await op.run("check", url, "--strict");
-  assert.equal(result.code, 1);
-  assert.match(JSON.stringify(result), /becomes active again.*services retire notify/);
+  assert.deepEqual(await active(), ["v1", "mail/send"]);
+  await rollBack(second.id, "mail");
+  assert.deepEqual(await active(), ["v2", "notify/send"]);
+  await rollBack(first.id, "mail");
+  await deploy(service("mail", { send: async () => {} }));
+  assert.deepEqual(await active(), []);
+  await deploy(service("notify", { renamedFrom: "mail" }, { send: subscriber("v4", YEARLY) }));
+  assert.deepEqual(await active(), ["v4", "notify/send"]);
 });
 
 test("the rollback of a third service does not end a stop", async (t) => {

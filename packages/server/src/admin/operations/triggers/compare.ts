@@ -110,11 +110,18 @@ function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): Tri
     if (former === undefined) return [added(comparison, trigger)];
     gone.delete(former);
     const renamedFrom = { name: former.name, service: former.service, handler: former.handler };
-    return [{ ...changeOf(trigger, "renamed", renamedWarning(comparison, trigger)), renamedFrom }];
+    return [{ ...changeOf(trigger, "renamed", timingWarning(comparison, trigger)), renamedFrom }];
   });
   const stops = [...comparison.after.values()]
     .flatMap(({ stopped, retiredAt }) => (retiredAt === undefined ? stopped : []))
-    .filter((stop) => comparison.plan.stops.some((each) => isSameTrigger(stop, each)));
+    .filter((stop) => comparison.plan.stops.some((each) => isSameTrigger(stop, each)))
+    // A trigger that returns to its former name is already listed as renamed.
+    .filter(
+      (stop) =>
+        !changes.some(
+          ({ kind, renamedFrom }) => renamedFrom && isSameTrigger(stop, { kind, ...renamedFrom }),
+        ),
+    );
   changes.push(...stops.map((stop) => changeOf(stop, "stopped", stoppedTriggerWarning(stop))));
   for (const trigger of gone) {
     if (stops.some((stop) => isSameTrigger(stop, trigger))) continue;
@@ -220,15 +227,6 @@ function kept(comparison: Comparison, old: Trigger, trigger: Trigger): TriggerCh
   )
     return [];
   return [changeOf(trigger, "changed", newKeyWarning(comparison, trigger))];
-}
-
-/** After the rollback of a rename, removing the restored trigger hands it back to the code that was rolled back. */
-function renamedWarning(comparison: Comparison, trigger: Trigger): string | undefined {
-  const { target, after, returning = [] } = comparison.plan;
-  const deployment = after.deploymentOf(trigger);
-  return deployment === target || returning.length > 0
-    ? timingWarning(comparison, trigger)
-    : reactivatedWarning(trigger, deployment, undefined);
 }
 
 function timingWarning({ engine }: Comparison, { schedule }: Trigger): string | undefined {

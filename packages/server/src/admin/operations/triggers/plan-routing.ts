@@ -141,11 +141,28 @@ function selectStops(plan: RoutingPlan): TriggerStop[] {
     return { trigger, kept };
   });
   const left = new Set(returning.map((service) => before.deploymentOf({ service })));
-  return pairs.map(({ trigger, kept }) => ({
+  return [...pairs, ...reversedRenames(plan)].map(({ trigger, kept }) => ({
     ...toDeclared(trigger),
     duplicateOf: toDeclared(kept),
     rolledBackFrom: [...left].filter((id) => id !== target),
   }));
+}
+
+/** A restored former name already takes precedence over its new name. Without a stop, removing it would revive the new name. */
+function reversedRenames({
+  target,
+  before,
+  after,
+  returning = [],
+}: RoutingPlan): Array<{ trigger: Trigger; kept: Trigger }> {
+  const restored = after.triggers.filter(({ service }) => returning.includes(service));
+  return before.triggers.flatMap((trigger) => {
+    if (after.has(trigger) || after.deploymentOf(trigger) === target) return [];
+    const kept = restored.find(
+      ({ kind, id }) => kind === trigger.kind && trigger.formerIds?.includes(id) === true,
+    );
+    return kept === undefined ? [] : { trigger, kept };
+  });
 }
 
 function toDeclared({ kind, name, service, handler }: Trigger): DeclaredTrigger {
