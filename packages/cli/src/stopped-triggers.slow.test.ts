@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { service, TerminalError } from "@holdfast/sdk";
+import { service, TerminalError, event, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { shop, startReleaseSeries } from "./testing/release-series.ts";
@@ -216,6 +216,8 @@ test("an undeclared rename of an application's only service is reported, but nev
   await deploy(sender("mail"));
   await deploy(service("crm", { note: subscriber("crm", YEARLY) }));
   await deploy(service("sms", { send: subscriber("sms") }));
+  const on = event("signup", { key: (name) => name });
+  for (const name of ["welcome", "trial"]) await deploy(workflow(name, { on }, async () => {}));
   const { url } = await op.serve([sender("notify")]);
   const check = async (...flags: string[]) => (await op.run("check", url, "--strict", ...flags)).code;
   assert.deepEqual([await check(), await check("--accept", "paid", "--accept", "mail/send")], [1, 0]);
@@ -225,7 +227,7 @@ test("an undeclared rename of an application's only service is reported, but nev
       kind === "doubled-trigger" ? actions[0].command : [],
     );
   await until(async () => (await commands()).length > 0);
-  assert.deepEqual(await commands(), ["holdfast services retire mail", "holdfast services retire mail"]);
+  assert.deepEqual(await commands(), ["holdfast services describe mail", "holdfast services describe mail"]);
   await admin.services.retire("mail");
   await admin.services.reinstate("mail");
   assert.deepEqual(await emit(), ["crm", "mail", "notify", "sms"]);

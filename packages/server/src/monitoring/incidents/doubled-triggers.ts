@@ -19,12 +19,12 @@ export function findDoubledTriggers(tables: Tables): Finding[] {
   });
 }
 
-/** Returns true if a release that is still in effect appears to have dropped the service of `older`, and added that of `newer`. */
+/** Returns true if a release that is still in effect dropped the service of `older`, and added that of `newer`. */
 function isReplacedBy(view: RoutingView, older: Trigger, newer: Trigger): boolean {
   const namesWith = (trigger: Trigger): string[] => view.servicesWith(trigger).map(({ name }) => name);
   const [before, after] = [namesWith(older), namesWith(newer)];
   return (
-    (before.some((name) => after.includes(name)) || !view.isRelated(older, newer)) &&
+    before.some((name) => after.includes(name)) &&
     !before.includes(newer.service) &&
     !after.includes(older.service) &&
     view.rolledBackSiblings(newer.service).length === 0

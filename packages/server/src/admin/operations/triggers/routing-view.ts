@@ -106,7 +106,10 @@ export class RoutingView {
    * rename. This is a guess, so it must not decide what runs.
    */
   looksRenamed(a: Trigger, b: Trigger): boolean {
-    return a.handler === b.handler && this.#outlineOf(a) === this.#outlineOf(b);
+    // Every workflow has the handler "run", so that name shows no similarity.
+    const hasOwnNames =
+      this.routes.get(a.service)?.manifest.handlers.some(({ kind }) => kind !== "run") === true;
+    return hasOwnNames && a.handler === b.handler && this.#outlineOf(a) === this.#outlineOf(b);
   }
 
   #outlineOf({ service }: Trigger): string {
