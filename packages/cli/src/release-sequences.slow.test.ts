@@ -1,4 +1,4 @@
-/** Runs random operator commands on an application whose releases move one subscriber, and checks which code each event starts. */
+/** Runs random operator commands on an application whose releases move or rename one subscriber, and checks which code each event starts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -23,15 +23,19 @@ function randomOperator({ admin, deploy, subscriber, rollBack }, random: () => n
     if (kind === "release") {
       const owner = pick([...SERVICES, undefined]);
       const names = SERVICES.filter((name) => name === "shop" || name === owner || random() < 0.25);
+      const dropped = releases.findLast((each) => each.owner && !names.includes(each.owner))?.owner;
+      const renamedFrom = owner !== undefined && random() < 0.6 ? dropped : undefined;
       const { id, triggers } = await deploy(
         ...names.map((name) =>
-          service(name, { on: name === owner ? subscriber(`${name} v${releases.length}`) : async () => {} }),
+          name === owner
+            ? service(name, { renamedFrom }, { on: subscriber(`${name} v${releases.length}`) })
+            : service(name, { on: async () => {} }),
         ),
       );
       const target = { id, names, owner };
       return {
         kind,
-        text: `v${releases.push(target) - 1} of ${names.join()} for ${owner}`,
+        text: `v${releases.push(target) - 1} of ${names.join()} for ${owner}${renamedFrom ? ` (formerly ${renamedFrom})` : ""}`,
         target,
         triggers,
         retired,
@@ -43,7 +47,7 @@ function randomOperator({ admin, deploy, subscriber, rollBack }, random: () => n
       return { ...(await admin.services.reinstate(name)), kind: "reinstate", text: name };
     if (kind === "return") {
       const { triggers } = await rollBack(target.id, name);
-      return { kind, text: `${name} to v${releases.indexOf(target)}`, target, triggers };
+      return { kind, text: `${name} to v${releases.indexOf(target)}`, target, triggers, retired };
     }
     retired.add(name);
     return { ...(await admin.services.retire(name)), kind: "retire", text: name };
@@ -59,7 +63,11 @@ for (let seed = 1; seed <= SEEDS; seed++) {
     for (let step = 0; step < STEPS; step++) {
       const { kind, text, target, triggers = [], retired } = await runCommand();
       const runs = await series.emit();
-      const reported: string[] = triggers.map((each) => `${each.change} ${each.service}`);
+      const reported: string[] = triggers.flatMap((each) =>
+        each.change === "renamed"
+          ? [`removed ${each.renamedFrom.service}`, `added ${each.service}`]
+          : `${each.change} ${each.service}`,
+      );
       trace.push(`${kind} ${text}: reported [${reported.join()}], ran [${runs.join()}]`);
       const check = (condition: boolean, problem: string) =>
         assert.ok(condition, [problem, ...trace].join("\n"));
@@ -80,6 +88,17 @@ for (let seed = 1; seed <= SEEDS; seed++) {
         );
       if (before.some((name) => reported.includes(`stopped ${name}`)))
         check(runs.length > 0, "A stop left no subscriber");
+      if (runs.length === 0 && before.length > 0)
+        check(
+          triggers.some(({ warning }) => warning),
+          "The last subscriber ended without a warning",
+        );
+      if (runs.length === 0 && kind === "return" && target.owner !== undefined && !retired.has(target.owner))
+        check(
+          series.op.harness.server.engine.tables.service(target.owner).deployment !== target.id ||
+            reported.includes(`stopped ${target.owner}`),
+          "The target's subscriber silently does not run",
+        );
       before = running;
     }
   });

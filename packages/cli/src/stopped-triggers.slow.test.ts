@@ -197,6 +197,29 @@ test("removing a trigger does not revive its rename that was rolled back", async
   assert.deepEqual(await active(), ["v4", "notify/send"]);
 });
 
+test("a rollback to the current release reports its stopped trigger, and an activation resumes it", async (t) => {
+  const { admin, deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const first = await deploy(shop({ credit: subscriber("v1") }));
+  const second = await deploy(shop(), service("wallet", { credit: subscriber("v2") }));
+  await rollBack(first.id);
+  await deploy(shop());
+  const { warnings } = await rollBack(second.id, "wallet");
+  assert.match(warnings.join(" "), /wallet.* will not run.*activate its deployment/);
+  assert.deepEqual(await emit(), []);
+  await admin.deployments.activate(second.id);
+  assert.deepEqual(await emit(), ["v2"]);
+});
+
+test("a second rollback to a release without either trigger does not end a stop", async (t) => {
+  const { deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
+  const first = await deploy(shop());
+  const second = await deploy(shop({ credit: subscriber("v2") }));
+  await deploy(shop(), service("wallet", { credit: subscriber("v3") }));
+  await rollBack(second.id);
+  await rollBack(first.id);
+  assert.deepEqual(await emit(), []);
+});
+
 test("the rollback of a third service does not end a stop", async (t) => {
   const { deploy, subscriber, emit, rollBack } = await startReleaseSeries(t);
   const mail = service("mail", { send: async () => {} });

@@ -114,7 +114,11 @@ function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): Tri
   });
   const stops = [...comparison.after.values()]
     .flatMap(({ stopped, retiredAt }) => (retiredAt === undefined ? stopped : []))
-    .filter((stop) => comparison.plan.stops.some((each) => isSameTrigger(stop, each)))
+    .filter(
+      (stop) =>
+        comparison.plan.after.deploymentOf(stop) === comparison.target ||
+        comparison.plan.stops.some((each) => isSameTrigger(stop, each)),
+    )
     // A trigger that returns to its former name is already listed as renamed.
     .filter(
       (stop) =>
@@ -318,7 +322,7 @@ function removedTriggerWarning(
 
 function stoppedTriggerWarning(stop: StoppedTrigger): string {
   return (
-    `${subjectOf(stop)} will stop, because it duplicates a trigger of ${handlerLabel(stop.duplicateOf)}. ` +
+    `${subjectOf(stop)} will not run, because it is stopped as a duplicate of a trigger of ${handlerLabel(stop.duplicateOf)}. ` +
     `It runs again when a release includes ${stop.service}, or when you activate its deployment.`
   );
 }
