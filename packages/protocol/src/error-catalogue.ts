@@ -505,7 +505,7 @@ export const errorCatalogue = {
     status: 409,
     source: "admin",
     message: 'The deployment at "{url}" would break running work: {reason}',
-    hint: "Keep serving the old handlers, or accept the changes listed in the details: holdfast deployments register <url> --breaking.",
+    hint: "Keep serving the old handlers, or accept the changes listed in the details: holdfast deployments register <url> --force --breaking.",
   },
   "service-name-invalid": {
     status: 400,
