@@ -12,14 +12,14 @@ it("holds restarts for failure handlers in other partitions, and serves repeated
   const [outage, gate] = [new Outage(), new Gate()];
   const support = service("support", { report: (ctx) => ctx.run("report", () => gate.pass()) });
   const box = object("box", {
-    work: handler({ onFailure: support.report }, (ctx) => outage.step(ctx, ctx.key).then(() => "done")),
+    pack: handler({ onFailure: support.report }, (ctx) => outage.step(ctx, ctx.key).then(() => "done")),
   });
   const { get, post, counted, keyIn, ingressUrls } = await partitionedAdmin(t, [support, box], {
     "partitions.pinned": ["support"],
   });
   const keys = [0, 1, 2].map((partition) => keyIn(partition));
   const call = (key) =>
-    fetch(`${ingressUrls[0]}/box/${key}/work`, { method: "POST", headers: { "idempotency-key": "k" } });
+    fetch(`${ingressUrls[0]}/box/${key}/pack`, { method: "POST", headers: { "idempotency-key": "k" } });
   for (const key of keys) assert.equal((await call(key)).status, 500);
   await until(() => gate.arrivals === 3);
   outage.end();
@@ -35,7 +35,7 @@ it("holds restarts for failure handlers in other partitions, and serves repeated
   assert.deepEqual(outage.done, []);
   gate.open();
   for (const response of await Promise.all(repeated)) assert.equal(await response.json(), "done");
-  const output = await fetch(`${ingressUrls[0]}/restate/invocation/box/${keys[1]}/work/k/output`);
+  const output = await fetch(`${ingressUrls[0]}/restate/invocation/box/${keys[1]}/pack/k/output`);
   assert.equal(await output.json(), "done");
   assert.equal(outage.done.length, 3);
 });

@@ -2,7 +2,7 @@
  * Decides which requests must wait for another leader, because the current one lacks code that the calling replica has.
  *
  * A leader's definitions do not change during its term, and only that leader executes the requests of a link. The caller can
- * therefore decide from its own copy of the log, whoever has won the election and whichever version of Holdfast it runs.
+ * therefore decide from its own copy of the log, regardless of which replica leads and which version of Holdfast it runs.
  */
 
 import {
