@@ -74,6 +74,14 @@ export function triggers(kind: Kind, scenario: Scenario, [v1, v2]: Versions<Code
   const expected = new Set<string>();
   let hasTrigger = false;
   let isRetired = false;
+  const events: Array<{ subject: string; at: number; hadTrigger: boolean; hasStarted: boolean }> = [];
+  /** The times at which a command that added or removed the trigger was acknowledged. */
+  const switches = new Set<number>();
+
+  function setTrigger(isActive: boolean): void {
+    if (isActive !== hasTrigger) switches.add(scenario.now);
+    hasTrigger = isActive;
+  }
 
   async function send(ctx: Context, item: Item): Promise<void> {
     await ctx.sleep(`${workMs(scenario)}ms`);
@@ -90,14 +98,17 @@ export function triggers(kind: Kind, scenario: Scenario, [v1, v2]: Versions<Code
       return [kind === "subscriber" ? published.name : `${from.service}/${from.name}`];
     },
     deletedService: v1 === inDigest && v2 === undefined ? v1.service : undefined,
-    onRetirement: () => void ([hasTrigger, isRetired] = [false, true]),
+    onRetirement() {
+      isRetired = true;
+      setTrigger(false);
+    },
     // Another service's rollback does not revive a retired service.
-    onRelease: (release) => void (hasTrigger = !isRetired && (release === "v2" ? v2 : v1) !== undefined),
+    onRelease: (release) => setTrigger(!isRetired && (release === "v2" ? v2 : v1) !== undefined),
     async traffic(client) {
       if (kind === "subscriber")
         return steadyTraffic(scenario, "article", async (subject) => {
-          await client.emit(published, { subject });
-          if (hasTrigger) expected.add(subject);
+          const { started } = await client.emit(published, { subject });
+          events.push({ subject, at: scenario.now, hadTrigger: hasTrigger, hasStarted: started.length > 0 });
         });
       for (let minute = 1; minute <= SCHEDULED_MINUTES; minute++) {
         await scenario.sleep(minute * MINUTE - scenario.now);
@@ -105,6 +116,9 @@ export function triggers(kind: Kind, scenario: Scenario, [v1, v2]: Versions<Code
       }
     },
     *audit() {
+      // An event and a switch can share one write. Only the event's response then shows which of them came first.
+      for (const { subject, at, hadTrigger, hasStarted } of events)
+        if (switches.has(at) ? hasStarted : hadTrigger) expected.add(subject);
       for (const subject of expected) yield* expectOnce(mail, subject);
       for (const { subject } of mail.entries())
         if (!expected.has(subject)) yield { subject, problem: "a removed trigger has sent the newsletter" };
