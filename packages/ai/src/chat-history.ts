@@ -115,7 +115,7 @@ function afterRemovals(
 
 /**
  * Throws if the model would receive a message that the page has removed. The history keeps it, because a page also drops messages
- * when it mounts again with outdated data. `restored` is an answer that the page is about to receive again.
+ * when it replaces them with outdated data. `restored` is an answer that the page is about to receive again.
  */
 export function rejectHiddenMessages(
   { hiddenIds }: ChatSubmission,

@@ -158,6 +158,50 @@ describe("a page that removes messages", () => {
     assert.match(tab.error.message, /has removed/);
   });
 
+  it("resends the rejected messages after restoring a removed message", async () => {
+    await using harness = await open(scriptedModel(["A"], ["Done."]));
+    const tab = await harness.tab();
+    await tab.sendMessage({ text: "1" });
+    const original = tab.messages;
+    tab.messages = [];
+    for (const text of ["2", "3"]) await tab.sendMessage({ text });
+    await tab.regenerate();
+    assert.match(tab.error.message, /has removed/);
+    tab.messages = [...original, ...tab.messages];
+    await send(tab);
+    assert.deepEqual(await stored(harness), ["1", "A", "2", "3", "New", "Done."]);
+  });
+
+  for (const [name, select] of Object.entries({
+    "the last messages": (messages) => messages.slice(2),
+    "outdated messages": (messages) => messages.slice(0, 2),
+    "a shortened message": (messages) => messages.with(0, { ...messages[0], parts: [] }),
+  }))
+    for (const isAttached of [false, true])
+      it(`can mount with ${name} if it is ${isAttached ? "attached" : "not attached"}`, async (t) => {
+        t.mock.method(console, "warn", () => {});
+        if (!isAttached) t.mock.method(HoldfastChatTransport.prototype, "attach", () => {});
+        await using harness = await open(scriptedModel(...Array.from({ length: 6 }, () => ["A"])));
+        const first = await harness.tab();
+        for (const text of ["1", "2"]) await first.sendMessage({ text });
+        for (const transport of [first.holdfast, new HoldfastChatTransport({ fetch: harness.fetch })]) {
+          const tab = new Tab(transport, select(await transport.messages("c1")), {});
+          for (const text of ["3", "4"]) await tab.sendMessage({ text });
+          assert.equal(tab.error, undefined);
+        }
+        assert.equal((await stored(harness)).join(""), "1A2A3A4A3A4A");
+      });
+
+  it("gets an error without being attached, if it keeps a message that it has submitted", async (t) => {
+    t.mock.method(HoldfastChatTransport.prototype, "attach", () => {});
+    await using harness = await open(scriptedModel(["A"], ["B"]));
+    const tab = await harness.tab();
+    for (const text of ["1", "2"]) await tab.sendMessage({ text });
+    tab.messages = tab.messages.slice(0, 2);
+    await send(tab);
+    assert.match(tab.error.message, /has removed/);
+  });
+
   it("does not remove the failed message of another tab", async () => {
     await using harness = await open(scriptedModel(REJECTED, ["Done."]));
     const tab = await harness.tab();

@@ -37,7 +37,10 @@ export type ChatSubmission = {
       readonly results?: UserToolResponses;
       /** True if the page has not changed the message since it loaded or submitted it. */
       readonly isRetry?: boolean;
-      /** The IDs of the user messages that the page has loaded, shown or submitted, and does not show now. */
+      /**
+       * The IDs of the user messages that the page has loaded, shown or submitted, and does not show now. Unlike `hiddenIds`,
+       * they do not prove a removal, so they never cause an error.
+       */
       readonly removedIds?: readonly string[];
       /** True if the page is attached, so that it has seen no later message that `removedIds` lacks. */
       readonly isAttached?: boolean;

@@ -50,15 +50,18 @@ type ChatState = {
   writes: Promise<unknown>;
   /** The number of those requests that have no response yet. */
   writeCount: number;
-  /** The versions of each user message that the page may have shown before an edit, by ID. They identify a retry. */
+  /**
+   * The versions of each user message that the page may have shown before an edit, by ID. They identify a retry. A submitted
+   * version is the page's own object, and the others are copies.
+   */
   readonly known: Map<string, readonly UIMessage[]>;
-  /** Each user message as the page first showed it, until the page submits it. A page may shorten a loaded message for display. */
-  readonly initial: Map<string, UIMessage>;
-  /** The IDs of the user messages whose submission the route has not confirmed. */
+  /** The IDs of the submitted user messages that the history may lack. The next submission includes them. */
   readonly unsent: Set<string>;
-  /** The IDs of the messages that the page has shown, and of those that were loaded for it. */
-  readonly shown: Set<string>;
-  readonly loaded: Set<string>;
+  /**
+   * The messages that the current page has shown, by ID, each in the first version seen since its submission, if any.
+   * Content counts as removed only if the same page has shown it and no longer does.
+   */
+  shown: Map<string, UIMessage | undefined>;
 };
 
 type Caller = ChatRequestOptions & {
@@ -106,12 +109,11 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   /** Returns the stored messages. An answer that is in flight arrives when `useChat` resumes. */
   async messages(chatId: string): Promise<Message[]> {
     const { messages } = await this.#json<{ messages: Message[] }>({ chatId }, { type: "messages" });
-    const { known, loaded } = this.#chatState(chatId);
+    const { known } = this.#chatState(chatId);
     for (const message of messages) {
-      loaded.add(message.id);
       const versions = known.get(message.id) ?? [];
       if (message.role === "user" && !versions.some((each) => isStoredChatMessage(each, message)))
-        known.set(message.id, [...versions, message]);
+        known.set(message.id, [...versions, { ...message }]);
     }
     return messages;
   }
@@ -123,16 +125,10 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
    */
   attach(page: ChatPage): void {
     const state = this.#chatState(page.id);
-    if (state.page !== undefined && state.page.clearError !== page.clearError) {
-      // A page that mounts again may start later in the history. It has not removed the earlier messages.
-      const previous = state.page.messages;
-      const start = previous.findIndex(({ id }) => id === page.messages[0]?.id);
-      for (const { id } of previous.slice(0, Math.max(start, 0))) state.shown.delete(id);
-    }
+    if (state.page?.clearError !== page.clearError) state.shown = new Map();
     state.page = page;
+    recordShown(state, page.messages);
     for (const message of page.messages) {
-      if (message.role === "user" && !state.shown.has(message.id)) state.initial.set(message.id, message);
-      state.shown.add(message.id);
       if (message.role !== "user") continue;
       const versions = state.known.get(message.id);
       // Keep only the loaded version that the page shows. Any other version can be an edit that is about to be submitted.
@@ -140,7 +136,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
         versions === undefined ||
         (versions.length > 1 && versions.some((each) => isStoredChatMessage(each, message)))
       )
-        state.known.set(message.id, [message]);
+        state.known.set(message.id, [{ ...message }]);
     }
   }
 
@@ -158,17 +154,28 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
 
   async sendMessages(options: SendOptions<Message>): Promise<ReadableStream<UIMessageChunk>> {
     const state = this.#chatState(options.chatId);
+    if (!isSamePage(state, options.messages)) state.shown = new Map();
+    recordShown(state, options.messages);
     const submission = {
       ...toSubmission(options, state.unsent, state.known, state.page !== undefined),
       ...hiddenMessages(state, options.messages),
     };
-    for (const { id } of options.messages) state.shown.add(id);
-    const messages = submission.type === "respond" ? [] : [...(submission.unsent ?? []), submission.message];
+    const messages = submittedMessages(submission);
+    // The chat checks `hiddenIds` after the route's confirmation, so new messages stay unsent until the answer starts.
+    // A rejected edit is not resent, because it could replace the messages of another tab.
+    const sentOnConfirmation = messages.filter(
+      ({ id }) =>
+        submission.hiddenIds === undefined || (submission.type !== "append" && !state.unsent.has(id)),
+    );
     for (const message of messages) {
       state.unsent.add(message.id);
       // A submission can be accepted although its response is lost.
       state.known.set(message.id, [message]);
-      state.initial.delete(message.id);
+      // A wrapper of the transport can submit content that the page has never shown.
+      state.shown.set(
+        message.id,
+        state.page?.messages.find(({ id }) => id === message.id),
+      );
     }
     // The new message is already marked as unsent, so the next submission includes it if this one is rejected.
     rejectRemovedParts(state, options.messages);
@@ -180,7 +187,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     const confirmed = this.#write<{ invocationId: string }>(caller, { type: "submit", submission }).then(
       ({ invocationId }) => {
         pending.invocationId = invocationId;
-        for (const { id } of messages) state.unsent.delete(id);
+        for (const { id } of sentOnConfirmation) state.unsent.delete(id);
       },
     );
     await unlessAborted(confirmed, abortSignal).finally(() => submitting.abort());
@@ -239,10 +246,8 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   #chatState(chatId: string): ChatState {
     const state = this.#chats.get(chatId) ?? {
       known: new Map(),
-      initial: new Map(),
       unsent: new Set(),
-      shown: new Set(),
-      loaded: new Set(),
+      shown: new Map(),
       writes: Promise.resolve(),
       writeCount: 0,
     };
@@ -256,14 +261,18 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     first: readonly UIMessageChunk[],
     response: PendingResponse,
   ): ReadableStream<UIMessageChunk> {
-    const { invocationId } = response;
+    const { invocationId, submission } = response;
+    const { shown, unsent } = this.#chatState(caller.chatId);
     const closed = new AbortController();
     const abortSignal = (response.connection = signalOf(closed, caller));
     const run = async (controller: ReadableStreamDefaultController<UIMessageChunk>): Promise<void> => {
       const emit = (chunk: UIMessageChunk): void => {
         controller.enqueue(chunk);
-        if (chunk.type === "start" && chunk.messageId !== undefined)
-          this.#chatState(caller.chatId).shown.add(chunk.messageId);
+        if (chunk.type !== "start") return;
+        if (chunk.messageId !== undefined) shown.set(chunk.messageId, undefined);
+        // A later submission may have marked an edit of the same message as unsent.
+        if (this.#chatState(caller.chatId).pending === response)
+          for (const { id } of submittedMessages(submission)) unsent.delete(id);
       };
       for (const chunk of first) emit(chunk);
       if (invocationId !== undefined)
@@ -513,8 +522,24 @@ function toSubmission(
   };
 }
 
+function submittedMessages(submission: ChatSubmission | undefined): UIMessage[] {
+  if (submission === undefined || submission.type === "respond") return [];
+  return [...(submission.unsent ?? []), submission.message];
+}
+
+/** False if another page may have mounted. Without a `Chat` instance, only a message object that it has submitted identifies a page. */
+function isSamePage({ page, known }: ChatState, messages: readonly UIMessage[]): boolean {
+  return (
+    page?.clearError !== undefined || messages.some((each) => known.get(each.id)?.includes(each) === true)
+  );
+}
+
+function recordShown({ shown }: ChatState, messages: readonly UIMessage[]): void {
+  for (const message of messages) shown.set(message.id, shown.get(message.id) ?? message);
+}
+
 /** The server has its own copy of each earlier message, so a text or a file that the page has removed would reach the model. */
-function rejectRemovedParts({ known, initial, unsent }: ChatState, messages: readonly UIMessage[]): void {
+function rejectRemovedParts({ known, shown, unsent }: ChatState, messages: readonly UIMessage[]): void {
   const texts = ({ parts }: UIMessage): string[] =>
     parts.flatMap((part) => (part.type === "text" ? part.text : []));
   // A page may replace a file's URL for display.
@@ -522,7 +547,7 @@ function rejectRemovedParts({ known, initial, unsent }: ChatState, messages: rea
   for (const message of messages.slice(0, -1)) {
     const isShown = (stored: UIMessage): boolean =>
       fileCount(stored) <= fileCount(message) && texts(stored).every((text) => texts(message).includes(text));
-    const versions = known.get(message.id)?.concat(initial.get(message.id) ?? []);
+    const versions = known.get(message.id)?.concat(shown.get(message.id) ?? []);
     if (!unsent.has(message.id) && versions?.some(isShown) === false)
       throw new Error(
         "Nothing was sent, because this page has changed an earlier message without submitting it. Edit that message, or reload the chat.",
@@ -530,12 +555,11 @@ function rejectRemovedParts({ known, initial, unsent }: ChatState, messages: rea
   }
 }
 
-/** A page may show only a part of what it has loaded. Unless it is attached, it may also have removed the rest. */
 function hiddenMessages(
-  { page, shown, loaded }: ChatState,
+  { shown }: ChatState,
   messages: readonly UIMessage[],
 ): Pick<ChatSubmission, "hiddenIds"> {
-  const hidden = new Set(page === undefined ? [...loaded, ...shown] : shown);
+  const hidden = new Set(shown.keys());
   for (const { id } of messages) hidden.delete(id);
   return hidden.size === 0 ? {} : { hiddenIds: [...hidden].slice(-REMOVED_MAX) };
 }
