@@ -628,7 +628,7 @@ export type PartitionMetaRow = {
   settingsJson: string;
   /** The highest version of any deleted state. Never 0. See `core/state-versions.ts`. */
   deletedStateVersion?: number;
-  /** The services in which a key has been cleared. Such a key has no row, but can still be read after its service is removed. */
+  /** The services in which a key has been cleared. Such a key has no row, but stays readable and writable after its service is removed. */
   clearedServices?: readonly string[];
   /** Set from the upgrade to the ninth edition until the last `drop-empty-objects` record. */
   mayHaveEmptyObjects?: true;

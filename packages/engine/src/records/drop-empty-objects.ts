@@ -15,7 +15,7 @@ export function applyDropEmptyObjects(
     const known = tables.objects.get(key);
     if (known === undefined || hasObjectState(known)) continue;
     const object = tables.objects.edit(key);
-    updateStateVersion(tables, splitObjectRowKey(key).service, object);
+    if (object.stateVersion > 0) updateStateVersion(tables, splitObjectRowKey(key).service, object);
     dropEmptyObject(tables, key, object);
   }
   if (isLast) delete tables.editMeta().mayHaveEmptyObjects;

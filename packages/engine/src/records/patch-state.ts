@@ -17,12 +17,13 @@ export function applyPatchState(context: ApplyContext, record: PatchStateRecord)
   const { service, key } = record;
   const kind = context.tables.service(service)?.manifest.kind;
   const object = context.tables.objects.get(toObjectRowKey(record));
-  // State outlives its service, and must remain erasable.
-  const hasState =
-    context.tables.hasBehavior("patchStateOfRemovedService") && (object?.stateVersion ?? 0) > 0;
-  if (kind === undefined && !hasState)
+  // State outlives its service, and must remain editable. A cleared key has no row, so any key of its service is accepted.
+  const hadState =
+    context.tables.hasBehavior("patchStateOfRemovedService") &&
+    ((object?.stateVersion ?? 0) > 0 || context.tables.meta.clearedServices?.includes(service) === true);
+  if (kind === undefined && !hadState)
     return rejectRecord("service-not-found", `Service "${service}" is not registered`);
-  if (kind === "service" && !hasState) {
+  if (kind === "service" && !hadState) {
     return rejectRecord("state-not-allowed", `"${service}" is a plain service and has no state`);
   }
   const writer = runningWriter(context, object);

@@ -355,6 +355,8 @@ export class ModelState {
   eventPosition = 0;
   /** The highest version of any deleted state. */
   deletedStateVersion = 0;
+  /** The services in which a key has been cleared. */
+  readonly clearedServices = new Set<string>();
   /** The position of each topic's newest expired event. */
   readonly expiredEvents = new Map<string, number>();
   cancelClock: Readonly<Record<number, number>> | undefined;

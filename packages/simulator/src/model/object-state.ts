@@ -118,9 +118,9 @@ export function patchState(state: ModelState, record: PatchState) {
   const { service, expectedVersion } = record;
   const kind = serviceOf(state, service)?.manifest.kind;
   const object = state.object(record);
-  const hasState = state.settings.edition >= 8 && object.version > 0;
-  if (kind === undefined && !hasState) throw new Refused("service-not-found");
-  if (kind === "service" && !hasState) throw new Refused("state-not-allowed");
+  const hadState = state.settings.edition >= 8 && (object.version > 0 || state.clearedServices.has(service));
+  if (kind === undefined && !hadState) throw new Refused("service-not-found");
+  if (kind === "service" && !hadState) throw new Refused("state-not-allowed");
   const writer = state.invocations.get(object.holder ?? object.runId ?? "");
   if (writer?.status === "running") throw new Refused("state-in-use");
   if (expectedVersion !== -1 && expectedVersion !== object.version)

@@ -5,7 +5,7 @@ import { splitObjectRowKey } from "@holdfast/engine";
 import type { ModelObject, ModelState } from "./model-state.ts";
 
 export function countStateChange(state: ModelState, object: ModelObject): void {
-  if (state.settings.edition >= 9 && isEmpty(object)) retireVersion(state, object);
+  if (state.settings.edition >= 9 && isEmpty(object)) markCleared(state, object);
   else object.version = 1 + (object.version === 0 ? state.deletedStateVersion : object.version);
 }
 
@@ -16,7 +16,12 @@ export function retireVersion(state: ModelState, object: ModelObject): void {
 
 export function dropEmptyObjects(state: ModelState, rowKeys: readonly string[]): void {
   const objects = rowKeys.map((key) => state.object(splitObjectRowKey(key)));
-  for (const object of objects.filter(isEmpty)) retireVersion(state, object);
+  for (const object of objects.filter(isEmpty)) if (object.version > 0) markCleared(state, object);
+}
+
+function markCleared(state: ModelState, object: ModelObject): void {
+  retireVersion(state, object);
+  state.clearedServices.add(object.address.service);
 }
 
 function isEmpty({ state, lists }: ModelObject): boolean {

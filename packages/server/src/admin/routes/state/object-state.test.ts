@@ -14,7 +14,7 @@ async function startWithState(t: TestContext): Promise<AdminHarness> {
   return harness;
 }
 
-test("a script can clear a key of a removed service repeatedly, and verify the result", async (t) => {
+test("a script can clear a key of a removed service repeatedly, verify the result, and write the key again", async (t) => {
   const harness = await startWithState(t);
   const { engine } = harness;
   await engine.propose({
@@ -22,11 +22,17 @@ test("a script can clear a key of a removed service repeatedly, and verify the r
     id: engine.tables.service("Counter").deployment,
     force: true,
   });
+  const entries = { count: 1 };
+  assert.equal((await harness.send("PUT", `${KEYS}/bob`, { entries })).status, 404);
   for (const query of ["", "", "?expectedVersion=0"])
     assert.deepEqual((await harness.send("DELETE", KEY + query)).json, { version: 0 });
   assert.deepEqual((await harness.get(KEY)).json.entries, {});
   assert.deepEqual((await harness.get(KEYS)).json, { items: [] });
-  assert.equal((await harness.send("PUT", `${KEYS}/bob`, { entries: { count: 1 } })).status, 404);
+  for (const method of ["PUT", "PATCH"]) {
+    assert.equal((await harness.send(method, KEY, { entries, expectedVersion: 0 })).status, 200);
+    assert.deepEqual((await harness.get(KEY)).json.entries, entries);
+    await harness.send("DELETE", KEY);
+  }
   assert.equal((await harness.send("DELETE", "/services/Contour/state/ada")).status, 404);
 });
 

@@ -216,9 +216,6 @@ export async function editObjectState(
       const body: StateChangeResponse = { version: outcome.detail?.version ?? version + 1 };
       return { body };
     }
-    // The engine returns these codes only for a key without state, so a repeated clear has nothing left to do.
-    const isServiceRemoved = outcome.code === "service-not-found" || outcome.code === "state-not-allowed";
-    if (isServiceRemoved && !expectedVersion && edited.entries.length === 0) return { body: { version: 0 } };
     const mayTryAgain = outcome.code === "state-version-conflict" && expectedVersion === undefined;
     if (mayTryAgain && attempts < ATTEMPTS_MAX) continue;
     throw rejectionToError(outcome, { ...address, version });
