@@ -171,7 +171,7 @@ test("a strict check accepts other subscribers, but not a doubled one", async (t
   const shop = service("shop", { idle });
   const { check } = await setUp(t, shop, subscriber("mail"));
   const results = {
-    unrelated: await check(service("audit", { record: handler({ on }, idle) })),
+    unrelated: await check(subscriber("audit")),
     keyed: await check([shop, subscriber("mail"), object("stock", { take: handler({ on }, idle) })]),
     leftBehind: await check(shop),
     doubled: await check([shop, subscriber("post")]),

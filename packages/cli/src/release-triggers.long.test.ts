@@ -85,7 +85,7 @@ test("a new service names the subscribers of unrelated deployments, and an uncha
   const op = await Operator.start(t, [subscriber("mail"), subscriber("sms")]);
   assert.deepEqual(await planned(op, subscriber("mail"), subscriber("sms")), []);
   assert.match(
-    String(await planned(op, service("notify", { post: handler({ on: used }, idle) }))),
+    String(await planned(op, subscriber("notify"))),
     /^added event used .*mail\/send.* sms\/send.*renamedFrom/,
   );
   assert.match(String(await planned(op, subscriber("mail"))), /^left-behind event used .*sms\/send/);

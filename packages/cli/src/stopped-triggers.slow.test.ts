@@ -242,8 +242,9 @@ test("an undeclared rename of an application's only service is reported, but nev
   const on = event("signup", { key: (name) => name });
   for (const name of ["welcome", "trial"]) await deploy(workflow(name, { on }, async () => {}));
   const { url } = await op.serve([sender("notify")]);
-  const check = async (...flags: string[]) => (await op.run("check", url, "--strict", ...flags)).code;
-  assert.deepEqual([await check(), await check("--accept", "paid", "--accept", "mail/send")], [1, 0]);
+  const { code, stdout, stderr } = await op.run("check", url, "--strict");
+  assert.equal(code, 0);
+  assert.match(stdout + stderr, /mail\/send/);
   await admin.deployments.register({ url });
   const commands = async () =>
     (await admin.incidents()).open.flatMap(({ kind, actions }) =>

@@ -278,7 +278,12 @@ export {
   streamOrListPageKey,
 } from "./tables/stream-list-tables.ts";
 export type { RoutingFacts, TriggerStop } from "./routing-rows.ts";
-export { renamesAfter, retirementsAfter, stopsAfter } from "./rules/deployments/routing-facts.ts";
+export {
+  isSameTrigger,
+  renamesAfter,
+  retirementsAfter,
+  stopsAfter,
+} from "./rules/deployments/routing-facts.ts";
 export {
   activeManifests,
   declaresTrigger,

@@ -31,7 +31,7 @@ import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 const PROGRESS_EVERY = 500;
 /** Half of the default of `admin.bodyBytesMax`. */
 const INPUT_SCHEMAS_LENGTH_MAX: number = 5 * 1024 * 1024;
-/** These trigger changes neither end nor repeat existing work, so their warnings do not fail a strict check. */
+/** These trigger changes are not known to end or repeat existing work, so their warnings do not fail a strict check. */
 const ADVISORY_CHANGES: ReadonlySet<string> = new Set(["added", "left-behind", "stopped"]);
 
 export const check: CliCommand = defineCommand({

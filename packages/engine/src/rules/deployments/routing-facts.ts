@@ -1,5 +1,5 @@
 /** Computes the routing facts after a change. The record that makes the change also stores its facts, so they agree after a crash. */
-import { TAGS_MAX, type ServiceManifest, type StoppedTrigger, type TagJsonPath } from "@holdfast/protocol";
+import { TAGS_MAX, type DeclaredTrigger, type ServiceManifest, type TagJsonPath } from "@holdfast/protocol";
 
 import type { RetireServiceRecord } from "../../log-record.ts";
 import type { HandlerRename, Retirement, TriggerStop } from "../../routing-rows.ts";
@@ -35,7 +35,11 @@ export function stopsAfter(
   return [...new Map([...known, ...changes].map((stop) => [stopKey(stop), stop])).values()];
 }
 
-function stopKey({ kind, service, handler, name }: StoppedTrigger): string {
+export function isSameTrigger(a: DeclaredTrigger, b: DeclaredTrigger): boolean {
+  return stopKey(a) === stopKey(b);
+}
+
+function stopKey({ kind, service, handler, name }: DeclaredTrigger): string {
   return `${kind} ${service}/${handler} ${name}`;
 }
 

@@ -14,7 +14,7 @@ export function findDoubledTriggers(tables: Tables): Finding[] {
   if (!tables.partitions.isCoordinator || tables.deploymentRows().length < 2) return [];
   const view = new RoutingView(tables);
   return view.triggers.flatMap((trigger) => {
-    const doubles = view.doubles(trigger).filter((other) => view.isLater(other, trigger));
+    const doubles = view.possibleDoubles(trigger).filter((other) => view.isLater(other, trigger));
     return doubles.length === 0 ? [] : findingOf(tables, view, trigger, doubles);
   });
 }

@@ -122,7 +122,7 @@ function typeOfValue(value: unknown): string {
   return Number.isInteger(value) ? "integer" : typeof value;
 }
 
-function fieldsOf({ properties }: Schema): ReadonlyMap<string, unknown> {
+export function fieldsOf({ properties }: Schema): ReadonlyMap<string, unknown> {
   return new Map(isJsonObject(properties) ? Object.entries(properties) : []);
 }
 

@@ -3,6 +3,8 @@
 import { isUntypedZero, resolveStructSchema, type StructSchema } from "@holdfast/engine";
 import { isJsonObject, type EndpointManifest } from "@holdfast/protocol";
 
+import { fieldsOf } from "../declarations/schema-difference.ts";
+
 /** Recursive types that refer to each other can have exponentially many paths. */
 const NODES_MAX = 10_000;
 const DEPTH_MAX = 32;
@@ -56,10 +58,6 @@ function describeAddedFields(oldRoot: unknown, newRoot: unknown): readonly strin
   };
   visit(oldRoot, newRoot, "", []);
   return found;
-}
-
-function fieldsOf({ properties }: StructSchema): ReadonlyMap<string, unknown> {
-  return new Map(isJsonObject(properties) ? Object.entries(properties) : []);
 }
 
 function describeRisk(field: unknown, name: string): string | undefined {

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 
+import { isSameTrigger } from "@holdfast/engine";
 import {
   countNoun,
   type DeclaredTrigger,
@@ -159,10 +160,6 @@ function remainingStopNotes({ after, bySource }: Comparison, removed: Trigger): 
     .join("");
 }
 
-function isSameTrigger(a: DeclaredTrigger, b: DeclaredTrigger): boolean {
-  return a.kind === b.kind && a.name === b.name && handlerLabel(a) === handlerLabel(b);
-}
-
 function changeOf(
   { kind, name, service, handler }: DeclaredTrigger,
   change: TriggerChange["change"],
@@ -241,16 +238,19 @@ function addedWarning(comparison: Comparison, trigger: Trigger): string | undefi
   const { target, before, after, leftBehind } = comparison;
   const isNewOrRestored =
     !before.has(trigger.service) || comparison.plan.returning?.includes(trigger.service) === true;
+  const reported = comparison.plan.after.doubles(trigger);
+  const candidates = isNewOrRestored
+    ? findDuplicates(comparison, trigger)
+    : comparison.plan.after.possibleDoubles(trigger);
   // Nothing shows whether a new service replaces a service of an unrelated deployment, so the warning only states the fact.
-  const others = findDuplicates(comparison, trigger).flatMap((other) => {
+  const others = candidates.flatMap((other) => {
     const deployment = after.get(other.service)?.deployment ?? target;
     const isUnrelated =
       deployment !== after.get(trigger.service)?.deployment &&
       deployment !== target &&
       !leftBehind.has(other.service) &&
       other.isStored !== true;
-    const isReported = comparison.plan.after.doubles(trigger).includes(other);
-    return isUnrelated && !isReported && isNewOrRestored ? { ...other, deployment } : [];
+    return isUnrelated && !reported.includes(other) ? { ...other, deployment } : [];
   });
   const warnings = [newKeyWarning(comparison, trigger), sharedSourceWarning(trigger, others)].filter(Boolean);
   return warnings.length === 0 ? undefined : warnings.join(" ");

@@ -121,8 +121,8 @@ function reviseStops(tables: Tables, plan: RoutingPlan, services: readonly Servi
 function selectStops(plan: RoutingPlan): TriggerStop[] {
   const { target, before, after, returning = [] } = plan;
   const mustYield = (trigger: Trigger, kept: Trigger): boolean => {
-    // Schedules with different timing, and services that only look alike, may be independent. They are only reported.
-    if (trigger.source !== kept.source || !after.isRelated(trigger, kept)) return false;
+    // Schedules with different timing may be independent. They are only reported.
+    if (trigger.source !== kept.source) return false;
     const isLater = after.isLater(trigger, kept);
     if (after.deploymentOf(trigger) === target)
       return isLater && !before.has(trigger) && isGoingBack(plan, trigger.service);
@@ -148,7 +148,13 @@ function selectStops(plan: RoutingPlan): TriggerStop[] {
   }));
 }
 
-/** A restored former name already takes precedence over its new name. Without a stop, removing it would revive the new name. */
+/**
+ * Returns the renamed triggers whose former name is restored. Two mechanisms keep the new name from running:
+ *
+ * - `dedupeByFormerNames` applies while both names are declared. It needs no record, so it also covers earlier editions and the
+ *   removal of a deployment, which add no stops.
+ * - The stop still applies after a later release removes the former name, which would otherwise revive the new name.
+ */
 function reversedRenames({
   target,
   before,

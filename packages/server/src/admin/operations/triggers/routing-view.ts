@@ -40,12 +40,14 @@ export class RoutingView {
 
   constructor(
     tables: Tables,
-    changes: Partial<RoutingFacts> = {},
-    deployments: readonly RoutableDeployment[] = tables.deploymentRows(),
+    changes?: Partial<RoutingFacts>,
+    proposedDeployments?: readonly RoutableDeployment[],
   ) {
+    const deployments = proposedDeployments ?? tables.deploymentRows();
+    const isCurrent = changes === undefined && proposedDeployments === undefined;
     this.#tables = tables;
     this.#facts = { ...tables.routingFacts, ...changes };
-    this.routes = routeServices(deployments, this.#facts);
+    this.routes = isCurrent ? tables.services : routeServices(deployments, this.#facts);
     this.triggers = declaredTriggers(tables, this.routes);
     this.#services = new Map(deployments.map(({ id, manifest }) => [id, manifest.services]));
     this.#groups = Map.groupBy(this.triggers.filter(isActive), groupKey);
@@ -91,7 +93,7 @@ export class RoutingView {
   }
 
   /** Returns true if the triggers' deployments share a service, or if a rename or an earlier stop connects their handlers. */
-  isRelated(a: Trigger, b: Trigger): boolean {
+  #isRelated(a: Trigger, b: Trigger): boolean {
     const theirs = this.servicesWith(b);
     return (
       this.servicesWith(a).some(({ name }) => theirs.some((each) => each.name === name)) ||
@@ -103,9 +105,9 @@ export class RoutingView {
 
   /**
    * Returns true if the triggers are counterparts in services with the same handler names and triggers, as after an undeclared
-   * rename. This is a guess, so it must not decide what runs.
+   * rename. This is a guess, so it must not decide what runs or fail a check.
    */
-  looksRenamed(a: Trigger, b: Trigger): boolean {
+  #looksRenamed(a: Trigger, b: Trigger): boolean {
     // Every workflow has the handler "run", so that name shows no similarity.
     const hasOwnNames =
       this.routes.get(a.service)?.manifest.handlers.some(({ kind }) => kind !== "run") === true;
@@ -129,11 +131,24 @@ export class RoutingView {
     return outline;
   }
 
-  /**
-   * Returns the triggers with the same source on other deployments that are related or look renamed, although neither deployment
-   * declares both. Schedules may differ in their timing if one was restored by a rollback from the other's deployment.
-   */
+  /** Returns the overlapping triggers that recorded facts relate to this one. */
   doubles(trigger: Trigger): readonly Trigger[] {
+    return this.#overlapping(trigger, (other) => this.#isRelated(trigger, other));
+  }
+
+  /** Also includes the triggers that only look renamed. Use it only for warnings and incidents. */
+  possibleDoubles(trigger: Trigger): readonly Trigger[] {
+    return this.#overlapping(
+      trigger,
+      (other) => this.#isRelated(trigger, other) || this.#looksRenamed(trigger, other),
+    );
+  }
+
+  /**
+   * Returns the candidates with the same source on other deployments, unless either deployment declares both triggers.
+   * Schedules may differ in their timing if one was restored by a rollback from the other's deployment.
+   */
+  #overlapping(trigger: Trigger, isCandidate: (other: Trigger) => boolean): readonly Trigger[] {
     if (trigger.source === undefined || !isActive(trigger)) return [];
     const own = this.servicesWith(trigger);
     return (this.#groups.get(groupKey(trigger)) ?? []).filter((other) => {
@@ -142,7 +157,7 @@ export class RoutingView {
         if (this.isRenamed(trigger, other)) return true;
       } else if (!this.#isRolledBackFrom(trigger, other) && !this.#isRolledBackFrom(other, trigger))
         return false;
-      if (!this.isRelated(trigger, other) && !this.looksRenamed(trigger, other)) return false;
+      if (!isCandidate(other)) return false;
       return !this.#declares(own, other) && !this.#declares(this.servicesWith(other), trigger);
     });
   }
