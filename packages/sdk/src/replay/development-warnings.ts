@@ -1,8 +1,16 @@
-/** Warns in `holdfast dev` and in the test engine about code that can lose a signal, an event or a cancellation. */
+/** Warns in `holdfast dev` and in the test engine about code that is probably wrong. */
 import { isFirstWarning } from "@holdfast/protocol";
 
 import { describeOperation, type DurableOp } from "./durable-operations.ts";
 import { logWarning, type LogContext } from "./error-conversion.ts";
+
+/** Returns true if an attempt reports development warnings. Check this before doing any work for a warning. */
+export function hasDevelopmentWarnings(
+  { start, environment }: LogContext,
+  program: { readonly warnings?: boolean | undefined },
+): boolean {
+  return environment.isDevelopment === true && program.warnings !== false && start.isTrial !== true;
+}
 
 export function warnOfLostRaceWait(attempt: LogContext, step: string, wait: DurableOp | undefined): void {
   if (wait === undefined) return;
@@ -26,8 +34,10 @@ export function warnOfUnprotectedCleanup(attempt: LogContext): void {
   );
 }
 
-function warnOnce(attempt: LogContext, topic: string, message: string): void {
+/** Logs a warning once for each handler, topic and location. `location` is a result of `describeCallSite`. */
+export function warnOnce(attempt: LogContext, topic: string, message: string, location?: string): void {
   const { service, handler, isTrial } = attempt.start;
-  if (isTrial !== true && isFirstWarning(attempt.environment, `${service}/${handler} ${topic}`))
-    logWarning(attempt, `${message} If this is intended, set the handler option warnings: false.`);
+  const prefix = location === undefined ? "" : `${location}: `;
+  if (isTrial !== true && isFirstWarning(attempt.environment, `${service}/${handler} ${prefix}${topic}`))
+    logWarning(attempt, `${prefix}${message} If this is intended, set the handler option warnings: false.`);
 }
