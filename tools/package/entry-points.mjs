@@ -3,6 +3,7 @@
 /** The entry points for Node, keyed by their file name in dist/node. */
 export const LIBRARY = {
   index: "packages/sdk/src/node/index.ts",
+  v1: "packages/sdk/src/node/v1.ts",
   client: "packages/client/src/index.ts",
   server: "packages/server/src/index.ts",
   testing: "packages/server/src/testing.ts",
@@ -19,12 +20,14 @@ export const INSTALLED_NAMES = new Map([
   ["@holdfast/ai/transport", "holdfast/ai/transport"],
   ["@holdfast/ai", "holdfast/ai"],
   ["@holdfast/client", "holdfast/client"],
+  ["@holdfast/sdk/v1", "holdfast/v1"],
   ["@holdfast/sdk", "holdfast"],
 ]);
 
 /** The entry points for browsers, workers and other runtimes, keyed by their file name in dist/portable. */
 export const PORTABLE = {
   index: "packages/sdk/src/index.ts",
+  v1: "packages/sdk/src/v1/index.ts",
   client: "packages/client/src/index.ts",
   ai: "packages/ai/src/index.ts",
   "ai-transport": "packages/ai/src/transport.ts",

@@ -63,6 +63,7 @@ const PAGES = [
 /** The manual imports from the published package. The programs import from the workspaces. */
 const PUBLIC_NAMES: Readonly<Record<string, string>> = {
   "@holdfast/sdk": "holdfast",
+  "@holdfast/sdk/v1": "holdfast/v1",
   "@holdfast/client": "holdfast/client",
   "@holdfast/server": "holdfast/server",
   "@holdfast/server/testing": "holdfast/testing",

@@ -574,7 +574,13 @@ export {
 export { INVOCATION_ACTION_HELP } from "./admin/action-help.ts";
 export { closestName } from "./closest-name.ts";
 export { stringifyFiniteJson } from "./finite-json.ts";
-export { isFirstWarning, warnOfUnknownOptions, type OptionNames } from "./unknown-options.ts";
+export {
+  isFirstWarning,
+  optionReporter,
+  warnOfUnknownOptions,
+  withStrictOptions,
+  type OptionNames,
+} from "./unknown-options.ts";
 export {
   ABANDONED_STEP_KEY,
   readAbandonedSteps,

@@ -1,4 +1,7 @@
-/** Reports misspelled options. They cause a warning and not an error, because a program may pass an object with extra fields. */
+/**
+ * Reports misspelled and ineffective options. They cause a warning, because released programs may pass objects with extra
+ * fields. Within `withStrictOptions`, they cause an error.
+ */
 import { closestName } from "./closest-name.ts";
 import { capitalize } from "./format-text.ts";
 
@@ -22,6 +25,38 @@ export function isFirstWarning(recipient: object, subject: string): boolean {
   return true;
 }
 
+let isStrict = false;
+
+/** Returns a variant of `fn` whose synchronous option checks throw a TypeError instead of warning. */
+export function withStrictOptions<Fn extends (...args: never[]) => unknown>(fn: Fn): Fn {
+  return ((...args) => {
+    const wasStrict = isStrict;
+    isStrict = true;
+    try {
+      return fn(...args);
+    } finally {
+      isStrict = wasStrict;
+    }
+  }) as Fn;
+}
+
+/**
+ * Returns the function that reports a problem with an option, or undefined if the recipient has already been warned about
+ * the subject.
+ */
+export function optionReporter(
+  warn: (message: string) => void,
+  recipient: object,
+  subject: string,
+): ((message: string) => void) | undefined {
+  if (isStrict) return throwTypeError;
+  return isFirstWarning(recipient, subject) ? warn : undefined;
+}
+
+function throwTypeError(message: string): never {
+  throw new TypeError(message);
+}
+
 /**
  * Warns once about each option that is not in `names`, and about options that are not an object. A known option costs one lookup.
  *
@@ -43,20 +78,24 @@ export function warnOfUnknownOptions(
       if (nested !== undefined) visit(Reflect.get(object, name), nested, `${prefix}${name}.`);
       else {
         const short = name.slice(0, NAME_LENGTH_MAX);
-        const subject = `${where}: ignoring the unknown option ${JSON.stringify(prefix + short)}.`;
-        if (!isFirstWarning(recipient, subject)) continue;
+        const subject = `${where}: ${isStrict ? "" : "ignoring the "}unknown option ${JSON.stringify(prefix + short)}.`;
+        const report = optionReporter(warn, recipient, subject);
+        if (report === undefined) continue;
         const intended = dottedName(name, Reflect.get(object, name), names) ?? short;
-        warn(`${subject} ${advice(intended, known, prefix, names)}`);
+        report(`${subject} ${advice(intended, known, prefix, names)}`);
       }
     }
   };
   if (typeof options === "object" && options !== null && !(Symbol.iterator in options))
     visit(options, names, "");
   else if (!isNullishOrFalse(options) && Object.keys(names).length > 0) {
-    // This is not an error, because `array.map(fn)` passes an index. The value is not shown, because it can be a secret.
-    const subject = `${where}: ignoring the options, because they are not a plain object.`;
-    if (isFirstWarning(recipient, subject))
-      warn(`${subject} Pass an object with any of: ${Object.keys(names).join(", ")}.`);
+    // For example, `array.map(fn)` passes an index. The value is not shown, because it can be a secret.
+    const subject = `${where}: ${isStrict ? "the options" : "ignoring the options, because they"} are not a plain object.`;
+    optionReporter(
+      warn,
+      recipient,
+      subject,
+    )?.(`${subject} Pass an object with any of: ${Object.keys(names).join(", ")}.`);
   }
 }
 

@@ -69,6 +69,7 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   ],
   "packages/sdk": [
     ["node", "Node-specific code (`serve`, `aesGcmCodec`, `toNodeHandler`) and the Node entry point"],
+    ["v1", "The entry point `holdfast/v1`, which changes the defaults of the same code"],
     ["portable-exports.ts", "The names that both entry points export"],
     ["node-options.ts", "The types of `node`, which the portable entry point also exports"],
     ["services", "The definition functions `service`, `object` and `workflow`"],

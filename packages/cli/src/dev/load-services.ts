@@ -26,9 +26,9 @@ export class ImportedSdkLocator {
   #url: string | undefined;
   readonly #hooks = registerHooks({
     resolve: (specifier, context, next) => {
-      const resolved = next(specifier, context);
-      if (SDK_NAMES.includes(specifier)) this.#url ??= resolved.url;
-      return resolved;
+      const name = specifier.replace(/\/v1$/, "");
+      if (SDK_NAMES.includes(name)) this.#url ??= next(name, context).url;
+      return next(specifier, context);
     },
   });
 

@@ -364,7 +364,7 @@ export class HandlerContext implements Context {
     if (strict === undefined) {
       if (
         session.environment.isDevelopment === true &&
-        program.cancellation !== "strict" &&
+        !declaresStrictCancellation(session) &&
         program.warnings !== false
       )
         warnOfUnprotectedCleanup(session);
@@ -379,7 +379,7 @@ export class HandlerContext implements Context {
 
   discardUndos(): void {
     const session = enter(this, "ctx.discardUndos");
-    if (session.program.cancellation !== "strict")
+    if (!declaresStrictCancellation(session))
       throw new UsageError(
         'ctx.discardUndos requires cancellation: "strict". Set that option on the handler or its service.',
       );
@@ -520,6 +520,13 @@ export class HandlerContext implements Context {
     this.#root.#random ??= new SeededRandom(this.#session.start.randomSeed);
     return this.#root.#random;
   }
+}
+
+/** Returns true if the code may rely on strict cancellation, even though an in-flight invocation may have the older rule. */
+function declaresStrictCancellation({ program, isV1 }: HandlerSession): boolean {
+  return program.cancellation === undefined
+    ? program.isV1 === true || isV1
+    : program.cancellation === "strict";
 }
 
 function toTarget(invocation: InvocationRef, what: string): AttachTarget {

@@ -48,6 +48,8 @@ export interface RuntimeHandler {
   /** The current "service/handler", if `service` and `name` are a former name. */
   readonly currentName?: string;
   readonly kind: HandlerKind;
+  /** Set if its definition comes from `holdfast/v1`. */
+  readonly isV1?: true;
   readonly options: ExecutionOptions &
     WebhookOptions & { readonly schedule?: HandlerSchedule | readonly HandlerSchedule[] };
   readonly input: StandardSchema | undefined;
@@ -143,6 +145,13 @@ export function toRuntimeHandler(
     promises: location.promises,
     run: called,
   };
+}
+
+/** Makes the handlers of a newly created definition start their invocations under the rules of `holdfast/v1`. */
+export function markAsV1(definition: object): object {
+  const { handlers } = (definition as Record<typeof DEFINITION_SYMBOL, ServiceSpec>)[DEFINITION_SYMBOL];
+  for (const handler of handlers.values()) Object.assign(handler, { isV1: true });
+  return definition;
 }
 
 type Run = RuntimeHandler["run"];

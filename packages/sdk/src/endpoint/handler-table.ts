@@ -176,6 +176,7 @@ function toProgram(
     callSites: new CallSites(),
     currentName: handler.currentName,
     output: handler.output,
+    isV1: handler.isV1,
     cancellation: handler.options.cancellation ?? defaults.cancellation,
     undoIfUnknown: handler.options.undoIfUnknown ?? defaults.undoIfUnknown,
     warnings: handler.options.warnings ?? defaults.warnings,

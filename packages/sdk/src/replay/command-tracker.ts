@@ -37,7 +37,14 @@ export function newRunCommand(
     : { type: MessageType.Run, completionId, name, role, hasNoUndo: true, undoes };
 }
 
+/**
+ * Marks the first command of an invocation that has the rules of `holdfast/v1`. It is an entry of `positions`, because older
+ * servers drop unknown fields when they re-encode a command.
+ */
+const V1_RULES = ["rules", "v1"] as const;
+
 export class CommandTracker {
+  isV1 = false;
   /** The number of cancellations that have been delivered. */
   cancels = 0;
   /** The value of `DurableOperationTable.waitsWithoutCommand` when the last cancellation was delivered. */
@@ -74,10 +81,20 @@ export class CommandTracker {
     this.#positions = positions;
   }
 
+  /** Sets the rules that the first command will record. Has no effect if the journal already has a command. */
+  proposeRules(isV1: boolean, option: CancellationMode | undefined): void {
+    if (this.#recorded.length > 0) return;
+    const cancellation = option ?? (isV1 ? "strict" : "once");
+    this.isV1 = isV1;
+    this.cancellation =
+      this.#start.endsCalls === true || cancellation === "strict" ? cancellation : undefined;
+  }
+
   load(command: Command): void {
     if (this.#recorded.length === 0) {
       this.beganOnOlderSdk = command.cancelsBefore === undefined;
       this.cancellation = command.cancellation;
+      this.isV1 = new Map(command.positions).get(V1_RULES[0]) === V1_RULES[1];
     }
     if (command.type === MessageType.Call) this.pendingCalls += 1;
     this.kept?.count(command);
@@ -154,7 +171,8 @@ export class CommandTracker {
     // Do not record positions for commands that the SDK issues itself, such as undo steps. They can follow a failure that a
     // replay does not reproduce.
     const positions = entry === undefined ? undefined : this.#positions.record();
-    if (positions !== undefined) meta.positions = positions;
+    if (this.isV1 && this.#index === 1) meta.positions = [V1_RULES, ...(positions ?? [])];
+    else if (positions !== undefined) meta.positions = positions;
     const hash = commandInputHash(command);
     if (hash !== undefined) meta.inputHash = hash;
   }

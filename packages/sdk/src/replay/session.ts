@@ -105,6 +105,8 @@ export interface RunnableHandler extends SdkFinalizerOptions {
   /** The current "service/handler", if the program is served under a former name. */
   readonly currentName?: string | undefined;
   readonly callSites: CallSites;
+  /** True if new invocations get the rules of `holdfast/v1`. For this invocation, see `HandlerSession.isV1`. */
+  readonly isV1?: boolean | undefined;
   readonly cancellation?: CancellationMode | undefined;
   readonly undoIfUnknown?: boolean | undefined;
   /** True for the exclusive handlers of an object, of which only one runs at a time per key. */
@@ -159,9 +161,7 @@ export class HandlerSession implements SdkSessionPort {
       this.notes,
     );
     this.#ending = new SdkInvocationFinalizer(this, program, this.#commands, this.#operations, this.#steps);
-    // A recorded first command overrides this.
-    if (start.endsCalls === true || program.cancellation === "strict")
-      this.#commands.cancellation = program.cancellation ?? "once";
+    this.#commands.proposeRules(program.isV1 === true, program.cancellation);
     this.#entriesMissing = start.knownEntries;
     environment.left.attemptBegins(this);
     if (start.knownEntries < 1) this.#failProtocol("a journal must contain at least the input entry");
@@ -169,6 +169,11 @@ export class HandlerSession implements SdkSessionPort {
 
   get invocationId(): string {
     return this.start.invocationId;
+  }
+
+  /** True if the invocation started under the rules of `holdfast/v1`, whichever entry point the code imports now. */
+  get isV1(): boolean {
+    return this.#commands.isV1;
   }
 
   warn(message: string): void {
@@ -596,7 +601,7 @@ export class HandlerSession implements SdkSessionPort {
       completionId,
       commandIndex: this.#commands.nextIndex,
       receivedPosition: this.#operations.receipts.position,
-      undoIfUnknown: (options?.undoIfUnknown ?? this.program.undoIfUnknown) === true,
+      undoIfUnknown: options?.undoIfUnknown ?? this.program.undoIfUnknown ?? this.isV1,
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });

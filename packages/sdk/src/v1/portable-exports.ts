@@ -1,0 +1,34 @@
+/** The names that `holdfast/v1` exports on every runtime. The local declarations replace those of `holdfast`. */
+import { withStrictOptions } from "@holdfast/protocol";
+
+import { markAsV1 } from "../definition/runtime-definition.ts";
+import * as base from "../portable-exports.ts";
+
+export * from "../portable-exports.ts";
+
+function withV1Rules<Define extends (...args: never[]) => object>(define: Define): Define {
+  return withStrictOptions((...args) => markAsV1(define(...args))) as Define;
+}
+
+/** Defines a service, which is a set of handlers with no key and no state. */
+export const service: typeof base.service = withV1Rules(base.service);
+/** Defines a virtual object, which has handlers and separate state for each key. */
+export const object: typeof base.object = withV1Rules(base.object);
+/** Defines a workflow, whose main handler runs once per key. */
+export const workflow: typeof base.workflow = withV1Rules(base.workflow);
+/** Defines an event, which handlers can emit, subscribe to and wait for. */
+export const event: typeof base.event = withStrictOptions(base.event);
+/** Creates a webhook verifier from a function. */
+export const verifier: typeof base.verifier = withStrictOptions(base.verifier);
+/** Creates a verifier for GitHub's webhooks. */
+export const verifyGitHub: typeof base.verifyGitHub = withStrictOptions(base.verifyGitHub);
+/** Creates a verifier for webhooks that follow the Standard Webhooks specification. */
+export const verifyStandardWebhook: typeof base.verifyStandardWebhook = withStrictOptions(
+  base.verifyStandardWebhook,
+);
+/** Creates a verifier for Stripe's webhooks. */
+export const verifyStripe: typeof base.verifyStripe = withStrictOptions(base.verifyStripe);
+/** Serves handlers as a function from a `Request` to a `Response`. */
+export const fetchHandler: typeof base.fetchHandler = withStrictOptions(base.fetchHandler);
+/** Creates an endpoint for an engine in the same process. */
+export const inProcessEndpoint: typeof base.inProcessEndpoint = withStrictOptions(base.inProcessEndpoint);
