@@ -252,7 +252,9 @@ export {
   AUTH_TAG_BYTES,
   SIGNATURE_HEADER,
   SIGNATURE_LIFETIME_MS,
+  SIGNATURE_PROBLEM_HEADER,
   signedRequestText,
+  type SignatureProblem,
   type SignatureClaims,
   type SignedRequestParts,
 } from "./request-signature.ts";

@@ -150,3 +150,8 @@ export const SIGNED_WRITE_BYTES_MAX: number = 256 * 1024;
 export function channelHkdfInfo(endpointShare: string): string {
   return `holdfast channel v1 engine to endpoint ${endpointShare}`;
 }
+
+/** The header in which a 401 response gives its `SignatureProblem`. The engine never quotes the body of a response. */
+export const SIGNATURE_PROBLEM_HEADER = "holdfast-signature-problem";
+
+export type SignatureProblem = "missing" | "key" | "authority" | "mismatch" | "modified" | "time" | "replay";

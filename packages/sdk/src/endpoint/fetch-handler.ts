@@ -37,9 +37,10 @@ import { trackMicrotaskDrain, pickDeferFunction } from "../replay/microtask-drai
 import { HandlerRegistry } from "./handler-table.ts";
 import { discoveryManifest, endpointManifest, oldServerRejection } from "./manifest.ts";
 import { manifestWithRelease } from "./release-name.ts";
+import { findRoute, normalizePath, type RequestRoute } from "./request-route.ts";
 import { matchesSignedBody, RequestSignatureVerifier } from "./request-verifier.ts";
 import { attemptResponseStream } from "./response-stream.ts";
-import { type IdentityOptions, unauthorizedBody } from "./signature-claims.ts";
+import { type EngineAuthRejection, type IdentityOptions, unauthorizedResponse } from "./signature-claims.ts";
 
 export { FRAMES_MEDIA_TYPE };
 
@@ -49,7 +50,10 @@ export interface FetchHandlerOptions extends SessionOptions, IdentityOptions {
    * else the Git commit from an environment variable such as `GIT_COMMIT`.
    */
   readonly release?: string | undefined;
-  /** The path prefix of all routes. Default: any path at which the app mounts the handler. */
+  /**
+   * The path of the registered URL, which is the prefix of all routes. With `identityKeys`, set it if the framework removes a
+   * prefix from `request.url`, as Next.js does with its own `basePath`. Default: any path at which the app mounts the handler.
+   */
   readonly basePath?: string;
   /**
    * The maximum size of a request body, in bytes. The body contains the invocation's journal and the state of its key.
@@ -68,8 +72,6 @@ const OPTIONS: OptionNames<FetchHandlerOptions> = {
 };
 
 const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/;
-/** Matches the route at the end of a request path, so that the handler can be mounted under any prefix. */
-const ROUTE = /\/(?:discover|health|invoke\/[^/]+\/[^/]+)$/;
 
 /**
  * Serves definitions as a fetch handler. The routes are `GET /discover`, `GET /health` and `POST
@@ -106,7 +108,7 @@ class FetchEndpoint {
       endpointManifest(defined, ["request-response"], options.interceptors),
       options.release,
     );
-    this.#basePath = options.basePath;
+    this.#basePath = options.basePath === undefined ? undefined : normalizePath(options.basePath);
     this.#bodyBytesMax =
       readLimitOption(options.bodyBytesMax, "fetchHandler: bodyBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX;
     const { identityKeys, identityAuthorities } = options;
@@ -117,25 +119,20 @@ class FetchEndpoint {
   }
 
   async respond(request: Request): Promise<Response> {
-    const route = this.#routePath(new URL(request.url).pathname);
+    const route = findRoute(request, this.#basePath, this.#identity !== undefined);
     const isRead = request.method === "GET";
-    if (isRead && route === "/health") return json(200, { status: "ok" });
-    if (isRead && route === "/discover") return await this.#discover(request);
-    if (request.method === "POST" && route.startsWith("/invoke/")) return await this.#invoke(request);
+    if (isRead && route?.name === "/health") return json(200, { status: "ok" });
+    if (isRead && route?.name === "/discover") return await this.#discover(request, route);
+    if (request.method === "POST" && route?.name.startsWith("/invoke/") === true)
+      return await this.#invoke(request, route);
     const message =
       "not found. This is a Holdfast endpoint: it serves /discover, /health and /invoke/{service}/{handler}";
     return json(404, { message });
   }
 
-  #routePath(path: string): string {
-    const basePath = this.#basePath;
-    if (basePath === undefined) return ROUTE.exec(path)?.[0] ?? "";
-    return path.startsWith(basePath) ? path.slice(basePath.length) : "";
-  }
-
-  async #discover(request: Request): Promise<Response> {
-    const verdict = await this.#identity?.verify(request);
-    if (verdict?.ok === false) return json(401, unauthorizedBody(verdict.reason));
+  async #discover(request: Request, route: RequestRoute): Promise<Response> {
+    const verdict = await this.#identity?.verify(request, route.signedPath);
+    if (verdict?.ok === false) return unauthorized(verdict);
     const accepted = request.headers.get(ACCEPTS_OPTIONS_HEADER) ?? "";
     const rejection = oldServerRejection(this.#manifest, accepted);
     if (rejection !== undefined) return json(426, rejection);
@@ -146,25 +143,28 @@ class FetchEndpoint {
     );
   }
 
-  async #invoke(request: Request): Promise<Response> {
+  async #invoke(request: Request, route: RequestRoute): Promise<Response> {
     // Browsers send this content type cross-origin only after a preflight request, which fails. A web page therefore cannot
     // run handlers.
     if (request.headers.get("content-type") !== FRAMES_MEDIA_TYPE)
       return json(415, { message: `the content type must be ${FRAMES_MEDIA_TYPE}` });
     this.#warnIfOpen(new URL(request.url).hostname);
-    const verdict = await this.#identity?.verify(request);
-    if (verdict?.ok === false) return json(401, unauthorizedBody(verdict.reason));
+    const verdict = await this.#identity?.verify(request, route.signedPath);
+    if (verdict?.ok === false) return unauthorized(verdict);
     const body = await readBody(request, this.#bodyBytesMax);
     if (body === undefined)
       return json(413, { message: `the request body exceeds bodyBytesMax (${this.#bodyBytesMax})` });
     if (verdict !== undefined && !(await matchesSignedBody(verdict.claims, body)))
-      return json(401, unauthorizedBody("the request body does not match the signature"));
+      return unauthorized({ problem: "modified", reason: "the request body does not match the signature" });
     try {
       const [start, ...journal] = readMessages(body, this.#bodyBytesMax);
       if (start?.type !== MessageType.Start)
         throw new ProtocolError("value-invalid", "The request body does not begin with a Start message");
       if (verdict !== undefined && verdict.claims.deployment !== start.deployment)
-        return json(401, unauthorizedBody(`the request was not signed for deployment ${start.deployment}`));
+        return unauthorized({
+          problem: "modified",
+          reason: `the request was not signed for deployment ${start.deployment}`,
+        });
       return this.#run(start, journal);
     } catch (error) {
       if (error instanceof ProtocolError) return json(400, { message: error.message });
@@ -225,6 +225,13 @@ function readMessages(body: Uint8Array, bytesMax: number): EngineMessage[] {
   if (!decoder.isBetweenFrames)
     throw new ProtocolError("truncated", "The request body ends in the middle of a frame");
   return frames.map((frame) => decodeMessage(frame.type, frame.body) as EngineMessage);
+}
+
+function unauthorized(rejection: Omit<EngineAuthRejection, "ok">): Response {
+  const { headers, message } = unauthorizedResponse(rejection);
+  const response = json(401, { message });
+  for (const [name, value] of Object.entries(headers)) response.headers.set(name, value);
+  return response;
 }
 
 function json(status: number, body: object, mediaType = "application/json"): Response {

@@ -114,3 +114,22 @@ test("a malformed key is rejected when the handler is created", () => {
     /"secret".*not an engine's public key/,
   );
 });
+
+test("if a framework removes a prefix, the signature must cover the configured base path", async () => {
+  const status = async (basePath: string, mountPath: string): Promise<number> => {
+    const url = URL_SIGNED.replace("/api/holdfast", mountPath);
+    const response = await fetchHandler([tested], { identityKeys: [key], basePath })(signed({ url }));
+    await response.arrayBuffer();
+    return response.status;
+  };
+  for (const mountPath of ["/api/holdfast", "/holdfast", ""])
+    assert.equal(await status("/api/holdfast/", mountPath), 200);
+  assert.equal(await status("/staging/holdfast", "/holdfast"), 401);
+  assert.equal(await status("/staging/api/holdfast", "/api/holdfast"), 401);
+  assert.equal(await status("/api/holdfast", "/other"), 404);
+});
+
+test("without identityKeys, a client cannot omit a part of the base path", async () => {
+  const open = fetchHandler([tested], { basePath: "/api/holdfast" });
+  assert.equal((await open(signed({ url: URL_SIGNED.replace("/api", "") }))).status, 404);
+});

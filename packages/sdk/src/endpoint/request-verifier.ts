@@ -29,9 +29,10 @@ export class RequestSignatureVerifier {
   /** Verifies only the header. The caller verifies the body with `matchesSignedBody`. */
   async verify(
     request: Request,
+    signedPath: string,
   ): Promise<{ readonly ok: true; readonly claims: SignatureClaims } | EngineAuthRejection> {
     const header = request.headers.get(SIGNATURE_HEADER) ?? undefined;
-    const read = this.#rules.read(signedPart(request), header, request.method === "POST");
+    const read = this.#rules.read(signedPart(request, signedPath), header, request.method === "POST");
     if (!read.ok) return read;
     const { claims, text, signature } = read;
     const key = await this.#key(claims.key);
@@ -60,9 +61,8 @@ export async function matchesSignedBody(
   return encodeBase64Url(new Uint8Array(await crypto.subtle.digest("SHA-256", body))) === claims.bodyHash;
 }
 
-function signedPart({ method, headers, url }: Request): SignedRequestParts {
-  const { host, pathname, search } = new URL(url);
+function signedPart({ method, headers, url }: Request, path: string): SignedRequestParts {
   // Prefer the Host header. Behind a proxy, the URL may contain this server's own hostname instead of the one that the
   // engine called.
-  return { method, authority: headers.get("host") ?? host, path: pathname + search };
+  return { method, authority: headers.get("host") ?? new URL(url).host, path };
 }

@@ -8,8 +8,10 @@ import {
   parsePublicKey,
   parseRequestSignature,
   SIGNATURE_LIFETIME_MS,
+  SIGNATURE_PROBLEM_HEADER,
   signedRequestText,
   type SignatureClaims,
+  type SignatureProblem,
   type SignedRequestParts,
 } from "@holdfast/protocol";
 
@@ -36,6 +38,7 @@ export interface IdentityOptions {
 
 export interface EngineAuthRejection {
   readonly ok: false;
+  readonly problem: SignatureProblem;
   readonly reason: string;
 }
 
@@ -48,6 +51,7 @@ export interface UnverifiedEngineClaims {
 }
 
 export const INVALID_SIGNATURE_REJECTION: EngineAuthRejection = reject(
+  "mismatch",
   "the signature is invalid: it belongs to another request, or the request was modified in transit",
 );
 
@@ -80,16 +84,17 @@ export class SignatureClaimsValidator {
     header: string | undefined,
     hasBody: boolean,
   ): UnverifiedEngineClaims | EngineAuthRejection {
-    if (header === undefined) return reject("the request is not signed");
+    if (header === undefined) return reject("missing", "the request is not signed");
     const parsed = parseRequestSignature(header);
-    if (parsed === undefined) return reject("the signature is not in the version 1 format");
+    if (parsed === undefined) return reject("modified", "the signature is not in the version 1 format");
     const { claims, signature } = parsed;
     if (!this.#keys.has(claims.key))
-      return reject(`the request is signed with ${claims.key}, which is not in identityKeys`);
+      return reject("key", `the request is signed with ${claims.key}, which is not in identityKeys`);
     if (!hasBody && claims.bodyHash !== EMPTY_BODY_HASH)
-      return reject("the signature covers a body, but the request has none");
+      return reject("modified", "the signature covers a body, but the request has none");
     if (this.#authorities?.has(request.authority.toLowerCase()) === false)
       return reject(
+        "authority",
         `the request is addressed to ${JSON.stringify(request.authority)}, which is not in identityAuthorities`,
       );
     return { ok: true, claims, text: signedRequestText(request, claims), signature };
@@ -98,8 +103,10 @@ export class SignatureClaimsValidator {
   /** Checks the timestamps and the nonce of a request whose signature is valid. Returns undefined if the request is accepted. */
   accept(claims: SignatureClaims): EngineAuthRejection | undefined {
     const late = this.#timeProblem(claims);
-    if (late !== undefined) return reject(late);
-    return this.#isRepeated(claims) ? reject("the request is a replay of an earlier request") : undefined;
+    if (late !== undefined) return reject("time", late);
+    return this.#isRepeated(claims)
+      ? reject("replay", "the request is a replay of an earlier request")
+      : undefined;
   }
 
   #timeProblem({ issuedAt, expiresAt }: SignatureClaims): string | undefined {
@@ -138,13 +145,17 @@ export function identityKeyBytes(text: string): Uint8Array<ArrayBuffer> {
   );
 }
 
-/** Returns the body of a 401 response. */
-export function unauthorizedBody(reason: string): { readonly message: string } {
+/** Returns the headers and the message of a 401 response. */
+export function unauthorizedResponse({ problem, reason }: Omit<EngineAuthRejection, "ok">): {
+  readonly headers: Readonly<Record<string, string>>;
+  readonly message: string;
+} {
   return {
+    headers: { [SIGNATURE_PROBLEM_HEADER]: problem },
     message: `this endpoint accepts requests only from engines whose key is in identityKeys: ${reason}`,
   };
 }
 
-function reject(reason: string): EngineAuthRejection {
-  return { ok: false, reason };
+function reject(problem: SignatureProblem, reason: string): EngineAuthRejection {
+  return { ok: false, problem, reason };
 }

@@ -38,7 +38,8 @@ import { HandlerRegistry } from "../endpoint/handler-table.ts";
 import { discoveryManifest, endpointManifest, oldServerRejection } from "../endpoint/manifest.ts";
 import { SdkNativeConnection } from "../endpoint/native-connection.ts";
 import { manifestWithRelease } from "../endpoint/release-name.ts";
-import { unauthorizedBody } from "../endpoint/signature-claims.ts";
+import { normalizePath } from "../endpoint/request-route.ts";
+import { unauthorizedResponse } from "../endpoint/signature-claims.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
 import { defaultSessionEnvironment, SESSION_OPTION_KEYS } from "../replay/environment.ts";
 import type { SignedChannelVerifier } from "./channel-verifier.ts";
@@ -178,8 +179,11 @@ class NodeEndpoint implements ServedEndpoint {
       const verdict = this.#identity?.verify(toSignedRequest(request), readSignature(request));
       const accepted = String(request.headers[ACCEPTS_OPTIONS_HEADER] ?? "");
       const manifest = discoveryManifest(this.#manifest, ACCEPTS_RELEASE_HEADER in request.headers, accepted);
-      if (verdict?.ok === false) sendJson(response, 401, unauthorizedBody(verdict.reason));
-      else {
+      if (verdict?.ok === false) {
+        const { headers, message } = unauthorizedResponse(verdict);
+        for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
+        sendJson(response, 401, { message });
+      } else {
         const rejection = oldServerRejection(manifest, accepted);
         if (rejection === undefined) sendJson(response, 200, manifest, MANIFEST_MEDIA_TYPE);
         else sendJson(response, 426, rejection);
@@ -215,10 +219,12 @@ class NodeEndpoint implements ServedEndpoint {
   ): void {
     const verdict = identity.verify(toSignedRequest(request), readSignature(request));
     const channel = verdict.ok ? completeKeyExchange(verdict) : undefined;
-    if (!verdict.ok) rejectUpgrade(socket, 401, unauthorizedBody(verdict.reason).message);
-    else if (channel === undefined)
-      rejectUpgrade(socket, 401, unauthorizedBody("the signature has no valid channel key").message);
-    else {
+    if (!verdict.ok || channel === undefined) {
+      const { headers, message } = unauthorizedResponse(
+        verdict.ok ? { problem: "modified", reason: "the signature has no valid channel key" } : verdict,
+      );
+      rejectUpgrade(socket, 401, message, headers);
+    } else {
       const { deployment } = verdict.claims;
       this.#connect(request, socket, head, { deployment, share: channel.share, opener: channel.opener });
     }
@@ -361,12 +367,6 @@ const OPTIONS: OptionNames<ServeOptions> = {
   drainTimeout: true,
 };
 
-/** Normalizes the path, so that "api", "/api" and "/api/" are equivalent. */
-function normalizePath(path: string): string {
-  const inner = path.replaceAll(/^\/+|\/+$/g, "");
-  return inner === "" ? "" : `/${inner}`;
-}
-
 function routePath(request: IncomingMessage, basePath: string): string | undefined {
   const path = (request.url ?? "").split("?")[0] ?? "";
   return path.startsWith(basePath) ? path.slice(basePath.length) : undefined;
@@ -377,11 +377,19 @@ function sendJson(response: ServerResponse, status: number, body: object, type =
   response.end(JSON.stringify(body));
 }
 
-function rejectUpgrade(socket: Duplex, status: number, message: string): void {
+function rejectUpgrade(
+  socket: Duplex,
+  status: number,
+  message: string,
+  headers: Readonly<Record<string, string>> = {},
+): void {
   const body = JSON.stringify({ message });
   socket.end(
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\nContent-Type: application/json\r\n` +
       "X-Content-Type-Options: nosniff\r\n" +
+      Object.entries(headers)
+        .map(([name, value]) => `${name}: ${value}\r\n`)
+        .join("") +
       `Content-Length: ${new TextEncoder().encode(body).length}\r\n\r\n${body}`,
   );
   // Keep reading, because a paused socket does not detect that the peer has closed it.

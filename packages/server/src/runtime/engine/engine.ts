@@ -31,12 +31,7 @@ import {
   toSample,
 } from "../../base/index.ts";
 import { incompatibleError } from "../invoker/discovery-errors.ts";
-import {
-  checkManifest,
-  discoverManifest,
-  discoveryPath,
-  type DiscoveryOptions,
-} from "../invoker/discovery.ts";
+import { checkManifest, discoverManifest, type DiscoveryOptions } from "../invoker/discovery.ts";
 import { invokerNetworkRules } from "../invoker/egress-rules.ts";
 import { EndpointResolver } from "../invoker/endpoint-address.ts";
 import { AttemptFailureLog } from "../invoker/failure-log.ts";
@@ -393,7 +388,7 @@ export class Engine implements EngineAccess {
     if (input !== undefined) return input(url, headers, options);
     const restateVersionMax = this.#options.settings?.restateVersionMax;
     const resolved = restateVersionMax === undefined ? options : { restateVersionMax, ...options };
-    const sign = (): Readonly<Record<string, string>> => this.#signDiscovery(url, headers);
+    const sign = (path: string): Readonly<Record<string, string>> => this.#signDiscovery(url, path, headers);
     const found = discoverManifest(url, headers, this.#addresses, { sign, ...resolved });
     return found.then((manifest) => this.#requireUsable(url, manifest));
   }
@@ -434,10 +429,14 @@ export class Engine implements EngineAccess {
     return this.openReplayChecker(code);
   }
 
-  #signDiscovery(url: string, headers: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  #signDiscovery(
+    url: string,
+    path: string,
+    headers: Readonly<Record<string, string>>,
+  ): Readonly<Record<string, string>> {
     const base = URL.parse(url);
     if (base === null || this.#signer === undefined) return {};
-    const request = { method: "GET", authority: hostHeaderFor(base, headers), path: discoveryPath(base) };
+    const request = { method: "GET", authority: hostHeaderFor(base, headers), path };
     // Sign in both formats, because only the response reveals which SDK the endpoint uses.
     return { ...this.#signer.sign(request), ...this.#restateSigner?.headersFor("/discover", "") };
   }

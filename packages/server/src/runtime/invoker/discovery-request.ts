@@ -1,6 +1,11 @@
 /** Sends `GET /discover` over HTTP/1.1 and returns the response without validating it. */
 
-import { request as httpRequest, type ClientRequest, type IncomingMessage } from "node:http";
+import {
+  request as httpRequest,
+  type ClientRequest,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+} from "node:http";
 import { request as httpsRequest } from "node:https";
 
 import { errorMessage, HoldfastError } from "@holdfast/protocol";
@@ -15,12 +20,14 @@ export type DiscoveryRequest = {
   /** The URL as the operator entered it. Used in error messages. */
   readonly url: string;
   readonly base: URL;
+  readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly addresses: EndpointResolver;
 };
 
 export type DiscoveryResponse = {
   readonly status: number;
+  readonly headers: IncomingHttpHeaders;
   /** The content type of the response, or "" if it has none. */
   readonly type: string;
   /** The SDK name from the `x-restate-server` header, or "" if the header is missing. */
@@ -29,16 +36,12 @@ export type DiscoveryResponse = {
   readonly http: "1.1" | "2";
 };
 
-export function discoveryPath(base: URL): string {
-  return `${base.pathname.replace(/\/$/, "")}/discover${base.search}`;
-}
-
-function send({ base, url, headers, addresses }: DiscoveryRequest): ClientRequest {
+function send({ base, path, url, headers, addresses }: DiscoveryRequest): ClientRequest {
   const to = addresses.connectOptions(base);
   try {
     return (base.protocol === "https:" ? httpsRequest : httpRequest)({
       ...to,
-      path: discoveryPath(base),
+      path,
       method: "GET",
       headers,
       signal: AbortSignal.timeout(DISCOVERY_TIMEOUT_MS),
@@ -90,6 +93,7 @@ function readResponse(
   response.on("end", () =>
     resolve({
       status: response.statusCode ?? 0,
+      headers: response.headers,
       type,
       server: typeof server === "string" ? server : "",
       text: Buffer.concat(chunks).toString("utf8"),

@@ -36,6 +36,8 @@ import {
   translateRestateManifest,
   type ManifestOrigin,
 } from "./restate/restate-manifest.ts";
+import { redirectsTo, routePath } from "./route-path.ts";
+import { explainSignatureProblem } from "./signature-problems.ts";
 
 // Retries the manifest request after transient errors, so that a registration does not fail while the endpoint is starting.
 // A starting endpoint refuses connections, or its proxy returns an error status. All other errors are reported immediately.
@@ -82,7 +84,6 @@ function isTransientError(error: unknown): boolean {
   return isUnreachable && typeof error.cause === "string" && TRANSIENT_ERRORS.has(error.cause);
 }
 
-export { discoveryPath } from "./discovery-request.ts";
 export { checkManifest } from "./manifest-check.ts";
 
 /** The maximum nesting depth of a manifest. JSON schemas nest deeper than the values that they describe. */
@@ -101,7 +102,7 @@ export type DiscoveryOptions = {
   /** True if the endpoint is a Lambda function. See `RestateProtocolSupport.lambda`. */
   readonly isLambda?: boolean;
   /** Creates the authentication headers. Called for each request, because endpoints accept a signature only once. */
-  readonly sign?: () => Readonly<Record<string, string>>;
+  readonly sign?: (path: string) => Readonly<Record<string, string>>;
   readonly restateVersionMax?: number;
 };
 
@@ -115,12 +116,14 @@ export async function discoverManifest(
   const base = parseUrl(url);
   // Lowercase the names, so that headers that differ only in case are not sent twice.
   const named = normalizeHeaders(Object.entries(headers));
+  let path = routePath(base, "/discover", false);
   const request = (): DiscoveryRequest => ({
     url,
     base,
+    path,
     headers: {
       ...named,
-      ...options.sign?.(),
+      ...options.sign?.(path),
       ...RESTATE_ENDPOINT_HEADERS,
       accept: ACCEPT,
       [ACCEPTS_RELEASE_HEADER]: "1",
@@ -135,7 +138,12 @@ export async function discoverManifest(
     const unwrapped = { ...options, isLambda: false };
     return await discoverAsLambda(request, read, () => discoverManifest(url, headers, addresses, unwrapped));
   }
-  const first = await retryDiscovery(() => discoverOnce(request, options));
+  let first = await retryDiscovery(() => discoverOnce(request, options));
+  const pathWithSlash = routePath(base, "/discover", true);
+  if (redirectsTo(first, base, pathWithSlash)) {
+    path = pathWithSlash;
+    first = await retryDiscovery(() => discoverOnce(request, options));
+  }
   if (first.http === "2" || options.http11Only === true) return read(first);
   const manifest = read(first);
   if (!isDrivenByRequests(manifest)) return manifest;
@@ -214,7 +222,7 @@ function readResponse(url: string, response: DiscoveryResponse, options: Discove
   const { status, type, text } = response;
   // Never quote the response body of an unknown server. The status code is enough to diagnose the problem.
   if (status !== 200) {
-    throw incompatibleError(url, `GET /discover returned status ${status}${statusHint(status)}`);
+    throw incompatibleError(url, `GET /discover returned status ${status}${statusHint(response)}`);
   }
   if (type === MANIFEST_MEDIA_TYPE) {
     const { http: _, ...manifest } = parseEndpointManifest(url, text);
@@ -230,7 +238,13 @@ function readResponse(url: string, response: DiscoveryResponse, options: Discove
   );
 }
 
-function statusHint(status: number): string {
+function statusHint({ status, headers }: DiscoveryResponse): string {
+  const problem = explainSignatureProblem(headers);
+  if (problem !== undefined) return `: ${problem}`;
+  if (status >= 300 && status < 400)
+    return ". Redirects to another address are not followed. Register the final URL, and exempt it from login redirects";
+  if (status === 404)
+    return ". Check that this is the address of an SDK endpoint. If the endpoint sets basePath, it must be the whole path of this URL";
   if (status !== 401 && status !== 403) return ". Check that this is the address of an SDK endpoint";
   return ". The endpoint may require additional headers, or this server's key in its identityKeys (`holdfast version --server` shows the key)";
 }

@@ -45,6 +45,8 @@ export type FetchSessionOptions = {
   readonly clock: Clock;
   readonly transport: HttpTransport;
   readonly request: HttpExchangeHead;
+  /** Returns the request to send instead, if the response is a redirect that may be followed. */
+  readonly redirect?: (status: number, headers: IncomingHttpHeaders) => HttpExchangeHead | undefined;
   readonly body: Uint8Array;
   readonly messageBytesMax: number;
 };
@@ -53,10 +55,11 @@ export class FetchSession implements SdkSession, HttpExchangeEvents {
   readonly #options: FetchSessionOptions;
   readonly #listener: SessionListener;
   readonly #decoder: FrameDecoder;
-  readonly #exchange: EndpointStream;
+  #exchange: EndpointStream;
   readonly #startedAt: number;
   #body: Uint8Array | undefined;
   #hasHead = false;
+  #isRedirected = false;
   #unconsumed = 0;
   #isPaused = false;
   /** True once the session has ended and the listener is no longer called. The response may still be open. */
@@ -151,6 +154,7 @@ export class FetchSession implements SdkSession, HttpExchangeEvents {
   }
 
   onHead(status: number, headers: IncomingHttpHeaders): void {
+    if (status !== 200 && this.#followRedirect(status, headers)) return;
     this.#hasHead = true;
     const rejection = endpointRejectionOf(status, headers, FRAMES_MEDIA_TYPE, this.#options.clock.now());
     if (rejection === undefined) return;
@@ -171,6 +175,17 @@ export class FetchSession implements SdkSession, HttpExchangeEvents {
         },
       );
     } else this.#lose(code, reason, next);
+  }
+
+  /** Follows at most one redirect. The handler has not seen the first request, so the attempt still runs once. */
+  #followRedirect(status: number, headers: IncomingHttpHeaders): boolean {
+    const request = this.#isRedirected ? undefined : this.#options.redirect?.(status, headers);
+    if (request === undefined) return false;
+    this.#isRedirected = true;
+    this.#exchange.cancel();
+    this.#body = this.#options.body;
+    this.#exchange = this.#options.transport.open(request, this);
+    return true;
   }
 
   onData(chunk: Uint8Array): void {

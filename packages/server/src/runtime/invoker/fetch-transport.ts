@@ -14,11 +14,12 @@ import {
 
 import { normalizeHeaders } from "../../base/index.ts";
 import type { EndpointResolver } from "./endpoint-address.ts";
-import { FetchSession } from "./fetch-session.ts";
+import { FetchSession, type FetchSessionOptions } from "./fetch-session.ts";
 import type { DeploymentSigner } from "./native-dial.ts";
 import { hostHeaderFor } from "./request-signer.ts";
 import type { HttpExchangeHead, HttpTransport } from "./restate/http-exchange.ts";
 import { createHttpTransport } from "./restate/leader-fenced-transport.ts";
+import { redirectsTo, routePath } from "./route-path.ts";
 import {
   boundedStartMessage,
   toSessionLoss,
@@ -44,6 +45,8 @@ export class FetchTransport implements DeploymentLink {
   readonly #options: FetchTransportOptions;
   readonly #base: URL;
   readonly #transport: HttpTransport;
+  /** Learned from the last redirect. It is not stored, because an app can change the setting without a new registration. */
+  #hasTrailingSlash = false;
 
   constructor(options: FetchTransportOptions) {
     const { clock, url, addresses, http, whenLeading } = options;
@@ -73,8 +76,20 @@ export class FetchTransport implements DeploymentLink {
       // A journal entry exceeds the current size limits.
       return failedSession(listener, toSessionLoss(error), errorMessage(error));
     }
-    const request = this.#request(start, body, trace());
-    return new FetchSession({ clock, transport: this.#transport, request, body, messageBytesMax }, listener);
+    const route = `/invoke/${start.service}/${start.handler}`;
+    const hasSlash = this.#hasTrailingSlash;
+    const traceHeaders = trace();
+    const request = this.#request(routePath(this.#base, route, hasSlash), body, traceHeaders);
+    const redirect: FetchSessionOptions["redirect"] = (status, headers) => {
+      const path = routePath(this.#base, route, !hasSlash);
+      if (!redirectsTo({ status, headers }, this.#base, path)) return undefined;
+      this.#hasTrailingSlash = !hasSlash;
+      return this.#request(path, body, traceHeaders);
+    };
+    return new FetchSession(
+      { clock, transport: this.#transport, request, redirect, body, messageBytesMax },
+      listener,
+    );
   }
 
   #bodyOf(start: StartMessage, journal: readonly JournalEntry[]): Uint8Array {
@@ -85,14 +100,9 @@ export class FetchTransport implements DeploymentLink {
     return writer.take();
   }
 
-  #request(
-    { service, handler }: StartMessage,
-    body: Uint8Array,
-    trace: Readonly<Record<string, string>>,
-  ): HttpExchangeHead {
+  #request(path: string, body: Uint8Array, trace: Readonly<Record<string, string>>): HttpExchangeHead {
     const { headers, identity } = this.#options;
     const method = "POST";
-    const path = `${this.#base.pathname.replace(/\/$/, "")}/invoke/${service}/${handler}${this.#base.search}`;
     const authority = hostHeaderFor(this.#base, headers);
     return {
       method,

@@ -22,6 +22,7 @@ import {
   type RequestSigner,
   type SignedUpgrade,
 } from "./request-signer.ts";
+import { explainSignatureProblem } from "./signature-problems.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const OWN_INSTANCE = encodeBase64Url(randomBytes(16));
@@ -88,8 +89,8 @@ export function dialOverHttp(addresses: EndpointResolver, identity?: DeploymentS
       // The cast is safe: an HTTP/1.1 upgrade always provides a socket, with or without TLS.
       listener.opened(socket as Socket, { head, instance: readInstanceId(response), sealer });
     });
-    request.on("response", ({ statusCode }) => {
-      const hint = hintFor(statusCode);
+    request.on("response", ({ statusCode, headers }) => {
+      const hint = hintFor(statusCode, headers);
       fail(
         `${url} returned status ${statusCode} instead of upgrading to the native transport${hint}`,
         hint !== "",
@@ -145,10 +146,12 @@ function readInstanceId({ headers }: IncomingMessage): string | undefined {
   return typeof instance === "string" && INSTANCE.test(instance) ? instance : undefined;
 }
 
-function hintFor(status: number | undefined): string {
+function hintFor(status: number | undefined, headers: IncomingMessage["headers"]): string {
   if (status === 409)
     return ": another server is the leader of this log, or was before a backup was restored. If you restored a backup, restart the handlers";
   if (status !== 401) return "";
+  const problem = explainSignatureProblem(headers);
+  if (problem !== undefined) return `: ${problem}`;
   return ": add this server's key to the endpoint's identityKeys (`holdfast version --server` shows the key)";
 }
 

@@ -4,7 +4,6 @@ import { systemClock } from "../../../base/index.ts";
 import { unreachableError } from "../discovery-errors.ts";
 import {
   DISCOVERY_TIMEOUT_MS,
-  discoveryPath,
   MANIFEST_BYTES_MAX,
   manifestTooLarge,
   type DiscoveryResponse,
@@ -22,7 +21,7 @@ export function discoverOverHttp2(discovery: DiscoveryRequest): Promise<Discover
   const transport = new Http2Transport({ clock: systemClock, base, addresses });
   const request: HttpExchangeHead = {
     method: "GET",
-    path: discoveryPath(base),
+    path: discovery.path,
     headers: { ...headers, host: hostHeaderFor(base, headers) },
   };
   return discoverOver(transport, request, discovery.url, "2");
@@ -52,7 +51,7 @@ async function discoverOver(
     const { status, headers, body } = await requestBuffered(transport, request, undefined, limits);
     const { "content-type": type = "", "x-restate-server": server } = headers;
     const text = Buffer.from(body).toString("utf8");
-    return { status, type, server: typeof server === "string" ? server : "", text, http };
+    return { status, headers, type, server: typeof server === "string" ? server : "", text, http };
   } catch (error) {
     if (!(error instanceof NoAnswer)) throw error;
     if (error.isTooLarge) throw manifestTooLarge(url);

@@ -2,6 +2,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
+import { explainSignatureProblem } from "../signature-problems.ts";
 import type { SessionLoss, LostAttemptRetry } from "../transport.ts";
 
 /**
@@ -32,7 +33,7 @@ export function endpointRejectionOf(
   const reason =
     status === 200
       ? `The endpoint returned 200 with ${formatMediaType(type)} instead of ${expectedType}`
-      : describeStatus(status);
+      : describeStatus(status, headers);
   const delayMs =
     status === 429 || status === 503 ? parseRetryAfter(headers["retry-after"], nowMs) : undefined;
   // After 415, the handler itself has not failed.
@@ -40,11 +41,13 @@ export function endpointRejectionOf(
   return { code: "endpoint-refused", reason, next };
 }
 
-function describeStatus(status: number): string {
+function describeStatus(status: number, headers: IncomingHttpHeaders): string {
   if (status === 502 || status === 504)
     return `A gateway returned ${status}: the upstream endpoint is unreachable`;
   const returned = `The endpoint returned ${status}`;
   if (status === 429 || status === 503) return `${returned}: it is overloaded or not ready`;
+  const problem = explainSignatureProblem(headers);
+  if (problem !== undefined) return `${returned}: ${problem}`;
   if (status === 401 || status === 403)
     return `${returned}: add this server's key to the endpoint's identity keys (\`holdfast version --server\` shows the key)`;
   if (status === 404) return `${returned}: it does not serve this handler at this path`;
