@@ -324,3 +324,22 @@ test("the exported interceptors run, and an unrelated export of that name is ign
   await stopped(dev, reloaded, ingressUrl);
   assert.match((await dev.ended).stdout, /`interceptors` is ignored.*around greet/s);
 });
+
+test("env files reach the services of dev and check, are watched, and do not configure the commands", async () => {
+  using files = project();
+  files.write("greeting.ts", 'import "server-only"; export const greeting = process.env.GREETING.trim();');
+  files.write(".env", "GREETING=Hi\nHOLDFAST_DATA=production\nHOLDFAST_ADMIN_TOKEN=production\n");
+  const envFiles = ["--env-file", ".env", "--optional-env-file", ".env.local"];
+  await using dev = start(files.path, [...SERVICE_PORT, ...envFiles]);
+  const { ingressUrl, adminUrl, data } = await dev.event("server");
+  assert.equal(data, join(files.path, ".holdfast", "dev"));
+  await dev.event("ready");
+  assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Hi Ada");
+  files.write(".env.local", "GREETING=Ahoy\n");
+  await dev.event("reloaded");
+  assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Ahoy Ada");
+  const check = await holdfast(["check", "services.ts", "--against", adminUrl, ...envFiles], {
+    directory: files.path,
+  });
+  assert.equal(check.code, 0, check.stderr);
+});

@@ -12,6 +12,7 @@ import {
 
 import { CliError, usageError } from "../cli-error.ts";
 import { type CliCommand, defineCommand, listOption, stringFlag } from "../command.ts";
+import { envFileOption, withEnvFiles } from "../dev/env-files.ts";
 import { ExitCode } from "../exit-code.ts";
 import { parseFilterFlags, callFilterFlags, type CliFilterValues } from "../invocations/filter-options.ts";
 import type { CliOutput } from "../output/output.ts";
@@ -56,6 +57,7 @@ export const check: CliCommand = defineCommand({
       "with --strict, accept the warnings about this trigger, event, field or state",
     ),
     header: listOption("NAME:VALUE", "send this header with every request to the URL"),
+    "env-file": envFileOption,
     ...callFilterFlags,
   },
   examples: [
@@ -104,7 +106,10 @@ export const check: CliCommand = defineCommand({
 
 type CheckInput = {
   readonly against: string | undefined;
-  readonly options: CliFilterValues & { readonly header: readonly string[] };
+  readonly options: CliFilterValues & {
+    readonly header: readonly string[];
+    readonly "env-file": readonly string[];
+  };
   readonly out: CliOutput;
   readonly environment: CliEnv;
 };
@@ -152,7 +157,9 @@ async function checkFile(
   if (options.header.length > 0)
     throw usageError("--header cannot be used with a file", { hint: "Remove --header, or check a URL." });
   const journals = journalSource(against, options, environment);
-  const fileCheck = new FileReplayCheck(file, environment);
+  const envFiles = options["env-file"].map((name) => resolve(environment.directory, name));
+  const variables = withEnvFiles(environment.variables, envFiles, (message) => out.note(escapeLine(message)));
+  const fileCheck = new FileReplayCheck(file, { ...environment, variables });
   const report = await fileCheck.run(journals, (count) => {
     if (count % PROGRESS_EVERY === 0) out.progress(`${count} journals`);
   });
@@ -166,6 +173,8 @@ async function checkUrl(
   url: string,
   { against, options, out, environment }: CheckInput,
 ): Promise<CheckOutcome> {
+  if (options["env-file"].length > 0)
+    throw usageError("--env-file cannot be used with a URL", { hint: "Remove --env-file, or check a file." });
   if (against !== undefined && !isUrl(against))
     throw usageError("A URL cannot be checked against a file of journals", {
       hint: "Set --against to the admin API URL of a server that can reach the deployment.",

@@ -8,6 +8,7 @@ import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
 import { DEV_DIRECTORY, wipeDevDirectory } from "../dev/dev-directory.ts";
 import { DevReporter } from "../dev/dev-reporter.ts";
 import { DevSession } from "../dev/dev-session.ts";
+import { envFileOption } from "../dev/env-files.ts";
 import { ExitCode } from "../exit-code.ts";
 import { shouldUseColor } from "../output/colors.ts";
 import type { CliOutput } from "../output/output.ts";
@@ -38,6 +39,7 @@ export const dev: CliCommand = defineCommand({
     ...serverOptionSpecs,
     data: stringFlag("DIR", `data directory; default ${DEV_DIRECTORY}`),
     "service-port": stringFlag("PORT", "port for your services; default: the port of the previous run"),
+    "env-file": envFileOption,
     fresh: { type: "boolean", help: "delete all data before starting" },
   },
   examples: [
@@ -75,6 +77,7 @@ export const dev: CliCommand = defineCommand({
     reporter.server({ ingressUrl: server.ingressUrl, adminUrl: server.adminUrl, data });
     const session = new DevSession({
       file,
+      envFiles: options["env-file"].map((name) => resolve(environment.directory, name)),
       data,
       ingressUrl: server.ingressUrl,
       servicePort,

@@ -10,6 +10,7 @@ import { toErrorReport } from "../error-report.ts";
 import { waitForAbort } from "../server/shutdown-signal.ts";
 import { readLastDevPort, saveDevPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
+import { withEnvFiles } from "./env-files.ts";
 import { DEV_DRAIN_MS } from "./ipc-messages.ts";
 import {
   DevServicesProcess,
@@ -20,6 +21,7 @@ import { WatchedFiles } from "./watched-files.ts";
 
 export type DevSessionOptions = {
   readonly file: string;
+  readonly envFiles: readonly string[];
   readonly data: string;
   readonly ingressUrl: string;
   /** The port given on the command line. */
@@ -59,8 +61,8 @@ export class DevSession {
 
   /** Runs until `stop` aborts. */
   async run(): Promise<void> {
-    const { stop, reporter, file } = this.#options;
-    this.#files.add(file);
+    const { stop, reporter, file, envFiles } = this.#options;
+    for (const path of [file, ...envFiles]) this.#files.add(path);
     try {
       while (!stop.aborted) {
         const began = performance.now();
@@ -77,12 +79,12 @@ export class DevSession {
 
   /** Runs the services process once. Resolves after the process has exited. */
   async #runOnce(began: number): Promise<RunEnd> {
-    const { file, directory, variables, reporter, stop } = this.#options;
+    const { file, envFiles, directory, variables, reporter, stop } = this.#options;
     this.#options.onLoad();
     const services = new DevServicesProcess({
       file,
       directory,
-      variables,
+      variables: withEnvFiles(variables, envFiles, (message) => reporter.warning(message)),
       port: this.#port,
       onImported: (imported, stamp) => this.#files.add(imported, stamp),
       onLine: (stream, line) => reporter.line(stream, line),

@@ -209,3 +209,15 @@ test("reports a broken tsconfig with its position, and watches it", async () => 
   assert.match(partial.error?.message ?? "", /^tsconfig\.json\n[^]*base\.json/);
   assert.ok(partial.watched.includes("base.json"));
 });
+
+for (const type of ["module", "commonjs"])
+  for (const isInstalled of [true, false])
+    test(`server-only is empty in a package of type ${type} if it is ${isInstalled ? "installed" : "missing"}`, async () => {
+      const result = await resultOf({
+        "package.json": { type },
+        ...(isInstalled && { "node_modules/server-only/index.js": 'throw new Error("not on a server");' }),
+        "node_modules/database/index.js": 'require("server-only"); exports.rows = 7;',
+        "services.ts": `import "server-only"; import { rows } from "database"; export const result = rows;${SERVICE}`,
+      });
+      assert.equal(result, 7);
+    });

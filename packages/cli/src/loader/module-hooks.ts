@@ -16,6 +16,9 @@ import { TS_LOADER_URL } from "./typescript.ts";
 
 export type FailedImport = { readonly specifier: string; readonly importer: string };
 
+/** Replaces `server-only`, a marker for bundlers that throws anywhere else. Next.js projects need not install it. */
+const EMPTY_MODULE_URL = "holdfast:empty";
+
 const failedImports = new WeakMap<object, FailedImport>();
 
 /** Returns the import that caused an error in Node's resolver. */
@@ -59,6 +62,7 @@ class Hooks {
    * is needed because the initial probe does not cover dynamic imports.
    */
   readonly resolve: ResolveHookSync = (specifier, context, next) => {
+    if (specifier === "server-only") return { url: EMPTY_MODULE_URL, shortCircuit: true };
     const resolved = this.#resolve(specifier, context, next);
     const { url } = resolved;
     const isFromNative = this.#native.has(context.parentURL ?? "");
@@ -94,6 +98,7 @@ class Hooks {
   };
 
   readonly load: LoadHookSync = (url, context, next) => {
+    if (url === EMPTY_MODULE_URL) return { format: moduleFormat(context), source: "", shortCircuit: true };
     if (!url.startsWith("file:")) return next(url, context);
     const path = fileURLToPath(url);
     this.#onFile(path);

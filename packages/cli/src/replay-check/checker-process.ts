@@ -114,7 +114,7 @@ function loadError({ message, places, hint }: ServicesLoadError): CliError {
       exitCode: ExitCode.failed,
       hint:
         hint ??
-        "The check imports the file in the same way as holdfast dev, with this shell's environment variables.",
+        "The check imports the file in the same way as holdfast dev, with this shell's environment variables and those of --env-file.",
     },
   );
 }
