@@ -2,7 +2,7 @@
 //
 //   await engine.setLimitRules({ "*": 2, "big-customer": 10 });
 
-import { handler, service } from "@holdfast/sdk";
+import { handler, service } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { compile } from "./cloud.ts";

@@ -1,6 +1,6 @@
 // State per key, without a database: one exclusive handler at a time for each key, readers beside it.
 
-import { object, shared } from "@holdfast/sdk";
+import { object, shared } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 export const counter = object(

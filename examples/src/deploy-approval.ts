@@ -1,7 +1,7 @@
 // A deployment that waits for a person: build, migrate, ask, switch, and remove the old revision three days later. If it is
 // rejected, or not approved within a day, the migration is taken back.
 
-import { handler, service, TerminalError, workflow } from "@holdfast/sdk";
+import { handler, service, TerminalError, workflow } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { build, destroy, migrate, notify, rollbackDatabase, switchBack, switchTraffic } from "./cloud.ts";
@@ -16,8 +16,6 @@ export const cleanup = service("cleanup", {
 export const deploy = workflow(
   "deploy",
   {
-    cancellation: "strict",
-    undoIfUnknown: true,
     input: Deployment,
     promises: { approval: z.object({ ok: z.boolean() }) },
     key: (d) => `${d.app}@${d.rev}`,

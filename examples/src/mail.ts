@@ -1,6 +1,6 @@
 // Sends the newsletters of many tenants through one provider that allows 100 requests per second. mail.test.ts sets the rules.
 
-import { handler, service } from "@holdfast/sdk";
+import { handler, service } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 const Letter = z.object({ from: z.string(), to: z.string() });

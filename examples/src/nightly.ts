@@ -1,4 +1,4 @@
-import { handler, service } from "@holdfast/sdk";
+import { handler, service } from "@holdfast/sdk/v1";
 
 import { buildReport } from "./cloud.ts";
 

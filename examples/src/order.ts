@@ -1,7 +1,7 @@
 // An order that spans three independent systems. Each step and call names its undo. After a failure or a cancellation, the
 // completed work is undone in reverse order.
 
-import { handler, service, TerminalError, workflow } from "@holdfast/sdk";
+import { handler, service, TerminalError, workflow } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 const Order = z.object({ id: z.string(), item: z.string(), cents: z.number().int().positive() });
@@ -10,7 +10,7 @@ const Order = z.object({ id: z.string(), item: z.string(), cents: z.number().int
 export const told: string[] = [];
 
 const payments = service("payments", {
-  charge: handler({ input: Order, cancellation: "strict", undoIfUnknown: true }, (ctx, order) =>
+  charge: handler({ input: Order }, (ctx, order) =>
     ctx.run(
       "charge",
       ({ idempotencyKey }) => {
@@ -30,8 +30,6 @@ const payments = service("payments", {
 const order = workflow(
   "order",
   {
-    cancellation: "strict",
-    undoIfUnknown: true,
     input: Order,
     key: (o) => o.id,
     promises: { delivered: z.object({ at: z.coerce.date() }) },
@@ -40,8 +38,9 @@ const order = workflow(
     await ctx.run("reserve", () => told.push(`reserve ${o.item}`), {
       undo: () => told.push(`release ${o.item}`),
     });
+    // An undo receives no result if its step's outcome is unknown, so this one finds the label by the order.
     const label = await ctx.run("label", () => `label-${o.id}`, {
-      undo: (made) => told.push(`void ${made}`),
+      undo: () => told.push(`void label-${o.id}`),
     });
     await ctx.call(payments.charge, o, { undo: (charge, call) => call(payments.refund, charge) });
     ctx.state.set("label", label);

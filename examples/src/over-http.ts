@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { connect } from "@holdfast/client";
-import { serve } from "@holdfast/sdk";
+import { serve } from "@holdfast/sdk/v1";
 import { loadConfig, startServer } from "@holdfast/server";
 
 import { counter } from "./counter.ts";

@@ -11,7 +11,7 @@ import {
   verifier,
   verifyStripe,
   type Verifier,
-} from "@holdfast/sdk";
+} from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 export const accounts = object("accounts", {

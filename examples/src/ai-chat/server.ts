@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 
 import { chatRoute } from "@holdfast/ai";
-import { toNodeHandler } from "@holdfast/sdk";
+import { toNodeHandler } from "@holdfast/sdk/v1";
 import { Holdfast } from "@holdfast/server";
 import { build } from "esbuild";
 

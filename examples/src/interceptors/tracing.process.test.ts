@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 
-import { serve, service, type Context } from "@holdfast/sdk";
+import { serve, service, type Context } from "@holdfast/sdk/v1";
 import { trace } from "@opentelemetry/api";
 import {
   InMemorySpanExporter,

@@ -1,5 +1,5 @@
 // Creates an OpenTelemetry span for each attempt and each step.
-import type { AttemptInfo, Interceptor } from "@holdfast/sdk";
+import type { AttemptInfo, Interceptor } from "@holdfast/sdk/v1";
 import {
   createContextKey,
   context,

@@ -1,11 +1,11 @@
 // The Holdfast version of the example in docs/guides/migrate-from-dbos.md.
 
-import { workflow } from "@holdfast/sdk";
+import { workflow } from "@holdfast/sdk/v1";
 import { Holdfast } from "@holdfast/server";
 
 import { bank, smtp, type Order } from "../sdk/outside.ts";
 
-export const fulfill = workflow("fulfill", { cancellation: "strict" }, async (ctx, order: Order) => {
+export const fulfill = workflow("fulfill", async (ctx, order: Order) => {
   await ctx.run("charge", ({ idempotencyKey }) => bank.charge(order, { idempotencyKey }), {
     retry: { attempts: 3, initial: "1s" },
   });

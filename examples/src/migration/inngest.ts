@@ -1,6 +1,6 @@
 // The Holdfast versions of the examples in docs/guides/migrate-from-inngest.md.
 
-import { event, handler, object, workflow, type ObjectContext } from "@holdfast/sdk";
+import { event, handler, object, workflow, type ObjectContext } from "@holdfast/sdk/v1";
 
 import { smtp } from "../sdk/outside.ts";
 
@@ -12,15 +12,11 @@ export const accepted = event<Invitation>("team/invitation.accepted", { key });
 
 const retry = { attempts: 5, initial: "10s" } as const;
 
-export const invitation = workflow(
-  "invitation",
-  { cancellation: "strict", on: created },
-  async (ctx, { email }) => {
-    await ctx.run("invite", () => smtp.send(email, "Join your team."), { retry });
-    const { ok } = await ctx.waitFor(accepted, ctx.key, { timeout: "2d" });
-    if (!ok) await ctx.run("remind", () => smtp.send(email, "Your team is waiting."), { retry });
-  },
-);
+export const invitation = workflow("invitation", { on: created }, async (ctx, { email }) => {
+  await ctx.run("invite", () => smtp.send(email, "Join your team."), { retry });
+  const { ok } = await ctx.waitFor(accepted, ctx.key, { timeout: "2d" });
+  if (!ok) await ctx.run("remind", () => smtp.send(email, "Your team is waiting."), { retry });
+});
 
 export const mentioned = event<string>("user/mentioned");
 

@@ -1,6 +1,6 @@
 // The Holdfast version of the example in docs/guides/migrate-from-restate.md.
 
-import { object, shared } from "@holdfast/sdk";
+import { object, shared } from "@holdfast/sdk/v1";
 
 import { bank } from "../sdk/outside.ts";
 

@@ -1,13 +1,13 @@
 // The Holdfast version of the example in docs/guides/migrate-from-temporal.md.
 
-import { workflow } from "@holdfast/sdk";
+import { workflow } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { bank, type Order } from "../sdk/outside.ts";
 
 export const purchase = workflow(
   "purchase",
-  { cancellation: "strict", promises: { approved: z.boolean() } },
+  { promises: { approved: z.boolean() } },
   async (ctx, order: Order) => {
     ctx.state.set("stage", "waiting");
     const approved = await ctx.promise("approved").get({ timeout: "3d" });

@@ -1,6 +1,6 @@
 // Deterministic time and random values, and information about the current invocation.
 
-import { service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk/v1";
 
 export const audits = service("audits", {
   start: async (ctx) => {

@@ -1,6 +1,6 @@
 // Calls, delayed sends, and attaching to an invocation that another caller started.
 
-import { service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk/v1";
 
 import { mail, signup } from "./definitions.ts";
 import type { Order } from "./outside.ts";

@@ -1,29 +1,24 @@
 // Cleanup after a cancellation, and a loop that ignores the errors of its steps but still stops when it is cancelled.
 
-import { service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk/v1";
 
 import { smtp } from "./outside.ts";
 
-export const rentals = service(
-  "rentals",
-  { cancellation: "strict" },
-  {
-    rent: async (ctx, customer: string) => {
-      try {
-        await ctx.sleep("30d", "rental period");
-      } catch (error) {
-        await ctx.cleanup((c) => c.run("notify", () => smtp.send(customer, "Your rental was cancelled.")));
-        throw error;
-      }
-    },
+export const rentals = service("rentals", {
+  rent: async (ctx, customer: string) => {
+    try {
+      await ctx.sleep("30d", "rental period");
+    } catch (error) {
+      await ctx.cleanup((c) => c.run("notify", () => smtp.send(customer, "Your rental was cancelled.")));
+      throw error;
+    }
   },
-);
+});
 
 export const newsletters = service("newsletters", {
   send: async (ctx, readers: readonly string[]) => {
     for (const reader of readers) {
       await ctx.run(`send to ${reader}`, () => smtp.send(reader, "News")).catch(() => {});
-      ctx.cancelSignal.throwIfAborted();
     }
   },
 });

@@ -1,6 +1,6 @@
 // A handler that was changed while invocations were in flight.
 
-import { workflow } from "@holdfast/sdk";
+import { workflow } from "@holdfast/sdk/v1";
 
 export const subscription = workflow("subscription", { versioning: "newest" }, async (ctx) => {
   let total = await ctx.run("charge", () => 100);

@@ -1,6 +1,6 @@
 // A service, a virtual object and a workflow.
 
-import { handler, object, service, shared, workflow } from "@holdfast/sdk";
+import { handler, object, service, shared, workflow } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { smtp } from "./outside.ts";

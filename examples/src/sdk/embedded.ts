@@ -1,6 +1,6 @@
 // Programs that embed the engine.
 
-import { workflow } from "@holdfast/sdk";
+import { workflow } from "@holdfast/sdk/v1";
 import { Holdfast } from "@holdfast/server";
 
 import { mirrors } from "./outside.ts";

@@ -1,6 +1,6 @@
 // Terminal errors, retryable errors, and errors that pause an invocation.
 
-import { PauseError, registerErrorClass, RetryableError, service, TerminalError } from "@holdfast/sdk";
+import { PauseError, registerErrorClass, RetryableError, service, TerminalError } from "@holdfast/sdk/v1";
 
 import { warehouse } from "./outside.ts";
 
@@ -21,19 +21,15 @@ export const stocks = service("stocks", {
     }),
 });
 
-export const baskets = service(
-  "baskets",
-  { cancellation: "strict" },
-  {
-    takeFirstAvailable: async (ctx, items: readonly string[]) => {
-      for (const item of items) {
-        try {
-          return await ctx.call(stocks.take, item);
-        } catch (error) {
-          if (!(error instanceof OutOfStockError)) throw error; // for example, a cancellation
-        }
+export const baskets = service("baskets", {
+  takeFirstAvailable: async (ctx, items: readonly string[]) => {
+    for (const item of items) {
+      try {
+        return await ctx.call(stocks.take, item);
+      } catch (error) {
+        if (!(error instanceof OutOfStockError)) throw error; // for example, a cancellation
       }
-      return "nothing";
-    },
+    }
+    return "nothing";
   },
-);
+});

@@ -1,6 +1,6 @@
 // An event with a sender, a subscriber, a waiting workflow and a handler that takes batches.
 
-import { event, handler, service, workflow, type Context } from "@holdfast/sdk";
+import { event, handler, service, workflow, type Context } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { ledger, smtp } from "./outside.ts";

@@ -2,7 +2,7 @@
 
 import type { TestContext } from "node:test";
 
-import { workflow } from "@holdfast/sdk";
+import { workflow } from "@holdfast/sdk/v1";
 import type { TestEngine } from "@holdfast/server/testing";
 
 import { compiler } from "./outside.ts";

@@ -2,7 +2,7 @@
 
 import { DatabaseSync } from "node:sqlite";
 
-import { object, type StepContext } from "@holdfast/sdk";
+import { object, type StepContext } from "@holdfast/sdk/v1";
 
 import { certificates, s3 } from "./outside.ts";
 
@@ -14,21 +14,17 @@ const point = database.prepare(`
   ON CONFLICT (name) DO UPDATE SET target = excluded.target, fence = excluded.fence
   WHERE domains.fence <= excluded.fence`);
 
-export const domains = object(
-  "domains",
-  { cancellation: "strict", undoIfUnknown: true },
-  {
-    point: async (ctx, { from, to }: { from: string; to: string }) => {
-      const switchOver = async ({ fencingToken }: StepContext) => {
-        await certificates.issue(ctx.key); // can take a long time
-        point.run(ctx.key, to, fencingToken);
-      };
-      await ctx.run("point", switchOver, {
-        undo: (_, { fencingToken }) => point.run(ctx.key, from, fencingToken),
-      });
-    },
+export const domains = object("domains", {
+  point: async (ctx, { from, to }: { from: string; to: string }) => {
+    const switchOver = async ({ fencingToken }: StepContext) => {
+      await certificates.issue(ctx.key); // can take a long time
+      point.run(ctx.key, to, fencingToken);
+    };
+    await ctx.run("point", switchOver, {
+      undo: (_, { fencingToken }) => point.run(ctx.key, from, fencingToken),
+    });
   },
-);
+});
 
 export const sites = object("sites", {
   release: (ctx, version: string) =>

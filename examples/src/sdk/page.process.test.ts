@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { Session } from "node:inspector/promises";
 import { test, type TestContext } from "node:test";
 
-import { service, workflow } from "@holdfast/sdk";
+import { service, workflow } from "@holdfast/sdk/v1";
 import { loadConfig, startServer } from "@holdfast/server";
 import { createTestEngine, type TestEngineOptions } from "@holdfast/server/testing";
 import { TemporaryDirectory } from "@holdfast/testkit";
@@ -62,7 +62,6 @@ const PAGES = [
 
 /** The manual imports from the published package. The programs import from the workspaces. */
 const PUBLIC_NAMES: Readonly<Record<string, string>> = {
-  "@holdfast/sdk": "holdfast",
   "@holdfast/sdk/v1": "holdfast/v1",
   "@holdfast/client": "holdfast/client",
   "@holdfast/server": "holdfast/server",
@@ -468,6 +467,7 @@ test("a loop that ignores errors stops at a cancellation", async (t) => {
   const sending = await engine.send(newsletters.send, ["ada", "bo", "kim"]);
   await stuck.promise;
   await sending.cancel();
+  await engine.advance("10s"); // The step ignores its signal, so the invocation ends after its stopTimeout.
   await assert.rejects(sending.attach(), { status: 409 });
   assert.deepEqual(sent, ["ada", "bo"]);
 });

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk/v1";
 import { createTestEngine } from "@holdfast/server/testing";
 
 const ENTRY_POINTS = [

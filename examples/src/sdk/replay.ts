@@ -1,6 +1,6 @@
 // A handler with two steps and a timer. The manual uses it to explain replay and testing.
 
-import { service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk/v1";
 
 import { bank, smtp, type Order } from "./outside.ts";
 

@@ -1,6 +1,6 @@
 // A handler that validates its input and its output.
 
-import { handler, service } from "@holdfast/sdk";
+import { handler, service } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 const Item = z.object({ name: z.string().trim().min(1), quantity: z.int().positive().default(1) });

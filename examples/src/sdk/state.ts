@@ -1,6 +1,6 @@
 // A virtual object with typed state.
 
-import { object, shared } from "@holdfast/sdk";
+import { object, shared } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 export const counter = object(

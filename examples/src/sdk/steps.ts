@@ -1,6 +1,6 @@
 // Steps with retries, concurrent steps, and compensation.
 
-import { service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk/v1";
 
 import { bank, mirrors, stock, type Order } from "./outside.ts";
 
@@ -12,33 +12,25 @@ export const payments = service("payments", {
     }),
 });
 
-export const cards = service(
-  "cards",
-  { cancellation: "strict", undoIfUnknown: true },
-  {
-    charge: (ctx, order: Order) =>
-      ctx.run("charge", (step) => bank.charge(order, step), {
-        undo: (_, { stepKey }) => bank.cancelCharge(stepKey),
-      }),
-    refund: (ctx, receipt: string) => ctx.run("refund", () => bank.refund(receipt)),
-  },
-);
+export const cards = service("cards", {
+  charge: (ctx, order: Order) =>
+    ctx.run("charge", (step) => bank.charge(order, step), {
+      undo: (_, { stepKey }) => bank.cancelCharge(stepKey),
+    }),
+  refund: (ctx, receipt: string) => ctx.run("refund", () => bank.refund(receipt)),
+});
 
-export const orders = service(
-  "orders",
-  { cancellation: "strict", undoIfUnknown: true },
-  {
-    place: async (ctx, order: Order) => {
-      await ctx.run("reserve", ({ idempotencyKey }) => stock.reserve(order.item, idempotencyKey), {
-        undo: (_, { stepKey }) => stock.release(stepKey),
-      });
-      await ctx.call(cards.charge, order, { undo: ({ receipt }, call) => call(cards.refund, receipt) });
-      await ctx.sleep("30m", "cancellation period");
-      ctx.discardUndos(); // the point of no return
-      await ctx.cleanup((c) => c.run("ship", () => stock.ship(order.id)));
-    },
+export const orders = service("orders", {
+  place: async (ctx, order: Order) => {
+    await ctx.run("reserve", ({ idempotencyKey }) => stock.reserve(order.item, idempotencyKey), {
+      undo: (_, { stepKey }) => stock.release(stepKey),
+    });
+    await ctx.call(cards.charge, order, { undo: ({ receipt }, call) => call(cards.refund, receipt) });
+    await ctx.sleep("30m", "cancellation period");
+    ctx.discardUndos(); // the point of no return
+    await ctx.cleanup((c) => c.run("ship", () => stock.ship(order.id)));
   },
-);
+});
 
 export const files = service("files", {
   readAll: (ctx, names: string[]) =>

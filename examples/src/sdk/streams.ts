@@ -1,7 +1,7 @@
 // A handler that writes to a stream, a reader, and an object with a list.
 
 import type { Client } from "@holdfast/client";
-import { object, workflow } from "@holdfast/sdk";
+import { object, workflow } from "@holdfast/sdk/v1";
 
 import { compiler } from "./outside.ts";
 

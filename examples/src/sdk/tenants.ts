@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 
-import { service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk/v1";
 
 const tenant = new AsyncLocalStorage<string>();
 

@@ -1,6 +1,6 @@
 // A generic wrapper for ctx.run.
 
-import type { CheckDurable, Context, RunOptions, StepContext } from "@holdfast/sdk";
+import type { CheckDurable, Context, RunOptions, StepContext } from "@holdfast/sdk/v1";
 
 /** Works like ctx.run, and also logs the duration of each execution. */
 export function timed<Result>(

@@ -1,6 +1,6 @@
 // Timers, signals and awakeables.
 
-import { service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { smtp } from "./outside.ts";
@@ -37,7 +37,7 @@ export const playlists = service("playlists", {
 
 export const approvals = service("approvals", {
   ask: async (ctx, request: string) => {
-    const { id, promise } = ctx.awakeable(z.object({ by: z.string() }));
+    const { id, promise } = ctx.awakeable("approval", z.object({ by: z.string() }));
     await ctx.run("ask", () => smtp.send("kim@example.com", `Please approve ${request}. Approval ID: ${id}`));
     const decision = await ctx.race([promise, ctx.sleep("1d")]);
     return decision === undefined ? "no response" : `approved by ${decision.by}`;

@@ -1,6 +1,6 @@
 // Debits an account in PostgreSQL exactly once, and refunds the amount if the shipment fails.
 
-import { service, TerminalError, transaction, type Context } from "@holdfast/sdk";
+import { service, TerminalError, transaction, type Context } from "@holdfast/sdk/v1";
 import type { Pool, PoolClient } from "pg";
 
 type Order = { readonly account: string; readonly cents: number };
@@ -8,8 +8,7 @@ type Order = { readonly account: string; readonly cents: number };
 const ADD = "UPDATE accounts SET cents = cents + $2 WHERE name = $1 RETURNING cents";
 
 export function shopOn(pool: Pool, ship: (ctx: Context) => Promise<void>) {
-  const options = { cancellation: "strict" } as const;
-  return service("shop", options, {
+  return service("shop", {
     buy: async (ctx, { account, cents }: Order) => {
       const debit = async (tx: PoolClient) => {
         const { rows } = await tx.query<{ cents: number }>(ADD, [account, -cents]);

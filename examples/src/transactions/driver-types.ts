@@ -2,7 +2,7 @@
 
 import type { DatabaseSync } from "node:sqlite";
 
-import { transaction, type Context } from "@holdfast/sdk";
+import { transaction, type Context } from "@holdfast/sdk/v1";
 import type { Kysely, Transaction } from "kysely";
 import type * as mysql from "mysql2/promise";
 import type * as pg from "pg";

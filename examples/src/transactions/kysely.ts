@@ -1,6 +1,6 @@
 // A `transaction` adapter for Kysely.
 
-import type { DatabaseAdapter } from "@holdfast/sdk";
+import type { DatabaseAdapter } from "@holdfast/sdk/v1";
 import { sql, type Kysely, type Transaction } from "kysely";
 
 export function adapt<Tables>(

@@ -1,6 +1,6 @@
 // Saves an order and starts its workflow atomically.
 
-import { workflow } from "@holdfast/sdk";
+import { workflow } from "@holdfast/sdk/v1";
 import { Holdfast } from "@holdfast/server";
 import type { Pool } from "pg";
 

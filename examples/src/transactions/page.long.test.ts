@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { serve, TerminalError } from "@holdfast/sdk";
+import { serve, TerminalError } from "@holdfast/sdk/v1";
 import { createTestEngine } from "@holdfast/server/testing";
 import { Child, HoldfastProcess, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 

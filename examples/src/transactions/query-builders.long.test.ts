@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { before, it } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { TerminalError, transaction } from "@holdfast/sdk";
+import { TerminalError, transaction } from "@holdfast/sdk/v1";
 import { runProgram } from "@holdfast/testkit";
 
 import { randomTransactions } from "../../../packages/server/src/hosts/embedded/random-transactions.contract.ts";

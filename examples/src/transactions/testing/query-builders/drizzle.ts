@@ -1,6 +1,6 @@
 // A `transaction` adapter for Drizzle.
 
-import type { DatabaseAdapter } from "@holdfast/sdk";
+import type { DatabaseAdapter } from "@holdfast/sdk/v1";
 import type { MySqlTransactionConfig } from "drizzle-orm/mysql-core";
 import type { MySql2Database } from "drizzle-orm/mysql2";
 import type { NodePgDatabase } from "drizzle-orm/node-postgres";

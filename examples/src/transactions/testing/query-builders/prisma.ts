@@ -1,6 +1,6 @@
 // A `transaction` adapter for Prisma.
 
-import { UsageError, type DatabaseAdapter } from "@holdfast/sdk";
+import { UsageError, type DatabaseAdapter } from "@holdfast/sdk/v1";
 
 import type { Prisma, PrismaClient } from "./dist/postgresql/client.ts";
 
