@@ -144,11 +144,11 @@ export interface Context {
   output<Output = unknown>(
     invocation: InvocationRef<Output>,
   ): Promise<{ readonly value: Output } | undefined>;
-  /** Cancels an invocation. Its next wait throws a CancelledError, so that it can clean up before it completes. */
+  /** Cancels an invocation. Its operations throw a CancelledError, and its cleanup and undo steps run. */
   cancel(invocationId: string): void;
   /**
-   * Runs `work` now, with a context that no cancellation interrupts. The invocation does not end before `work` has. Both
-   * guarantees require `cancellation: "strict"`.
+   * Runs `work` now, with a context that no cancellation interrupts. The invocation does not end before `work` has. Use it
+   * in `catch` and `finally` blocks. Under the older rules (docs/reference/older-rules.md), it only calls `work`.
    *
    * @example try { await ctx.sleep("1h"); } finally { await ctx.cleanup((c) => c.run("release", release)); }
    */
@@ -158,7 +158,7 @@ export interface Context {
   ): Promise<Output>;
   /**
    * Marks a point of no return: the steps and calls that have started are not undone, however the invocation ends. Later ones are.
-   * Requires `cancellation: "strict"`.
+   * Not available under the older rules.
    *
    * @throws CancelledError if the handler has been cancelled. The undos then still run.
    * @example ctx.discardUndos(); await ctx.cleanup((c) => c.run("ship", ship));
@@ -181,7 +181,7 @@ export interface Context {
    * sender's request instead, and the promise stays pending.
    *
    * @example
-   * const approval = ctx.awakeable(z.object({ by: z.string() }));
+   * const approval = ctx.awakeable("approval", z.object({ by: z.string() }));
    * await ctx.run("ask", () => mail.ask(approval.id));
    * const { by } = await approval.promise;
    */
@@ -372,12 +372,13 @@ export interface RunOptions<Output> {
   /**
    * A function that compensates for the step. When the invocation fails or is cancelled, the undo functions of all started
    * steps run in reverse order, each as its own step. The function receives the step's result, even if it arrived after the
-   * step was aborted, or else `undefined`. A normal return means that no effect is left. See `OutcomeUnknownError`.
+   * step was aborted, or `undefined` if the outcome is unknown. A normal return means that no effect is left.
+   * See `OutcomeUnknownError`.
    */
   readonly undo?: Undo<Output> | UndoOptions<Output>;
   /**
-   * Also runs `undo` if the step failed with an unknown outcome, for example after a network error. The function then receives
-   * `undefined`. Defaults to the option of the handler or the service, or else to false.
+   * Whether `undo` runs if the step failed with an unknown outcome, for example after a network error. Defaults to the option of
+   * the handler or the service, or else to true (false under the older rules).
    */
   readonly undoIfUnknown?: boolean;
   /** Declares that the step is safe to repeat, and neither reverses nor replaces another step. A restart can then run it again. */

@@ -55,9 +55,9 @@ function isStatus(value: unknown): value is number {
 }
 
 /**
- * Thrown when the invocation or a callee is cancelled. `cancelReason` says which. With `cancellation: "strict"`, every
- * operation outside `ctx.cleanup` throws it from then on. Otherwise, the pending operations throw it once. After a
- * cancellation, any error outside a step ends the invocation and is not retried.
+ * Thrown when the invocation or a callee is cancelled. `cancelReason` says which. Once the invocation is cancelled, every
+ * operation outside `ctx.cleanup` throws this error, and errors outside steps are not retried. The older rules throw it only
+ * once: see docs/reference/older-rules.md.
  */
 export class CancelledError extends TerminalError {
   override readonly name: string = "CancelledError";

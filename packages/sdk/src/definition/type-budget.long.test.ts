@@ -18,13 +18,13 @@ const TIMEOUT_MS = 300_000;
 
 /** A program with the same imports and no other code. It measures the baseline cost of checking the SDK's own sources. */
 const IMPORTS_ONLY = `
-export { handler, service, TerminalError, workflow } from "@holdfast/sdk";
+export { handler, service, TerminalError, workflow } from "@holdfast/sdk/v1";
 export { z } from "zod";
 `;
 
 /** A program with a recursive type. */
 const JSON_STEP = `
-import { service } from "@holdfast/sdk";
+import { service } from "@holdfast/sdk/v1";
 type Json = string | number | boolean | null | Json[] | { [key: string]: Json };
 declare function load(): Promise<Json>;
 export const settings = service("settings", { read: async (ctx) => ctx.run("load", () => load()) });
