@@ -11,6 +11,7 @@ import { type Rule, runRule } from "./rule.ts";
 import { dependencyReasons } from "./rules/dependency-reasons.ts";
 import { determinism } from "./rules/determinism.ts";
 import { emptyCatches } from "./rules/empty-catches.ts";
+import { exampleImports } from "./rules/example-imports.ts";
 import { fileComments } from "./rules/file-comments.ts";
 import { fileNames } from "./rules/file-names.ts";
 import { focusedTests } from "./rules/focused-tests.ts";
@@ -55,6 +56,7 @@ const rules: readonly Rule[] = [
   lockPlatforms,
   dependencyReasons,
   pagePaths(paths),
+  exampleImports,
   sizes,
 ];
 

@@ -7,6 +7,7 @@ import { type Rule, runRule } from "./rule.ts";
 import { dependencyReasons } from "./rules/dependency-reasons.ts";
 import { determinism } from "./rules/determinism.ts";
 import { emptyCatches } from "./rules/empty-catches.ts";
+import { exampleImports } from "./rules/example-imports.ts";
 import { fileComments } from "./rules/file-comments.ts";
 import { fileNames } from "./rules/file-names.ts";
 import { focusedTests } from "./rules/focused-tests.ts";
@@ -543,4 +544,27 @@ describe("forms", () => {
     "<Form><button />{a && <button />}</Form>;",
   ])
     it(`rejects ${source}`, () => rejects(forms, { [path]: source }, `${path}:1`));
+});
+
+describe("example-imports", () => {
+  const older = 'import { service } from "holdfast";';
+  it("accepts other entry points, Go imports, product code and the page about the older rules", () =>
+    accepts(exampleImports, {
+      "docs/a.md": 'import { service } from "holdfast/v1";\nimport "holdfast"\nimport (\n"holdfast"\n)',
+      "docs/reference/older-rules.md": older,
+      [ENGINE]: older,
+    }));
+  for (const source of [
+    older,
+    'import * as sdk from "@holdfast/sdk";',
+    "require('holdfast');",
+    'import("npm:holdfast");',
+  ])
+    it(`rejects ${source}`, () =>
+      rejects(
+        exampleImports,
+        { "README.md": source, "examples/a.ts": source },
+        "README.md:1",
+        "examples/a.ts:1",
+      ));
 });
