@@ -1,4 +1,4 @@
-// Checks that the reference pages mention every export of the four public entry points, including the types, and
+// Checks that the reference pages mention every export of the public entry points, including the types, and
 // every member of `ctx`.
 
 import assert from "node:assert/strict";
@@ -9,18 +9,21 @@ import { service } from "@holdfast/sdk/v1";
 import { createTestEngine } from "@holdfast/server/testing";
 
 const ENTRY_POINTS = [
+  { name: "holdfast/v1", workspace: "@holdfast/sdk/v1", page: "docs/reference/sdk.md" },
   { name: "holdfast", workspace: "@holdfast/sdk", page: "docs/reference/sdk.md" },
   { name: "holdfast/client", workspace: "@holdfast/client", page: "docs/reference/client.md" },
   { name: "holdfast/server", workspace: "@holdfast/server", page: "docs/reference/embedded.md" },
   { name: "holdfast/testing", workspace: "@holdfast/server/testing", page: "docs/reference/embedded.md" },
 ];
 
-/** Reads the names from the source, because types do not exist at run time. Fails on any export that is not a re-export. */
+/** Reads the names from the source, because types do not exist at run time. Fails on an export that it cannot parse. */
 function exportsOf(file: URL): string[] {
   const statements = readFileSync(file, "utf8").match(/^export\b[^;]*/gm) ?? [];
   return statements.flatMap((statement) => {
     const [, path] = /^export \* from "(.+)"$/.exec(statement) ?? [];
     if (path !== undefined) return exportsOf(new URL(path, file));
+    const [, declared] = /^export (?:const|function|interface|type) ([\w$]+)/.exec(statement) ?? [];
+    if (declared !== undefined) return [declared];
     const [, list] = /^export (?:type )?\{([^}]*)\}/.exec(statement) ?? [];
     assert.ok(list !== undefined, `This test cannot parse an export of ${file.pathname}: ${statement}`);
     // The last word of `type A` and of `a as b` is the exported name.

@@ -6,11 +6,12 @@ import { findingAt } from "../source-file.ts";
 
 /** Does not match `import "holdfast"`, which is Go. */
 const OLDER_IMPORT = /\b(?:from\s+|(?:import|require)\(\s*)["'](?:(?:npm:)?holdfast|@holdfast\/sdk)["']/g;
-const PAGES_ABOUT_OLDER_RULES = ["docs/reference/older-rules.md", "CHANGELOG.md"];
+/** These files describe or test the older entry point. */
+const EXEMPT = ["docs/reference/older-rules.md", "CHANGELOG.md", "examples/src/testing/runtime-features.mjs"];
 
 export const exampleImports: Rule = {
   name: "example-imports",
-  applies: ({ path }) => /\.md$|^(?:examples|deploy)\//.test(path) && !PAGES_ABOUT_OLDER_RULES.includes(path),
+  applies: ({ path }) => /\.md$|^(?:examples|deploy)\//.test(path) && !EXEMPT.includes(path),
   check: (files) =>
     files.flatMap((file) =>
       Array.from(file.text.matchAll(OLDER_IMPORT), ({ index }) =>
