@@ -166,6 +166,10 @@ export class AppDirManager {
     });
   }
 
+  isUnpacked(deployment: string): boolean {
+    return this.#versionFolder(deployment).isUnpacked;
+  }
+
   /** Returns the environment whose files a deployment uses. */
   filesOf(deployment: string): string | undefined {
     return this.#versionFolder(deployment).read()?.files;

@@ -43,6 +43,10 @@ export class DeploymentDir {
     this.app = join(this.path, APP);
   }
 
+  get isUnpacked(): boolean {
+    return existsSync(join(this.path, CONTENTS));
+  }
+
   /** Reads the artifact's metadata. Returns undefined until the artifact is fully unpacked. */
   read(): UnpackedArtifactInfo | undefined {
     const text = readIfExists(join(this.path, CONTENTS))?.toString();

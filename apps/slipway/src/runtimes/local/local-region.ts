@@ -320,7 +320,7 @@ export class LocalRegion implements Region {
 
   /** Stops the obsolete programs that the previous Slipway process left running. Called with the first desired state. */
   async #stopObsolete(desired: ReadonlySet<string>): Promise<void> {
-    const { folders, graceMs } = this.#options;
+    const { folders, departures, graceMs } = this.#options;
     const stop = async (home: string): Promise<void> => {
       const program = await SupervisedProcess.takeOver(home);
       program?.stop(program.graceMs ?? graceMs);
@@ -335,6 +335,10 @@ export class LocalRegion implements Region {
         for (const name of unwanted)
           this.#releaseFolder(deployment, name, stop(folders.instanceHome(deployment, name)));
         if (instances.length === 0) await folders.clear(deployment);
+        // A crash during unpacking leaves subdirectories that are released like instances. That deletes the deployment's
+        // directory, so it must finish before unpacking resumes. No program has run there, so the wait is short.
+        if (!folders.isUnpacked(deployment))
+          await Promise.allSettled(departures.of((each) => each.deployment === deployment));
       }
     } finally {
       folders.sorted(this.name);
