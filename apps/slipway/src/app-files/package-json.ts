@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { asRecord } from "../model/as-record.ts";
 import { jsonSyntaxError } from "../model/json-errors.ts";

@@ -3,7 +3,7 @@
 import { globSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { decodeText, normalizeNewlines, nulBytesError } from "../model/text-decoding.ts";
 

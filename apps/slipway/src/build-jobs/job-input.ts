@@ -3,7 +3,7 @@
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { join, posix } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { readProcfile } from "../app-files/procfile.ts";
 import { readAppTextFile } from "../app-files/text-files.ts";

@@ -1,6 +1,6 @@
 /** Derives the outcome of a build attempt from its Job and pod alone, so that every Slipway process finds the same one. */
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { isDeployFailureCode, type DeployFailureCode } from "../model/failure-codes.ts";
 import { k8sJobFailure, podInterruption } from "../runtimes/kubernetes/pod-interruptions.ts";

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, join, posix, relative, resolve, sep } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { appConfigError, readAppPackageJson } from "../app-files/package-json.ts";
 import { isFile, readAppTextFile } from "../app-files/text-files.ts";

@@ -2,7 +2,7 @@ import { lstat, readdir } from "node:fs/promises";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { listPids, readProcessGroupId, readProcFile } from "../processes/orphans.ts";
 import { memoryWithPs } from "../processes/ps-and-lsof.ts";

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import type { TerminalError } from "@holdfast/sdk";
+import type { TerminalError } from "@holdfast/sdk/v1";
 
 import { findAppWorkers, requireWebProcess } from "../app-files/find-workers.ts";
 import { appConfigError } from "../app-files/package-json.ts";

@@ -1,4 +1,4 @@
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { BuildRequest, BuildQueuePosition } from "../model/interfaces/builder.ts";
 import type { BuildLimits } from "./build-limits.ts";

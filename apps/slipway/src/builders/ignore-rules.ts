@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { basename, dirname, join, posix } from "node:path";
 import { createContext, runInContext, type Context } from "node:vm";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import ignore, { type Ignore } from "ignore";
 
 import { readAppFileLines } from "../app-files/text-files.ts";

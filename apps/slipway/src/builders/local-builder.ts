@@ -2,7 +2,7 @@ import { createReadStream, existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join, posix } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { appConfigError } from "../app-files/package-json.ts";
 import { readAppTextFile, convertFilesToUtf8 } from "../app-files/text-files.ts";

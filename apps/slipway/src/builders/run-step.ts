@@ -1,7 +1,7 @@
 import type { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { killByEnvVar } from "../processes/orphans.ts";

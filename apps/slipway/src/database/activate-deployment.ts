@@ -1,6 +1,6 @@
 /** Carries out the state machine's decisions about a traffic switch: updates the route, the history and the audit log. */
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { ActivationDecision } from "../model/activation.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";

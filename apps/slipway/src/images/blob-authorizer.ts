@@ -1,6 +1,6 @@
 /** Controls which images a project-scoped token can read and deploy. */
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { DIGEST_PATTERN, parseImageName, type ImageName } from "../model/image-name.ts";
 import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";

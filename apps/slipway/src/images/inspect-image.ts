@@ -1,4 +1,4 @@
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { findAppWorkers } from "../app-files/find-workers.ts";

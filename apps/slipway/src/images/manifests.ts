@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { DIGEST_PATTERN } from "../model/image-name.ts";

@@ -2,7 +2,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { errorSummary } from "../model/error-messages.ts";

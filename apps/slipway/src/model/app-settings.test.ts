@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { DEFAULT_APP_SETTINGS, duplicateKeyWarnings, parseSlipwayJson } from "./app-settings.ts";
 

@@ -1,4 +1,4 @@
-import { parseDuration, TerminalError } from "@holdfast/sdk";
+import { parseDuration, TerminalError } from "@holdfast/sdk/v1";
 import { findNodeAtLocation, parse, parseTree, visit } from "jsonc-parser";
 
 import { isRecordLike } from "./as-record.ts";

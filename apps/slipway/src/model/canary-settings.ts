@@ -1,4 +1,4 @@
-import { formatDuration, parseDuration } from "@holdfast/sdk";
+import { formatDuration, parseDuration } from "@holdfast/sdk/v1";
 
 import { isRecordLike } from "./as-record.ts";
 import type { CanaryLimits } from "./canary-verdict.ts";

@@ -1,6 +1,6 @@
 /** Parses and formats image names, both as users write them and as Slipway stores them. */
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 export const DOCKER_HUB = "docker.io";
 export const LATEST_TAG = "latest";

@@ -1,4 +1,4 @@
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { DEFAULT_APP_SETTINGS } from "./app-settings.ts";
 import type { PortGuess } from "./image-ports.ts";

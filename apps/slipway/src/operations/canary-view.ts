@@ -1,4 +1,4 @@
-import { formatDuration } from "@holdfast/sdk";
+import { formatDuration } from "@holdfast/sdk/v1";
 import type { Selectable } from "kysely";
 
 import type { DeploymentDbTable } from "../database/tables.ts";

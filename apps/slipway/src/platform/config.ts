@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 
-import { parseDuration } from "@holdfast/sdk";
+import { parseDuration } from "@holdfast/sdk/v1";
 import { shellQuote } from "@holdfast/ui/text";
 import { parse } from "jsonc-parser";
 

@@ -1,7 +1,7 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { Servable } from "@holdfast/sdk";
+import type { Servable } from "@holdfast/sdk/v1";
 import type { Holdfast } from "@holdfast/server";
 
 import { DiskBuildCaches } from "../builders/disk-build-caches.ts";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import { Holdfast } from "@holdfast/server";
 
 import { inspectApp, requireBuildableApp } from "../builders/app-source.ts";

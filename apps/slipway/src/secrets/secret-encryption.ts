@@ -1,6 +1,6 @@
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { SecretCipher } from "../model/interfaces/secret-cipher.ts";
 import { loadOrCreateSecretsKey, type SecretsEncryptionKey } from "./key-file.ts";

@@ -14,7 +14,7 @@ import { Readable } from "node:stream";
 import { beforeEach, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import { needsLinux, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { SlipwayDb, openSqliteDialect } from "../database/database.ts";

@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { mkdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { SlipwayDb } from "../database/database.ts";
 import { StoreUnavailableError, type BlobStore } from "../model/interfaces/blobs.ts";

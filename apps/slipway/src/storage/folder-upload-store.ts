@@ -3,7 +3,7 @@ import { constants } from "node:fs";
 import { copyFile, mkdir, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { BlobInfo } from "../model/interfaces/blobs.ts";
 import type { UploadUrlOptions, UploadStore } from "../model/interfaces/object-store.ts";

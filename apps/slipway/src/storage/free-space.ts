@@ -1,6 +1,6 @@
 import { statfs } from "node:fs/promises";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 const BYTES_PER_MB = 1024 * 1024;
 /** Space reserved for everything else that writes to the disk: applications, their logs, and Slipway's own records. */

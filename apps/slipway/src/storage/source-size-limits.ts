@@ -1,4 +1,4 @@
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { requireFreeSpace } from "./free-space.ts";
 import { FILE_CHUNK_BYTES, fileTreeTooLargeError, FILE_TREE_BYTES_MAX } from "./tar-writer.ts";

@@ -7,7 +7,7 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { lstat, open, readdir, readlink, realpath } from "node:fs/promises";
 import { isAbsolute, join, posix, relative, resolve } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { ExcludeFilter, PutTreeOptions } from "../model/interfaces/file-tree-store.ts";
 import { USTAR_BLOCK_BYTES, encodeTarHeader, tarBlockPadding } from "./tar-header.ts";

@@ -2,7 +2,7 @@
 
 import { PassThrough, Readable } from "node:stream";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import type { Dialect } from "kysely";
 
 import { SlipwayDb, openSqliteDialect } from "../database/database.ts";

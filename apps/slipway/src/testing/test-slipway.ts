@@ -1,6 +1,6 @@
 /** An in-process Slipway: its durable services and operations on a test engine, with a fake machine that records calls. */
 
-import { parseDuration, type Servable } from "@holdfast/sdk";
+import { parseDuration, type Servable } from "@holdfast/sdk/v1";
 import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
 import type { Dialect } from "kysely";
 

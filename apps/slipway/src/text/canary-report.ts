@@ -1,4 +1,4 @@
-import { formatDuration } from "@holdfast/sdk";
+import { formatDuration } from "@holdfast/sdk/v1";
 import { escapeLine } from "@holdfast/ui/text";
 
 import { failureRatesText, type VersionTraffic } from "../model/canary-traffic-stats.ts";

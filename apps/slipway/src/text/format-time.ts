@@ -1,4 +1,4 @@
-import { formatDuration } from "@holdfast/sdk";
+import { formatDuration } from "@holdfast/sdk/v1";
 
 /** Formats a duration as "0.42 s", "12.3 s" or "3 min 5 s". */
 export function formatSeconds(ms: number): string {

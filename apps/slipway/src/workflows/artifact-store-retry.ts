@@ -1,4 +1,4 @@
-import { TerminalError, type RetryOptions, type StepContext } from "@holdfast/sdk";
+import { TerminalError, type RetryOptions, type StepContext } from "@holdfast/sdk/v1";
 
 import { errorSummary } from "../model/error-messages.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";

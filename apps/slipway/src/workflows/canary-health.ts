@@ -1,6 +1,6 @@
 /** Checks a canary's instances. Request counts cannot replace this check, because a canary can fail after its last request. */
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { DbReader } from "../database/database.ts";
 import { findDbRow, deploymentQuery } from "../database/queries.ts";

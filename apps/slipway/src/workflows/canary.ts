@@ -6,7 +6,7 @@
  * the row first, so a step that reruns continues where the row left off.
  */
 
-import { CancelledError, TerminalError, type Context } from "@holdfast/sdk";
+import { CancelledError, TerminalError, type Context } from "@holdfast/sdk/v1";
 
 import { interruptedError } from "../database/activate-deployment.ts";
 import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";

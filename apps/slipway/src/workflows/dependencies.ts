@@ -1,4 +1,4 @@
-import type { Context, ObjectContext, RunOptions, StepContext } from "@holdfast/sdk";
+import type { Context, ObjectContext, RunOptions, StepContext } from "@holdfast/sdk/v1";
 
 import type { SlipwayDb } from "../database/database.ts";
 import { imageCheckFailedWarning, withWarningLines } from "../model/image-warnings.ts";
@@ -93,7 +93,7 @@ export interface AppDataCleaner {
 }
 
 /**
- * Wraps a strict handler whose first step is a point of no return. Once the handler has started, it finishes its work even if
+ * Wraps a handler whose first step is a point of no return. Once the handler has started, it finishes its work even if
  * it is cancelled. A queued call can still be cancelled.
  */
 export function noCancelHandler<Input extends readonly unknown[], Output>(

@@ -1,6 +1,6 @@
 /** Updates a deployment's row during the first steps of its workflow: stores the plan and changes the status. */
 
-import { CancelledError, TerminalError } from "@holdfast/sdk";
+import { CancelledError, TerminalError } from "@holdfast/sdk/v1";
 
 import type { DbTransaction } from "../database/database.ts";
 import { dispatchEnvEvent } from "../database/environment-state.ts";

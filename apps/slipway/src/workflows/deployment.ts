@@ -1,4 +1,4 @@
-import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
+import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { deploymentsWithProject, findDbRow, deploymentQuery, updateRow } from "../database/queries.ts";
@@ -73,7 +73,6 @@ export function defineDeploymentWorkflow(deps: WorkflowDeps) {
       input: deployRequest,
       key: ({ deployment }) => deployment,
       promises: { uploaded: uploadedTree },
-      cancellation: "strict",
     },
     async (ctx, { deployment }): Promise<DeployResult> => {
       let entered: string | undefined;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { object } from "@holdfast/sdk";
+import { object } from "@holdfast/sdk/v1";
 import { until } from "@holdfast/testkit";
 
 import { TestSlipway } from "../testing/test-slipway.ts";

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 
-import type { StepContext } from "@holdfast/sdk";
+import type { StepContext } from "@holdfast/sdk/v1";
 
 import { findDbRow, updateEnvRoute } from "../database/queries.ts";
 import { DEFAULT_APP_SETTINGS } from "../model/app-settings.ts";

@@ -1,4 +1,4 @@
-import { workflow, type Context } from "@holdfast/sdk";
+import { workflow, type Context } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { concludeActivationRequest, type ActivationResult } from "../database/activate-deployment.ts";
@@ -35,7 +35,7 @@ const input = z.object({ id: z.string() });
 export function defineEnvRequestWorkflow(deps: WorkflowDeps) {
   return workflow(
     "request",
-    { input, key: ({ id }) => id, cancellation: "strict" },
+    { input, key: ({ id }) => id },
     async (ctx, { id }): Promise<ActivationResult | null> => {
       // A cancelled request also needs its row, for `finishEnvRequest`.
       const row = await ctx.cleanup((c) =>

@@ -1,4 +1,4 @@
-import { CancelledError, object, TerminalError, type Duration, type ObjectContext } from "@holdfast/sdk";
+import { CancelledError, object, TerminalError, type Duration, type ObjectContext } from "@holdfast/sdk/v1";
 
 import {
   commitTrafficSwitch,
@@ -77,8 +77,7 @@ interface View {
  * environment.
  */
 export function defineEnvironmentObject(deps: WorkflowDeps) {
-  const options = { cancellation: "strict" } as const;
-  return object("environment", options, {
+  return object("environment", {
     /** Switches the environment's traffic to a deployment, starting the deployment first if it is not running. */
     activate: async (ctx, request: ActivationRequest): Promise<ActivationResult> => {
       const claim = { environment: ctx.key, request };

@@ -1,4 +1,4 @@
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { deploymentQuery, deploymentsOf } from "../database/queries.ts";
 import { MUST_RUN_STATUSES } from "../model/deployment-status.ts";

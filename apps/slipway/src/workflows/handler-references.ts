@@ -4,7 +4,7 @@
  * definitions.
  */
 
-import type { HandlerRef } from "@holdfast/sdk";
+import type { HandlerRef } from "@holdfast/sdk/v1";
 
 import type { ActivationResult } from "../database/activate-deployment.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";

@@ -1,6 +1,6 @@
 /** Asks a version's regions whether they would accept it, before anything irreversible happens. */
 
-import { TerminalError, type Context } from "@holdfast/sdk";
+import { TerminalError, type Context } from "@holdfast/sdk/v1";
 
 import { deploymentsWithProject } from "../database/queries.ts";
 import { withWarningLines } from "../model/image-warnings.ts";

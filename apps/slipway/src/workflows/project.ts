@@ -1,4 +1,4 @@
-import { object, type ObjectContext } from "@holdfast/sdk";
+import { object, type ObjectContext } from "@holdfast/sdk/v1";
 
 import { recordAudit } from "../database/audit.ts";
 import type { DbReader, DbTransaction } from "../database/database.ts";
@@ -42,8 +42,7 @@ export type ProjectDeletionOutcome =
  */
 export function defineProjectObject(deps: WorkflowDeps) {
   const { database, desired, clock } = deps;
-  const options = { cancellation: "strict" } as const;
-  return object("project", options, {
+  return object("project", {
     /** Takes the project offline and schedules its deletion. */
     delete: noCancelHandler(async (ctx, request: ProjectDeletionRequest): Promise<ProjectDeletionOutcome> => {
       const outcome = await ctx.run("schedule", async () => {

@@ -1,4 +1,4 @@
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { findDbRow } from "../database/queries.ts";
 import type { Region } from "../model/interfaces/region.ts";

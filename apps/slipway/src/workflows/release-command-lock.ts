@@ -3,7 +3,7 @@
  * request.
  */
 
-import { TerminalError, type Context } from "@holdfast/sdk";
+import { TerminalError, type Context } from "@holdfast/sdk/v1";
 
 import { interruptedError } from "../database/activate-deployment.ts";
 import { findEnvRequest, dispatchEnvEvent } from "../database/environment-state.ts";

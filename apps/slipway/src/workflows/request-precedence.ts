@@ -1,6 +1,6 @@
 /** Makes a request's steps wait for later requests and yield to them. See `model/environment-request-order.ts` for the rules. */
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { interruptedError } from "../database/activate-deployment.ts";
 import type { DbReader } from "../database/database.ts";

@@ -1,4 +1,4 @@
-import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
+import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk/v1";
 
 import { findDbRow, requireRowById, deploymentQuery } from "../database/queries.ts";
 import { diffDeployments } from "../model/deployment-diff.ts";

@@ -1,4 +1,4 @@
-import { CancelledError, service, TerminalError } from "@holdfast/sdk";
+import { CancelledError, service, TerminalError } from "@holdfast/sdk/v1";
 
 import { stopIfUnrouted } from "../database/activate-deployment.ts";
 import { deploymentQuery } from "../database/queries.ts";
@@ -9,8 +9,7 @@ import type { RetireDeployInput } from "./handler-references.ts";
 /** Stops a deployment that has been replaced. It can be restarted from its artifact. */
 export function defineRetireDeploymentService(deps: WorkflowDeps) {
   const { database, desired, clock } = deps;
-  const options = { cancellation: "strict" } as const;
-  return service("retirement", options, {
+  return service("retirement", {
     stop: async (ctx, { deployment, activation }: RetireDeployInput): Promise<void> => {
       const isDue = await ctx.run("is it due", () => isStillReplaced(deps, deployment, activation));
       if (!isDue) return;

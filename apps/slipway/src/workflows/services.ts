@@ -1,4 +1,4 @@
-import type { Servable } from "@holdfast/sdk";
+import type { Servable } from "@holdfast/sdk/v1";
 
 import type { WorkflowDeps } from "./dependencies.ts";
 import { defineDeploymentWorkflow } from "./deployment.ts";

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 
-import { TerminalError, type Context, type RetryOptions, type StepContext } from "@holdfast/sdk";
+import { TerminalError, type Context, type RetryOptions, type StepContext } from "@holdfast/sdk/v1";
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { dispatchEnvEvent } from "../database/environment-state.ts";

@@ -1,6 +1,6 @@
 /** The program in the handlers' pods. The name of its release selects its behavior, so that one image serves all versions. */
 
-import { serve, service } from "@holdfast/sdk";
+import { serve, service } from "@holdfast/sdk/v1";
 
 const { SERVICE = "", HOLDFAST_RELEASE = "", IDENTITY_KEY = "" } = process.env;
 

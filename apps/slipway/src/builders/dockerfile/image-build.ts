@@ -6,7 +6,7 @@ import { join, posix } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { appConfigError } from "../../app-files/package-json.ts";
 import { readAppTextFile } from "../../app-files/text-files.ts";

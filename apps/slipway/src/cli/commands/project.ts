@@ -1,4 +1,4 @@
-import { parseDuration } from "@holdfast/sdk";
+import { parseDuration } from "@holdfast/sdk/v1";
 import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";

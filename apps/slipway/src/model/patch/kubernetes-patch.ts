@@ -3,7 +3,7 @@
  * parser is in `patch/`.
  */
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { isRecordLike } from "../as-record.ts";
 import type { PATCH_KINDS, ContainerPatch, PodTemplatePatch } from "./allowed-fields.ts";

@@ -1,6 +1,6 @@
 /** Describes the state that Slipway stored in its engine in release 0.1, and provides handlers that read it. */
 
-import { object, shared, type SharedContext } from "@holdfast/sdk";
+import { object, shared, type SharedContext } from "@holdfast/sdk/v1";
 import { Holdfast } from "@holdfast/server";
 
 export interface LegacyDeployment {

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import { until } from "@holdfast/testkit";
 
 import { startPodman } from "../../../test-servers/podman.ts";

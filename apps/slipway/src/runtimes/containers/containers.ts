@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { tryParseJsonBytes } from "../../images/manifests.ts";
 import { splitCommandLine, containerCommand } from "../../model/container-command.ts";

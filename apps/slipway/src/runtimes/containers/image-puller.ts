@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { tryParseJsonBytes } from "../../images/manifests.ts";
 import { isLocalRegistry, parseStoredImageName } from "../../model/image-name.ts";

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { PullSpecProvider } from "../../model/interfaces/images.ts";
 import type { Leadership } from "../../model/interfaces/leadership.ts";

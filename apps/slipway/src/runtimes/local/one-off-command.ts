@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { Readable } from "node:stream";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { InstanceSpec, RunningOneOffCommand } from "../../model/interfaces/region.ts";
 import { stripEnvScript } from "../../model/run-plan.ts";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import { isWindowsShell } from "../../builders/shell-quoting.ts";
 import { applyStartEnvFile } from "../../builders/start-environment.ts";

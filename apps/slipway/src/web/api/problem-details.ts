@@ -1,4 +1,4 @@
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import { HoldfastError, InvocationFailedError } from "@holdfast/server";
 
 import { DatabaseError } from "../../database/database-error.ts";

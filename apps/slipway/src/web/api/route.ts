@@ -1,4 +1,4 @@
-import { parseDuration } from "@holdfast/sdk";
+import { parseDuration } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import type { TokenRole } from "../../model/token-scope.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 import { until } from "@holdfast/testkit";
 
 import { heading, summary } from "../../../../../packages/ui/src/testing/browser-tabs.ts";

@@ -1,6 +1,6 @@
 import { ReadableStream as NodeStream } from "node:stream/web";
 
-import { TerminalError } from "@holdfast/sdk";
+import { TerminalError } from "@holdfast/sdk/v1";
 
 import type { ImageResolver } from "../../images/image-service.ts";
 import { deriveImageConfig } from "../../images/inspect-image.ts";

@@ -5,7 +5,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { Servable } from "@holdfast/sdk";
+import type { Servable } from "@holdfast/sdk/v1";
 import { Holdfast, type LeadershipTerm } from "@holdfast/server";
 
 import { DatabaseError } from "../../database/database-error.ts";
