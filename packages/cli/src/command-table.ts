@@ -266,6 +266,12 @@ export const commandGroups: readonly CommandGroup[] = [
         load: async () => (await import("./commands/check-services.ts")).checkServices,
       },
       {
+        name: "analyze-sources",
+        summary: "look for mistakes in source files for holdfast dev and holdfast check",
+        isHidden: true,
+        load: async () => (await import("./commands/analyze-sources.ts")).analyzeSourcesCommand,
+      },
+      {
         name: "query-process",
         summary: "run SQL queries for a server",
         isHidden: true,

@@ -16,7 +16,13 @@ interface SlipwayCommand {
 }
 
 /** Only the CLI itself starts these commands. Other hidden commands count, because a deprecated alias may be hidden. */
-const INTERNAL_COMMANDS = new Set(["check-services", "dev-services", "partition-process", "query-process"]);
+const INTERNAL_COMMANDS = new Set([
+  "analyze-sources",
+  "check-services",
+  "dev-services",
+  "partition-process",
+  "query-process",
+]);
 
 export async function commands(): Promise<string[]> {
   const table = await readBinding<HoldfastCommand[]>("packages/cli/src/command-table.ts", "cliCommandTable");

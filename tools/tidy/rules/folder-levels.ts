@@ -108,6 +108,7 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
       "dev",
       "`dev`, which runs a server and the services of a file or Go program, and reloads them on changes",
     ],
+    ["source-analysis", "Finds mistakes in the source of handlers, for the warnings of `dev` and `check`"],
     ["loader", "Loads TypeScript projects: tsconfig, module resolution and compilation"],
     ["invocations", "Invocation selection and bulk actions"],
     ["server", "Options, startup errors and signal handling for commands that run a server"],

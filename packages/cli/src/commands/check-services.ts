@@ -53,7 +53,8 @@ export const checkServices: CliCommand = defineCommand({
     process.on("disconnect", () => process.exit());
     try {
       const sdk = new ImportedSdkLocator();
-      const services = await loadServices(file);
+      const files = new Set<string>();
+      const services = await loadServices(file, (loaded) => void files.add(loaded));
       const { codec: own } = (await importFileExports(file)) as { readonly codec?: ValueCodec };
       const { inProcessEndpoint } = await sdk.load();
       const endpoint = inProcessEndpoint(
@@ -74,7 +75,7 @@ export const checkServices: CliCommand = defineCommand({
           return nextTurn();
         });
       });
-      sendToParent({ kind: "ready", manifest: endpoint.manifest });
+      sendToParent({ kind: "ready", manifest: endpoint.manifest, files: [...files] });
     } catch (error) {
       sendToParent({ kind: "failed", error: toServicesLoadError(error, environment.directory) });
     }

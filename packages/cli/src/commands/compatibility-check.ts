@@ -28,6 +28,7 @@ import { connectClient } from "../shared/connect-client.ts";
 import { parseHeaderFlags } from "../shared/option-parsers.ts";
 import { printCompatibilityReport } from "../shared/replay-check-view.ts";
 import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
+import { analyzeSources } from "../source-analysis/analysis-process.ts";
 
 const PROGRESS_EVERY = 500;
 /** Half of the default of `admin.bodyBytesMax`. */
@@ -165,7 +166,12 @@ async function checkFile(
   });
   out.endProgress();
   const failure = fileCheck.hasLostProcess ? "the new code crashed or blocked its process" : undefined;
-  return { report, failure, ...(await changedTriggers(journals, await fileCheck.manifest, out)) };
+  const changes = await changedTriggers(journals, await fileCheck.manifest, out);
+  const warnings = [
+    ...(changes.warnings ?? []),
+    ...(await analyzeSources([file, ...fileCheck.loadedFiles], environment)),
+  ];
+  return { report, failure, ...changes, ...(warnings.length > 0 && { warnings }) };
 }
 
 /** Sends the same two requests as `deployments register --dry-run`. The server connects to the URL, and registers nothing. */

@@ -8,6 +8,7 @@ import type { AdminClient } from "@holdfast/client";
 
 import { toErrorReport } from "../error-report.ts";
 import { waitForAbort } from "../server/shutdown-signal.ts";
+import { analyzeSources } from "../source-analysis/analysis-process.ts";
 import { readLastDevPort, saveDevPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
 import { withEnvFiles } from "./env-files.ts";
@@ -81,12 +82,16 @@ export class DevSession {
   async #runOnce(began: number): Promise<RunEnd> {
     const { file, envFiles, directory, variables, reporter, stop } = this.#options;
     this.#options.onLoad();
+    const loaded = [file];
     const services = new DevServicesProcess({
       file,
       directory,
       variables: withEnvFiles(variables, envFiles, (message) => reporter.warning(message)),
       port: this.#port,
-      onImported: (imported, stamp) => this.#files.add(imported, stamp),
+      onImported: (imported, stamp) => {
+        loaded.push(imported);
+        this.#files.add(imported, stamp);
+      },
       onLine: (stream, line) => reporter.line(stream, line),
     });
     using interrupted = new Interruption(stop);
@@ -96,10 +101,17 @@ export class DevSession {
     if ("kind" in outcome) await this.#report(outcome, { began, pid: services.pid });
     // If the file failed to load, ignore the process exit and wait for the file to change before restarting.
     const isReady = "kind" in outcome && outcome.kind === "ready";
+    if (isReady && !file.endsWith(".go")) void this.#reportMistakes(loaded, interrupted.signal);
     const exited = services.exited.then((how): RunEnd => ({ why: "exited", how }));
     const ended = await Promise.race([changed, stopped, ...(isReady ? [exited] : [])]);
     await services.stop(isReady && ended.why === "stopped" ? DEV_DRAIN_MS.stop : DEV_DRAIN_MS.reload);
     return ended;
+  }
+
+  /** Runs in the background, so that it delays neither calls nor the next reload, which aborts it. */
+  async #reportMistakes(files: readonly string[], signal: AbortSignal): Promise<void> {
+    for (const warning of await analyzeSources(files, this.#options, signal))
+      this.#options.reporter.warning(warning);
   }
 
   async #untilChanged(signal: AbortSignal): Promise<RunEnd> {

@@ -117,6 +117,10 @@ export class FileReplayCheck {
     return this.#process.manifest;
   }
 
+  get loadedFiles(): readonly string[] {
+    return this.#process.files;
+  }
+
   /** True if the new code has crashed or blocked the child process. */
   get hasLostProcess(): boolean {
     return this.#fatal.size > 0;

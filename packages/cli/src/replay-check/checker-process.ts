@@ -13,7 +13,7 @@ import type { CliEnv } from "../process-environment.ts";
 import { cliSpawnCommand } from "../shared/cli-spawn-command.ts";
 
 export type ReplayCheckerMessage =
-  | { readonly kind: "ready"; readonly manifest: EndpointManifest }
+  | { readonly kind: "ready"; readonly manifest: EndpointManifest; readonly files: readonly string[] }
   | { readonly kind: "failed"; readonly error: ServicesLoadError }
   /** Sent before the handler is called. */
   | { readonly kind: "begins"; readonly id: string }
@@ -36,6 +36,8 @@ export type ReplayVerdictListener = {
 export class ReplayCheckerProcess {
   /** Rejects with a CliError if the file cannot be loaded. */
   readonly manifest: Promise<EndpointManifest>;
+  /** The project files that were loaded. Set before `manifest` resolves. */
+  files: readonly string[] = [];
   readonly #child: ChildProcess;
   #timer: NodeJS.Timeout;
   #open = 0;
@@ -63,6 +65,7 @@ export class ReplayCheckerProcess {
           this.#isReady = true;
           clearTimeout(this.#timer);
           this.#timer = setTimeout(() => this.#endIfIdle(), IDLE_MS_MAX);
+          this.files = message.files;
           resolve(message.manifest);
         } else if (message.kind === "verdict") {
           this.#open -= 1;

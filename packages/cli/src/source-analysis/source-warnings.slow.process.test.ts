@@ -1,0 +1,220 @@
+/** In these programs, the comment `//! TEXT` marks each line that must have a warning with that text. No other line may have one. */
+import assert from "node:assert/strict";
+import { globSync, readFileSync, realpathSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { writeFiles } from "../testing/load-project.ts";
+import { findSourceWarnings } from "./source-warnings.ts";
+
+const ROOT = join(import.meta.dirname, "../../../..");
+const IMPORT = 'import { handler, object, service, shared, transaction, workflow } from "holdfast/v1";';
+const MISTAKE = 'let total = 0; await c.run("price", () => { total = 1; }); return total;';
+
+function assertMarkedWarnings(files: Readonly<Record<string, string>>): void {
+  using directory = new TemporaryDirectory();
+  const root = realpathSync(directory.path);
+  writeFiles(root, files);
+  const warnings = findSourceWarnings([root], root);
+  const wrong = Object.entries(files).flatMap(([name, text]) =>
+    text.split(/\r?\n/).flatMap((line, index) => {
+      const found = warnings.filter((warning) => warning.startsWith(`${join(name)}:${index + 1}: `));
+      const [, expected] = line.split("//! ");
+      const isRight =
+        expected === undefined ? found.length === 0 : found.length === 1 && found[0]?.includes(expected);
+      return isRight ? [] : [{ line, found }];
+    }),
+  );
+  assert.deepEqual(wrong, []);
+}
+
+/** Makes a handler of each line, in both JavaScript and TypeScript. */
+function assertHandlers(lines: string, prelude = ""): void {
+  const handlers = lines.split("\n").map((line) => `workflow("w", {}, async (c, input) => { ${line}\n});`);
+  const text = [IMPORT, prelude, ...handlers].join("\n");
+  assertMarkedWarnings({ "a.mjs": text, "b.ts": text });
+}
+
+test("every form of assignment in a step is reported", () => {
+  assertHandlers(
+    `
+    ${MISTAKE} //! assigns to \`total\`
+    let x = 0; await c.run("a", () => (x += 1)); return { x }; //! x
+    var x = 0; await c.run("a", function () { x++; }); return x; //! x
+    let x; await c.run("a", () => { x ??= 1; }); return x; //! x
+    let x; await c.run("a", () => { ({ x } = f()); }); return x; //! x
+    let x; await c.run("a", () => { ({ a: [x = 1] } = f()); }); return x; //! x
+    let x; await c.run("a", () => { [, ...x] = f(); }); return x; //! x
+    let x; await c.run("a", () => { for (x of f()); }); return x; //! x
+    let x; await c.run("a", () => f().then((y) => { x = y; })); return x; //! x
+    await c.run("a", () => { input = 1; }); return input; //! input
+    let x; const step = () => { x = 1; }; await c.run("a", step); return x; //! x
+    let x; await c.run("a", () => load()); return x; function load() { x = 1; load(); } //! x
+    let x; await c.run("a", traced(() => { x = 1; })); return x; //! x
+    let x; await transaction(c, db, "a", () => { x = 1; }); return x; //! x
+    let x; await c.cleanup((d) => d.run("a", () => { x = 1; })); return x; //! x
+    let x; const d = c; await d.run("a", () => { x = 1; }); return x; //! x`.replaceAll("//! x", "//! `x`"),
+  );
+});
+
+test("changes to a handler's objects and collections are reported", () => {
+  assertHandlers(
+    `
+    const x = {}; await c.run("a", () => { x.id = 1; }); return x.id; //! changes \`x\`
+    const x = []; await c.run("a", () => { x[0] = 1; }); return x.length; //! changes
+    const x = { ids: [] }; await c.run("a", () => x.ids.push(1)); return x; //! changes
+    const ids = []; const x = { ids }; await c.run("a", () => ids.push(1)); return x; //! changes
+    const x = new Map(); await c.run("a", () => x.set(1, 1)); return x.get(1); //! changes
+    let x; x = new Set(); await c.run("a", () => x.add(1)); return x.size; //! changes
+    const x = {}; await c.run("a", () => Object.assign(x, f())); return x; //! changes
+    const x = draft(); await c.run("a", () => { x.id = 1; }); return x; //! changes
+    const x = Order.parse(input); await c.run("a", () => { x.id = 1; }); return x; //! changes
+    const x = new Order(); await c.run("a", () => { x.id = 1; }); return x; //! changes
+    const x = (await c.state.get("x")) ?? []; await c.run("a", () => x.push(1)); return x; //! changes
+    const { x } = await c.run("a", f); await c.run("b", () => delete x.id); return x; //! changes
+    for (const x of input.items) await c.run("a", () => { x.id = 1; }); return input; //! \`input\`
+    await Promise.all(input.map((x) => c.run("a", () => { x.id = 1; }))); return input; //! \`input\``,
+    "function draft() { return {}; }",
+  );
+});
+
+test("a later step, an undo and the next iteration count as readers", () => {
+  assertHandlers(`
+    let x; await c.run("a", () => { x = 1; }); await c.run("b", () => f(x)); //! assigns
+    let x; await c.run("a", () => { x = 1; }, { undo: () => f(x) }); //! assigns
+    let x; await c.run("a", f, { undo: () => f(x) }); await c.run("b", () => { x = 1; }); //! assigns
+    let x; while (!x) await c.run("a", () => { x = f(); }); //! assigns
+    let x; for (;;) await c.run("a", () => { x = f(x); }); //! assigns
+    let x; const load = () => c.run("a", () => { x = 1; }); x = 0; await load(); return x; //! assigns`);
+});
+
+test("correct steps, shared objects and other libraries cause no warning", () => {
+  assertHandlers(
+    `
+    await c.run("a", () => { count++; cache.set(1, 1); }); return [count, cache];
+    const x = cache; await c.run("a", () => x.set(1, 1)); return x;
+    const x = getCache(); await c.run("a", () => { x.id = 1; }); return x;
+    const x = cache.get(input); await c.run("a", () => { x.id = 1; }); return x;
+    const x = { cache }; await c.run("a", () => x.cache.set(1, 1)); return x;
+    const x = new Redis(); await c.run("a", () => x.set(1, 1)); await c.run("b", () => x.get(1));
+    const x = { add: (y) => f(y) }; await c.run("a", () => x.add(1)); return x;
+    let x; await c.run("a", () => { x ??= f(); x.g(); }); await c.run("b", () => { x ??= f(); x.g(); });
+    let x = 0; await c.run("a", () => { if (++x < 3) throw f(); return x; });
+    let x; for (;;) await c.run("a", () => { x = f(); return x; });
+    let x; await c.run("a", () => { let x; x = 1; }); return x;
+    let x; await c.run("a", () => { x = 1; }); return input.map((x) => x.x);
+    let x; f(x); await c.run("a", () => { x = 1; });
+    let x; x = await c.run("a", () => (x = 1)); return x;
+    await c.run("a", () => { input.note = 1; }); return input.id;
+    for (const x of input) await c.run("a", () => { x.id = 1; return f(x); });
+    let x; await c.cleanup(async (d) => { x = await d.run("a", f); }); return x;
+    let x; await storage.run("a", () => { x = 1; }); return x;
+    let x; input.map((c) => c.run("a", () => { x = 1; })); return x;
+    const x = y, y = x; await c.run("a", () => x.push(1)); await c.run(); return x;`,
+    `let count = 0; const cache = new Map(); const getCache = () => cache;
+    function create() { let x; return service("s", { a: async (c) => { await c.run("a", () => x++); return x; } }); }
+    other.service("s", { a: async (c) => { ${MISTAKE} } });`,
+  );
+});
+
+test("a discarded operation and a promise in a condition are reported", () => {
+  assertHandlers(`
+    c.sleep("3d"); //! ctx.sleep(…) is not awaited
+    input && c.run("a", f); //! ctx.run(…)
+    c.call(f); //! use ctx.send
+    transaction(c, db, "a", f); //! transaction(…)
+    c.promise("a").get(); //! ctx.promise(…).get(…)
+    const x = c.promise("a"); if (!x) return; //! condition
+    let x = c.signal("a", input); return x.ok ? 1 : 2; //! condition
+    const { ok } = c.promise("a"); if (!ok) return; //! condition
+    while (input && c.run("a", f)); //! condition
+    return c.state.get("a") ?? 0; //! condition
+    if (c.call(f) === "yes") return; //! condition
+    c.send(f); c.state.set("a", 1); c.promise("a").resolve(1); void c.sleep("1s"); c.cleanup(f); db.run("a");
+    if (await c.promise("a") && c.since("a")) return c.sleep("1s");
+    await (input.cached ?? c.run("a", f));
+    let x = c.sleep("1s"); while (x) { await x; x = undefined; }
+    const x = input ? c.sleep("1s") : undefined; if (x) await x;`);
+});
+
+test("contexts are followed through helpers, types, files and module formats", () => {
+  assertMarkedWarnings({
+    "sdk.ts": 'export * from "holdfast";',
+    "main.tsx": `\uFEFFimport { service, object as define } from "./sdk";\r
+      import { price, collect, store, step, named } from "./helpers.js";\r
+      const cache = new Map(), view = <p />;\r
+      define("a", { async a(c) { ${MISTAKE} } }); //! total\r
+      const create = () => ({ a: wrap(async (c) => { ${MISTAKE} }) }); //! total\r
+      service("b", { ...create(), async b(ctx) {\r
+        const ids: number[] = []; let x;\r
+        await price(ctx); await collect(ctx, ids); await store(ctx, cache); await named({ ctx });\r
+        await step(ctx, () => { (x as any) = 1; }); //! assigns\r
+        let y; await step(ctx, () => { y = 1; }, { describe: () => y });\r
+        await step(ctx, () => f(x));\r
+        return [ids, cache];\r
+      } });`,
+    "helpers.js": `export async function price(c) { ${MISTAKE} } //! total
+      export const collect = (c, list) => c.run("a", () => list.push(1)); //! ids
+      export const store = async (c, map) => { await c.run("a", () => map.set(1, 1)); return map; };
+      export const named = async ({ ctx: c }) => { ${MISTAKE} }; //! total
+      export const step = (c, work) => c.run("a", () => work());`,
+    "typed.ts": `import type { ObjectContext } from "holdfast"; import type { Context } from "other";
+      type Own = ObjectContext<{}>;
+      async function a(c: Own) { ${MISTAKE} } //! total
+      async function b(c: Context) { ${MISTAKE} }
+      class C { c: Own; async a() { ${MISTAKE.replace("c.run", "this.c.run")} } } //! total`,
+    "common.cjs": `const { service } = require("holdfast"), { a } = require("./part.cjs");
+      exports.s = service("s", { a, b: async (c) => { ${MISTAKE} } }); //! total`,
+    "part.cjs": `exports.a = async (c) => { ${MISTAKE} }; //! total`,
+    "required.cts": `const { service } = require("holdfast"); service("s", { async a(c) { ${MISTAKE} } }); //! total`,
+    "dynamic.mjs": `const sdk = await import("holdfast"); sdk.service("s", { async a(c) { ${MISTAKE} } }); export {}; //! total`,
+    "invalid.ts": `${IMPORT} service("s", { async a(c) { ${MISTAKE}`,
+    ".next/built.js": `${IMPORT} service("s", { async a(c) { ${MISTAKE} } });`,
+  });
+});
+
+test("a comment and the option turn warnings off", () => {
+  assertMarkedWarnings({
+    "a.ts": `${IMPORT} import type { Context } from "holdfast";
+      const quiet = { warnings: false } as const;
+      async function unreported(c: Context) { ${MISTAKE} }
+      async function reported(c) { ${MISTAKE} } //! total
+      service("a", { ...quiet }, {
+        a: handler({}, async (c) => { await unreported(c); await reported(c); ${MISTAKE} }),
+        b: handler({ warnings: true }, async (c) => { await reported(c); ${MISTAKE} }), //! total
+      });
+      object("b", { a: shared(quiet, async (c) => { ${MISTAKE} }), async b(c) {
+        c.sleep("1s"); // holdfast-ignore
+        c.sleep("1s"); //! await
+        // holdfast-ignore: the value is optional
+        ${MISTAKE}
+      } });`,
+  });
+});
+
+test("the examples and Slipway cause no warning", () => {
+  assert.deepEqual(
+    findSourceWarnings([join(ROOT, "examples/src"), join(ROOT, "apps/slipway/src")], ROOT),
+    [],
+  );
+});
+
+test("the manual's snippets cause no warning", () => {
+  const pages = globSync(["README.md", "docs/**/*.md"], { cwd: ROOT });
+  const snippets = pages.flatMap((page) =>
+    [...readFileSync(join(ROOT, page), "utf8").matchAll(/```[jt]s\n([^]*?)```/g)].map(
+      ([, code = ""], index) => {
+        // A snippet can omit its imports and its handler.
+        const isModule = /^(import|export) /m.test(code);
+        return [
+          `${page}-${index}.ts`,
+          `${IMPORT}\n${isModule ? code : `handler({}, async (ctx) => {\n${code}});`}`,
+        ] as const;
+      },
+    ),
+  );
+  assert.ok(snippets.length > 50);
+  assertMarkedWarnings(Object.fromEntries(snippets));
+});
