@@ -130,7 +130,7 @@ export class UsageError extends PauseError {
   override readonly name: string = "UsageError";
 }
 
-/** Thrown when a handler returns while an operation that it started has neither finished nor been awaited. */
+/** Thrown when a handler returns without having awaited an operation that is still running or has failed. */
 export class UnawaitedOperationError extends UsageError {
   override readonly name: string = "UnawaitedOperationError";
 }

@@ -7,6 +7,7 @@ import { describeArg, UsageError } from "../errors.ts";
 import type { StackCutoffFn } from "../replay/command-tracker.ts";
 import type { CallRequest } from "../replay/compensating-calls.ts";
 import { suppressUnhandledRejection } from "../replay/derived-promise.ts";
+import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import type { ResultDecoder } from "../replay/durable-operations.ts";
 import { logUnknownCtxOption, warnOfSharedIdempotencyKey } from "../replay/option-warnings.ts";
 import { optionalScopeField, readVoidResult } from "../replay/session-codec.ts";
@@ -58,7 +59,7 @@ export function startHandlerCall(
       compensate: (result) => toCompensation(session, name, undo, read(result)),
     });
   else if (call.isRegistered) session.undos.withoutUndo.add(call);
-  return Object.defineProperty(call.promise, "invocationId", {
+  return Object.defineProperty(watchPromise(session, call.promise, entry, "ctx.call", name), "invocationId", {
     value: calleeId.promise,
   }) as unknown as CallPromise<unknown>;
 }

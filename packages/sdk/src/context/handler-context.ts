@@ -45,6 +45,7 @@ import type { RuntimeHandler } from "../definition/runtime-definition.ts";
 import { UsageError } from "../errors.ts";
 import { sessionForCleanup } from "../replay/cleanup-session.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
+import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import type { DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { logUnknownCtxOption, warnOfSharedIdempotencyKey } from "../replay/option-warnings.ts";
@@ -219,7 +220,8 @@ export class HandlerContext implements Context {
     const now = (): Promise<number> => {
       session.assertOutsideStep("ctx.date.now");
       const options: ParsedStepOptions = { role: "clock", readerOf: (place) => clockReader(session, place) };
-      return session.run(CLOCK_STEP_NAME, session.environment.now, options, now) as Promise<number>;
+      const time = session.run(CLOCK_STEP_NAME, session.environment.now, options, now) as Promise<number>;
+      return watchPromise(session, time, now, "ctx.date.now");
     };
     return { now };
   }
@@ -238,19 +240,25 @@ export class HandlerContext implements Context {
         : parseRunOptions(this.#session, stepName, options as RunOptions<unknown>, () => this.#checks());
     this.#session.environment.onStep?.(stepName, step);
     const run = this.#session.stepInterceptors?.wrap(stepName, step) ?? step;
-    return this.#session.run(stepName, run, known, this.run) as Promise<Output>;
+    const result = this.#session.run(stepName, run, known, this.run) as Promise<Output>;
+    return watchPromise(this.#session, result, this.run, "ctx.run", stepName);
   }
 
   sleep(duration: Duration, name?: string): Promise<void> {
     enter(this, "ctx.sleep");
-    return this.#waits.sleep(duration, optionalString(name, "The name passed to ctx.sleep"), this.sleep)
-      .promise;
+    const sleep = this.#waits.sleep(
+      duration,
+      optionalString(name, "The name passed to ctx.sleep"),
+      this.sleep,
+    );
+    return watchPromise(this.#session, sleep.promise, this.sleep, "ctx.sleep", sleep.name);
   }
 
   sleepUntil(moment: Date | string | number, name?: string): Promise<void> {
     enter(this, "ctx.sleepUntil");
     const sleepName = optionalString(name, "The name passed to ctx.sleepUntil");
-    return this.#waits.sleepUntil(moment, sleepName, this.sleepUntil).promise;
+    const { promise } = this.#waits.sleepUntil(moment, sleepName, this.sleepUntil);
+    return watchPromise(this.#session, promise, this.sleepUntil, "ctx.sleepUntil");
   }
 
   call<Ref extends AnyHandlerRef>(handler: Ref, ...args: readonly unknown[]): CallPromise<Ref["~output"]> {
@@ -327,7 +335,8 @@ export class HandlerContext implements Context {
     const build = (completionId: number) =>
       ({ type: MessageType.AttachInvocation, target, completionId }) as const;
     const read = session.values.reader(outputLocation(target));
-    return session.request("attach", targetName(target), build, read, this.attach).promise as Promise<Output>;
+    const { promise } = session.request("attach", targetName(target), build, read, this.attach);
+    return watchPromise(session, promise as Promise<Output>, this.attach, "ctx.attach");
   }
 
   output<Output = unknown>(
@@ -345,7 +354,7 @@ export class HandlerContext implements Context {
       (result) => (result.kind === "void" ? undefined : { value: read(result) as Output }),
       this.output,
     );
-    return operation.promise;
+    return watchPromise(session, operation.promise, this.output, "ctx.output");
   }
 
   cancel(invocationId: string): void {
@@ -387,7 +396,8 @@ export class HandlerContext implements Context {
   }
 
   race(items: unknown, options?: RaceOptions): Promise<never> {
-    return raceDurableOperations(enter(this, "ctx.race"), items, options, this.race) as Promise<never>;
+    const winner = raceDurableOperations(enter(this, "ctx.race"), items, options, this.race);
+    return watchPromise(this.#session, winner as Promise<never>, this.race, "ctx.race");
   }
 
   awakeable<Value = unknown>(first?: string | StandardSchema, second?: StandardSchema): Awakeable<Value> {
@@ -402,7 +412,8 @@ export class HandlerContext implements Context {
         ? this.#session.values.reader(location)
         : this.#checks().awakeable(index, location, schema);
     const operation = this.#session.expect("awakeable", id, { kind: "signal", index }, read);
-    return { id, promise: operation.promise as Promise<Value> };
+    const promise = watchPromise(this.#session, operation.promise, this.awakeable, "ctx.awakeable", name);
+    return { id, promise: promise as Promise<Value> };
   }
 
   resolveAwakeable(id: string, value?: unknown): void {
@@ -435,7 +446,8 @@ export class HandlerContext implements Context {
         ? this.#session.values.reader(location)
         : this.#checks().received(toSignalName(name), location, schema);
     const operation = this.#session.expect("signal", name, { kind: "named signal", name }, read);
-    return this.#waits.within(operation, options?.timeout, this.signal) as Promise<never>;
+    const wait = this.#waits.within(operation, options?.timeout, this.signal) as Promise<never>;
+    return watchPromise(this.#session, wait, this.signal, "ctx.signal", name);
   }
 
   emit(event: unknown, payload: unknown, options?: EmitOptions): void {
@@ -451,7 +463,8 @@ export class HandlerContext implements Context {
     logUnknownCtxOption(session, options, WAIT_FOR_OPTION_KEYS, "ctx.waitFor");
     this.#root.#eventWaits ??= new EventWaitDispatcher(this.#root.#session, this.#checks());
     const operation = this.#root.#eventWaits.wait(session, event, key, options, this.waitFor);
-    return this.#waits.within(operation, options?.timeout, this.waitFor) as Promise<never>;
+    const wait = this.#waits.within(operation, options?.timeout, this.waitFor) as Promise<never>;
+    return watchPromise(session, wait, this.waitFor, "ctx.waitFor");
   }
 
   stream<Item>(name: string, options?: StreamOptions): StreamWriter<Item> {
@@ -505,7 +518,8 @@ export class HandlerContext implements Context {
       schema,
       promises,
     );
-    return new DurableNamedPromise(this.#session, this.#waits, name, checked) as NamedPromise<
+    const watched = this.#session.unconsumed?.add(this.promise, "ctx.promise", name);
+    return new DurableNamedPromise(this.#session, this.#waits, name, checked, watched) as NamedPromise<
       never,
       unknown
     > as NamedPromise<never, never>;

@@ -9,6 +9,7 @@ import {
 
 import type { NamedPromise, Peek, Settled, Wait } from "../context.ts";
 import { isTerminalError, TerminalError } from "../errors.ts";
+import { watchPromise, type WatchedHandle } from "../replay/development/unconsumed-handles.ts";
 import { neverSettles, type DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { AttemptOver, failureToError, toFailure } from "../replay/error-conversion.ts";
@@ -23,13 +24,21 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   readonly #name: string;
   readonly #location: ValuePlace;
   readonly #checked: PromiseValidators;
+  readonly #watched: WatchedHandle | undefined;
 
-  constructor(session: HandlerSession, waits: WaitsWithTimeout, name: string, checked: PromiseValidators) {
+  constructor(
+    session: HandlerSession,
+    waits: WaitsWithTimeout,
+    name: string,
+    checked: PromiseValidators,
+    watched: WatchedHandle | undefined,
+  ) {
     this.#session = session;
     this.#waits = waits;
     this.#name = name.toWellFormed();
     this.#location = session.values.keyed("promise", this.#name);
     this.#checked = checked;
+    this.#watched = watched;
   }
 
   // oxlint-disable-next-line unicorn/no-thenable -- awaiting this object directly waits without a timeout
@@ -37,21 +46,27 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
     onFulfilled?: ((value: unknown) => Fulfilled | PromiseLike<Fulfilled>) | null,
     onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,
   ): Promise<Fulfilled | Rejected> {
-    return this.#wait(this.then).promise.then(onFulfilled, onRejected);
+    const { promise } = this.#wait(this.then);
+    this.#watched?.follow(promise);
+    return promise.then(onFulfilled, onRejected);
   }
 
   get(options?: { readonly timeout?: Duration }): Promise<Wait<unknown>> {
     logUnknownCtxOption(this.#session, options, { timeout: true }, "ctx.promise().get");
-    return this.#waits.settle(this.#wait(this.get), options?.timeout, this.get);
+    this.#watched?.markConsumed();
+    const wait = this.#waits.settle(this.#wait(this.get), options?.timeout, this.get);
+    return watchPromise(this.#session, wait, this.get, "ctx.promise", this.#name);
   }
 
   peek(): Promise<Peek<unknown>> {
     this.#session.assertOutsideStep("ctx.promise().peek");
-    return this.#peek();
+    this.#watched?.markConsumed();
+    return watchPromise(this.#session, this.#peek(), this.peek, "ctx.promise", this.#name);
   }
 
   resolve(value: unknown): Promise<Settled<unknown>> {
     this.#session.assertOutsideStep("ctx.promise().resolve");
+    this.#watched?.markConsumed();
     const bytes = this.#session.values.encode(value, `promise ${JSON.stringify(this.#name)}`, this.#location);
     const settle = (output: unknown): Promise<Settled<unknown>> =>
       this.#complete({ kind: "value", value: bytes }, { ok: true, value: output });
@@ -67,6 +82,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
 
   reject(reason: string): Promise<Settled<unknown>> {
     this.#session.assertOutsideStep("ctx.promise().reject");
+    this.#watched?.markConsumed();
     const error = new TerminalError(reasonText(reason));
     // Omit the stack trace, which differs on replay.
     const { code, message } = toFailure(error);

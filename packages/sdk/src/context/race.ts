@@ -13,7 +13,7 @@ import {
   suppressUnhandledRejection,
   derivedPromiseOrigin,
 } from "../replay/derived-promise.ts";
-import { DurablePromise, type DurableOp } from "../replay/durable-operations.ts";
+import { DurablePromise, DurableOp } from "../replay/durable-operations.ts";
 import { logUnknownCtxOption } from "../replay/option-warnings.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import type { StepRunner } from "../replay/step-runner.ts";
@@ -54,10 +54,10 @@ function toContestant(value: unknown, index: number): Contestant {
     value instanceof DurableNamedPromise ? value.then((same) => same) : value
   ) as Promise<unknown>;
   const link = derivedPromiseOrigin(promise);
-  const operation =
-    promise instanceof DurablePromise ? promise.operation : (link?.source as DurableOp | undefined);
+  const operation = promise instanceof DurablePromise ? promise.operation : link?.source;
   if (promise !== value) suppressUnhandledRejection(promise);
-  if (operation !== undefined && operation.kind !== "state") return { promise, operation };
+  // Development warnings link other promises to a source that is only a counter.
+  if (operation instanceof DurableOp && operation.kind !== "state") return { promise, operation };
   throw new UsageError(
     `ctx.race cannot use the item at index ${index} (${describeArg(value)}). Pass the promise of one step, call, sleep or wait, optionally with .then(). ` +
       "To race an async function, a transaction or another race, move it into a handler and pass ctx.call.",
@@ -70,7 +70,10 @@ async function run(
   contestants: readonly Contestant[],
   cancelledBy: StackCutoffFn | undefined,
 ): Promise<unknown> {
-  for (const { promise } of contestants) excludeRaceFromUseCount(promise);
+  for (const { promise, operation } of contestants) {
+    excludeRaceFromUseCount(promise);
+    operation.isExempt = true;
+  }
   let first = earliest(session, contestants);
   if (first === undefined) {
     // The session delivers one result at a time, so the losers are paused before a second one can arrive.

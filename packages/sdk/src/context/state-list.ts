@@ -3,6 +3,7 @@ import { decodeListSlice, MessageType, type ListSlice, type NotificationResult }
 import { LIST_READ_OPTION_KEYS } from "../definition/option-names.ts";
 import { describeArg, UsageError } from "../errors.ts";
 import type { StackCutoffFn } from "../replay/command-tracker.ts";
+import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { CachedListItem, type CachedListRange } from "../replay/list-cache.ts";
 import { logUnknownCtxOption } from "../replay/option-warnings.ts";
@@ -74,7 +75,8 @@ export class StateList implements List {
       ({ type: MessageType.ReadList, key: this.#name, ...selection, ...cache, completionId }) as const;
     const reader = (result: NotificationResult): Value =>
       result.kind === "value" ? read(decodeListSlice(result.value)) : (readVoidResult(result) as never);
-    return this.#session.request("state", this.#name, build, reader, entry).promise;
+    const { promise } = this.#session.request("state", this.#name, build, reader, entry);
+    return watchPromise(this.#session, promise, entry, "ctx.state.list", this.#name);
   }
 }
 

@@ -2,6 +2,7 @@
 import { MessageType } from "@holdfast/protocol";
 
 import type { OpenState } from "../context.ts";
+import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import { neverSettles } from "../replay/durable-operations.ts";
 import { AttemptOver } from "../replay/error-conversion.ts";
 import { readVoidResult } from "../replay/session-codec.ts";
@@ -34,6 +35,14 @@ export class HandlerStateAccessor implements OpenState {
   }
 
   get<Value = unknown>(name: string): Promise<Value | undefined> {
+    return watchPromise(this.#session, this.#get<Value>(name), this.get, "ctx.state.get", String(name));
+  }
+
+  keys(): Promise<readonly string[]> {
+    return watchPromise(this.#session, this.#keys(), this.keys, "ctx.state.keys");
+  }
+
+  #get<Value>(name: string): Promise<Value | undefined> {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.get");
     const key = toStoredString(name, "The name passed to ctx.state.get");
@@ -46,7 +55,7 @@ export class HandlerStateAccessor implements OpenState {
     return value === undefined ? Promise.resolve(undefined) : (this.#read(key, value) as Promise<Value>);
   }
 
-  keys(): Promise<readonly string[]> {
+  #keys(): Promise<readonly string[]> {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.keys");
     if (!this.#isEager(MessageType.GetEagerStateKeys, false)) {

@@ -34,6 +34,10 @@ export interface AsyncContexts {
 interface HandlerOwner {
   /** Called when a promise in the handler's code is rejected and the rejection has not been handled. */
   unhandledRejection(reason: unknown): void;
+  /** See `UnconsumedHandleTracker`. */
+  readonly unconsumed?:
+    | { nativeRaceStarted(): void; branchRejected(promise: Promise<unknown>, error: unknown): void }
+    | undefined;
 }
 
 export interface CapturedAsyncContext {
@@ -105,11 +109,12 @@ export function catchUnhandledRejections(): void {
   const { process } = globalThis as RuntimeGlobals;
   if (isInstalled || process?.on === undefined || process.listenerCount === undefined) return;
   isInstalled = true;
-  process.on("unhandledRejection", (reason) => {
-    if (typeof reason === "object" && reason !== null && ignorableErrors.has(reason)) return;
+  process.on("unhandledRejection", (reason, promise) => {
     // Node calls this listener in the asynchronous context of the promise.
-    systemAsyncContexts?.rejectionListener()?.(reason);
     const handler = systemAsyncContexts?.handler();
+    if (typeof reason === "object" && reason !== null && ignorableErrors.has(reason))
+      return handler?.unconsumed?.branchRejected(promise, reason);
+    systemAsyncContexts?.rejectionListener()?.(reason);
     if (handler !== undefined) handler.unhandledRejection(reason);
     else if (process.listenerCount?.("unhandledRejection") === 1)
       throw reason instanceof Error ? reason : new Error("unhandled rejection", { cause: reason });
@@ -118,7 +123,10 @@ export function catchUnhandledRejections(): void {
 
 interface RuntimeGlobals {
   readonly process?: {
-    readonly on?: (event: "unhandledRejection", listener: (reason: unknown) => void) => void;
+    readonly on?: (
+      event: "unhandledRejection",
+      listener: (reason: unknown, promise: Promise<unknown>) => void,
+    ) => void;
     readonly listenerCount?: (event: string) => number;
   };
 }

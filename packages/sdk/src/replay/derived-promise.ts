@@ -12,6 +12,8 @@ export interface DerivedPromiseSource {
   readonly throttle: (() => Promise<void> | undefined) | undefined;
   /** Called for each `await` or `then` on the operation's promise, or on a promise that derives from it. */
   use(): void;
+  /** Called for each `then`, in addition to `use`. */
+  subscribed?(onFulfilled: unknown, onRejected: unknown): void;
 }
 
 interface Link {
@@ -35,6 +37,7 @@ const PROTOTYPE = {
   },
   // oxlint-disable-next-line unicorn/no-thenable -- this is the prototype of a promise
   then(this: Derived, ...callbacks: Parameters<Derived["then"]>): Promise<unknown> {
+    this[LINK]?.source.subscribed?.(callbacks[0], callbacks[1]);
     const delay = this[LINK]?.source.throttle?.();
     if (delay !== undefined) {
       suppressUnhandledRejection(this);

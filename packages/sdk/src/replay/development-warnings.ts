@@ -34,6 +34,13 @@ export function warnOfUnprotectedCleanup(attempt: LogContext): void {
   );
 }
 
+/** Returns a suffix for the log entry of a retried step, once for each handler. A retry is normal, so it gets no warning. */
+export function takeRetryHint({ start, environment }: LogContext): string {
+  return isFirstWarning(environment, `${start.service}/${start.handler} retry`)
+    ? ". The step is retried. A try/catch around it sees the error only if the step throws a TerminalError, or has a limit such as retry: { attempts: 3 }."
+    : "";
+}
+
 /** Logs a warning once for each handler, topic and location. `location` is a result of `describeCallSite`. */
 export function warnOnce(attempt: LogContext, topic: string, message: string, location?: string): void {
   const { service, handler, isTrial } = attempt.start;

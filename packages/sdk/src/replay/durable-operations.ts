@@ -50,6 +50,7 @@ export class DurablePromise<Value> extends Promise<Value> {
     this.markAwaited();
     if (operation === undefined) return super.then(onFulfilled, onRejected);
     operation.use();
+    operation.subscribed(onFulfilled, onRejected);
     const delay = operation.throttle?.();
     if (delay !== undefined) return delay.then(() => super.then(onFulfilled, onRejected));
     return linkDerivedPromise(super.then(onFulfilled, onRejected), operation, 1);
@@ -134,6 +135,14 @@ export class DurableOp<Value = unknown> {
   position: number | undefined = undefined;
   /** How often code has called `await` or `then` on `promise`, or on a promise that derives from it. See `excludeRaceFromUseCount`. */
   uses = 0;
+  /** The uses without a rejection handler, which only pass a failure on to a derived promise. */
+  #forwardingUses = 0;
+  /** The error with which the operation was rejected. */
+  failure: unknown = undefined;
+  /** True if the handler need not await the operation, because `ctx.race` or `transaction` deals with its outcome. */
+  isExempt = false;
+  /** Receives the first argument of each `then`. Set only for development warnings. */
+  onSubscribed: ((onFulfilled: unknown) => void) | undefined = undefined;
   /** The callbacks of the undecided races that contain the operation. */
   races: Set<() => void> | undefined = undefined;
   /** Called when a paused operation resumes. */
@@ -187,6 +196,18 @@ export class DurableOp<Value = unknown> {
     if (timeout?.position !== undefined && timeout.position < (this.position ?? 0)) timeout.resume();
     this.resume();
     if (this.position === undefined) timeout?.resume();
+  }
+
+  subscribed(onFulfilled: unknown, onRejected: unknown): void {
+    if (typeof onRejected !== "function") this.#forwardingUses += 1;
+    this.onSubscribed?.(onFulfilled);
+  }
+
+  /** True if the operation has failed, and no `await`, combinator or rejection handler has asked for its error. */
+  get hasIgnoredFailure(): boolean {
+    if (this.failure === undefined || this.isExempt || this.isCancelled) return false;
+    // These kinds are parts of a call or a wait, which has its own outcome.
+    return this.uses <= this.#forwardingUses && this.kind !== "call id" && this.kind !== "event request";
   }
 
   enterRace(onResult: () => void): void {
@@ -272,6 +293,7 @@ export class DurableOp<Value = unknown> {
   reject(error: unknown): void {
     if (this.isSettled) return;
     this.isSettled = true;
+    this.failure = error;
     this.#arrive(Infinity);
     suppressUnhandledRejection(this.promise);
     markIgnorableError(error);

@@ -293,12 +293,12 @@ const EXCERPT_LENGTH_MAX = 1_000;
 
 export type LogContext = { readonly start: StartMessage; readonly environment: Environment };
 
-export function logFailedAttempt(logged: LogContext, { message, stacktrace }: ErrorMessage): void {
-  log(logged, `attempt ${logged.start.attempt} failed: ${formatError(message, stacktrace)}`);
+export function logFailedAttempt(logged: LogContext, { message, stacktrace }: ErrorMessage, hint = ""): void {
+  log(logged, `attempt ${logged.start.attempt} failed: ${formatError(message, stacktrace)}${hint}`);
 }
 
-export function logError(logged: LogContext, what: string, error: unknown): void {
-  log(logged, `${what}: ${formatError(errorString(error), errorStack(error))}`, "error", error);
+export function logError(logged: LogContext, what: string, error: unknown, hint = ""): void {
+  log(logged, `${what}: ${formatError(errorString(error), errorStack(error))}${hint}`, "error", error);
 }
 
 /**

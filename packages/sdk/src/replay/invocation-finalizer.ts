@@ -11,7 +11,6 @@ import {
   PauseError,
   type TerminalError,
   toSafelyReadableError,
-  UnawaitedOperationError,
 } from "../errors.ts";
 import { schemaIssuesText, type StandardSchema } from "../standard-schema.ts";
 import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
@@ -19,8 +18,9 @@ import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import { cancelledOutcome, cancellationToFailure, type AttemptCancellationState } from "./cancellations.ts";
 import type { CommandTracker } from "./command-tracker.ts";
 import type { CompensationHost } from "./compensating-calls.ts";
-import { warnOfSwallowedCancellation } from "./development-warnings.ts";
-import { describeOperation, DurableOp, type DurableOpKind } from "./durable-operations.ts";
+import { hasDevelopmentWarnings, warnOfSwallowedCancellation } from "./development-warnings.ts";
+import type { UnconsumedHandleTracker } from "./development/unconsumed-handles.ts";
+import { DurableOp } from "./durable-operations.ts";
 import {
   addOutcomeToFailure,
   toFailure,
@@ -34,39 +34,8 @@ import type { DurableOperationTable } from "./operation-table.ts";
 import type { PendingSteps } from "./pending-steps.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
+import { findUnawaited, unawaitedOperationError } from "./unawaited-operations.ts";
 import type { UndoStack } from "./undo-stack.ts";
-
-// Finds an operation that a handler started but never awaited.
-
-/**
- * Operations that must either finish or be awaited before the handler returns. Otherwise their outcome would be lost, and an
- * `await` is probably missing.
- */
-const MUST_BE_AWAITED: ReadonlySet<DurableOpKind> = new Set([
-  "run",
-  "sleep",
-  "call",
-  "promise",
-  "signal",
-  "waitFor",
-  "attach",
-]);
-
-function findUnawaited(unsettled: readonly DurableOp[]): DurableOp | undefined {
-  return unsettled.find(
-    ({ kind, promise, isPaused }) => MUST_BE_AWAITED.has(kind) && !isPaused && !promise.awaited,
-  );
-}
-
-function throwIfUnawaited(forgotten: DurableOp | undefined): void {
-  if (forgotten === undefined) return;
-  const what = describeOperation(forgotten);
-  const instead =
-    forgotten.kind === "call" ? "add `await`, or use ctx.send if you do not need the result" : "add `await`";
-  throw new UnawaitedOperationError(
-    `the handler returned while ${what} was still running and had never been awaited: ${instead}.`,
-  );
-}
 
 /** The completion id of `EndCalls`. It is fixed, so that the ids and keys of undo steps do not depend on that command. */
 const END_CALLS_ID = 999_999_999;
@@ -85,6 +54,8 @@ interface Host extends CompensationHost {
   readonly notes: ValidationNoteTracker;
   readonly cancellations: AttemptCancellationState;
   readonly strict: StrictCancellation | undefined;
+  readonly unconsumed: UnconsumedHandleTracker | undefined;
+  readonly isV1: boolean;
   readonly isOver: boolean;
   readonly isCancelAhead: boolean;
   readonly isCancelDelivered: boolean;
@@ -232,17 +203,16 @@ export class SdkInvocationFinalizer {
 
   async #succeed(value: unknown): Promise<void> {
     const host = this.#host;
-    const { output, warnings } = this.#options;
-    if (
-      host.isCancelDelivered &&
-      host.strict === undefined &&
-      host.environment.isDevelopment === true &&
-      warnings !== false
-    )
+    const { output } = this.#options;
+    if (host.isCancelDelivered && host.strict === undefined && hasDevelopmentWarnings(host, this.#options))
       warnOfSwallowedCancellation(host);
+    // A replay can know of more failures than the attempt that recorded the output.
+    const includesFailed = host.isV1 && this.#commands.remaining === 0;
     // Before reporting an unawaited operation, let runnable code finish. Another branch may be about to await it.
-    if (findUnawaited(this.#operations.unsettled()) !== undefined) await host.whenQuiet();
-    throwIfUnawaited(findUnawaited(this.#operations.unsettled()));
+    if (findUnawaited(this.#operations, includesFailed) !== undefined) await host.whenQuiet();
+    if (this.#cancelled === undefined) host.unconsumed?.handlerReturned();
+    const unawaited = findUnawaited(this.#operations, includesFailed);
+    if (unawaited !== undefined) throw unawaitedOperationError(unawaited, host.start.invocationId);
     this.#withdrawWaits();
     host.undos.warnOfLostRaces();
     const { values } = this.#steps;

@@ -29,7 +29,7 @@ export class DurableOperationTable {
   /** Results that arrived before the code issued their operation. */
   readonly #earlyCompletions = new Map<number, EarlyResult>();
   readonly #earlySignals = new Map<number, EarlyResult>();
-  /** Unsettled operations in creation order. Settled operations remain until the next pruning. */
+  /** Unsettled operations and ignored failures, in creation order. Other operations remain until the next pruning. */
   #live: DurableOp[] = [];
   #pruneAt = PRUNE_AT_MIN;
 
@@ -89,6 +89,10 @@ export class DurableOperationTable {
     return this.#live.filter((operation) => !operation.isSettled);
   }
 
+  findIgnoredFailure(): DurableOp | undefined {
+    return this.#live.find((operation) => operation.hasIgnoredFailure);
+  }
+
   awaited(): readonly DurableOp[] {
     return this.#live.filter((operation) => !operation.isSettled && operation.promise.awaited);
   }
@@ -134,7 +138,7 @@ export class DurableOperationTable {
   }
 
   #prune(): void {
-    this.#live = this.#live.filter((operation) => !operation.isSettled);
+    this.#live = this.#live.filter((operation) => !operation.isSettled || operation.hasIgnoredFailure);
     this.#pruneAt = Math.max(PRUNE_AT_MIN, this.#live.length * 2);
   }
 }

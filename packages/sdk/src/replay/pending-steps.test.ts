@@ -188,6 +188,27 @@ test("the context cannot be used inside a step, either synchronously or after an
   }
 });
 
+test("without asynchronous contexts, a nested step is rejected and a concurrent step is not", async () => {
+  const options = { environment: { contexts: undefined } };
+  const nested = drive((ctx) => {
+    const helper = async () => {
+      await new Promise((resolve) => setImmediate(resolve));
+      await ctx.run("inner", () => 1);
+    };
+    return ctx.run("outer", () => Promise.all([helper()]));
+  }, options);
+  assert.match(errorIn(await nested.engine.attempt()).message, /NestedOperationError: ctx\.run/);
+
+  const concurrent = drive(async (ctx) => {
+    const { promise, resolve } = Promise.withResolvers<number>();
+    const slow = ctx.run("slow", async () => await promise);
+    await ctx.run("first", async () => 1);
+    await ctx.run("second", async () => resolve(2));
+    return await slow;
+  }, options);
+  assert.equal(valueOf(await concurrent.engine.run()), 2);
+});
+
 test("a step may call code that runs another handler in the same process", async () => {
   const inner = drive((ctx) => ctx.run("inner", () => 1));
   const outer = drive(async (ctx) => ctx.run("outer", async () => valueOf(await inner.engine.run())));

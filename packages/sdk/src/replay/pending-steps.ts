@@ -23,6 +23,7 @@ import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-i
 import type { SessionSerde } from "./session-codec.ts";
 import { FencingTokenSource, type StepStreamOutput } from "./step-executions.ts";
 import type { StepRunner } from "./step-runner.ts";
+import { StepStackMarker } from "./step-stack-marker.ts";
 import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./stream-write-target.ts";
 
 /** The steps of an attempt that have no recorded result, and their shared state. */
@@ -55,6 +56,7 @@ export class PendingSteps {
   #mayStart = false;
   #isClosed = false;
   #callDepth = 0;
+  #stackMarker: StepStackMarker | undefined = undefined;
   #keys: StepKeyGenerator | undefined = undefined;
   #unknownKeys: ReadonlySet<string> | undefined = undefined;
 
@@ -182,7 +184,8 @@ export class PendingSteps {
     const { contexts } = this.environment;
     this.#callDepth += 1;
     try {
-      return contexts === undefined ? run(step) : contexts.runStep(this, run, step);
+      if (contexts !== undefined) return contexts.runStep(this, run, step);
+      return (this.#stackMarker ??= new StepStackMarker()).mark(run(step));
     } finally {
       this.#callDepth -= 1;
     }
@@ -196,7 +199,11 @@ export class PendingSteps {
 
   /** True if the calling code belongs to the function of one of these steps. */
   get isInside(): boolean {
-    return this.#callDepth > 0 || this.environment.contexts?.step() === this;
+    return (
+      this.#callDepth > 0 ||
+      this.environment.contexts?.step() === this ||
+      this.#stackMarker?.isInsideStep === true
+    );
   }
 
   #start(step: StepRunner): void {

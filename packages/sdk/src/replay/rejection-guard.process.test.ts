@@ -64,3 +64,26 @@ test("any other unhandled rejection still crashes the process", () => {
   assert.equal(status, 1);
   assert.match(stderr, /RangeError: somebody else's/);
 });
+
+test("development reports the failure of an async function, unless the handler awaits that function later", () => {
+  const { stdout, stderr } = runNode(`
+    import { TerminalError } from ${JSON.stringify(new URL("../errors.ts", import.meta.url).href)};
+    import { drive } from ${JSON.stringify(new URL("../testing/drive-handler.ts", import.meta.url).href)};
+    for (const name of ["forgotten", "late"]) {
+      const { engine, logged } = drive(async (ctx) => {
+        const branch = (async () => await ctx.run(name, () => { throw new TerminalError("declined"); }))();
+        await ctx.sleep("1s");
+        await ctx.sleep("1s");
+        if (name === "late") await Promise.allSettled([branch]);
+      }, { environment: { isDevelopment: true } });
+      await engine.run();
+      await new Promise(setImmediate);
+      console.log(name, logged.length, ...logged.map(({ message }) => message));
+    }
+  `);
+  assert.match(
+    stdout,
+    /^forgotten 1 .*failed in a branch that was never awaited .*declined.*\nlate 0\n$/,
+    stderr,
+  );
+});

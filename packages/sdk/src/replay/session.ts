@@ -55,7 +55,8 @@ import {
   type StackCutoffFn,
   type IssuedCommand,
 } from "./command-tracker.ts";
-import { warnOfLostRaceWait } from "./development-warnings.ts";
+import { hasDevelopmentWarnings, takeRetryHint, warnOfLostRaceWait } from "./development-warnings.ts";
+import { UnconsumedHandleTracker } from "./development/unconsumed-handles.ts";
 import {
   describeOperation,
   DurableOp,
@@ -132,6 +133,8 @@ export class HandlerSession implements SdkSessionPort {
   readonly namedSignals: NamedSignalDispatcher = this.#operations.named;
   readonly positions: CtxCallPositions;
   readonly #steps: PendingSteps;
+  /** Undefined unless the attempt reports development warnings. */
+  readonly unconsumed: UnconsumedHandleTracker | undefined;
   isOver = false;
 
   constructor(
@@ -144,6 +147,9 @@ export class HandlerSession implements SdkSessionPort {
     this.environment = environment;
     this.#engine = engine;
     this.program = program;
+    this.unconsumed = hasDevelopmentWarnings(this, program)
+      ? new UnconsumedHandleTracker(this, this.#operations.receipts)
+      : undefined;
     this.values = new SessionSerde(start, environment, (error) => this.failWith(error));
     this.positions = new CtxCallPositions(this.#operations.named);
     this.#commands = new CommandTracker(start, environment, program.callSites, this.positions);
@@ -648,7 +654,12 @@ export class HandlerSession implements SdkSessionPort {
   #stepChanged(step: StepRunner): void {
     if (step.state === "backing off") {
       this.#onWaitStarted(step.retryAt - backoffTime(this.environment));
-      logError(this, `step ${JSON.stringify(step.name)} failed (execution ${step.failures})`, step.lastError);
+      logError(
+        this,
+        `step ${JSON.stringify(step.name)} failed (execution ${step.failures})`,
+        step.lastError,
+        this.#retryHint(step),
+      );
     }
     if (step.state === "proposed") {
       this.#hasAddedEntries = true;
@@ -951,8 +962,15 @@ export class HandlerSession implements SdkSessionPort {
 
   #endForStep({ error, others, shouldLog }: Extract<SuspendDecision, { readonly kind: "end" }>): void {
     const awaiting = others.length === 0 ? {} : { awaiting: this.#operations.awaitingSet(others) };
+    const step = this.#steps.active.find(({ commandIndex }) => commandIndex === error.relatedCommandIndex);
     this.#end({ ...error, ...awaiting });
-    if (shouldLog) logFailedAttempt(this, error);
+    if (shouldLog) logFailedAttempt(this, error, this.#retryHint(step));
+  }
+
+  #retryHint(step: StepRunner | undefined): string {
+    return step?.hasUncatchableError === true && hasDevelopmentWarnings(this, this.program)
+      ? takeRetryHint(this)
+      : "";
   }
 
   // -- 7. failure and closing -----------------------------------------------------------------------------------------

@@ -30,6 +30,7 @@ import {
   isPauseError,
   OUTCOME_UNKNOWN_CODE,
   PauseError,
+  RetryableError,
   StepExhaustedError,
   asTerminalError,
   TerminalError,
@@ -130,6 +131,8 @@ export class StepRunner {
   readonly context: CapturedAsyncContext | undefined;
   state: StepState = "held";
   followsCancel = false;
+  /** True if the last execution threw an ordinary error, which the handler never receives because the step has no retry limit. */
+  hasUncatchableError = false;
   /** Set if a restart keeps the result. The function is then never called. */
   kept: InheritedCommand | undefined = undefined;
   /** The recorded result, once it has been delivered. */
@@ -334,6 +337,7 @@ export class StepRunner {
       this.#steps.changed(this);
       return;
     }
+    this.hasUncatchableError = false;
     this.state = "running";
     const { group, invocationId, environment } = this.#steps;
     const execution = new StepExecution({
@@ -439,6 +443,10 @@ export class StepRunner {
     const isAboutOtherStep = this.#undoes !== undefined && this.#undoes.success === undefined;
     const isUnknown = !isRejection || (outcome.code === OUTCOME_UNKNOWN_CODE && !isAboutOtherStep);
     if (isUnknown && this.#earlier === "none") this.#earlier = "unknown";
+    const isOrdinary =
+      outcome === undefined && !isPauseError(error) && !safeInstanceOf(error, RetryableError);
+    this.hasUncatchableError =
+      isOrdinary && this.#undoes === undefined && !Number.isFinite(this.#retryPolicy?.attempts);
     if (outcome !== undefined) this.#proposeFailure(outcome, isRejection);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
     else if (this.#isAtMostOnce) this.#failOnce(`failed with ${errorString(error)}`, { cause: error });

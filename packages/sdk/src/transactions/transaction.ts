@@ -20,7 +20,8 @@ import { STEP_OPTION_KEYS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry-policy.ts";
 import type { CheckDurable } from "../durable-value.ts";
 import { describeArg, UsageError } from "../errors.ts";
-import { DurablePromise } from "../replay/durable-operations.ts";
+import { watchPromise } from "../replay/development/unconsumed-handles.ts";
+import { DurablePromise, type DurableOp } from "../replay/durable-operations.ts";
 import { logUnknownCtxOption } from "../replay/option-warnings.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import { MULTI_STEP_UNDO_KEY, type UndoStepRunner, type StepUndo } from "../replay/undo.ts";
@@ -119,13 +120,15 @@ export function transaction<Db extends Database, Output>(
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
   session.environment.onStep?.(plan.name, work);
   // A stopped handler needs the rejected operation itself, which throttles a loop that ignores the error.
-  if (readOnly === true || session.isStopped)
-    return session.run(
+  if (readOnly === true || session.isStopped) {
+    const result = session.run(
       plan.name,
       (step) => read(plan, step),
       { ...limits, role: "repeatable" },
       transaction,
-    ) as Promise<Output>;
+    );
+    return watchPromise(session, result as Promise<Output>, transaction, "transaction", plan.name);
+  }
   const deduplication = deduplicate === undefined ? undefined : parseDeduplication(deduplicate);
   const openRecord = deduplication && (() => CommitDedupRow.open(plan, deduplication));
   return start(
@@ -191,8 +194,15 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
   const { session, name } = plan;
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
   const combined = new DurablePromise((...settle) => void promise.then(...settle));
+  const watched = session.unconsumed?.add(transaction, "transaction", name);
+  watched?.follow(combined);
+  let current: DurableOp | undefined;
   const runStep = (...[stepName, run, options]: Parameters<HandlerSession["run"]>): Promise<unknown> => {
     const step = session.run(stepName, run, options, transaction);
+    // Only the failure of the last step is the failure of the transaction.
+    if (current !== undefined) current.isExempt = true;
+    current = step.operation;
+    if (watched !== undefined) watched.operation = current;
     combined.onAwaited = () => void step.catch(ignoreError);
     if (combined.awaited) combined.onAwaited();
     return Promise.prototype.then.call(step);

@@ -1,0 +1,54 @@
+/** Keeps a handler from succeeding if that would lose the outcome of an operation that it never awaited. */
+import { truncateText } from "@holdfast/protocol";
+
+import { UnawaitedOperationError } from "../errors.ts";
+import { describeOperation, type DurableOp, type DurableOpKind } from "./durable-operations.ts";
+import { errorString } from "./error-conversion.ts";
+import type { DurableOperationTable } from "./operation-table.ts";
+
+/** Operations that must either finish or be awaited before the handler returns. */
+const MUST_BE_AWAITED: ReadonlySet<DurableOpKind> = new Set([
+  "run",
+  "sleep",
+  "call",
+  "promise",
+  "signal",
+  "waitFor",
+  "attach",
+]);
+
+/** Leaves room for the advice where a message is truncated. */
+const FAILURE_LENGTH_MAX = 120;
+
+export function findUnawaited(
+  operations: DurableOperationTable,
+  includesFailed: boolean,
+): DurableOp | undefined {
+  return (
+    (includesFailed ? operations.findIgnoredFailure() : undefined) ??
+    operations
+      .unsettled()
+      .find(({ kind, promise, isPaused }) => MUST_BE_AWAITED.has(kind) && !isPaused && !promise.awaited)
+  );
+}
+
+export function describeFailure({ failure }: DurableOp): string {
+  return truncateText(errorString(failure), FAILURE_LENGTH_MAX);
+}
+
+export function unawaitedOperationError(operation: DurableOp, invocationId: string): UnawaitedOperationError {
+  const what = describeOperation(operation);
+  // Code that awaits the failure cannot replay the commands that followed it, not even to undo them.
+  if (operation.isSettled)
+    return new UnawaitedOperationError(
+      `the handler returned, but ${what} had failed and was never awaited (${describeFailure(operation)}). ` +
+        `First end this invocation and run its undo steps: holdfast invocations cancel ${invocationId}. ` +
+        "Then add `await`, which this invocation may be unable to replay. " +
+        "To ignore the failure instead, append .catch(() => {}) without `await`, and resume on that code.",
+    );
+  const fix =
+    operation.kind === "call" ? "add `await`, or use ctx.send if you do not need the result" : "add `await`";
+  return new UnawaitedOperationError(
+    `the handler returned while ${what} was still running and had never been awaited: ${fix}.`,
+  );
+}
