@@ -207,6 +207,17 @@ test("without asynchronous contexts, a nested step is rejected and a concurrent 
     return await slow;
   }, options);
   assert.equal(valueOf(await concurrent.engine.run()), 2);
+  assert.deepEqual(concurrent.logged, []);
+});
+
+test("without asynchronous contexts, the use of ctx in a step's timer causes a warning", async () => {
+  const { engine, logged } = drive(
+    (ctx) =>
+      ctx.run("outer", () => new Promise<void>((resolve) => setImmediate(() => resolve(ctx.sleep(1))))),
+    { environment: { contexts: undefined } },
+  );
+  await engine.attempt();
+  assert.match(logged[0]?.message ?? "", /ctx\.sleep may have been called inside a ctx\.run step/);
 });
 
 test("a step may call code that runs another handler in the same process", async () => {

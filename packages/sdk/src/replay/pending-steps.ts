@@ -43,6 +43,8 @@ export class PendingSteps {
   /** True if no more step functions may start in this attempt. */
   isDraining = false;
   hasBegunUndo = false;
+  /** Set only in runtimes without asynchronous contexts. */
+  stackMarker: StepStackMarker | undefined = undefined;
   readonly abandoned: AbandonedStep[] = [];
   /** The abort reason of `ctx.cancelSignal`. Set once the handler has accessed that signal and the signal has aborted. */
   cancelReason: TerminalError | undefined = undefined;
@@ -56,7 +58,6 @@ export class PendingSteps {
   #mayStart = false;
   #isClosed = false;
   #callDepth = 0;
-  #stackMarker: StepStackMarker | undefined = undefined;
   #keys: StepKeyGenerator | undefined = undefined;
   #unknownKeys: ReadonlySet<string> | undefined = undefined;
 
@@ -185,7 +186,7 @@ export class PendingSteps {
     this.#callDepth += 1;
     try {
       if (contexts !== undefined) return contexts.runStep(this, run, step);
-      return (this.#stackMarker ??= new StepStackMarker()).mark(run(step));
+      return (this.stackMarker ??= new StepStackMarker()).mark(run(step));
     } finally {
       this.#callDepth -= 1;
     }
@@ -202,7 +203,7 @@ export class PendingSteps {
     return (
       this.#callDepth > 0 ||
       this.environment.contexts?.step() === this ||
-      this.#stackMarker?.isInsideStep === true
+      this.stackMarker?.isInsideStep === true
     );
   }
 

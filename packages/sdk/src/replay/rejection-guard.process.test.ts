@@ -65,6 +65,22 @@ test("any other unhandled rejection still crashes the process", () => {
   assert.match(stderr, /RangeError: somebody else's/);
 });
 
+test("under v1, a failure that only a then callback follows pauses the invocation in production", () => {
+  const { stdout, stderr } = runNode(`
+    import { service, TerminalError } from ${JSON.stringify(import.meta.resolve("@holdfast/sdk/v1"))};
+    import { inProcessEndpoint } from ${JSON.stringify(new URL("../endpoint/in-process.ts", import.meta.url).href)};
+    import { FakeEngine } from ${JSON.stringify(new URL("../testing/fake-engine.ts", import.meta.url).href)};
+    const run = async (ctx) => {
+      ctx.run("charge", () => { throw new TerminalError("declined"); }).then(String).then(String);
+      await ctx.run("ship", () => {});
+    };
+    const endpoint = inProcessEndpoint([service("shop", { run })]);
+    const end = await new FakeEngine({ endpoint, service: "shop", handler: "run", start: { endsCalls: true } }).run();
+    console.log(end.error?.message);
+  `);
+  assert.match(stdout, /UnawaitedOperationError: .*"charge"\) had failed/, stderr);
+});
+
 test("development reports the failure of an async function, unless the handler awaits that function later", () => {
   const { stdout, stderr } = runNode(`
     import { TerminalError } from ${JSON.stringify(new URL("../errors.ts", import.meta.url).href)};

@@ -96,6 +96,7 @@ import { isSchemaSignal, ValidationNoteTracker } from "./schema-notes.ts";
 import { SessionSerde } from "./session-codec.ts";
 import { stepExecutionGroupKey } from "./step-executions.ts";
 import { StepRunner, type ParsedStepOptions } from "./step-runner.ts";
+import { warnOfPossibleNesting } from "./step-stack-marker.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideSdkAttemptEnd, type SuspendDecision } from "./suspension.ts";
 import { UndoStack } from "./undo-stack.ts";
@@ -464,6 +465,13 @@ export class HandlerSession implements SdkSessionPort {
       throw new NestedOperationError(
         `${what} cannot be used inside a ctx.run step, because a step is recorded as a single result. ${advice}`,
       );
+    // No delivery has triggered this call, so it comes from a timer or from I/O. Only a guess links it to a step.
+    if (
+      this.#steps.stackMarker?.hasRunningStep === true &&
+      !this.#hasPendingTasks &&
+      this.program.warnings !== false
+    )
+      warnOfPossibleNesting(this, what);
     if (!this.#ending.reportsLateCall) return;
     this.#ending.reportsLateCall = false;
     logCallAfterReturn(this, what);

@@ -49,6 +49,7 @@ export function unawaitedOperationError(operation: DurableOp, invocationId: stri
   const fix =
     operation.kind === "call" ? "add `await`, or use ctx.send if you do not need the result" : "add `await`";
   return new UnawaitedOperationError(
-    `the handler returned while ${what} was still running and had never been awaited: ${fix}.`,
+    `the handler returned while ${what} was still running and had never been awaited: ${fix}. ` +
+      `If later operations have run, the corrected code cannot replay them, so first run: holdfast invocations cancel ${invocationId}`,
   );
 }

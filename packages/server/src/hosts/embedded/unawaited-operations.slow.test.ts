@@ -9,6 +9,7 @@ import { event, RetryableError, service, TerminalError, transaction, workflow } 
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
+import { request, statusOf } from "./testing/semantics-harness.ts";
 
 const SOURCE_LINES = readFileSync(import.meta.filename, "utf8").split("\n");
 const database = new DatabaseSync(":memory:");
@@ -32,7 +33,7 @@ async function start(t, begin, { define = workflow, ...options } = {}) {
   const handle = await engine.send(order, "a");
   await engine.advance("1m");
   const messages = (level) => logged.filter((entry) => entry.level === level).map(({ message }) => message);
-  const status = async () => (await handle.status()).status;
+  const status = () => statusOf(engine, handle.invocationId);
   return { engine, order, handle, effects, messages, status };
 }
 
@@ -51,7 +52,7 @@ describe("a failure that nothing awaited", () => {
   }))
     it(`pauses after ${name}, and the advised cancellation undoes the later steps`, async (t) => {
       const { engine, handle, effects, messages, status } = await start(t, begin, { warnings: false });
-      assert.equal(await status(), "paused");
+      assert.equal(status(), "paused");
       assert.match(
         messages("error")[0],
         /UnawaitedOperationError: .*card declined.*invocations cancel inv_.*on that code/,
@@ -66,11 +67,11 @@ describe("a failure that nothing awaited", () => {
   it("pauses again on the same code, and completes with the advised catch", async (t) => {
     let begin = forgetCharge;
     const { engine, handle, effects, status } = await start(t, (ctx) => begin(ctx));
-    await handle.resume();
+    await request(engine, { kind: "resume", id: handle.invocationId });
     await engine.advance("1m");
-    assert.equal(await status(), "paused");
+    assert.equal(status(), "paused");
     begin = (ctx) => void ctx.run("charge", decline).catch(ignore);
-    await handle.resume();
+    await request(engine, { kind: "resume", id: handle.invocationId });
     await engine.advance("1m");
     await handle.attach();
     assert.deepEqual(effects, ["ship"]);
@@ -142,7 +143,7 @@ describe("correct code neither pauses nor warns:", () => {
     it(name, async (t) => {
       const { messages, status } = await start(t, begin);
       assert.deepEqual([...messages("warn"), ...messages("error")], []);
-      assert.equal(await status(), "completed");
+      assert.equal(status(), "completed");
     });
 });
 
