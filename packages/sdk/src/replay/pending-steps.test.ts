@@ -195,7 +195,7 @@ test("without asynchronous contexts, a nested step is rejected and a concurrent 
       await new Promise((resolve) => setImmediate(resolve));
       await ctx.run("inner", () => 1);
     };
-    return ctx.run("outer", () => Promise.all([helper()]));
+    return ctx.run("outer", () => Promise.all([helper(), helper()]));
   }, options);
   assert.match(errorIn(await nested.engine.attempt()).message, /NestedOperationError: ctx\.run/);
 

@@ -468,6 +468,7 @@ export class HandlerSession implements SdkSessionPort {
     // No delivery has triggered this call, so it comes from a timer or from I/O. Only a guess links it to a step.
     if (
       this.#steps.stackMarker?.hasRunningStep === true &&
+      this.#hasHandlerStarted &&
       !this.#hasPendingTasks &&
       this.program.warnings !== false
     )

@@ -104,9 +104,10 @@ describe("a warning names the line of", () => {
     "the time": (ctx) => void ctx.date.now(),
     "a race": (ctx) => void ctx.race([ctx.sleep("1d")]),
     "a forgotten transaction": (ctx) => void transaction(ctx, database, "debit", ignore),
+    // oxlint-disable-next-line typescript/no-misused-promises -- this is the mistake under test
     "steps in forEach": (ctx) => ["a", "b"].forEach(async (item) => await ctx.run(item, never)),
     "an abandoned approval": (ctx) => void (async () => await ctx.promise("approval"))(),
-    "a forgotten Promise.all": (ctx) => void Promise.all([ctx.sleep("1d")]),
+    "a forgotten Promise.all": (ctx) => void Promise.all([ctx.sleep("1d"), ctx.sleep("2d")]),
   }))
     it(name, async (t) => {
       const warnings = (await start(t, begin)).messages("warn");
@@ -157,7 +158,7 @@ it("warnings do not change the order of microtasks", async (t) => {
         read().then(ignore),
         read().finally(ignore),
         (async () => read())(),
-        Promise.race([read()]),
+        Promise.race([read(), read()]),
       ];
       const branches = uses.map(async (use, index) => order.push([await use, index]));
       for (let tick = 0; tick < 8; tick++) order.push(await Promise.resolve("tick"));
