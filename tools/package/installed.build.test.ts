@@ -78,7 +78,7 @@ export const transport: ChatTransport<UIMessage> = new HoldfastChatTransport();
 `;
 
 const AI_PROGRAM = `import { MockLanguageModelV4 } from "ai/test";
-import { service } from "holdfast";
+import { service } from "holdfast/v1";
 import { chat, chatRoute, durable } from "holdfast/ai";
 import { connect } from "holdfast/client";
 import { createTestEngine } from "holdfast/testing";
@@ -108,8 +108,10 @@ test("an order is shipped", async () => {
 const FILES = {
   "commonjs.cts": `import { TerminalError } from "holdfast";
 import type { TerminalError as Imported } from "holdfast" with { "resolution-mode": "import" };
+import { TerminalError as V1Error } from "holdfast/v1";
 import "holdfast/register";
 
+export const v1Error: Imported = new V1Error("rejected");
 export const error: Imported = new TerminalError("rejected");
 // @ts-expect-error: the import does not have the type any.
 new TerminalError("rejected").missing;

@@ -32,7 +32,7 @@ const EXEMPTIONS = {
     "HandlerSpec.idempotencyHeader",
     "HandlerSpec.responseType",
   ],
-  "The services set this option for all steps, as the guides recommend.": ["RunOptions.undoIfUnknown"],
+  "All steps have this option by default, or through their service.": ["RunOptions.undoIfUnknown"],
   "Headers are only passed on to the callee.": [
     "CallOptions.headers",
     "UndoableCallOptions.headers",

@@ -1,5 +1,5 @@
 /** A fake external system. It keeps a book of its effects, and honors idempotency keys. */
-import { type StepContext, TerminalError } from "@holdfast/sdk";
+import { type StepContext, TerminalError } from "@holdfast/sdk/v1";
 
 import { type Scenario, SECOND, TRAFFIC_MS } from "./scenario.ts";
 

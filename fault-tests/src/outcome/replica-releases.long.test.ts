@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { type Context, event, handler, service } from "@holdfast/sdk";
+import { type Context, event, handler, service } from "@holdfast/sdk/v1";
 import { Holdfast } from "@holdfast/server";
 import { postgresPrograms, PostgresServer, TemporaryDirectory, until } from "@holdfast/testkit";
 

@@ -39,7 +39,7 @@ function counted(runs: string[], first?: (signal: AbortSignal) => unknown) {
   return tool({ inputSchema, execute });
 }
 
-for (const options of [{}, { replay: "always" }, { replay: "always", cancellation: "strict" }] as const) {
+for (const options of [{}, { replay: "always" }, { replay: "always", rules: "v1" }] as const) {
   describe(`a chat with the options ${JSON.stringify(options)}`, () => {
     it("answers with one invocation, and gives the model the history", async () => {
       const model = scriptedModel(

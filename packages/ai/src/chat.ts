@@ -11,6 +11,8 @@ import {
   type Servable,
   type SharedContext,
 } from "@holdfast/sdk";
+import { hasStrictCancellation } from "@holdfast/sdk/internals";
+import { object as v1Object } from "@holdfast/sdk/v1";
 import { convertToModelMessages, type UIMessage } from "ai";
 
 import {
@@ -55,6 +57,12 @@ export type ChatSettingsFunction = (
   messages: readonly UIMessage[],
 ) => ChatSettings | Promise<ChatSettings>;
 
+/** The options of a chat's virtual object. */
+export interface ChatOptions extends ExecutionOptions {
+  /** With "v1", the chat has the rules of `holdfast/v1`. By default, it has those of `holdfast`. */
+  readonly rules?: "v1";
+}
+
 /** The return type of `chat`. Pass it to an endpoint or an embedded server, and to `chatRoute`. */
 export interface ChatDefinition extends Servable {
   readonly answer: HandlerRef<[chatId: string, submission: ChatSubmission], void>;
@@ -81,17 +89,22 @@ const STOPPED = event<string>("holdfast-ai/stopped", { key: (stream) => stream }
 /**
  * Defines a chat that stores its history and streams its answers.
  *
- * @example export const support = chat("support", { model, tools, stopWhen: stepCountIs(10) });
+ * @example export const support = chat("support", { model, tools, stopWhen: stepCountIs(10) }, { rules: "v1" });
  */
 export function chat(
   name: string,
   settings: ChatSettings | ChatSettingsFunction,
-  options: ExecutionOptions = {},
+  { rules, ...options }: ChatOptions = {},
 ): ChatDefinition {
+  if (rules !== undefined && rules !== "v1")
+    throw new TypeError(
+      `The option rules of the chat "${name}" must be "v1", but is ${JSON.stringify(rules)}.`,
+    );
+  const define = rules === "v1" ? v1Object : object;
   const settingsOf = typeof settings === "function" ? settings : () => settings;
-  const definition: ChatDefinition = object(name, options, {
+  const definition: ChatDefinition = define(name, options, {
     answer: (ctx: ObjectContext, submission: ChatSubmission) =>
-      generateResponse(ctx, name, settingsOf, options, submission),
+      generateResponse(ctx, name, settingsOf, submission),
     recover: async (ctx: ObjectContext) => {
       if ((await ctx.state.get<InFlightChatResponse>(IN_FLIGHT_CHAT_RESPONSE_KEY)) !== undefined)
         await recoverChatHistory(ctx);
@@ -141,7 +154,6 @@ async function generateResponse(
   ctx: ObjectContext,
   name: string,
   settingsOf: ChatSettingsFunction,
-  { cancellation }: ExecutionOptions,
   input: ChatSubmission,
 ): Promise<void> {
   const submission = parseChatSubmission(input);
@@ -202,7 +214,7 @@ async function generateResponse(
         c.stream(stream).write({ type: "error", errorText: error.message });
     };
     // In a handler that is not strict, `ctx.cleanup` would log a warning.
-    await (cancellation === "strict" ? ctx.cleanup(close) : close(ctx));
+    await (hasStrictCancellation(ctx) ? ctx.cleanup(close) : close(ctx));
     throw error;
   }
 }

@@ -1,5 +1,11 @@
 /** The adapter for the Vercel AI SDK. Browsers import `./transport.ts` instead. */
-export { chat, type ChatDefinition, type ChatSettings, type ChatSettingsFunction } from "./chat.ts";
+export {
+  chat,
+  type ChatDefinition,
+  type ChatOptions,
+  type ChatSettings,
+  type ChatSettingsFunction,
+} from "./chat.ts";
 export {
   durable,
   stepOf,

@@ -5,7 +5,13 @@ import { pickFlowControl } from "./flow-control.ts";
 import type { FlowControl } from "./message.ts";
 import type { QueueOptions } from "./queue-options.ts";
 import type { CancelStreamOptions, ReadStreamOptions, StreamTokenOptions } from "./stream-api.ts";
-import { isNullishOrFalse, isFirstWarning, type OptionNames, warnOnConsole } from "./unknown-options.ts";
+import {
+  isNullishOrFalse,
+  optionReporter,
+  isFirstWarning,
+  type OptionNames,
+  warnOnConsole,
+} from "./unknown-options.ts";
 
 export const FLOW_CONTROL_OPTION_KEYS: OptionNames<FlowControl & QueueOptions> = {
   scope: true,
@@ -109,7 +115,7 @@ export function warnOfWorkflowSingleton(
   const message =
     `singleton: "replace" has no effect on the workflow "${service}", because a workflow runs once per key. ` +
     "Use an object, or a service with the option group.";
-  if (isFirstWarning(recipient, message)) warn(message);
+  optionReporter(warn, recipient, message)?.(message);
 }
 
 /**

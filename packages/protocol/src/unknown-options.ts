@@ -25,17 +25,21 @@ export function isFirstWarning(recipient: object, subject: string): boolean {
   return true;
 }
 
-let isStrict = false;
+/** Set while a function from `withStrictOptions` is on the stack. */
+let rejectOption: ((message: string) => never) | undefined = undefined;
 
-/** Returns a variant of `fn` whose synchronous option checks throw a TypeError instead of warning. */
-export function withStrictOptions<Fn extends (...args: never[]) => unknown>(fn: Fn): Fn {
+/** Returns a variant of `fn` whose synchronous option checks call `reject` instead of warning. */
+export function withStrictOptions<Fn extends (...args: never[]) => unknown>(
+  fn: Fn,
+  reject: (message: string) => never = throwTypeError,
+): Fn {
   return ((...args) => {
-    const wasStrict = isStrict;
-    isStrict = true;
+    const outer = rejectOption;
+    rejectOption = reject;
     try {
       return fn(...args);
     } finally {
-      isStrict = wasStrict;
+      rejectOption = outer;
     }
   }) as Fn;
 }
@@ -49,8 +53,7 @@ export function optionReporter(
   recipient: object,
   subject: string,
 ): ((message: string) => void) | undefined {
-  if (isStrict) return throwTypeError;
-  return isFirstWarning(recipient, subject) ? warn : undefined;
+  return rejectOption ?? (isFirstWarning(recipient, subject) ? warn : undefined);
 }
 
 function throwTypeError(message: string): never {
@@ -70,6 +73,7 @@ export function warnOfUnknownOptions(
   warn: (message: string) => void = warnOnConsole,
   recipient: object = warn,
 ): void {
+  const isStrict = rejectOption !== undefined;
   const visit = (object: unknown, known: Names, prefix: string): void => {
     if (typeof object !== "object" || object === null || Symbol.iterator in object) return;
     for (const name of Object.keys(object)) {

@@ -10,12 +10,13 @@ import { LIBRARY, PORTABLE } from "../../package/entry-points.mjs";
 import { ROOT } from "../../source-files.ts";
 import { importModule } from "./product-modules.ts";
 
-/** Maps each entry point to its source. "holdfast" has fewer exports outside Node. */
+/** Maps each entry point to its source. The SDK has fewer exports outside Node. */
 const ENTRY_POINTS = new Map([
   ...Object.entries({ ...PORTABLE, ...LIBRARY }).map(
     ([name, path]) => [name === "index" ? "holdfast" : `holdfast/${name.replace("-", "/")}`, path] as const,
   ),
   ["holdfast (portable)", PORTABLE.index],
+  ["holdfast/v1 (portable)", PORTABLE.v1],
 ]);
 const BUILT_IN_MEMBERS = new Set(["prototype.constructor", "prototype", "length", "name"]);
 

@@ -1,6 +1,6 @@
 /** The interface of an application, and the options that all applications share. */
 import type { Client } from "@holdfast/client";
-import type { Context, ExecutionOptions, RunOptions, serve, UndoOptions } from "@holdfast/sdk";
+import type { Context, ExecutionOptions, RunOptions, serve, UndoOptions } from "@holdfast/sdk/v1";
 
 import type { Item, Provider } from "../provider.ts";
 import type { Scenario } from "../scenario.ts";
@@ -34,8 +34,6 @@ export interface Application {
 
 /** The options that the guides recommend. An invocation pauses after about 20 seconds of errors. */
 export const RECOMMENDED: ExecutionOptions = {
-  cancellation: "strict",
-  undoIfUnknown: true,
   retry: { attempts: 3, initial: "4s", factor: 3, max: "10s", whenExhausted: "pause" },
 };
 

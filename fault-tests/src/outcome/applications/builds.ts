@@ -1,5 +1,5 @@
 /** Each build is published once and returns its machine. No more machines are leased at a time than the limit allows. */
-import { type Context, handler, service } from "@holdfast/sdk";
+import { type Context, handler, service } from "@holdfast/sdk/v1";
 
 import { type Item, Provider } from "../provider.ts";
 import type { Scenario } from "../scenario.ts";

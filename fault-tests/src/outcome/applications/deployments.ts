@@ -1,6 +1,6 @@
 /** The newest requested version of an app is live in every region, with one database that has been migrated. */
 import type { Client } from "@holdfast/client";
-import { type Context, handler, object, type ObjectContext, service } from "@holdfast/sdk";
+import { type Context, handler, object, type ObjectContext, service } from "@holdfast/sdk/v1";
 
 import { type Item, Provider } from "../provider.ts";
 import { MINUTE, type Scenario, SECOND } from "../scenario.ts";

@@ -1,6 +1,14 @@
 /** An order is reserved, charged and shipped once. A cancelled order has either all of these effects or none. */
 import { type Client, HoldfastClientError } from "@holdfast/client";
-import { type Context, type FailedInvocation, handler, service, TerminalError } from "@holdfast/sdk";
+import { service as olderService } from "@holdfast/sdk";
+import {
+  type Context,
+  type ExecutionOptions,
+  type FailedInvocation,
+  handler,
+  service,
+  TerminalError,
+} from "@holdfast/sdk/v1";
 
 import { type Item, Provider } from "../provider.ts";
 import { MINUTE, type Scenario, SECOND } from "../scenario.ts";
@@ -19,6 +27,9 @@ type Method = "card" | "invoice";
 type Providers = Readonly<
   Record<"stock" | "card" | "invoice" | "carrier" | "receipts" | "support" | "status", Provider>
 >;
+
+/** The options that make a definition from `holdfast` safe. */
+const OLDER_RULES_OPTIONS: ExecutionOptions = { ...RECOMMENDED, cancellation: "strict", undoIfUnknown: true };
 
 export function orders(scenario: Scenario): Application {
   const providers: Providers = {
@@ -148,7 +159,9 @@ function defineOrders(
     await setStatus(ctx, { ...order, value: "complete" });
   }
 
-  return service("orders", RECOMMENDED, {
+  const hasOlderRules = scenario.has("orders.older-rules", 0.25);
+  const define = hasOlderRules ? olderService : service;
+  return define("orders", hasOlderRules ? OLDER_RULES_OPTIONS : RECOMMENDED, {
     place: handler(
       {
         tags,

@@ -1,6 +1,6 @@
 /** A seller requests a payout three times within a few seconds, and is paid once. */
 import { type Client, HoldfastClientError, type SendOptions } from "@holdfast/client";
-import { type Context, handler, service } from "@holdfast/sdk";
+import { type Context, handler, service } from "@holdfast/sdk/v1";
 
 import { type Item, Provider } from "../provider.ts";
 import { type Scenario, SECOND } from "../scenario.ts";

@@ -1,6 +1,6 @@
 /** An overdue account is reminded once and then suspended once, but nothing happens to it after it has paid. */
 import type { Client } from "@holdfast/client";
-import { type Context, event, handler, service, workflow } from "@holdfast/sdk";
+import { type Context, event, handler, service, workflow } from "@holdfast/sdk/v1";
 
 import { type Item, Provider } from "../provider.ts";
 import { MINUTE, type Scenario } from "../scenario.ts";

@@ -1,6 +1,6 @@
 /** Each subscriber handles, once, each sale that was accepted while it was subscribed. Each scheduled report is filed once. */
 import type { Client } from "@holdfast/client";
-import { type Context, event, handler, object, service } from "@holdfast/sdk";
+import { type Context, event, handler, object, service } from "@holdfast/sdk/v1";
 
 import { type Item, Provider } from "../provider.ts";
 import { MINUTE, type Scenario, TRAFFIC_MS } from "../scenario.ts";

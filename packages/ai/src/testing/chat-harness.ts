@@ -59,10 +59,10 @@ export class ChatHarness {
 
   static async open(
     settings: ChatSettings,
-    { cancellation, ...options }: { replay?: "always"; cancellation?: "strict" } = {},
+    { rules, ...options }: { replay?: "always"; rules?: "v1" } = {},
   ): Promise<ChatHarness> {
     const harness = new ChatHarness();
-    harness.chat = chat("chat", { stopWhen: stepCountIs(5), ...settings }, { cancellation });
+    harness.chat = chat("chat", { stopWhen: stepCountIs(5), ...settings }, { rules });
     harness.engine = await createTestEngine({ services: [harness.chat], log() {}, ...options });
     return harness;
   }

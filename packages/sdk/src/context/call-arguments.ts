@@ -9,7 +9,7 @@ import {
 } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { checkSingletonOption } from "../replay/option-warnings.ts";
+import { checkSingletonOption } from "../replay/option-checks.ts";
 import { optionalScopeField } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import { keepLegacyDurations } from "./legacy-durations.ts";

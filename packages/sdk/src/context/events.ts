@@ -16,7 +16,7 @@ import { EMIT_OPTION_KEYS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
 import type { StackCutoffFn } from "../replay/command-tracker.ts";
 import type { DurableOp } from "../replay/durable-operations.ts";
-import { logUnknownCtxOption, warnOfSharedIdempotencyKey } from "../replay/option-warnings.ts";
+import { checkCtxOptions, checkIdempotencyKey } from "../replay/option-checks.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import { schemaIssuesText, type StandardSchema } from "../standard-schema.ts";
 import type { EmitOptions, WaitForOptions } from "../stream-types.ts";
@@ -33,14 +33,14 @@ export function emitHandlerEvent(
   entry: StackCutoffFn,
 ): void {
   const { name, keyOf, schema } = requireEventDefinition(input, "ctx.emit");
-  logUnknownCtxOption(session, options, EMIT_OPTION_KEYS, "ctx.emit");
+  checkCtxOptions(session, options, EMIT_OPTION_KEYS, "ctx.emit");
   const chosen = optionalString(options?.key, "The option key");
   const key =
     chosen ??
     (keyOf === undefined ? "" : toStoredString(keyOf(payload as never), `The key of the event "${name}"`));
   const rawId = options?.id ?? options?.idempotencyKey;
   const id = optionalString(rawId, "The option id");
-  warnOfSharedIdempotencyKey(session, rawId, "ctx.emit");
+  checkIdempotencyKey(session, rawId, "ctx.emit");
   const scope = resolveEventScope(session.start, options);
   const location = { kind: "event", name, key, ...scope } as const;
   const value = session.values.encode(payload, `event "${name}"`, location);

@@ -9,7 +9,7 @@ import type { CallRequest } from "../replay/compensating-calls.ts";
 import { suppressUnhandledRejection } from "../replay/derived-promise.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import type { ResultDecoder } from "../replay/durable-operations.ts";
-import { logUnknownCtxOption, warnOfSharedIdempotencyKey } from "../replay/option-warnings.ts";
+import { checkCtxOptions, checkIdempotencyKey } from "../replay/option-checks.ts";
 import { optionalScopeField, readVoidResult } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import { splitCallArgs } from "./call-arguments.ts";
@@ -76,8 +76,8 @@ function parseCall(
   );
   const headers = toHeaderPairs(options?.headers);
   const idempotencyKey = parseIdempotencyKey(options?.idempotencyKey, "idempotencyKey");
-  warnOfSharedIdempotencyKey(session, options?.idempotencyKey, "ctx.call");
-  logUnknownCtxOption(session, options, CALL_OPTION_KEYS, "ctx.call");
+  checkIdempotencyKey(session, options?.idempotencyKey, "ctx.call");
+  checkCtxOptions(session, options, CALL_OPTION_KEYS, "ctx.call");
   const undo = options?.undo ?? undefined;
   if (undo !== undefined && typeof undo !== "function")
     throw new UsageError(

@@ -48,7 +48,7 @@ import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import type { DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { logUnknownCtxOption, warnOfSharedIdempotencyKey } from "../replay/option-warnings.ts";
+import { checkAwakeableName, checkCtxOptions, checkIdempotencyKey } from "../replay/option-checks.ts";
 import { readVoidResult, optionalScopeField } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import type { ParsedStepOptions } from "../replay/step-runner.ts";
@@ -100,6 +100,11 @@ export function requireContextSession(ctx: unknown, what: string): HandlerSessio
   const session = context?.[ENTER]?.(what);
   if (session !== undefined) return session;
   throw new UsageError(`${what} requires a handler's ctx as its first argument.`);
+}
+
+/** Returns true if the invocation has recorded strict cancellation, whatever the handler's options are now. */
+export function hasStrictCancellation(ctx: Context): boolean {
+  return requireContextSession(ctx, "hasStrictCancellation").strict !== undefined;
 }
 
 export class HandlerContext implements Context {
@@ -291,11 +296,11 @@ export class HandlerContext implements Context {
       parameter,
       options,
     } = splitCallArgs<SendOptions>(session, handler, args);
-    logUnknownCtxOption(session, options, SEND_OPTION_KEYS, "ctx.send");
+    checkCtxOptions(session, options, SEND_OPTION_KEYS, "ctx.send");
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
     const headers = toHeaderPairs(options?.headers);
     const idempotencyKey = parseIdempotencyKey(options?.id, "id");
-    warnOfSharedIdempotencyKey(session, options?.id, "ctx.send");
+    checkIdempotencyKey(session, options?.id, "ctx.send");
     const build = (invocationIdCompletionId: number) =>
       ({
         type: MessageType.OneWayCall,
@@ -402,7 +407,8 @@ export class HandlerContext implements Context {
 
   awakeable<Value = unknown>(first?: string | StandardSchema, second?: StandardSchema): Awakeable<Value> {
     const [name, schema] = typeof first === "string" ? [first.toWellFormed(), second] : [undefined, first];
-    enter(this, "ctx.awakeable").positions.count("awakeable", name);
+    checkAwakeableName(enter(this, "ctx.awakeable"), name);
+    this.#session.positions.count("awakeable", name);
     const index = this.#root.#nextSignal;
     this.#root.#nextSignal += 1;
     const id = formatAwakeableId(this.invocationId, index);
@@ -439,7 +445,7 @@ export class HandlerContext implements Context {
     enter(this, "ctx.signal");
     const name = toStoredString(input, "The name passed to ctx.signal");
     const location = { kind: "signal", invocationId: this.invocationId, name } as const;
-    logUnknownCtxOption(this.#session, options, { schema: true, timeout: true }, "ctx.signal");
+    checkCtxOptions(this.#session, options, { schema: true, timeout: true }, "ctx.signal");
     const schema = options?.schema ?? undefined;
     const read =
       schema === undefined
@@ -460,7 +466,7 @@ export class HandlerContext implements Context {
     options?: WaitForOptions & { readonly timeout?: Duration },
   ): Promise<never> {
     const session = enter(this, "ctx.waitFor");
-    logUnknownCtxOption(session, options, WAIT_FOR_OPTION_KEYS, "ctx.waitFor");
+    checkCtxOptions(session, options, WAIT_FOR_OPTION_KEYS, "ctx.waitFor");
     this.#root.#eventWaits ??= new EventWaitDispatcher(this.#root.#session, this.#checks());
     const operation = this.#root.#eventWaits.wait(session, event, key, options, this.waitFor);
     const wait = this.#waits.within(operation, options?.timeout, this.waitFor) as Promise<never>;
@@ -624,7 +630,7 @@ function parseRunOptions(
   input: RunOptions<unknown>,
   checks: () => ResultValidators,
 ): ParsedStepOptions {
-  logUnknownCtxOption(session, input, STEP_OPTION_KEYS, "ctx.run");
+  checkCtxOptions(session, input, STEP_OPTION_KEYS, "ctx.run");
   const checked = parseStepOptions(keepLegacyDurations(session, input));
   const role = parseRole(checked);
   const { lostEntries, isTrial } = session.start;
@@ -654,7 +660,7 @@ const INSIDE_STEP =
   "Write through the step's argument: ctx.run(name, (step) => step.stream(name).write(item)).";
 
 function createStreamWriter(session: HandlerSession, name: string, options?: StreamOptions): StreamWriter {
-  logUnknownCtxOption(session, options, STREAM_OPTION_KEYS, "ctx.stream");
+  checkCtxOptions(session, options, STREAM_OPTION_KEYS, "ctx.stream");
   const address = toStreamTarget(session.start, name, options);
   const encode = streamItemEncoder(session, address);
   const write = (item: unknown): void => {

@@ -13,7 +13,7 @@ import { watchPromise, type WatchedHandle } from "../replay/development/unconsum
 import { neverSettles, type DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { AttemptOver, failureToError, toFailure } from "../replay/error-conversion.ts";
-import { logUnknownCtxOption } from "../replay/option-warnings.ts";
+import { checkCtxOptions } from "../replay/option-checks.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import type { PromiseValidators } from "./result-validators.ts";
 import type { WaitsWithTimeout } from "./timed-waits.ts";
@@ -52,7 +52,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   }
 
   get(options?: { readonly timeout?: Duration }): Promise<Wait<unknown>> {
-    logUnknownCtxOption(this.#session, options, { timeout: true }, "ctx.promise().get");
+    checkCtxOptions(this.#session, options, { timeout: true }, "ctx.promise().get");
     this.#watched?.markConsumed();
     const wait = this.#waits.settle(this.#wait(this.get), options?.timeout, this.get);
     return watchPromise(this.#session, wait, this.get, "ctx.promise", this.#name);

@@ -14,7 +14,7 @@ import {
   derivedPromiseOrigin,
 } from "../replay/derived-promise.ts";
 import { DurablePromise, DurableOp } from "../replay/durable-operations.ts";
-import { logUnknownCtxOption } from "../replay/option-warnings.ts";
+import { checkCtxOptions } from "../replay/option-checks.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import type { StepRunner } from "../replay/step-runner.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
@@ -30,7 +30,7 @@ export function raceDurableOperations(
   options: RaceOptions | undefined,
   entry: StackCutoffFn,
 ): Promise<unknown> {
-  logUnknownCtxOption(session, options, RACE_OPTION_KEYS, "ctx.race");
+  checkCtxOptions(session, options, RACE_OPTION_KEYS, "ctx.race");
   const values = Symbol.iterator in Object(input) ? [...(input as Iterable<unknown>)] : [];
   for (const value of values) if (value instanceof Promise) suppressUnhandledRejection(value);
   if (session.isStopped) return session.refused("sleep", "", undefined).promise;

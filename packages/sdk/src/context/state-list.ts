@@ -6,7 +6,7 @@ import type { StackCutoffFn } from "../replay/command-tracker.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { CachedListItem, type CachedListRange } from "../replay/list-cache.ts";
-import { logUnknownCtxOption } from "../replay/option-warnings.ts";
+import { checkCtxOptions } from "../replay/option-checks.ts";
 import { readVoidResult } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import type { List, ListRead } from "../stream-types.ts";
@@ -36,7 +36,7 @@ export class StateList implements List {
 
   read(options?: ListRead): Promise<unknown[]> {
     this.#session.assertOutsideStep("list.read");
-    logUnknownCtxOption(this.#session, options, LIST_READ_OPTION_KEYS, "list.read");
+    checkCtxOptions(this.#session, options, LIST_READ_OPTION_KEYS, "list.read");
     const { listCache } = this.#session.environment;
     const key = JSON.stringify(this.#location);
     // The engine omits the items of this range, so the read keeps it even if the cache drops it in the meantime.

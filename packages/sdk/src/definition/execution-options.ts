@@ -47,10 +47,11 @@ export interface ExecutionOptions extends HandlerFailureOptions {
   readonly versioning?: VersioningPolicy;
   /**
    * With "strict", every operation outside `ctx.cleanup` throws after a cancellation, and the invocation always ends as
-   * cancelled. With "once" (the default), only the pending operations throw. In-flight invocations keep their rule.
+   * cancelled. With "once", only the pending operations throw. In-flight invocations keep their rule. Default: "strict" in
+   * `holdfast/v1`, and "once" in `holdfast`.
    */
   readonly cancellation?: CancellationMode;
-  /** The default for the step option of the same name. Default false. */
+  /** The default for the step option of the same name. Default: true in `holdfast/v1`, and false in `holdfast`. */
   readonly undoIfUnknown?: boolean;
   /** Set to false to turn off the warnings about races and cancellations in `holdfast dev` and the test engine. */
   readonly warnings?: boolean;

@@ -81,9 +81,8 @@ export class CommandTracker {
     this.#positions = positions;
   }
 
-  /** Sets the rules that the first command will record. Has no effect if the journal already has a command. */
+  /** Sets the rules that the first command will record. Call before `load`, which replaces them with the recorded rules. */
   proposeRules(isV1: boolean, option: CancellationMode | undefined): void {
-    if (this.#recorded.length > 0) return;
     const cancellation = option ?? (isV1 ? "strict" : "once");
     this.isV1 = isV1;
     this.cancellation =

@@ -15,9 +15,9 @@ import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { AbandonedStep } from "./abandoned-steps.ts";
 import type { DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
-import { logError, type LogContext } from "./error-conversion.ts";
+import { logError } from "./error-conversion.ts";
 import { PriorExecutionTracker } from "./interrupted-attempts.ts";
-import { logUnknownCtxOption } from "./option-warnings.ts";
+import { checkCtxOptions, type CheckedAttempt } from "./option-checks.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
 import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-items.ts";
 import type { SessionSerde } from "./session-codec.ts";
@@ -40,6 +40,7 @@ export class PendingSteps {
   readonly changed: (step: StepRunner) => void;
   /** Ends the attempt as soon as the running functions have finished. */
   readonly drain: () => void;
+  readonly rejectsMisuse: () => boolean;
   /** True if no more step functions may start in this attempt. */
   isDraining = false;
   hasBegunUndo = false;
@@ -62,7 +63,10 @@ export class PendingSteps {
   #unknownKeys: ReadonlySet<string> | undefined = undefined;
 
   constructor(
-    of: Pick<PendingSteps, "start" | "environment" | "group" | "values" | "send" | "changed" | "drain">,
+    of: Pick<
+      PendingSteps,
+      "start" | "environment" | "group" | "values" | "send" | "changed" | "drain" | "rejectsMisuse"
+    >,
     notes: ValidationNoteTracker,
   ) {
     this.start = of.start;
@@ -74,6 +78,7 @@ export class PendingSteps {
     this.send = of.send;
     this.changed = of.changed;
     this.drain = of.drain;
+    this.rejectsMisuse = of.rejectsMisuse;
     this.#notes = notes;
   }
 
@@ -228,7 +233,7 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** The approximate memory that an item needs in addition to its value, in bytes. */
 const ITEM_OVERHEAD = 100;
 
-type Attempt = LogContext & { readonly values: SessionSerde };
+type Attempt = CheckedAttempt & { readonly values: SessionSerde };
 
 class StepStreamBuffer implements StepStreamOutput {
   readonly #attempt: Attempt;
@@ -252,7 +257,7 @@ class StepStreamBuffer implements StepStreamOutput {
   }
 
   writer(name: string, options: StreamOptions | undefined): StreamWriter {
-    logUnknownCtxOption(this.#attempt, options, STREAM_OPTION_KEYS, "step.stream");
+    checkCtxOptions(this.#attempt, options, STREAM_OPTION_KEYS, "step.stream");
     const address = toStreamTarget(this.#attempt.start, name, options);
     const encode = streamItemEncoder(this.#attempt, address);
     return { write: (item) => this.#write(address, encode(item)) };

@@ -162,6 +162,7 @@ export class HandlerSession implements SdkSessionPort {
         group: stepExecutionGroupKey(start, program.isExclusive),
         values: this.values,
         send: (message) => this.#send(message),
+        rejectsMisuse: () => this.rejectsMisuse(),
         changed: (step) => this.#stepChanged(step),
         drain: () => this.receive({ type: MessageType.SuspendRequest, drains: true }),
       },
@@ -181,6 +182,11 @@ export class HandlerSession implements SdkSessionPort {
   /** True if the invocation started under the rules of `holdfast/v1`, whichever entry point the code imports now. */
   get isV1(): boolean {
     return this.#commands.isV1;
+  }
+
+  /** The code must also import `holdfast/v1`, so that a rollback to older code does not pause the invocation. */
+  rejectsMisuse(): boolean {
+    return this.isV1 && this.program.isV1 === true;
   }
 
   warn(message: string): void {

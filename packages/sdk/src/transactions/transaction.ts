@@ -22,7 +22,7 @@ import type { CheckDurable } from "../durable-value.ts";
 import { describeArg, UsageError } from "../errors.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import { DurablePromise, type DurableOp } from "../replay/durable-operations.ts";
-import { logUnknownCtxOption } from "../replay/option-warnings.ts";
+import { checkCtxOptions } from "../replay/option-checks.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import { MULTI_STEP_UNDO_KEY, type UndoStepRunner, type StepUndo } from "../replay/undo.ts";
 import { CommitDedupRow, type TxCommitState, type TransactionDedupOptions } from "./commit-deduplication.ts";
@@ -113,7 +113,7 @@ export function transaction<Db extends Database, Output>(
     throw new UsageError(
       'transaction requires ctx, a database, a name and a function: (ctx, pool, "debit", (tx) => …).',
     );
-  logUnknownCtxOption(session, options, OPTIONS, "transaction");
+  checkCtxOptions(session, options, OPTIONS, "transaction");
   const { isolationLevel, readOnly, undo, deduplicate, ...limits } = parseOptions(
     keepLegacyDurations(session, options),
   );

@@ -1,10 +1,13 @@
 /** The names that `holdfast/v1` exports on every runtime. The local declarations replace those of `holdfast`. */
-import { withStrictOptions } from "@holdfast/protocol";
+import { type HandlerEndpoint, withStrictOptions } from "@holdfast/protocol";
 
 import { markAsV1 } from "../definition/runtime-definition.ts";
 import * as base from "../portable-exports.ts";
 
 export * from "../portable-exports.ts";
+
+/** The dependencies that `inProcessEndpoint` can replace. */
+export type Environment = Omit<base.Environment, "labels" | "onStep">;
 
 function withV1Rules<Define extends (...args: never[]) => object>(define: Define): Define {
   return withStrictOptions((...args) => markAsV1(define(...args))) as Define;
@@ -28,7 +31,13 @@ export const verifyStandardWebhook: typeof base.verifyStandardWebhook = withStri
 );
 /** Creates a verifier for Stripe's webhooks. */
 export const verifyStripe: typeof base.verifyStripe = withStrictOptions(base.verifyStripe);
+/** Returns true if an HMAC signature matches the content for one of the secrets. */
+export const hmacMatches: typeof base.hmacMatches = withStrictOptions(base.hmacMatches);
 /** Serves handlers as a function from a `Request` to a `Response`. */
 export const fetchHandler: typeof base.fetchHandler = withStrictOptions(base.fetchHandler);
 /** Creates an endpoint for an engine in the same process. */
-export const inProcessEndpoint: typeof base.inProcessEndpoint = withStrictOptions(base.inProcessEndpoint);
+export const inProcessEndpoint: (
+  definitions: readonly base.Servable[],
+  options?: Parameters<typeof base.inProcessEndpoint>[1],
+  overrides?: Partial<Environment>,
+) => HandlerEndpoint = withStrictOptions(base.inProcessEndpoint);

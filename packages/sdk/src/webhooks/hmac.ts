@@ -1,5 +1,5 @@
 /** Checks HMAC signatures with WebCrypto, which every supported runtime has. */
-import { concatBytes, encodeBase64, toHex } from "@holdfast/protocol";
+import { concatBytes, encodeBase64, toHex, warnOfUnknownOptions } from "@holdfast/protocol";
 
 type Data = string | Uint8Array;
 
@@ -22,6 +22,11 @@ export interface HmacCheck {
  * @throws TypeError if a secret is missing or empty.
  */
 export async function hmacMatches(check: HmacCheck): Promise<boolean> {
+  warnOfUnknownOptions(
+    check,
+    { secret: true, content: true, signature: true, encoding: true, hash: true },
+    "hmacMatches",
+  );
   const { encoding, hash = "SHA-256" } = check;
   const secrets = requireWebhookSecrets(check.secret, "hmacMatches");
   const signatures = [check.signature ?? []].flat();

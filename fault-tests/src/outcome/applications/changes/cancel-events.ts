@@ -1,5 +1,5 @@
 /** A trial expires once, but never after its customer has upgraded. A release changes the event that reports the upgrade. */
-import { type Context, event, handler, service } from "@holdfast/sdk";
+import { type Context, event, handler, service } from "@holdfast/sdk/v1";
 
 import { type Item, Provider } from "../../provider.ts";
 import type { Scenario } from "../../scenario.ts";

@@ -1,5 +1,5 @@
 /** Each invoice is issued once with its amount, while a release changes the fields of the handlers' input. */
-import { type Context, handler, service } from "@holdfast/sdk";
+import { type Context, handler, service } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { Provider } from "../../provider.ts";

@@ -1,7 +1,7 @@
 /** Each label is printed once, while a release changes the handler that clients and other handlers call to print it. */
 import assert from "node:assert/strict";
 
-import { type Context, handler, service } from "@holdfast/sdk";
+import { type Context, handler, service } from "@holdfast/sdk/v1";
 
 import { type Item, Provider } from "../../provider.ts";
 import type { Scenario } from "../../scenario.ts";

@@ -1,5 +1,5 @@
 /** Each deposit is refunded once and in full, while a release changes the state that its object declares. */
-import { object } from "@holdfast/sdk";
+import { object } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
 import { Provider } from "../../provider.ts";

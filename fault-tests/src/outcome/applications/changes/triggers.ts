@@ -2,7 +2,7 @@
  * A newsletter is sent once for each event or scheduled time at which the current release has the trigger, and never otherwise. A
  * release changes the subscriber or the scheduled handler.
  */
-import { type Context, event, handler, service } from "@holdfast/sdk";
+import { type Context, event, handler, service } from "@holdfast/sdk/v1";
 
 import { type Item, Provider } from "../../provider.ts";
 import { MINUTE, type Scenario } from "../../scenario.ts";
