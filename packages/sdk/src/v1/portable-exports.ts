@@ -10,7 +10,7 @@ export * from "../portable-exports.ts";
 export type Environment = Omit<base.Environment, "labels" | "onStep">;
 
 function withV1Rules<Define extends (...args: never[]) => object>(define: Define): Define {
-  return withStrictOptions((...args) => markAsV1(define(...args))) as Define;
+  return withStrictOptions(((...args) => markAsV1(define(...args))) as Define);
 }
 
 /** Defines a service, which is a set of handlers with no key and no state. */

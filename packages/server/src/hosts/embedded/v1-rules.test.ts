@@ -119,7 +119,11 @@ for (const [change, from, to, before, after] of [
       isDown = false;
       await cancelAfterCharge(
         engine,
-        await restartKeepingLaterWork(engine, id, keepsJournal ? FROM_FAILED : {}),
+        await restartKeepingLaterWork(
+          engine,
+          id,
+          keepsJournal ? FROM_FAILED : { action: FROM_FAILED.action },
+        ),
       );
       assert.deepEqual(effects, keepsJournal ? before : after);
     });
