@@ -11,7 +11,7 @@ import { checkout } from "./replay.ts";
 const order = { id: "o1", item: "lamp", cents: 4_200 };
 
 test("checkout completes after three days", async () => {
-  await using engine = await createTestEngine({ services: [checkout] });
+  await using engine = await createTestEngine({ services: [checkout], replay: "always", whenPaused: "fail" });
   const handle = await engine.send(checkout.complete, order);
   await engine.advance("2d");
   assert.equal(await handle.output(), undefined);
@@ -29,11 +29,4 @@ test("a crash does not repeat the charge", async (t) => {
   await restarted.advance("2d");
   await restarted.handle(invocationId).attach();
   assert.equal(charge.mock.callCount(), 1);
-});
-
-test("checkout is deterministic", async () => {
-  await using engine = await createTestEngine({ services: [checkout], replay: "always" });
-  const handle = await engine.send(checkout.complete, order);
-  await engine.advance("3d");
-  await handle.attach();
 });

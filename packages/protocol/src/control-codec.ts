@@ -77,6 +77,7 @@ type StartFlag =
   | "isMetered"
   | "endsCalls"
   | "mayBeReplaced"
+  | "isDevelopment"
   | "isFromIngress";
 const START_FLAGS = new Map<number, StartFlag>([
   [120, "takesSchemaNotes"],
@@ -85,6 +86,7 @@ const START_FLAGS = new Map<number, StartFlag>([
   [127, "endsCalls"],
   [128, "mayBeReplaced"],
   [129, "isFromIngress"],
+  [171, "isDevelopment"],
 ]);
 
 export type NonJournalMessage = Exclude<ProtocolMessage, JournalMessage>;
@@ -233,6 +235,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.trace !== undefined) encodeAttemptTraceContext(writer, 150, start.trace);
   if (start.lookAhead !== undefined) writeReplayLookAhead(writer, 142, start.lookAhead);
   if (start.testTime !== undefined) writer.presentUint64(170, start.testTime);
+  writer.bool(171, start.isDevelopment === true);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);

@@ -82,6 +82,8 @@ export interface EmbeddedHostDeps {
    * schema validation.
    */
   readonly isWatched?: boolean;
+  /** If false, turns off the development warnings, which `clock` enables. */
+  readonly warnings?: boolean | undefined;
 }
 
 /**

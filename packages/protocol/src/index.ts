@@ -612,3 +612,9 @@ export {
 export { concatBytes, isSameBytes, toHex } from "./bytes.ts";
 export { BUILD_ID, HOLDFAST_VERSION } from "./release.ts";
 export { RELEASE_ADDRESSES } from "./release-addresses.ts";
+export {
+  type NondeterministicRead,
+  watchNondeterminism,
+  watchNondeterminismStrictly,
+  wrapCryptoModule,
+} from "./nondeterministic-reads.ts";

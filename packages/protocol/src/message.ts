@@ -192,6 +192,8 @@ export type StartMessage = FlowControl & {
    * the current time, and leaves every step retry that has a delay to a later attempt.
    */
   testTime?: number;
+  /** Set by `holdfast dev`. The SDK may look for mistakes in the handler and log warnings, but must run it unchanged. */
+  isDevelopment?: true;
   /** Present if the manifest has `needsTrace`. */
   trace?: AttemptTraceContext;
   /** The tags that the engine currently has. Present if the handler has tags. */

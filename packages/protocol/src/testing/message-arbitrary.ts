@@ -243,6 +243,7 @@ const start = fc.record(
     firstAwakeable: id,
     passedEntries: id,
     givenEntries: id,
+    isDevelopment: fc.constant(true as const),
     isFromIngress: fc.constant(true as const),
     mayBeReplaced: fc.constant(true as const),
     recordedOn: text,

@@ -8,6 +8,7 @@ import { encodeValue, type Failure, isSameBytes, type Result, type SchemaNote } 
 import { declaredFieldPredicate } from "../definition/schema-field-lookup.ts";
 import { schemaTraits, type SchemaTraits } from "../definition/schema-traits.ts";
 import { CancelledError, PauseError, asTerminalError, type TerminalError } from "../errors.ts";
+import { ignoreReads } from "../replay/development/read-warnings.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import {
   AttemptOver,
@@ -302,7 +303,7 @@ class Validation {
       return this.#keep(recorded, schemaIssuesText(checked.issues));
     }
     if (!isOtherSchema) return recorded;
-    const isDeclared = declaredFieldPredicate(schema);
+    const isDeclared = ignoreReads(() => declaredFieldPredicate(schema));
     const { value, added, omitted, mismatches } = addNewSchemaDefaults(recorded, checked.value, isDeclared);
     if (mismatches.length > 0) return pauseOnSchemaMismatch(session, what, mismatches);
     if (omitted.length > 0)

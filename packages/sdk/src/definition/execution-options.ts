@@ -53,7 +53,7 @@ export interface ExecutionOptions extends HandlerFailureOptions {
   readonly cancellation?: CancellationMode;
   /** The default for the step option of the same name. Default: true in `holdfast/v1`, and false in `holdfast`. */
   readonly undoIfUnknown?: boolean;
-  /** Set to false to turn off the warnings about races and cancellations in `holdfast dev` and the test engine. */
+  /** Set to false to turn off the development warnings of `holdfast dev` and the test engine. */
   readonly warnings?: boolean;
   /**
    * The former name of this service or handler. Its subscriptions and schedules move to the new name, and calls to the former

@@ -54,6 +54,7 @@ import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError, UnencryptedValueError } from "../errors.ts";
 import { catchUnhandledRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/command-tracker.ts";
+import { toDevelopmentEnvironment, toUnwatchedPort } from "../replay/development/read-warnings.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
 import {
   markCodeIncompatible,
@@ -124,11 +125,14 @@ export class HandlerRegistry {
     if (start.isTrial !== true) {
       this.#outsideWaits.watch(environment);
       const { testTime } = start;
-      const own: Environment =
+      const timed: Environment =
         testTime === undefined ? environment : { ...environment, now: () => testTime, isClockStopped: true };
+      const isDevelopment = start.isDevelopment === true || environment.isDevelopment === true;
+      const own = isDevelopment ? toDevelopmentEnvironment(timed) : timed;
+      const port = isDevelopment ? toUnwatchedPort(engine) : engine;
       if (this.#hooks !== undefined && program !== undefined)
-        return new InterceptingSession(start, engine, own, program, this.#hooks);
-      return new HandlerSession(start, engine, own, program ?? missingHandler(start));
+        return new InterceptingSession(start, port, own, program, this.#hooks);
+      return new HandlerSession(start, port, own, program ?? missingHandler(start));
     }
     if (start.handler.endsWith(WEBHOOK_VERIFY_SUFFIX))
       return openWebhookVerification(

@@ -50,7 +50,9 @@ export function inProcessEndpoint(
     callingAttempt(): StartMessage | undefined {
       const { contexts } = environment;
       const owner = contexts?.step() === undefined ? contexts?.handler() : undefined;
-      return owner instanceof HandlerSession && owner.environment === environment ? owner.start : undefined;
+      return owner instanceof HandlerSession && owner.environment.process === environment.process
+        ? owner.start
+        : undefined;
     },
   };
 }

@@ -26,6 +26,9 @@ export interface AsyncContexts {
   watchRejections<Result>(listener: (reason: unknown) => void, callback: () => Result): Result;
   /** Returns the listener of the innermost `watchRejections` that the calling code belongs to. */
   rejectionListener(): ((reason: unknown) => void) | undefined;
+  /** Runs `callback` in an asynchronous context in which reads of the clock cause no development warnings. */
+  runUnwatched<Result>(callback: () => Result): Result;
+  isUnwatched(): boolean;
   /** Captures the current context, so that code can run in it later. */
   capture(): CapturedAsyncContext;
 }
@@ -70,6 +73,7 @@ function createAsyncContexts(): AsyncContexts | undefined {
   const steps = new AsyncLocalStorage();
   const listeners = new AsyncLocalStorage();
   const abortListeners = new AsyncLocalStorage();
+  const unwatched = new AsyncLocalStorage();
   // Created while modules are loaded, when no context is active.
   const outside = new AsyncResource("HoldfastHandler");
   return {
@@ -82,6 +86,8 @@ function createAsyncContexts(): AsyncContexts | undefined {
     abortListener: () => abortListeners.getStore(),
     watchRejections: (listener, callback) => listeners.run(listener, callback),
     rejectionListener: () => listeners.getStore() as ((reason: unknown) => void) | undefined,
+    runUnwatched: (callback) => unwatched.run(unwatched, callback),
+    isUnwatched: () => unwatched.getStore() !== undefined,
     capture: () => new AsyncResource("HoldfastStep"),
   };
 }

@@ -45,6 +45,9 @@ export function takeRetryHint({ start, environment }: LogContext): string {
 export function warnOnce(attempt: LogContext, topic: string, message: string, location?: string): void {
   const { service, handler, isTrial } = attempt.start;
   const prefix = location === undefined ? "" : `${location}: `;
-  if (isTrial !== true && isFirstWarning(attempt.environment, `${service}/${handler} ${prefix}${topic}`))
+  if (
+    isTrial !== true &&
+    isFirstWarning(attempt.environment.process, `${service}/${handler} ${prefix}${topic}`)
+  )
     logWarning(attempt, `${prefix}${message} If this is intended, set the handler option warnings: false.`);
 }

@@ -13,6 +13,7 @@ import { STREAM_OPTION_KEYS } from "../definition/option-names.ts";
 import type { TerminalError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { AbandonedStep } from "./abandoned-steps.ts";
+import { ignoreReads } from "./development/read-warnings.ts";
 import type { DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
 import { logError } from "./error-conversion.ts";
@@ -190,7 +191,7 @@ export class PendingSteps {
     const { contexts } = this.environment;
     this.#callDepth += 1;
     try {
-      if (contexts !== undefined) return contexts.runStep(this, run, step);
+      if (contexts !== undefined) return ignoreReads(() => contexts.runStep(this, run, step));
       return (this.stackMarker ??= new StepStackMarker()).mark(run(step));
     } finally {
       this.#callDepth -= 1;

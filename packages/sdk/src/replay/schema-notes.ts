@@ -23,6 +23,7 @@ import {
 import { PauseError } from "../errors.ts";
 import { validateWithSchema, type StandardSchema } from "../standard-schema.ts";
 import type { CommandTracker } from "./command-tracker.ts";
+import { ignoreReads } from "./development/read-warnings.ts";
 import type { Environment } from "./environment.ts";
 import { handlerAttemptError, markCodeIncompatible } from "./error-conversion.ts";
 
@@ -125,7 +126,8 @@ export class ValidationNoteTracker {
    */
   validate(schema: StandardSchema, value: unknown): ReturnType<typeof validateWithSchema> {
     const { isWatched, contexts } = this.#environment;
-    if (isWatched !== true || contexts === undefined) return validateWithSchema(schema, value);
+    if (isWatched !== true || contexts === undefined)
+      return ignoreReads(() => validateWithSchema(schema, value));
     return contexts.runStep(this, () => validateWithSchema(schema, value), undefined);
   }
 

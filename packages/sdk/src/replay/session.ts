@@ -56,6 +56,7 @@ import {
   type IssuedCommand,
 } from "./command-tracker.ts";
 import { hasDevelopmentWarnings, takeRetryHint, warnOfLostRaceWait } from "./development-warnings.ts";
+import { stopWatchingReads, watchReads } from "./development/read-warnings.ts";
 import { UnconsumedHandleTracker } from "./development/unconsumed-handles.ts";
 import {
   describeOperation,
@@ -272,7 +273,8 @@ export class HandlerSession implements SdkSessionPort {
       this.cancellations.strict = new StrictCancellation(this, this.#ending, this.#operations);
     if (this.#known === 0 && this.#commands.remaining === 0) this.#steps.release();
     const { contexts } = this.environment;
-    const invoke = (): unknown => this.program.invoke(this, input);
+    const call = (): unknown => this.program.invoke(this, input);
+    const invoke = hasDevelopmentWarnings(this, this.program) ? () => watchReads(this, call) : call;
     let result: unknown;
     try {
       result = contexts === undefined ? invoke() : contexts.runHandler(this, invoke, this.outerContext);
@@ -1055,6 +1057,7 @@ export class HandlerSession implements SdkSessionPort {
   #close(abortReason: Error | undefined, blocks = abortReason !== undefined): void {
     this.isOver = true;
     this.environment.left.attemptEnds(this);
+    if (this.environment.isDevelopment === true) stopWatchingReads(this);
     this.#endGrace();
     this.notes.close();
     this.strict?.close();

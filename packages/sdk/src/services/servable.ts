@@ -20,7 +20,7 @@ export function toServable<Parts extends object>(parts: Parts): Parts & Servable
 
 function createEndpoint(
   definitions: readonly Servable[],
-  { clock, log, release, interceptors, awaitedSchemas, isWatched }: EmbeddedHostDeps = {},
+  { clock, log, release, interceptors, awaitedSchemas, isWatched, warnings }: EmbeddedHostDeps = {},
 ): HandlerEndpoint {
   return inProcessEndpoint(
     definitions,
@@ -34,7 +34,7 @@ function createEndpoint(
           left: new OrphanedExecutions(),
           awaitedSchemas,
           isWatched,
-          isDevelopment: true,
+          isDevelopment: warnings !== false,
         },
   );
 }

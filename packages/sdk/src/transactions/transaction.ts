@@ -21,6 +21,7 @@ import { stepRetryPolicy } from "../definition/retry-policy.ts";
 import type { CheckDurable } from "../durable-value.ts";
 import { describeArg, UsageError } from "../errors.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
+import { ignoreReads } from "../replay/development/read-warnings.ts";
 import { DurablePromise, type DurableOp } from "../replay/durable-operations.ts";
 import { checkCtxOptions } from "../replay/option-checks.ts";
 import type { HandlerSession } from "../replay/session.ts";
@@ -275,7 +276,7 @@ function verifyBeforeSuccess({ session, openRecord }: Plan): void {
   if (openRecord === undefined || session.start.isTrial === true) return;
   const { awaitedSchemas } = session.environment;
   (session.successChecks ??= []).push(() => {
-    const check = openRecord().then((record) => record.requireNotUndone());
+    const check = ignoreReads(() => openRecord().then((record) => record.requireNotUndone()));
     // A test engine waits for the check before it advances its clock.
     awaitedSchemas?.add(check);
     return check.finally(() => awaitedSchemas?.delete(check));
@@ -289,7 +290,7 @@ function verifyBeforeSuccess({ session, openRecord }: Plan): void {
  */
 function cleanUp(session: HandlerSession, remove: () => Promise<void>): void {
   if (session.start.isTrial === true) return;
-  const all = Promise.all([removals.get(session.start), remove()]);
+  const all = Promise.all([removals.get(session.start), ignoreReads(remove)]);
   removals.set(
     session.start,
     all.then(() => undefined),

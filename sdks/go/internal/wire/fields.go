@@ -380,6 +380,7 @@ func (m *startBody) fields(c *codec) {
 	c.bool(128, &m.MayBeReplaced)
 	c.bool(129, &m.IsFromIngress)
 	c.uint64(170, &m.TestTime)
+	c.bool(171, &m.IsDevelopment)
 	optional(c, 130, &m.Tags, (*SetTags).fields)
 	optional(c, 141, &m.AwaitedBefore, (*Awaited).fields)
 	optional(c, 150, &m.Trace, (*Trace).fields)

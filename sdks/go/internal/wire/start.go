@@ -38,6 +38,7 @@ type Start struct {
 	EndsCalls        bool
 	IsStrict         bool // the journal records strict cancellation
 	IsFromIngress    bool
+	IsDevelopment    bool
 	IsCodeReplaced   bool
 	MayBeReplaced    bool
 	IsMetered        bool // a rate limit applies, so a step retry needs a new attempt

@@ -118,6 +118,7 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
   "Start: all options": FULL_START,
   "Start: present but zero": startMessage({ lostEntries: 0, fence: 0, tags: {} }),
   "Start: test time": startMessage({ testTime: 1 }),
+  "Start: development": startMessage({ isDevelopment: true }),
   "Start: from the ingress": startMessage({ isFromIngress: true }),
   "Start: strict": startMessage({ isStrict: true, knownEntries: 3 }),
   "Start: strict replay check": startMessage({ isStrict: true, isTrial: true, knownEntries: 3 }),

@@ -5,6 +5,8 @@ export interface StackFrame {
   readonly file: string;
   readonly line: number;
   readonly column: number;
+  /** True if the function is awaiting its callee, and is not on the call stack. */
+  readonly isAsync: boolean;
 }
 
 /** An unformatted stack trace. Capturing one takes microseconds, but reading it can take much longer. */
@@ -13,7 +15,10 @@ export interface CallSite {
 }
 
 interface SourceMap {
-  findEntry(line: number, column: number): { originalSource?: string; originalLine?: number };
+  findEntry(
+    line: number,
+    column: number,
+  ): { originalSource?: string; originalLine?: number; originalColumn?: number };
 }
 
 interface RuntimeGlobals {
@@ -62,13 +67,22 @@ export function stackFrames(site: CallSite): StackFrame[] {
 function parseFrame(text: string): StackFrame[] {
   const [file, line, column] = FRAME.exec(text)?.slice(1).filter(Boolean) ?? [];
   if (file === undefined) return [];
-  const frame = { file: toPath(file), line: Number(line), column: Number(column) };
+  const frame = {
+    file: toPath(file),
+    line: Number(line),
+    column: Number(column),
+    isAsync: /^\s+at async /.test(text),
+  };
   // Next.js loads the source maps of its bundles, but does not apply them to stack traces.
   const map = runtime.process?.getBuiltinModule?.("node:module")?.findSourceMap?.(file);
-  const { originalSource, originalLine = 0 } = map?.findEntry(frame.line - 1, frame.column - 1) ?? {};
+  const {
+    originalSource,
+    originalLine = 0,
+    originalColumn = 0,
+  } = map?.findEntry(frame.line - 1, frame.column - 1) ?? {};
   // A map that leads to the same file belongs to a loader, and the runtime has already applied it.
   if (originalSource === undefined || toPath(originalSource) === frame.file) return [frame];
-  return [{ ...frame, file: toPath(originalSource), line: originalLine + 1 }];
+  return [{ ...frame, file: toPath(originalSource), line: originalLine + 1, column: originalColumn + 1 }];
 }
 
 function toPath(file: string): string {

@@ -17,9 +17,9 @@ import {
   type HandlerEndpoint,
   type SdkSessionPort,
   type StartMessage,
+  type NondeterministicRead,
+  watchNondeterminismStrictly,
 } from "@holdfast/protocol";
-
-import { watchNondeterminism, type NondeterministicRead } from "./nondeterministic-reads.ts";
 
 // Capture the built-in, because a test may replace the global with a fake.
 const { queueMicrotask } = globalThis;
@@ -30,10 +30,7 @@ const { queueMicrotask } = globalThis;
  */
 const FOREIGN_FRAME = /[/\\]node_modules[/\\]|\(?node:|<anonymous>\)?$/;
 
-const INSTEAD: Readonly<Record<NondeterministicRead["of"], string>> = {
-  "the clock": "Use `await ctx.date.now()`",
-  chance: "Use ctx.random() or ctx.uuid()",
-};
+const FRAMES_MAX = 30;
 
 /** Thrown when a handler is not deterministic on replay. */
 class ReplayError extends Error {
@@ -61,7 +58,7 @@ export class AlwaysReplayTestMode {
   /** Starts detecting reads. Call this before the engine opens, and always call `stop` afterward. */
   listen(): void {
     this.#found.promise.catch(() => {}); // Avoid an unhandled rejection if nothing awaits it.
-    this.#stopListening = watchNondeterminism((read, callers) => this.#onRead(read, callers));
+    this.#stopListening = watchNondeterminismStrictly((read, entry) => this.#onRead(read, entry));
   }
 
   stop(): void {
@@ -146,20 +143,21 @@ export class AlwaysReplayTestMode {
     };
   }
 
-  #onRead({ name, of }: NondeterministicRead, callers: () => readonly string[]): void {
+  #onRead({ name, of }: NondeterministicRead, entry: () => unknown): void {
     if (this.#finding !== undefined || this.#inEngine.getStore() === true) return;
     for (const endpoint of this.#endpoints) {
       const start = endpoint.callingAttempt?.();
       const known = this.#invocations.get(start?.invocationId ?? "");
       if (start === undefined || known === undefined) continue;
-      const frames = callers();
+      const frames = callerFrames(entry);
+      const advice = of === "clock" ? "Use `await ctx.date.now()`" : "Use ctx.random() or ctx.uuid()";
       const own = frames.findIndex((frame) => !FOREIGN_FRAME.test(frame));
       const location = /([^/\\()\s]+:\d+):\d+\)?$/.exec(frames[own] ?? "")?.[1];
-      const text = `reads ${of === "chance" ? "a random value" : of} outside of a step: ${name}${own === 0 ? "" : " in a package"}${location === undefined ? "" : ` at ${location}`}`;
+      const text = `reads ${of === "clock" ? "the clock" : "a random value"} outside of a step: ${name}${own === 0 ? "" : " in a package"}${location === undefined ? "" : ` at ${location}`}`;
       if (own === 0)
         this.#find(
           start,
-          `${text}. A replay gets a different value. ${INSTEAD[of]}, or read the value inside ctx.run.`,
+          `${text}. A replay gets a different value. ${advice}, or read the value inside ctx.run.`,
         );
       else known.foreignRead = text;
     }
@@ -188,6 +186,15 @@ export class AlwaysReplayTestMode {
     this.#finding ??= new ReplayError(`${service}/${handler} ${text}`);
     this.#found.reject(this.#finding);
   }
+}
+
+function callerFrames(entry: () => unknown): readonly string[] {
+  const holder = { stack: "" };
+  const limit = Error.stackTraceLimit;
+  Reflect.set(Error, "stackTraceLimit", FRAMES_MAX);
+  Error.captureStackTrace(holder, entry);
+  Reflect.set(Error, "stackTraceLimit", limit);
+  return holder.stack.split("\n").slice(1);
 }
 
 /** Returns the indented lines after the first line of a mismatch message. They compare the recorded command with the new one. */

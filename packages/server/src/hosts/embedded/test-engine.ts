@@ -13,6 +13,7 @@ import {
   formatInvalidValue,
   parseNumberOption,
   warnOfUnknownOptions,
+  wrapCryptoModule,
   type AnyHandlerRef,
   type HandlerArgsOf,
   type FlowControl,
@@ -50,6 +51,9 @@ import { AlwaysReplayTestMode } from "./always-replay-test-mode.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
 import { TestStallWarning } from "./test-stall-warning.ts";
 
+// This must happen at import time, before a test mocks any built-in module.
+wrapCryptoModule();
+
 /** The engine counts as idle after this many event-loop ticks without work. */
 const IDLE_TICKS = 3;
 /**
@@ -77,6 +81,13 @@ export type TestEngineOptions = {
    * awaiting throws a `ReplayError` that identifies the location.
    */
   readonly replay?: "always";
+  /**
+   * With "fail", `call` and `attach` throw an `InvocationPausedError` with the cause if the invocation stays paused, or waits for
+   * one that does. Default: "wait", which waits until the test resumes the invocation.
+   */
+  readonly whenPaused?: "wait" | "fail";
+  /** Set to false to turn off the development warnings of all handlers. */
+  readonly warnings?: boolean;
 };
 
 const OPTIONS: OptionNames<TestEngineOptions> = {
@@ -86,6 +97,8 @@ const OPTIONS: OptionNames<TestEngineOptions> = {
   log: true,
   interceptors: true,
   replay: true,
+  whenPaused: true,
+  warnings: true,
 };
 
 /**
@@ -147,13 +160,22 @@ export class TestEngine extends LocalClient {
     this.engine = engine;
     this.clock = parts.clock;
     this.#parts = parts;
-    this.#stallWarning = new TestStallWarning(engine, parts.clock, embeddedLogOptions(parts.options.log).log);
+    this.#stallWarning = new TestStallWarning(
+      engine,
+      parts.clock,
+      embeddedLogOptions(parts.options.log).log,
+      parts.options.whenPaused === "fail",
+    );
   }
 
   /** Starts a test engine. `internals` is only for Holdfast's own tests. */
   static async open(options: TestEngineOptions, internals: TestEngineInternals = {}): Promise<TestEngine> {
     warnOfUnknownOptions(options, OPTIONS, "createTestEngine", printWarning);
     warnOfMissingUnits(options, "createTestEngine", printWarning);
+    if (![undefined, "wait", "fail"].includes(options.whenPaused))
+      throw new TypeError(
+        `whenPaused must be "wait" or "fail", but is ${formatInvalidValue(options.whenPaused)}.`,
+      );
     const start: unknown = options.startTime ?? TEST_START_TIME;
     const startTime = parseNumberOption(
       { unit: "count", min: 0, max: EPOCH_MS_MAX },
@@ -254,8 +276,9 @@ export class TestEngine extends LocalClient {
     return {
       ...handle,
       attach: async (...args) => {
-        using _ = this.#stallWarning.watch(invocationId);
-        return await (this.#replays?.guard(handle.attach(...args)) ?? handle.attach(...args));
+        using watch = this.#stallWarning.watch(invocationId);
+        const result = watch.guard(handle.attach(...args));
+        return await (this.#replays?.guard(result) ?? result);
       },
     };
   }
@@ -350,11 +373,12 @@ function endpointsFor(
   awaitedSchemas: Set<unknown>,
   replays: AlwaysReplayTestMode | undefined,
 ): ReadonlyMap<string, HandlerEndpoint> {
-  const { services, log, interceptors } = options;
+  const { services, log, interceptors, warnings } = options;
   const host = {
     clock,
     awaitedSchemas,
     interceptors,
+    warnings,
     ...(log === undefined ? {} : { log: replays?.apart(log) ?? log }),
   };
   if (replays === undefined) return createInProcessEndpoints(services, host);

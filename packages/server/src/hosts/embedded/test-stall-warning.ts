@@ -1,6 +1,6 @@
 /**
  * Warns when a test awaits a result that cannot arrive until the test advances the clock. Without the warning, the test
- * would hang silently.
+ * would hang silently. Also implements `whenPaused: "fail"`.
  */
 
 import { setTimeout } from "node:timers";
@@ -16,28 +16,43 @@ const IDLE_MS = 1_000;
 
 type Blocker = { readonly row: Readonly<Invocation>; readonly wait: CallWaitInfo };
 
+type AwaitedResult = { readonly id: string; readonly reject: (error: Error) => void; hasWarned: boolean };
+
+interface StallWatch extends Disposable {
+  /** Awaits `result`, but rejects if a pause fails the test. */
+  guard<Value>(result: Promise<Value>): Promise<Value>;
+}
+
+class InvocationPausedError extends Error {
+  override readonly name = "InvocationPausedError";
+}
+
 export class TestStallWarning {
   readonly #engine: Engine;
   readonly #clock: VirtualClock;
   readonly #log: LogSink;
-  /** The results that the test is awaiting and for which no warning has been logged yet. */
-  readonly #awaited = new Set<{ readonly id: string }>();
+  readonly #failsWhenPaused: boolean;
+  /** The results that the test is awaiting, and that may still cause a warning or a failure. */
+  readonly #awaited = new Set<AwaitedResult>();
   #timer: NodeJS.Timeout | undefined;
   #progress = -1;
   #time = -1;
 
-  constructor(engine: Engine, clock: VirtualClock, log: LogSink) {
+  constructor(engine: Engine, clock: VirtualClock, log: LogSink, failsWhenPaused: boolean) {
     this.#engine = engine;
     this.#clock = clock;
     this.#log = log;
+    this.#failsWhenPaused = failsWhenPaused;
   }
 
   /** Watches the result of an invocation until the returned object is disposed of. */
-  watch(id: string): Disposable {
-    const awaited = { id };
+  watch(id: string): StallWatch {
+    const { promise: paused, reject } = Promise.withResolvers<never>();
+    const awaited = { id, reject, hasWarned: false };
     this.#awaited.add(awaited);
     this.#arm();
     return {
+      guard: (result) => (this.#failsWhenPaused ? Promise.race([result, paused]) : result),
       [Symbol.dispose]: () => {
         this.#awaited.delete(awaited);
         if (this.#awaited.size === 0) this.stop();
@@ -60,6 +75,7 @@ export class TestStallWarning {
 
   #check(): void {
     const hasMoved = this.#engine.progress !== this.#progress || this.#clock.now() !== this.#time;
+    if (!hasMoved && this.#failsWhenPaused) this.#rejectPaused();
     if (!hasMoved && this.#engine.isQuiet) this.#warn();
     if (this.#awaited.size === 0) return;
     this.#arm();
@@ -68,11 +84,24 @@ export class TestStallWarning {
     if (!hasMoved) this.#timer?.unref();
   }
 
+  #rejectPaused(): void {
+    for (const awaited of this.#awaited) {
+      const paused = this.#findBlockers(awaited.id).find(({ wait }) => wait.kind === "operator")?.row;
+      if (paused === undefined) continue;
+      this.#awaited.delete(awaited);
+      const name = `${paused.target.service}/${paused.target.handler} (${paused.id})`;
+      const subject = paused.id === awaited.id ? name : `${awaited.id} is waiting for ${name}, which`;
+      const cause = paused.events.findLast(({ kind }) => kind === "paused")?.message;
+      awaited.reject(new InvocationPausedError(`${subject} is paused${cause ? `: ${cause}` : ""}`));
+    }
+  }
+
   #warn(): void {
     for (const awaited of this.#awaited) {
-      const blocker = this.#findBlocker(awaited.id, new Set());
-      if (blocker === undefined) continue;
-      this.#awaited.delete(awaited);
+      const [blocker] = this.#findBlockers(awaited.id);
+      if (blocker === undefined || awaited.hasWarned) continue;
+      awaited.hasWarned = true;
+      if (!this.#failsWhenPaused) this.#awaited.delete(awaited);
       const { row } = blocker;
       logInvocationEntry(this.#log, row, {
         level: "warn",
@@ -82,25 +111,25 @@ export class TestStallWarning {
     }
   }
 
-  /** Finds the timer, retry or pause that blocks an invocation, directly or through the invocations that it waits for. */
-  #findBlocker(id: string, seen: Set<string>): Blocker | undefined {
+  /** Finds the timers, retries and pauses that block an invocation, directly or through the invocations that it waits for. */
+  #findBlockers(id: string, seen = new Set<string>()): Blocker[] {
     const { tables } = this.#engine;
     const row = tables.invocations.get(id);
-    if (row === undefined || seen.has(id)) return undefined;
+    if (row === undefined || seen.has(id)) return [];
     seen.add(id);
     const context = { tables, now: this.#clock.now(), unreachable: new Set<string>(), awaited: new Map() };
-    for (const wait of listCallWaits(context, row)) {
-      if (wait.until !== undefined || wait.kind === "operator") return { row, wait };
-      const further =
-        wait.invocationId === undefined ? undefined : this.#findBlocker(wait.invocationId, seen);
-      if (further !== undefined) return further;
-    }
-    return undefined;
+    const waits = listCallWaits(context, row);
+    // A running step may still win a race against the other waits.
+    if (!this.#engine.isQuiet && waits.some(({ kind }) => kind === "step")) return [];
+    return waits.flatMap((wait) => {
+      if (wait.until !== undefined || wait.kind === "operator") return [{ row, wait }];
+      return wait.invocationId === undefined ? [] : this.#findBlockers(wait.invocationId, seen);
+    });
   }
 
   #textOf({ row, wait }: Blocker): string {
     if (wait.until === undefined)
-      return `a test is awaiting this invocation, which is waiting for ${wait.detail}`;
+      return `a test is awaiting this invocation, which is waiting for ${wait.detail} (to fail the test instead, pass whenPaused: "fail" to createTestEngine)`;
     const what = row.status === "backing-off" ? "its next attempt" : wait.detail;
     const seconds = Math.max(1, Math.ceil((Date.parse(wait.until) - this.#clock.now()) / 1_000));
     const by = formatDuration(seconds * 1_000);

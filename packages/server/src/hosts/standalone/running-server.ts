@@ -17,6 +17,8 @@ export type ServerOptions = {
    * in place. If the current code is incompatible with such an invocation, the invocation waits for compatible code.
    */
   readonly hadOtherCode?: WasCodeReplaced;
+  /** Asks the SDKs of all deployments to log development warnings, as `holdfast dev` does. */
+  readonly isDevelopment?: boolean;
   /** Set in the processes that a supervisor starts. @internal */
   readonly partition?: PartitionHostHooks;
   /** Called after the engine's failure has been logged. The default is to exit with status 70. */

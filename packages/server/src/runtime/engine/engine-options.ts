@@ -115,6 +115,8 @@ export type EngineOptions = {
    * instead.
    */
   readonly hadOtherCode?: WasCodeReplaced | undefined;
+  /** See `StartMessage.isDevelopment`. */
+  readonly isDevelopment?: boolean | undefined;
   /** See `FirstAttemptReplayGate`. Without it, a delayed or queued call starts on the current code unchecked. */
   readonly checkStart?: StartCompatibilityCheck;
   /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */

@@ -166,6 +166,7 @@ export class Engine implements EngineAccess {
       },
       tracer: this.#tracer,
       hadOtherCode: options.hadOtherCode,
+      isDevelopment: options.isDevelopment,
       failureLog:
         options.failures === undefined
           ? undefined

@@ -129,6 +129,8 @@ type InvokerOptions = {
   /** Undefined if failures are not logged. */
   readonly failureLog: AttemptFailureSink | undefined;
   readonly hadOtherCode?: WasCodeReplaced | undefined;
+  /** See `StartMessage.isDevelopment`. */
+  readonly isDevelopment?: boolean | undefined;
 };
 
 /** The number of messages after which a tick proposes no further record. */
@@ -356,6 +358,7 @@ export class Invoker implements EffectRunner {
     for (const capacity of attempt.capacities) capacity.used += 1;
     effect.start.fence = this.#options.position();
     if (clock.testClock !== undefined) effect.start.testTime = clock.now();
+    if (this.#options.isDevelopment === true) effect.start.isDevelopment = true;
     attempt.isMetered = row.hasSlot && isRateLimitedOrPaused(tables, row.target);
     if (attempt.isMetered) effect.start.isMetered = true;
     attempt.listener = new InputHashingListener(this.#options, this.#listener(attempt, transport));

@@ -1,0 +1,180 @@
+/**
+ * Notifies listeners when code in this process reads the clock or a random number, or sends an HTTP request. The SDK's
+ * development warnings and the test engine's `replay: "always"` share it. Globals are wrapped only while there is a listener.
+ */
+
+export type NondeterministicRead = {
+  readonly name: string;
+  readonly of: "clock" | "randomness" | "network";
+};
+
+/** `entry` is the running function at which to cut a stack trace, so that it starts with the code that made the read. */
+export type NondeterminismListener = (read: NondeterministicRead, entry: AnyFunction) => void;
+
+type AnyFunction = (...args: never[]) => unknown;
+type Source = readonly [owner: object | undefined, property: string, read: NondeterministicRead];
+type Restore = () => void;
+
+interface BuiltinModules {
+  readonly "node:crypto": object;
+  readonly "node:module": { syncBuiltinESMExports?(): void };
+  readonly "node:diagnostics_channel": Record<
+    "subscribe" | "unsubscribe",
+    (name: string, listener: () => void) => void
+  >;
+}
+
+const runtime = globalThis as {
+  readonly crypto?: object;
+  readonly performance?: object;
+  readonly process?: {
+    readonly hrtime?: object;
+    getBuiltinModule?<Name extends keyof BuiltinModules>(name: Name): BuiltinModules[Name] | undefined;
+  };
+};
+
+/** A wrapper's link to its function. Test runners and hot reloading load this module repeatedly, and wrappers must not pile up. */
+const WRAPPED = Symbol.for("holdfast.wrapped-function");
+const REQUEST_CHANNEL = "http.client.request.created";
+
+const listeners = new Set<NondeterminismListener>();
+const strictListeners = new Set<NondeterminismListener>();
+const wrappers = new WeakSet<object>();
+const restores = new Map<object, readonly Restore[]>();
+let isCryptoModuleWrapped = false;
+
+/** Adds a listener, and returns a function that removes it. `Date` keeps its identity, so `new Date()` is not reported. */
+export function watchNondeterminism(listener: NondeterminismListener): Restore {
+  return subscribe(listeners, listener, () => {
+    const sources: Source[] = [...globalSources(), [globalThis, "fetch", { name: "fetch()", of: "network" }]];
+    return [...sources.filter(needsWrapper).map((source) => wrap(source, notify)), watchRequests()];
+  });
+}
+
+/**
+ * Like `watchNondeterminism`, but replaces `Date` and ignores requests. These listeners fail tests, so they have their own
+ * wrappers: what they receive must not depend on whether warnings are enabled.
+ */
+export function watchNondeterminismStrictly(listener: NondeterminismListener): Restore {
+  return subscribe(strictListeners, listener, () => {
+    const wrapped = [...globalSources(), ...cryptoSources()].map((source) => wrap(source, notifyAll));
+    syncNamedImports();
+    return [syncNamedImports, ...wrapped, ...replaceDate()];
+  });
+}
+
+/**
+ * Wraps the functions of `node:crypto` permanently. Updating their named imports also copies the active mocks of all other
+ * built-in modules to their importers, so call this before a test can have installed one.
+ */
+export function wrapCryptoModule(): void {
+  if (isCryptoModuleWrapped) return;
+  isCryptoModuleWrapped = true;
+  for (const source of cryptoSources().filter(needsWrapper)) wrap(source, notify);
+  syncNamedImports();
+}
+
+function subscribe(
+  group: Set<NondeterminismListener>,
+  listener: NondeterminismListener,
+  install: () => readonly Restore[],
+): Restore {
+  wrapCryptoModule();
+  if (group.size === 0) restores.set(group, install());
+  group.add(listener);
+  return () => {
+    if (!group.delete(listener) || group.size > 0) return;
+    for (const restore of restores.get(group)?.toReversed() ?? []) restore();
+  };
+}
+
+function globalSources(): Source[] {
+  const { crypto, performance, process } = runtime;
+  return [
+    [Date, "now", { name: "Date.now()", of: "clock" }],
+    [performance, "now", { name: "performance.now()", of: "clock" }],
+    [process?.hrtime, "bigint", { name: "process.hrtime.bigint()", of: "clock" }],
+    [process, "hrtime", { name: "process.hrtime()", of: "clock" }],
+    [Math, "random", { name: "Math.random()", of: "randomness" }],
+    [crypto, "randomUUID", { name: "crypto.randomUUID()", of: "randomness" }],
+    [crypto, "getRandomValues", { name: "crypto.getRandomValues()", of: "randomness" }],
+  ];
+}
+
+function cryptoSources(): Source[] {
+  const crypto = runtime.process?.getBuiltinModule?.("node:crypto");
+  const names = ["randomUUID", "randomBytes", "randomInt", "randomFillSync"];
+  return names.map((name) => [crypto, name, { name: `${name}()`, of: "randomness" }]);
+}
+
+function syncNamedImports(): void {
+  runtime.process?.getBuiltinModule?.("node:module")?.syncBuiltinESMExports?.();
+}
+
+/** An accessor is left alone, because replacing it would bypass its setter. */
+function needsWrapper([owner = {}, property]: Source): boolean {
+  const descriptor = Object.getOwnPropertyDescriptor(owner, property) ?? {};
+  return !("get" in descriptor) && !wrappers.has(descriptor.value as object);
+}
+
+function wrap([owner = {}, property, read]: Source, listener: NondeterminismListener): Restore {
+  const current = Reflect.get(owner, property) as AnyFunction | undefined;
+  if (typeof current !== "function") return () => {};
+  const apply = (target: AnyFunction, self: unknown, args: unknown[]): unknown => {
+    listener(read, apply);
+    return Reflect.apply(target, self, args);
+  };
+  const get = (target: AnyFunction, key: PropertyKey): unknown =>
+    key === WRAPPED ? { wrapper, target } : Reflect.get(target, key);
+  const wrapper: AnyFunction = new Proxy(unwrap(current), { apply, get });
+  wrappers.add(wrapper);
+  return replace(owner, property, wrapper);
+}
+
+function unwrap(value: AnyFunction): AnyFunction {
+  const link = Reflect.get(value, WRAPPED) as Record<"wrapper" | "target", AnyFunction> | undefined;
+  // A spy can forward the property from the wrapper that it has replaced.
+  return link?.wrapper === value ? link.target : value;
+}
+
+function replaceDate(): Restore[] {
+  const construct = (target: DateConstructor, args: unknown[], newTarget: AnyFunction): object => {
+    if (args.length === 0) notifyAll({ name: "new Date()", of: "clock" }, construct);
+    return Reflect.construct(target, args, newTarget) as object;
+  };
+  const apply = (target: DateConstructor): string => {
+    notifyAll({ name: "Date()", of: "clock" }, apply);
+    return target();
+  };
+  const watched = new Proxy(Date, { construct, apply });
+  return [replace(Date.prototype, "constructor", watched), replace(globalThis, "Date", watched)];
+}
+
+function watchRequests(): Restore {
+  const channels = runtime.process?.getBuiltinModule?.("node:diagnostics_channel");
+  const onRequest = (): void => notify({ name: "http.request()", of: "network" }, onRequest);
+  channels?.subscribe(REQUEST_CHANNEL, onRequest);
+  return () => channels?.unsubscribe(REQUEST_CHANNEL, onRequest);
+}
+
+/** Does nothing if `owner` is frozen. */
+function replace(owner: object, property: string, value: unknown): Restore {
+  const before = Object.getOwnPropertyDescriptor(owner, property);
+  const enumerable = before?.enumerable === true;
+  Reflect.defineProperty(owner, property, { value, writable: true, configurable: true, enumerable });
+  return () => {
+    // The test may have installed its own fake in the meantime.
+    if (Reflect.get(owner, property) !== value) return;
+    if (before === undefined) Reflect.deleteProperty(owner, property);
+    else Reflect.defineProperty(owner, property, before);
+  };
+}
+
+function notify(read: NondeterministicRead, entry: AnyFunction): void {
+  for (const listener of listeners) listener(read, entry);
+}
+
+function notifyAll(read: NondeterministicRead, entry: AnyFunction): void {
+  for (const listener of strictListeners) listener(read, entry);
+  notify(read, entry);
+}

@@ -1,0 +1,56 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { type Context, object, PauseError, service, workflow } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { createTestEngine } from "./test-engine.ts";
+
+function createServices() {
+  const token = { isValid: false };
+  const charge = async () => {
+    if (!token.isValid) throw new PauseError("the token has expired");
+    return "charged";
+  };
+  const bank = service("bank", { charge });
+  const account = object("account", { charge });
+  const order = workflow("order", (ctx: Context) => Promise.all([ctx.sleep("1d"), ctx.call(bank.charge)]));
+  return { token, bank, account, order, services: [bank, account, order] };
+}
+
+it('whenPaused: "fail" rejects with the cause, also behind a callee or a lock', async () => {
+  const { token, bank, account, order, services } = createServices();
+  await using engine = await createTestEngine({
+    services,
+    whenPaused: "fail",
+    replay: "always",
+    log: () => {},
+  });
+  const handle = await engine.send(bank.charge);
+  const run = engine.workflow(order, "o1");
+  await run.submit();
+  await engine.send(account.charge, "a1");
+  await Promise.all([
+    assert.rejects(handle.attach(), /^InvocationPausedError: bank\/charge \(inv_\w+\) is paused: .*expired/),
+    assert.rejects(run.attach(), /is waiting for bank\/charge .*which is paused: .*expired/),
+    assert.rejects(engine.call(account.charge, "a1"), /is waiting for account\/charge .*expired/),
+  ]);
+  token.isValid = true;
+  await handle.resume();
+  assert.equal(await handle.attach(), "charged");
+});
+
+it("by default, warns with the name of the option and waits for a resumption", async () => {
+  const { token, bank, services } = createServices();
+  const logged: string[] = [];
+  await using engine = await createTestEngine({ services, log: ({ message }) => void logged.push(message) });
+  const handle = await engine.send(bank.charge);
+  const result = handle.attach();
+  await until(() => logged.join().includes('whenPaused: "fail"'));
+  token.isValid = true;
+  await handle.resume();
+  assert.equal(await result, "charged");
+});
+
+it("rejects other values of whenPaused", () =>
+  assert.rejects(createTestEngine({ services: [], whenPaused: true as never }), /must be "wait" or "fail"/));
