@@ -36,7 +36,7 @@ export function warnOfUnprotectedCleanup(attempt: LogContext): void {
 
 /** Returns a suffix for the log entry of a retried step, once for each handler. A retry is normal, so it gets no warning. */
 export function takeRetryHint({ start, environment }: LogContext): string {
-  return isFirstWarning(environment, `${start.service}/${start.handler} retry`)
+  return isFirstWarning(environment.process, `${start.service}/${start.handler} retry`)
     ? ". The step is retried. A try/catch around it sees the error only if the step throws a TerminalError, or has a limit such as retry: { attempts: 3 }."
     : "";
 }
