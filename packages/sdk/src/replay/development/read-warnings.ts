@@ -1,5 +1,10 @@
 /** Warns when a handler reads the clock or randomness, or sends a request, outside a step. */
-import { type EngineSessionPort, type NondeterministicRead, watchNondeterminism } from "@holdfast/protocol";
+import {
+  type EngineSessionPort,
+  type LogSink,
+  type NondeterministicRead,
+  watchNondeterminism,
+} from "@holdfast/protocol";
 
 import { systemAsyncContexts as contexts } from "../async-contexts.ts";
 import { warnOnce } from "../development-warnings.ts";
@@ -30,6 +35,8 @@ const ADVICE: Readonly<Record<NondeterministicRead["of"], string>> = {
   network: "sends a request outside a step, so every replay sends it again. Move it into ctx.run.",
 };
 
+/** Each sink has one wrapper, because other warnings are deduplicated by the identity of the sink. */
+const unwatchedLogs = new WeakMap<LogSink, LogSink>();
 const watches = new Map<unknown, Watch>();
 /** Set while any attempt is watched. Between attempts the globals are unchanged, even if an engine is never closed. */
 let detectors: { readonly dates: DateReferenceWatcher; readonly stop: () => void } | undefined;
@@ -74,12 +81,14 @@ export function ignoreReads<Result>(callback: () => Result): Result {
 /** Enables warnings, except for the SDK's own dependencies. In a bundle, their stack frames look like the application's. */
 export function toDevelopmentEnvironment(environment: Environment): Environment {
   const { now, elapsed, log, codec } = environment;
+  const unwatchedLog: LogSink = unwatchedLogs.get(log) ?? ((entry) => ignoreReads(() => log(entry)));
+  unwatchedLogs.set(log, unwatchedLog);
   return {
     ...environment,
     isDevelopment: true,
     now: () => ignoreReads(now),
     elapsed: () => ignoreReads(elapsed),
-    log: (entry) => ignoreReads(() => log(entry)),
+    log: unwatchedLog,
     codec: { ...codec, encode: (...args) => ignoreReads(() => codec.encode(...args)) },
   };
 }
