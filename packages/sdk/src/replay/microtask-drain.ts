@@ -70,12 +70,14 @@ export function trackMicrotaskDrain(defer: (callback: () => void) => void): Turn
 /** Returns the cheapest way to wait for an empty microtask queue in this runtime. */
 export function pickDeferFunction(): (callback: () => void) => void {
   const { process, Bun, Deno, navigator, setImmediate } = globalThis as RuntimeGlobals;
+  const isWorkerd = navigator?.userAgent === "Cloudflare-Workers";
   // Node runs its nextTick queue each time the microtask queue drains. Other runtimes interleave the two differently.
-  const isNode = Bun === undefined && Deno === undefined && navigator?.userAgent !== "Cloudflare-Workers";
+  const isNode = Bun === undefined && Deno === undefined && !isWorkerd;
   const nextTick = isNode ? process?.nextTick : undefined;
   if (process !== undefined && nextTick !== undefined) return (callback) => nextTick.call(process, callback);
   if (setImmediate !== undefined) return (callback) => setImmediate(callback);
-  if (typeof MessageChannel === "undefined") return (callback) => void setTimeout(callback, 0);
+  // Cloudflare's runtime delivers the message of a channel in a microtask, before the queue has drained.
+  if (isWorkerd || typeof MessageChannel === "undefined") return (callback) => void setTimeout(callback, 0);
   return deferByMessage();
 }
 
