@@ -87,6 +87,14 @@ describe("a failure that nothing awaited", () => {
   });
 });
 
+it("the advised cancellation undoes the steps that followed a forgotten sleep", async (t) => {
+  const { engine, handle, effects, messages } = await start(t, (ctx) => void ctx.sleep("3d"));
+  assert.match(messages("error")[0], /still running.*invocations cancel inv_/);
+  await handle.cancel();
+  await engine.advance("1m");
+  assert.deepEqual(effects, ["ship", "recall"]);
+});
+
 describe("a warning names the line of", () => {
   for (const [name, begin] of Object.entries({
     "a successful step": (ctx) => void ctx.run("charge", ignore),
