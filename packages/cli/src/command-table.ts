@@ -245,7 +245,7 @@ export const commandGroups: readonly CommandGroup[] = [
       command("init", "create a starter project", () => import("./commands/init.ts")),
       command(
         "dev",
-        "run a development server that reloads your services file on save",
+        "run a development server that reloads your services on save",
         () => import("./commands/dev.ts"),
       ),
       {

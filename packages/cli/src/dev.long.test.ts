@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { connect } from "@holdfast/client";
+import { serve, workflow } from "@holdfast/sdk";
 import {
   until,
   freePort,
@@ -342,4 +343,34 @@ test("env files reach the services of dev and check, are watched, and do not con
     directory: files.path,
   });
   assert.equal(check.code, 0, check.stderr);
+});
+
+test("work that started at a URL continues in a file", async (t) => {
+  using files = project();
+  const anything = {
+    "~standard": { version: 1, vendor: "test", validate: (value: unknown) => ({ value }) },
+  } as const;
+  const deploy = workflow(
+    "deploy",
+    { promises: { approval: anything }, inactivityTimeout: 0 },
+    async (ctx) => await ctx.promise("approval"),
+  );
+  const endpoint = await serve({ services: [deploy], port: 0 });
+  t.after(() => endpoint.close());
+  {
+    await using dev = new HoldfastProcess(["dev", endpoint.url, ...PORTS, "--json"], {
+      directory: files.path,
+    });
+    const { ingressUrl, adminUrl } = await dev.event("server");
+    await dev.event("ready");
+    const { invocationId } = await call(ingressUrl, "deploy/shop/run/send", "shop");
+    const { admin } = connect({ url: ingressUrl, adminUrl });
+    await until(async () => (await admin.invocations.get(invocationId)).status === "suspended");
+  }
+  await using dev = start(files.path);
+  const { ingressUrl } = await dev.event("server");
+  await dev.event("ready");
+  await call(ingressUrl, "restate/promises/deploy/shop/approval/resolve", {});
+  const attached = await fetch(`${ingressUrl}/restate/workflow/deploy/shop/attach`);
+  assert.equal(await attached.json(), "shop by Hello");
 });

@@ -1,15 +1,16 @@
-import { existsSync, readdirSync, statSync } from "node:fs";
-import { basename, join, resolve } from "node:path";
+import { resolve } from "node:path";
 
 import { startServer } from "@holdfast/server";
 
-import { CliError, usageError } from "../cli-error.ts";
+import { usageError } from "../cli-error.ts";
 import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
-import { DEV_DIRECTORY, wipeDevDirectory } from "../dev/dev-directory.ts";
+import { ApplicationFollower } from "../dev/application-follower.ts";
+import { DevDeployment } from "../dev/dev-deployment.ts";
+import { DEV_DIRECTORY, readLastDevPort, wipeDevDirectory } from "../dev/dev-directory.ts";
 import { DevReporter } from "../dev/dev-reporter.ts";
 import { DevSession } from "../dev/dev-session.ts";
+import { parseDevTarget } from "../dev/dev-target.ts";
 import { envFileOption } from "../dev/env-files.ts";
-import { ExitCode } from "../exit-code.ts";
 import { shouldUseColor } from "../output/colors.ts";
 import type { CliOutput } from "../output/output.ts";
 import type { CliEnv } from "../process-environment.ts";
@@ -18,21 +19,17 @@ import { createShutdownSignal } from "../server/shutdown-signal.ts";
 import { engineFailureExitCode, toStartupError } from "../server/start-failure.ts";
 import { readPort } from "../shared/option-parsers.ts";
 
-/** The file extensions of the other languages that have a Restate SDK. */
-const OTHER_LANGUAGE = /\.(py|java|kt|rs)$/;
-
-const SERVICES_FILES = ["services.ts", "services.mts", "services.js", "services.mjs"];
-
 export const dev: CliCommand = defineCommand({
   description:
     "Runs a server, and a separate process for the services, objects and workflows that the file exports. That process " +
     "restarts when you save the file or one of its imports. The server keeps running, and invocations continue with the new code. " +
     "Data is kept between runs. For Go, specify the directory of a main package that serves its handlers on the port in the " +
-    "variable PORT. The package is rebuilt when you save.",
+    "variable PORT. The package is rebuilt when you save. With a URL, the server follows an application that you run " +
+    "yourself, and registers it whenever it changes.",
   args: [
     {
-      name: "file",
-      help: "TypeScript or JavaScript file that exports services, or directory of a Go program",
+      name: "file|url",
+      help: "TypeScript or JavaScript file that exports services, directory of a Go program, or URL that serves handlers",
     },
   ],
   options: {
@@ -44,6 +41,7 @@ export const dev: CliCommand = defineCommand({
   },
   examples: [
     { line: "holdfast dev services.ts", help: "start the server and print example calls" },
+    { line: "holdfast dev http://localhost:3000/api/holdfast", help: "follow a route of your web app" },
     { line: "holdfast dev ./cmd/workflows", help: "build and run a Go program" },
     { line: "holdfast dev src/services.ts --fresh", help: "start with an empty data directory" },
     {
@@ -52,43 +50,56 @@ export const dev: CliCommand = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const path = resolve(environment.directory, args[0] ?? "");
-    if (!existsSync(path)) throw missingFileError(args[0] ?? "", environment.directory);
-    const file = isGoPackage(path) ? join(path, "*.go") : path;
-    if (OTHER_LANGUAGE.test(file))
-      throw usageError(`holdfast dev runs only TypeScript, JavaScript and Go, not ${args[0]}`, {
-        hint: "Start your program separately, then run: holdfast serve --data ./data --service-url http://localhost:9080 (docs/start/go.md)",
-      });
+    const { directory } = environment;
+    const target = parseDevTarget(args[0] ?? "", directory);
+    const isUrl = "url" in target;
+    for (const name of ["env-file", "service-port"] as const)
+      if (isUrl && (options[name]?.length ?? 0) > 0)
+        throw usageError(`--${name} cannot be used with a URL`, {
+          hint: "Remove the option, and configure the application's own server instead.",
+        });
     const servicePort = readPort(options["service-port"], "--service-port");
     const config = loadServerConfig(options, environment, { data: DEV_DIRECTORY });
-    const data = resolve(environment.directory, config.values.data);
-    if (options.fresh) await wipeDevDirectory(data);
-    const reporter = new DevReporter(out, environment.directory);
+    const data = resolve(directory, config.values.data);
+    if (options.fresh) await wipeDevDirectory(data, { keepsKey: isUrl });
+    const reporter = new DevReporter(out, directory);
     using stop = createShutdownSignal(() => out.note("Stopping."));
+    let follower: ApplicationFollower | undefined;
     let loadedAt = Date.now();
     const server = await startServer({
       config,
-      hadOtherCode: (_url, createdAt) => createdAt < loadedAt,
+      // An application can run edited code before this process learns of the edit.
+      hadOtherCode: (url, createdAt) => (isUrl ? url === target.url : createdAt < loadedAt),
       onFailed: (reason) => process.exit(engineFailureExitCode(reason)),
-      onLog: (line) => reporter.log(line),
+      onLog: (line) => {
+        reporter.log(line);
+        follower?.observe(line);
+      },
     }).catch((error: unknown) => {
       throw toStartupError(error, data);
     });
-    reporter.server({ ingressUrl: server.ingressUrl, adminUrl: server.adminUrl, data });
-    const session = new DevSession({
-      file,
-      envFiles: options["env-file"].map((name) => resolve(environment.directory, name)),
-      data,
-      ingressUrl: server.ingressUrl,
-      servicePort,
+    const { engine, ingressUrl, adminUrl } = server;
+    reporter.server({ ingressUrl, adminUrl, data, identityKey: isUrl ? engine.identityKey : undefined });
+    const lastPort = readLastDevPort(data);
+    const deployment = new DevDeployment({
+      server,
       admin: inProcessAdmin(server, config),
       reporter,
-      onLoad: () => (loadedAt = Date.now()),
-      stop,
-      directory: environment.directory,
-      variables: childVariables(environment, out),
+      lastPort,
     });
-    await session.run();
+    const common = { deployment, reporter, stop, directory, variables: childVariables(environment, out) };
+    if (isUrl) {
+      follower = new ApplicationFollower({ ...common, url: target.url, engine });
+      await follower.run();
+    } else
+      await new DevSession({
+        ...common,
+        file: target.file,
+        envFiles: options["env-file"].map((name) => resolve(directory, name)),
+        data,
+        port: servicePort ?? lastPort ?? 0,
+        onLoad: () => (loadedAt = Date.now()),
+      }).run();
     await server.close();
     reporter.stopped();
   },
@@ -101,21 +112,4 @@ export const dev: CliCommand = defineCommand({
 function childVariables({ variables, stdout }: CliEnv, out: CliOutput): CliEnv["variables"] {
   const isColoured = !out.isJson && shouldUseColor(stdout, variables);
   return isColoured ? { FORCE_COLOR: "1", ...variables } : variables;
-}
-
-function isGoPackage(path: string): boolean {
-  return statSync(path).isDirectory() && readdirSync(path).some((name) => name.endsWith(".go"));
-}
-
-function missingFileError(file: string, directory: string): CliError {
-  const existing = [basename(file), ...SERVICES_FILES]
-    .flatMap((name) => [`src/${name}`, name])
-    .find((path) => existsSync(resolve(directory, path)));
-  return new CliError("file-not-found", `File not found: ${file}`, {
-    exitCode: ExitCode.notFound,
-    hint:
-      existing === undefined
-        ? "Specify the file that exports your services. To create a sample project, run holdfast init."
-        : `Did you mean "${existing}"?`,
-  });
 }

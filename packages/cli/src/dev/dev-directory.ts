@@ -13,8 +13,14 @@ export const DEV_DIRECTORY = ".holdfast/dev";
 const NOTES_FILE = "dev.json";
 const OWN_ENTRY = /^(log|log-position|checkpoint\.db.*|lock\..*|running|identity\.pem(\.new)?|dev\.json)$/;
 
-/** Deletes the data in the directory. Throws if a server is using the directory or if it contains other files. */
-export async function wipeDevDirectory(directory: string): Promise<void> {
+/**
+ * Deletes the data in the directory. Throws if a server is using the directory or if it contains other files. `keepsKey`
+ * preserves the server's key, which an application may have in its `identityKeys`.
+ */
+export async function wipeDevDirectory(
+  directory: string,
+  { keepsKey = false }: { readonly keepsKey?: boolean } = {},
+): Promise<void> {
   if (!existsSync(directory)) return;
   const foreign = readdirSync(directory).find((entry) => !OWN_ENTRY.test(entry) && !isOsCreatedFile(entry));
   if (foreign !== undefined) {
@@ -36,6 +42,7 @@ export async function wipeDevDirectory(directory: string): Promise<void> {
   }
   // List the directory again, because the inspection may have left SQLite files behind.
   for (const entry of readdirSync(directory)) {
+    if (keepsKey && entry === "identity.pem") continue;
     if (OWN_ENTRY.test(entry)) rmSync(join(directory, entry), { recursive: true });
   }
 }
@@ -48,10 +55,7 @@ async function findLockHolder(directory: string): Promise<string | undefined> {
   }
 }
 
-/**
- * Returns the port on which the services were last served. The port must stay the same, because invocations resume at the
- * address where they started.
- */
+/** Returns the port on which the services were last served. */
 export function readLastDevPort(directory: string): number | undefined {
   try {
     const notes = JSON.parse(readFileSync(join(directory, NOTES_FILE), "utf8")) as {

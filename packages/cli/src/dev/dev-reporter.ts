@@ -17,7 +17,12 @@ import type { CliOutput } from "../output/output.ts";
 import { printIncompatibleGroups } from "../shared/replay-check-view.ts";
 import type { ServicesLoadError } from "./ipc-messages.ts";
 
-export type DevServerInfo = { readonly ingressUrl: string; readonly adminUrl: string; readonly data: string };
+export type DevServerInfo = {
+  readonly ingressUrl: string;
+  readonly adminUrl: string;
+  readonly data: string;
+  readonly identityKey: string | undefined;
+};
 
 export type ServicesReadyInfo = {
   readonly ingressUrl: string;
@@ -41,10 +46,18 @@ export class DevReporter {
     this.#directory = directory;
   }
 
-  server({ ingressUrl, adminUrl, data }: DevServerInfo): void {
+  server({ ingressUrl, adminUrl, data, identityKey }: DevServerInfo): void {
     const out = this.#out;
     if (out.isJson) {
-      out.jsonLine({ event: "server", ready: true, ingressUrl, adminUrl, data, pid: process.pid });
+      out.jsonLine({
+        event: "server",
+        ready: true,
+        ingressUrl,
+        adminUrl,
+        data,
+        identityKey,
+        pid: process.pid,
+      });
       return;
     }
     this.#print("Holdfast is running", "green");
@@ -52,6 +65,7 @@ export class DevReporter {
     this.#print(`  admin    ${adminUrl}`);
     this.#print("  console  open the admin URL in a browser");
     this.#print(`  data     ${escapeLine(this.#short(data))}`);
+    if (identityKey !== undefined) this.#print(`  key      ${identityKey}`);
   }
 
   ready(info: ServicesReadyInfo): void {
@@ -129,10 +143,12 @@ export class DevReporter {
   }
 
   moved(from: number, to: number): void {
-    const message =
-      `Port ${from} is in use by another program, so your services are now on port ${to}. Invocations that started on port ${from} are still waiting for that port. ` +
-      "To move them: holdfast invocations move --deployment <deployment>";
-    this.warning(message);
+    this.warning(`Port ${from} is in use by another program, so your services are now on port ${to}.`);
+  }
+
+  waiting(url: string, reason: string): void {
+    if (this.#out.isJson) this.#out.jsonLine({ event: "waiting", url, reason });
+    else this.#print(escapeLine(`Waiting for your application at ${url} (${reason})`), "yellow");
   }
 
   /**

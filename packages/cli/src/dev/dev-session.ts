@@ -4,12 +4,11 @@
  */
 import { setTimeout as wait } from "node:timers/promises";
 
-import type { AdminClient } from "@holdfast/client";
-
 import { toErrorReport } from "../error-report.ts";
 import { waitForAbort } from "../server/shutdown-signal.ts";
 import { analyzeSources } from "../source-analysis/analysis-process.ts";
-import { readLastDevPort, saveDevPort } from "./dev-directory.ts";
+import type { CodeLoad, DevDeployment } from "./dev-deployment.ts";
+import { saveDevPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
 import { withEnvFiles } from "./env-files.ts";
 import { DEV_DRAIN_MS } from "./ipc-messages.ts";
@@ -24,10 +23,9 @@ export type DevSessionOptions = {
   readonly file: string;
   readonly envFiles: readonly string[];
   readonly data: string;
-  readonly ingressUrl: string;
-  /** The port given on the command line. */
-  readonly servicePort: number | undefined;
-  readonly admin: AdminClient;
+  /** The preferred port of the services process, or 0 for any. */
+  readonly port: number;
+  readonly deployment: DevDeployment;
   readonly reporter: DevReporter;
   /** Called before each start of the services process. */
   readonly onLoad: () => void;
@@ -44,20 +42,16 @@ type RunEnd =
   | { readonly why: "changed" }
   | { readonly why: "exited"; readonly how: string };
 
-/** Information about one run of the services process, for use in messages. */
-type ProcessRun = { readonly began: number; readonly pid: number | undefined };
-
 export class DevSession {
   readonly #options: DevSessionOptions;
   readonly #files: WatchedFiles;
   #port: number;
-  #hasBeenReady = false;
   #retryMs = RETRY_MS_MIN;
 
   constructor(options: DevSessionOptions) {
     this.#options = options;
     this.#files = new WatchedFiles((message) => options.reporter.warning(message));
-    this.#port = options.servicePort ?? readLastDevPort(options.data) ?? 0;
+    this.#port = options.port;
   }
 
   /** Runs until `stop` aborts. */
@@ -122,7 +116,7 @@ export class DevSession {
     return { why: "changed" };
   }
 
-  async #report(outcome: DevServicesStartResult, life: ProcessRun): Promise<void> {
+  async #report(outcome: DevServicesStartResult, life: CodeLoad): Promise<void> {
     const { reporter, stop } = this.#options;
     if (outcome.kind === "failed") {
       reporter.fileFailed(outcome.error);
@@ -137,41 +131,14 @@ export class DevSession {
 
   async #register(
     outcome: DevServicesStartResult & { readonly kind: "ready" },
-    life: ProcessRun,
+    life: CodeLoad,
   ): Promise<void> {
-    const { admin, reporter, data, ingressUrl } = this.#options;
+    const { deployment, reporter, data } = this.#options;
     const { url, port } = outcome;
     if (port !== this.#port && this.#port !== 0) reporter.moved(this.#port, port);
     this.#port = port;
     saveDevPort(data, port);
-    const { deployment, changes } = await admin.deployments.register({ url, force: true, breaking: true });
-    for (const warning of changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings))
-      reporter.warning(warning);
-    const id = deployment?.id ?? "";
-    const all = await admin.services.list();
-    reporter.ready({
-      ingressUrl,
-      serviceUrl: url,
-      deployment: id,
-      pid: outcome.pid ?? life.pid,
-      services: all.filter((service) => service.deployment === id),
-      ms: Math.round(performance.now() - life.began),
-      isReload: this.#hasBeenReady,
-    });
-    this.#hasBeenReady = true;
-    await this.#retryNow(id);
-    // Not awaited, so that the next reload does not wait for the replay checks. Errors are ignored, because a reload or a
-    // stop can interrupt the checks.
-    admin.deployments.unserved().then(
-      (report) => reporter.unserved(report),
-      () => {},
-    );
-  }
-
-  /** Immediately retries invocations that failed on the previous code or while no process was running. */
-  async #retryNow(deployment: string): Promise<void> {
-    const { admin } = this.#options;
-    await admin.invocations.bulk({ action: "resume", filter: { deployment, status: ["backing-off"] } });
+    await deployment.register(url, { began: life.began, pid: outcome.pid ?? life.pid });
   }
 
   /** Waits before a restart, so that a file that crashes immediately does not saturate the CPU. A file change ends the wait. */

@@ -2,12 +2,13 @@
 import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { connect, createServer, type AddressInfo } from "node:net";
+import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { ServicesLoadError } from "./ipc-messages.ts";
+import { isListening } from "./is-listening.ts";
 import { untilExit, type DevServicesStartResult } from "./services-process.ts";
 
 const HOST = "127.0.0.1";
@@ -58,7 +59,7 @@ export class GoProgram {
     const reminder = setTimeout(() => {
       console.error(`Waiting for the program to listen on port ${port}, the value of the variable PORT.`);
     }, REMINDER_MS);
-    while (exit === undefined && !(await isListening(port))) await wait(POLL_MS);
+    while (exit === undefined && !(await isListening(HOST, port))) await wait(POLL_MS);
     clearTimeout(reminder);
     if (exit !== undefined)
       return { kind: "failed", error: { message: `The program ${exit} before it was ready`, places: [] } };
@@ -129,14 +130,4 @@ async function availablePort(port: number): Promise<number> {
   const address = server.address() as AddressInfo;
   await once(server.close(), "close");
   return address.port;
-}
-
-function isListening(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, HOST, () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.on("error", () => resolve(false));
-  });
 }

@@ -678,7 +678,7 @@ export class Engine implements EngineAccess {
 
 /** Identifies the address for which a transport was created. If it changes, the deployment needs a new transport. */
 function addressOf({ url, headers, manifest }: DeploymentRow): string {
-  return JSON.stringify([url, headers, manifest.restate]);
+  return JSON.stringify([url, headers, manifest.restate, manifest.wires[0], manifest.http]);
 }
 
 export function rejectedRecordError(outcome: Extract<ApplyOutcome, { ok: false }>): HoldfastError {

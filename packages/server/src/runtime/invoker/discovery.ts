@@ -243,6 +243,7 @@ function statusHint({ status, headers }: DiscoveryResponse): string {
   if (problem !== undefined) return `: ${problem}`;
   if (status >= 300 && status < 400)
     return ". Redirects to another address are not followed. Register the final URL, and exempt it from login redirects";
+  if (status >= 500) return ". Check the endpoint's log for the error";
   if (status === 404)
     return ". Check that this is the address of an SDK endpoint. If the endpoint sets basePath, it must be the whole path of this URL";
   if (status !== 401 && status !== 403) return ". Check that this is the address of an SDK endpoint";

@@ -14,6 +14,7 @@ import {
   REPLAY_VERDICT_CODE,
 } from "@holdfast/protocol";
 
+import type { AttemptLoss } from "./lost-attempts.ts";
 import type { EncodedSdkMessage } from "./truncate-failure.ts";
 
 /** Returns true if `url` served different code when the invocation was created than it does now. */
@@ -30,6 +31,8 @@ export const LEGACY_INCOMPATIBLE_MESSAGE: RegExp =
  * matters only if a replay check is inconclusive.
  */
 const WAIT_MS = 3_600_000;
+/** The retry delay after an error status. `holdfast dev` retries sooner when it sees the application recover. */
+const REJECTED_WAIT_MS = 5_000;
 
 /** Only an SDK without strict cancellation responds to an attempt with a verdict. */
 export function verdictToError(sent: EncodedSdkMessage): EncodedSdkMessage {
@@ -51,9 +54,29 @@ export function delayRetryIfIncompatible(
   if (error.type !== MessageType.Error || hadOtherCode === undefined) return sent;
   const hasCode = error.code === JOURNAL_MISMATCH_CODE || error.code === INCOMPATIBLE_ERROR_CODE;
   if (!hasCode && !LEGACY_INCOMPATIBLE_MESSAGE.test(error.message)) return sent;
-  const row = tables.invocations.get(id);
-  const url = tables.deployments.get(row?.deployment ?? "")?.url;
-  if (row === undefined || url === undefined || !hadOtherCode(url, row.createdAt)) return sent;
+  if (!isOnReplacedCode(tables, hadOtherCode, id)) return sent;
   const message = { ...error, behavior: ErrorBehavior.Retry, nextRetryDelayMs: WAIT_MS };
   return { message, body: encodeMessage(message) };
+}
+
+/**
+ * Returns the loss to record. A development server returns an error status while the edited code does not compile, which must
+ * not count against the retry policy.
+ */
+export function delayRetryIfRejected(
+  tables: Tables,
+  hadOtherCode: WasCodeReplaced | undefined,
+  id: string,
+  loss: AttemptLoss,
+): AttemptLoss {
+  if (loss.code !== "endpoint-refused" || loss.pause || hadOtherCode === undefined) return loss;
+  return isOnReplacedCode(tables, hadOtherCode, id)
+    ? { retryDelayMs: REJECTED_WAIT_MS, ...loss, counted: false }
+    : loss;
+}
+
+function isOnReplacedCode(tables: Tables, hadOtherCode: WasCodeReplaced, id: string): boolean {
+  const row = tables.invocations.get(id);
+  const url = tables.deployments.get(row?.deployment ?? "")?.url;
+  return row !== undefined && url !== undefined && hadOtherCode(url, row.createdAt);
 }

@@ -49,7 +49,12 @@ import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
 import { AttemptCapacity } from "./early-suspension.ts";
 import { messageToEngineTime } from "./engine-time.ts";
 import { type AttemptFailureSink, logAttemptFailure, logHandlerFailure } from "./failure-log.ts";
-import { verdictToError, delayRetryIfIncompatible, type WasCodeReplaced } from "./incompatible-code.ts";
+import {
+  verdictToError,
+  delayRetryIfIncompatible,
+  delayRetryIfRejected,
+  type WasCodeReplaced,
+} from "./incompatible-code.ts";
 import { InputHashingListener } from "./input-hashing-listener.ts";
 import { JournalMemoryBudget } from "./journal-memory-budget.ts";
 import { ObjectKeyCooldowns } from "./key-cooldowns.ts";
@@ -395,7 +400,9 @@ export class Invoker implements EffectRunner {
         const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id));
         this.#losses.add(() => {
           if (attempt.isOver) return;
-          const loss = attemptLossFromSession(wasWaiting, transport, report);
+          const { tables, hadOtherCode } = this.#options;
+          const reported = attemptLossFromSession(wasWaiting, transport, report);
+          const loss = delayRetryIfRejected(tables, hadOtherCode, attempt.id, reported);
           attempt.end();
           this.#count(attempt, "lost");
           attempt.span?.failed(loss.message);
