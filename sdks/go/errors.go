@@ -186,6 +186,8 @@ type pauseError struct {
 	// incompatible is set if the code does not match what is recorded.
 	incompatible  bool
 	invalidEvents []wire.InvalidEvent // of the input batch
+	// unstoredResult is set if resuming would repeat a step that has succeeded.
+	unstoredResult bool
 }
 
 func (e *pauseError) Error() string { return e.err.Error() }

@@ -50,6 +50,8 @@ func (f *fault) attemptError() *wire.Error {
 		message.Behavior, message.InvalidEvents = wire.BehaviorPause, f.pause.invalidEvents
 		if f.pause.incompatible {
 			message.Code = wire.CodeIncompatible
+		} else if f.pause.unstoredResult {
+			message.Code = wire.CodeUnstoredResult
 		}
 	}
 	if f.retryAfter.Set {

@@ -133,6 +133,14 @@ func TestDefectsPauseBeforeAnyEffect(t *testing.T) {
 	}
 }
 
+func TestUnstoredResultHasItsOwnCode(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_, err := Run(ctx, "a", func(context.Context) (any, error) { return make(chan int), nil })
+		return "", err
+	})
+	expectEqual(t, e.open().attemptError().Code, wire.CodeUnstoredResult)
+}
+
 type nilPointerError struct{ text string }
 
 func (e *nilPointerError) Error() string { return e.text }

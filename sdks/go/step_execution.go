@@ -169,7 +169,7 @@ func (e *execution) call(ctx context.Context, s *session, fn func(context.Contex
 		return err
 	}); err != nil {
 		// A retry would repeat the effect, and fail again.
-		return nil, Pause(fmt.Errorf("its result cannot be stored: %w", err))
+		return nil, &pauseError{err: fmt.Errorf("the step has already run, but its result cannot be stored: %w", err), unstoredResult: true}
 	}
 	return value, nil
 }

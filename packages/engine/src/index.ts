@@ -180,6 +180,7 @@ export { deadlockFailure, isSlotDeadlocked, type WaitSearchBudget } from "./rule
 export {
   failureGroupId,
   mayHaveFailed,
+  hasUnstoredResult,
   lastAttemptFailure,
   findCurrentFailure,
 } from "./rules/lifecycle/failure-cause.ts";

@@ -120,6 +120,7 @@ const BEHAVIORS = {
   /** Retirements, renames and stopped triggers are stored. */
   routingFacts: 9,
   registrationIgnoresState: 9,
+  unstoredResultPause: 9,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

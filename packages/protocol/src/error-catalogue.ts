@@ -907,7 +907,13 @@ export const errorCatalogue = {
     status: 500,
     source: "invocation",
     message: "{path}: {problem} cannot be stored in the journal",
-    hint: "Return plain data. The journal can store JSON values, dates, maps, sets, big integers, bytes and errors.",
+    hint: "Return plain data. The journal can store JSON values, dates, maps, sets, big integers, bytes, errors, and instances that have only data.",
+  },
+  "step-result-not-stored": {
+    status: 500,
+    source: "invocation",
+    message: "A step has run, but its result could not be stored",
+    hint: "A step has run without a stored result, and resuming would run it again. Fix the cause, and supply the result with the action complete-step (Set step result in the console).",
   },
   "step-exhausted": {
     status: 500,

@@ -2,6 +2,8 @@
 
 export {
   INCOMPATIBLE_ERROR_CODE,
+  loggableErrorText,
+  UNSTORED_RESULT_CODE,
   JOURNAL_MISMATCH_CODE,
   PROTOCOL_VIOLATION_CODE,
 } from "./attempt-error-codes.ts";
@@ -266,7 +268,7 @@ export {
   SERVICE_NAME_PATTERN,
 } from "./name-patterns.ts";
 export { decodeValue } from "./value-decoder.ts";
-export { encodeValue } from "./value-encoder.ts";
+export { encodeValue, withInstancesRejected } from "./value-encoder.ts";
 export { nearestErrorClass, registeredErrorClass, registerErrorClass } from "./error-class-registry.ts";
 export { UnstorableValueError, ValueDecodeError } from "./value-error.ts";
 export { MarkedError, brandErrorClasses } from "./branded-error.ts";

@@ -281,6 +281,7 @@ test("an error without a stack does not get the decoder's stack", () => {
 
 class Account {
   readonly id = 1;
+  close(): void {}
 }
 class OwnMap extends Map<string, number> {}
 const circle: { name: string; self?: unknown } = { name: "a" };

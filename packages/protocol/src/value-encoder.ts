@@ -6,6 +6,7 @@
  */
 
 import { encodeBase64 } from "./base64url.ts";
+import { findNonDataMember } from "./data-instance.ts";
 import { nearestErrorClass, storedErrorName } from "./error-class-registry.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
 import { UnstorableValueError } from "./value-error.ts";
@@ -27,9 +28,25 @@ let scratch: Uint8Array | undefined;
 /** Up to this length, a loop is faster than a call to `TextEncoder`. */
 const SHORT_TEXT_MAX = 64;
 
+let rejectsInstances = false;
+
 /**
- * Encodes a value. `undefined` encodes to no bytes. Properties that are undefined are omitted, as in JSON. Throws
- * UnstorableValueError, whose path starts with `root`.
+ * Calls the synchronous function `encode`, during which `encodeValue` also rejects instances that have only data. This is for
+ * callers with their own fallback for instances. It is not a parameter, because it must pass through a user's codec.
+ */
+export function withInstancesRejected<Result>(encode: () => Result): Result {
+  const previous = rejectsInstances;
+  rejectsInstances = true;
+  try {
+    return encode();
+  } finally {
+    rejectsInstances = previous;
+  }
+}
+
+/**
+ * Encodes a value. `undefined` encodes to no bytes. Properties that are undefined are omitted, as in JSON. An instance that
+ * has only data is encoded as a plain object. Throws UnstorableValueError, whose path starts with `root`.
  */
 export function encodeValue(value: unknown, root = "value"): Uint8Array {
   if (value === undefined) return EMPTY;
@@ -167,7 +184,12 @@ class ValueWriter {
       return this.#writeRecord(value);
     if (tag === "[object Promise]")
       return this.#reject("a promise", "Await it, and store what it resolves to.");
-    return this.#reject(describe(value), "Store plain data, and build the instance from it again.");
+    const hint = "Store plain data, and build the instance from it again.";
+    if (rejectsInstances) return this.#reject(describe(value), hint);
+    const member = findNonDataMember(value);
+    return member === undefined
+      ? this.#writeRecord(value)
+      : this.#reject(describe(value), `It has ${member}. ${hint}`);
   }
 
   #writeKnown(value: object, tag: string): string | undefined {
@@ -238,7 +260,8 @@ class ValueWriter {
 
   /**
    * Encodes an error. A property that cannot be stored is omitted instead of rejected, because some libraries attach sockets
-   * and requests to errors, and the failure must still be reported.
+   * and requests to errors, and the failure must still be reported. Instances are also omitted, because they can
+   * hold the credentials of a client.
    */
   #writeError(value: object): string {
     const error = value as Error;
@@ -262,7 +285,7 @@ class ValueWriter {
     const pathLength = this.#path.length;
     const ancestorCount = this.#ancestors.length;
     try {
-      return this.#writeAt(key, value);
+      return withInstancesRejected(() => this.#writeAt(key, value));
     } catch (error) {
       if (!(error instanceof UnstorableValueError)) throw error;
       this.#path.length = pathLength;

@@ -5,7 +5,8 @@
 
 /**
  * The type of a `T` after it has been stored. This is `T` itself if it can be stored, and otherwise a type that no value
- * satisfies. Dates, maps, sets, bigints, typed arrays, URLs and errors keep their type.
+ * satisfies. Dates, maps, sets, bigints, typed arrays, URLs and errors keep their type. An instance without methods keeps its
+ * fields, but not its class. Types do not distinguish an accessor from a field, so only the runtime check rejects accessors.
  */
 export type Durable<T> = T extends Atom
   ? T

@@ -80,6 +80,7 @@ function RetryDialog({ filter, onConfirm, onClose }: RetryDialogProps): JSX.Elem
         <h2>{restart === undefined ? "Retry these invocations?" : confirmationText(total)}</h2>
         <FilterSubject filter={filter} />
         {resumes > 0 && <p>{countNoun(resumes, "retrying or paused invocation")} will resume immediately.</p>}
+        {resumes > 0 && <p>Steps without a stored result run again, even if they have taken effect.</p>}
         {resume?.failed[0] !== undefined && (
           <p>
             {countNoun(resume.failedCount, "invocation")} cannot be resumed: {resume.failed[0].message}

@@ -183,7 +183,25 @@ const INVOCATION_ACTIONS = {
     },
     sample: {},
     offers: [
-      { name: "Resume", statuses: ["paused"], look: "main", done: "Resumed." },
+      {
+        name: "Resume",
+        statuses: ["paused"],
+        when: ({ hasUnstoredResult }) => hasUnstoredResult !== true,
+        look: "main",
+        done: "Resumed.",
+      },
+      {
+        name: "Run step again…",
+        statuses: ["paused"],
+        when: ({ hasUnstoredResult }) => hasUnstoredResult === true,
+        done: "Resumed.",
+        question: {
+          title: "Run the step again?",
+          text: "The step has already run, so its side effects will be repeated. To avoid this, set the step's result instead.",
+          yes: "Run again",
+          no: "Cancel",
+        },
+      },
       { name: "Retry now", statuses: ["backing-off"], look: "main", done: "Retry started." },
     ],
   },
@@ -357,7 +375,7 @@ const INVOCATION_ACTIONS = {
         done: "Step result saved.",
         question: {
           title: "Set the step's result?",
-          text: "Use this if you have done the step's work manually. The step is not executed again, and the result cannot be changed afterwards.",
+          text: "Use this if the step has already run, or if you have done its work manually. The step is not executed again, and the result cannot be changed afterwards.",
           yes: "Set result",
           no: "Cancel",
           inputs: { value: "Result (JSON)", step: "Step name (required if several steps have no result)" },

@@ -115,6 +115,8 @@ export type InvocationSummary = {
   readonly retryCount: number;
   readonly nextRetryAt?: string;
   readonly lastFailure?: FailureInfo;
+  /** The invocation is paused after a step whose result was not stored. Unlike `resume`, `complete-step` does not repeat it. */
+  readonly hasUnstoredResult?: true;
   /** Absent if the invocation has completed, or is running and not waiting for anything. */
   readonly reason?: WaitReasonInfo;
   /** What the invocation is waiting for. Limited to 100 entries in lists and 1,000 in details. */

@@ -76,7 +76,8 @@ export type RollBack = {
     /** How many have an attempt in flight. Each of these moves when its current step ends. */
     readonly running: number;
     /**
-     * How many were paused by an operator. They stay paused. Invocations that are not waiting, running or paused are retried
+     * How many were paused by an operator, or have a step whose result was not stored. They stay paused.
+     * Invocations that are not waiting, running or paused are retried
      * immediately.
      */
     readonly held: number;
@@ -168,8 +169,7 @@ function invocationSentences({
     waiting > 0 && `${countNoun(waiting, "is waiting and continues", "are waiting and continue")} to wait.`,
     running > 0 &&
       `${countNoun(running, "is running and moves", "are running and move")} when the current step or attempt ends.`,
-    held > 0 &&
-      `${countNoun(held, "was paused by an operator and stays", "were paused by an operator and stay")} paused.`,
+    held > 0 && `${countNoun(held, "needs an operator and stays", "need an operator and stay")} paused.`,
     unchecked > 0 &&
       `${countNoun(unchecked, "is", "are")} not fully checked. An incompatible invocation can stop with a journal mismatch, fail, repeat a step, or continue with different values.`,
     notBegun > 0 && `${countNoun(notBegun, "queued call starts", "queued calls start")} on that deployment.`,

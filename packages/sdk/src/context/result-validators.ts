@@ -103,7 +103,7 @@ export class ResultValidators {
         // The cleanup must be able to continue with the recorded value.
         if (session.isCancelAhead || session.isCancelDelivered) return { value: decode() };
         const detail = schemaIssuesText(issues);
-        const message = `${what} does not match its output schema: ${detail}. Change the schema to accept the recorded result, and resume the invocation.`;
+        const message = `${what} does not match its output schema: ${detail}. Change the schema to accept the recorded result, and resume the invocation. The step has run, and does not run again.`;
         session.notes.mismatch ??= { what, detail, message };
         session.failWith(markCodeIncompatible(new PauseError(message)));
         throw new AttemptOver();

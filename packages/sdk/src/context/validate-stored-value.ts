@@ -3,7 +3,14 @@
  * recorded in a note that later attempts reuse. The value is validated again only if the schema may have changed
  * (docs/guides/schemas.md).
  */
-import { encodeValue, type Failure, isSameBytes, type Result, type SchemaNote } from "@holdfast/protocol";
+import {
+  encodeValue,
+  type Failure,
+  isSameBytes,
+  type Result,
+  type SchemaNote,
+  withInstancesRejected,
+} from "@holdfast/protocol";
 
 import { declaredFieldPredicate } from "../definition/schema-field-lookup.ts";
 import { schemaTraits, type SchemaTraits } from "../definition/schema-traits.ts";
@@ -230,7 +237,10 @@ class Validation {
     const { what, location, schema } = this.#stored;
     let value: Uint8Array;
     try {
-      value = this.#session.values.encode(output, `the schema's output for ${what}`, location);
+      // The handler expects the class that its schema creates, and a schema can run again to recreate the instance.
+      value = withInstancesRejected(() =>
+        this.#session.values.encode(output, `the schema's output for ${what}`, location),
+      );
     } catch (error) {
       if (!warnedOf.has(schema))
         this.#session.warn(
@@ -247,7 +257,7 @@ class Validation {
   #isUnchanged(output: unknown): boolean {
     const { bytes } = this.#stored;
     try {
-      const plain = encodeValue(output);
+      const plain = withInstancesRejected(() => encodeValue(output));
       if (isSameBytes(plain, bytes)) return true;
       // The sender may have encoded the value with whitespace, or encrypted it.
       return bytes.length > COPIED_BYTES_MAX && isSameBytes(plain, encodeValue(this.#stored.decode()));

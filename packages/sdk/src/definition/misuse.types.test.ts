@@ -160,6 +160,21 @@ async function steps(ctx: Context): Promise<void> {
   await ctx.run("function", () => () => 1);
   // @ts-expect-error: a function nested in a recursive type cannot be stored
   await ctx.run("plugins", async (): Promise<Plugin[]> => []);
+  void ctx.run(
+    "entity",
+    () =>
+      new (class {
+        id = 7;
+      })(),
+  );
+  // @ts-expect-error: an instance with a method cannot be stored
+  void ctx.run(
+    "record",
+    () =>
+      new (class {
+        save(): void {}
+      })(),
+  );
   // @ts-expect-error: a function inside a result cannot be stored
   await ctx.run("method", async () => ({ close: () => {} }));
   // @ts-expect-error: a promise inside a result cannot be stored

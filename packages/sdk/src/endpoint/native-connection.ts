@@ -348,16 +348,16 @@ export class SdkNativeConnection {
     try {
       session.credit -= this.#writer.appendMessage(session.number, message);
     } catch (error) {
-      this.#failTooLarge(session, error);
+      this.#failTooLarge(session, message, error);
     }
   }
 
-  #failTooLarge(session: OpenSession, error: unknown): void {
+  #failTooLarge(session: OpenSession, message: SdkMessage, error: unknown): void {
     session.hasEnded = true;
     session.waiting.length = 0;
     session.sdk?.abort("a message was too large");
     this.#reportIfExecuting(session.invocationId);
-    this.#writer.appendMessage(session.number, messageTooLargeError(error));
+    this.#writer.appendMessage(session.number, messageTooLargeError(error, message));
   }
 
   #countReceived(session: OpenSession, bytes: number): void {

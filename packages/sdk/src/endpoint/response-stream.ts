@@ -66,7 +66,7 @@ class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineSessionPo
     try {
       this.#writer.appendMessage(SESSION, message);
     } catch (error) {
-      this.#writer.appendMessage(SESSION, messageTooLargeError(error));
+      this.#writer.appendMessage(SESSION, messageTooLargeError(error, message));
       this.closed();
       this.#session?.abort("a message was too large");
       return;

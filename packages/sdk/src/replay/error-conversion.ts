@@ -29,6 +29,10 @@ import {
   TICKET_USED_CODE,
   toCancellationDetails,
   UnstorableValueError,
+  loggableErrorText,
+  type SdkMessage,
+  UNSTORED_RESULT_CODE,
+  withInstancesRejected,
   appendCauses,
 } from "@holdfast/protocol";
 
@@ -98,7 +102,11 @@ export function toFailure(error: TerminalError): Failure {
  */
 function pushField(metadata: Array<readonly [string, string]>, key: string, value: unknown): void {
   try {
-    if (value !== undefined) metadata.push([FIELD + key.toWellFormed(), decoder.decode(encodeValue(value))]);
+    if (value !== undefined)
+      metadata.push([
+        FIELD + key.toWellFormed(),
+        decoder.decode(withInstancesRejected(() => encodeValue(value))),
+      ]);
   } catch (error) {
     if (!(error instanceof UnstorableValueError)) throw error;
   }
@@ -190,7 +198,7 @@ export function failureToError(failure: Failure, isOfCallee = false): TerminalEr
 /** Encodes the cause, or only its message if the cause cannot be stored. */
 function encodeCause(cause: unknown): Uint8Array {
   try {
-    return encodeValue(cause, "error.cause");
+    return withInstancesRejected(() => encodeValue(cause, "error.cause"));
   } catch {
     return encodeValue(errorString(cause));
   }
@@ -242,7 +250,7 @@ export function markCodeIncompatible(error: Error): Error {
 
 /** Returns true if the message was created from a thrown error, as opposed to a journal mismatch or a protocol violation. */
 export function isFromThrownError({ code }: ErrorMessage): boolean {
-  return code === USER_ERROR_CODE || code === INCOMPATIBLE_ERROR_CODE;
+  return code === USER_ERROR_CODE || code === INCOMPATIBLE_ERROR_CODE || code === UNSTORED_RESULT_CODE;
 }
 
 /** Thrown by the SDK right after it ends the attempt, to unwind the running code. Handlers never see it. */
@@ -281,8 +289,12 @@ export function protocolViolationError(what: string): ErrorMessage {
  * Returns the error for a message that exceeds the size limit, although its value alone does not. A retry would not help, so
  * the invocation pauses.
  */
-export function messageTooLargeError(cause: unknown): ErrorMessage {
-  const error = toProtocolError(USER_ERROR_CODE, `MessageTooLargeError: ${errorMessage(cause)}`);
+export function messageTooLargeError(cause: unknown, unsent: SdkMessage): ErrorMessage {
+  const isResult = unsent.type === MessageType.ProposeRunCompletion && unsent.result.kind === "value";
+  const error = toProtocolError(
+    isResult ? UNSTORED_RESULT_CODE : USER_ERROR_CODE,
+    `MessageTooLargeError: ${errorMessage(cause)}`,
+  );
   return { ...error, behavior: ErrorBehavior.Pause };
 }
 
@@ -293,8 +305,11 @@ const EXCERPT_LENGTH_MAX = 1_000;
 
 export type LogContext = { readonly start: StartMessage; readonly environment: Environment };
 
-export function logFailedAttempt(logged: LogContext, { message, stacktrace }: ErrorMessage, hint = ""): void {
-  log(logged, `attempt ${logged.start.attempt} failed: ${formatError(message, stacktrace)}${hint}`);
+export function logFailedAttempt(logged: LogContext, error: ErrorMessage, hint = ""): void {
+  log(
+    logged,
+    `attempt ${logged.start.attempt} failed: ${formatError(loggableErrorText(error), error.stacktrace)}${hint}`,
+  );
 }
 
 export function logError(logged: LogContext, what: string, error: unknown, hint = ""): void {
@@ -310,10 +325,10 @@ export function logUnhandledRejection(logged: LogContext, reason: unknown): void
 }
 
 /** Logs a failure that ends a cancelled invocation instead of being retried. */
-export function logFailureAfterCancel(logged: LogContext, { message, stacktrace }: ErrorMessage): void {
+export function logFailureAfterCancel(logged: LogContext, error: ErrorMessage): void {
   log(
     logged,
-    `not retrying, because the invocation was cancelled: ${formatError(message, stacktrace)}`,
+    `not retrying, because the invocation was cancelled: ${formatError(loggableErrorText(error), error.stacktrace)}`,
     "warn",
   );
 }

@@ -66,6 +66,7 @@ import {
   type StepFunctionResult,
 } from "./step-executions.ts";
 import type { StepUndo } from "./undo.ts";
+import { unstoredResultError } from "./unstored-result.ts";
 
 /** Defines how the code that starts a step can control its retries, timeouts and undo. */
 export type ParsedStepOptions = Pick<
@@ -152,6 +153,8 @@ export class StepRunner {
   readonly #retryPolicy: StepRetryPolicy | undefined;
   readonly #verifiesOutcome: boolean;
   readonly #isAtMostOnce: boolean;
+  /** True for the SDK's own steps, and for a transaction, which commits only once. */
+  readonly #isSafeToRepeat: boolean;
   readonly #wasInterrupted: boolean;
   readonly #undoIfUnknown: boolean;
   /** The undo of a transaction reads the result from the database instead. */
@@ -198,6 +201,7 @@ export class StepRunner {
       defaultStopTimeoutMs(options?.undo !== undefined);
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
     this.#verifiesOutcome = options?.verifiesOutcome === true;
+    this.#isSafeToRepeat = this.#verifiesOutcome || !USER_ROLES.has(options?.role ?? "step");
     this.#undoIfUnknown = step.undoIfUnknown && options?.undo !== undefined;
     this.#keepsLateResult = options?.undo !== undefined && options.role !== "transaction";
     this.#undoes = step.undoes;
@@ -420,16 +424,30 @@ export class StepRunner {
     this.#endExecution(undefined);
     let bytes: Uint8Array;
     try {
-      bytes = this.#steps.values.encode(
-        value,
-        `result of ctx.run(${JSON.stringify(this.name)})`,
-        this.location,
-      );
+      bytes = this.#encode(value);
     } catch (error) {
-      this.#endAttempt(error, ErrorBehavior.Pause);
+      this.#pauseWithoutResult(value, error);
       return;
     }
     this.#propose({ kind: "value", value: bytes });
+  }
+
+  #encode(value: unknown): Uint8Array {
+    return this.#steps.values.encode(value, `result of ctx.run(${JSON.stringify(this.name)})`, this.location);
+  }
+
+  #pauseWithoutResult(value: unknown, cause: unknown): void {
+    const error = this.errorMessage(cause, ErrorBehavior.Pause);
+    if (this.#isSafeToRepeat) return this.#endAttemptWith(error);
+    this.#endAttemptWith(
+      unstoredResultError(error, {
+        invocationId: this.#steps.invocationId,
+        commandIndex: this.commandIndex,
+        isAtMostOnce: this.#isAtMostOnce,
+        value,
+        encode: (data) => this.#encode(data),
+      }),
+    );
   }
 
   #fail(error: unknown): void {
@@ -532,9 +550,12 @@ export class StepRunner {
 
   /** Fails the step. The attempt ends later, since other steps may soon finish and the handler might not need this one. */
   #endAttempt(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): void {
+    this.#endAttemptWith(this.errorMessage(error, behavior, nextRetryDelayMs));
+  }
+
+  #endAttemptWith(error: ErrorMessage): void {
     this.state = "failed";
-    const since = this.#steps.environment.elapsed();
-    this.failure = { error: this.errorMessage(error, behavior, nextRetryDelayMs), since };
+    this.failure = { error, since: this.#steps.environment.elapsed() };
     this.#steps.changed(this);
   }
 
@@ -596,6 +617,8 @@ export class StepRunner {
     return Math.min(this.#stopTimeoutMs, this.#timeoutMs ?? 0);
   }
 }
+
+const USER_ROLES: ReadonlySet<StepRole> = new Set(["step", "at-most-once", "undo"]);
 
 const FAILED_EARLIER = new Error("the step failed in an earlier attempt and is still backing off");
 

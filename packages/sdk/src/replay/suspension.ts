@@ -7,6 +7,7 @@ import { ErrorBehavior, type ErrorMessage } from "@holdfast/protocol";
 import type { DurableOp } from "./durable-operations.ts";
 import { backoffTime, type Environment } from "./environment.ts";
 import type { StepRunner } from "./step-runner.ts";
+import { combineUnstoredResults } from "./unstored-result.ts";
 
 export interface AttemptWaitState {
   readonly environment: Environment;
@@ -70,13 +71,16 @@ const FAILURE_DELAY_MS = 1_000;
  */
 const PAUSE_DELAY_MS = 60_000;
 
-type FailedStep = StepRunner & { readonly failure: NonNullable<StepRunner["failure"]> };
+type FailedStep = Pick<StepRunner, "operation"> & { readonly failure: NonNullable<StepRunner["failure"]> };
 
-/** Returns the first failure that pauses the invocation, or otherwise the first failure. */
+/** Returns the first failure that pauses the invocation, or otherwise the first failure. Unstored results take precedence. */
 function decisiveFailure(active: readonly StepRunner[]): FailedStep | undefined {
-  const failed = active.filter((step): step is FailedStep => step.failure !== undefined);
+  const failed = active.filter((step): step is StepRunner & FailedStep => step.failure !== undefined);
   failed.sort((a, b) => a.failure.since - b.failure.since);
-  return failed.find(({ failure }) => failure.error.behavior === ErrorBehavior.Pause) ?? failed[0];
+  const first = failed.find(({ failure }) => failure.error.behavior === ErrorBehavior.Pause) ?? failed[0];
+  const unstored = combineUnstoredResults(failed.map(({ failure }) => failure.error));
+  if (first === undefined || unstored === undefined) return first;
+  return { operation: first.operation, failure: { ...first.failure, error: unstored } };
 }
 
 function decideOnFailure(

@@ -105,7 +105,7 @@ async function workOnce(
   open: OpenTransaction,
   record: CommitDedupRow | undefined,
 ): Promise<unknown> {
-  const { session, tickets, name, ticket } = use;
+  const { tickets, name, ticket } = use;
   const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx);
   if (state.kind === "committed") return decodeTransactionResult(use, state.result);
@@ -117,8 +117,7 @@ async function workOnce(
   const earlier = await record?.lock(tx);
   // Store the result before the commit, so that the transaction is rolled back if the result cannot be stored.
   const storeInTicket = async (value: unknown): Promise<void> => {
-    const root = `result of transaction ${JSON.stringify(name)}`;
-    const bytes = session.values.encode(value, root, resultLocation(ticket));
+    const bytes = encodeTransactionResult(use, value);
     if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBackError(name);
   };
   if (earlier?.kind === "committed" && use.isUndo !== true) {
@@ -172,6 +171,21 @@ function isLastError(use: TicketedTransaction, error: unknown, step: StepContext
 function unverifiedError(error: unknown, cause: unknown): Error {
   const message = `${errorString(error)}; could not query the database to check whether the transaction was committed`;
   return Object.assign(new Error(message, { cause }), { [ENDS_ATTEMPT_SYMBOL]: true });
+}
+
+function encodeTransactionResult({ session, name, ticket }: TicketedTransaction, value: unknown): Uint8Array {
+  try {
+    return session.values.encode(
+      value,
+      `result of transaction ${JSON.stringify(name)}`,
+      resultLocation(ticket),
+    );
+  } catch (error) {
+    if (isPauseError(error))
+      error.message +=
+        " The transaction was rolled back, so you can fix the cause and resume the invocation.";
+    throw error;
+  }
 }
 
 export function decodeTransactionResult(

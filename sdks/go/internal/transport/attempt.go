@@ -223,10 +223,12 @@ func (a *attempt) enqueue(messages []wire.Message) (queued, failed, draining boo
 		before := len(*buf)
 		var err error
 		if *buf, err = wire.AppendFrame(*buf, a.number, m, c.config.MaxFrameBytes); err != nil {
+			code := uint32(wire.CodeHandlerError)
 			if proposal, ok := m.(*StepResult); ok {
+				code = wire.CodeUnstoredResult
 				err = fmt.Errorf("the result of step %.200q cannot be stored: %w", proposal.StepName, err)
 			}
-			a.pause(err)
+			a.pause(code, err)
 			return false, false, c.draining
 		}
 		if direct {
@@ -244,12 +246,12 @@ func (a *attempt) enqueue(messages []wire.Message) (queued, failed, draining boo
 
 // pause ends an attempt whose message cannot be encoded. A retry would produce the same message. The caller holds
 // the connection's mutex.
-func (a *attempt) pause(err error) {
+func (a *attempt) pause(code uint32, err error) {
 	name := "InvalidMessageError"
 	if invalid := (*wire.ProtocolError)(nil); errors.As(err, &invalid) && invalid.Reason == wire.ReasonFrameTooLarge {
 		name = "MessageTooLargeError"
 	}
-	failure := &wire.Error{Code: wire.CodeHandlerError, Message: name + ": " + err.Error(), Behavior: wire.BehaviorPause}
+	failure := &wire.Error{Code: code, Message: name + ": " + err.Error(), Behavior: wire.BehaviorPause}
 	a.waiting, _ = wire.AppendFrame(a.waiting, a.number, failure, math.MaxInt)
 	cause, session := &AbortError{Reason: err.Error()}, a.session
 	a.ended, a.held, a.cause = true, true, cause

@@ -155,7 +155,9 @@ func TestUnsendableMessagePausesTheInvocation(t *testing.T) {
 func TestOversizedResultNamesItsStep(t *testing.T) {
 	p := newFixture(t, Config{MaxFrameBytes: 1000}).connect()
 	p.open(1).Send(&StepResult{wire.ProposeRunCompletion{CompletionID: 1, Result: wire.ValueResult(make([]byte, 1000))}, "build"})
-	equal(t, p.expectType(1, wire.TypeError).(*wire.Error).Message,
+	failure := p.expectType(1, wire.TypeError).(*wire.Error)
+	equal(t, failure.Code, wire.CodeUnstoredResult)
+	equal(t, failure.Message,
 		`MessageTooLargeError: the result of step "build" cannot be stored: a message of 1005 bytes exceeds the limit of 1000 bytes`)
 }
 

@@ -114,6 +114,7 @@ const (
 	CodeReplayVerdict     = 572
 	CodeWebhookVerdict    = 573
 	CodeIncompatible      = 690
+	CodeUnstoredResult    = 691
 )
 
 // Error ends an attempt with an error that is not the invocation's outcome.

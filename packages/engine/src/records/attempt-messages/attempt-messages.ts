@@ -22,6 +22,7 @@ import {
   type Result,
   SCHEMA_SIGNAL_INDEX,
   type SuspensionMessage,
+  UNSTORED_RESULT_CODE,
 } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../../effect.ts";
@@ -359,11 +360,16 @@ function rejectMessage(context: ApplyContext, row: Invocation, rejection: Reject
 }
 
 /** Maps the numeric code of an SDK's error to a code of the error catalogue and an HTTP status. */
-function classifyFailure({ tables }: ApplyContext, code: number): { code: string; status: number } {
+function classifyFailure(
+  { tables }: ApplyContext,
+  code: number,
+): { code: string; status: number; pauseCode?: string } {
   if (code === JOURNAL_MISMATCH_CODE) return { code: "journal-mismatch", status: code };
   if (code === PROTOCOL_VIOLATION_CODE) return { code: "protocol-violation", status: code };
   if (code === INCOMPATIBLE_ERROR_CODE && tables.hasBehavior("incompatibleCodeFailure"))
     return { code: "incompatible-code", status: 500 };
+  if (code === UNSTORED_RESULT_CODE && tables.hasBehavior("unstoredResultPause"))
+    return { code: "handler-error", status: 500, pauseCode: "step-result-not-stored" };
   return { code: "handler-error", status: code >= 400 && code <= 599 ? code : 500 };
 }
 

@@ -40,6 +40,8 @@ const JITTER_SHARE = 1 / 3;
 
 export type AttemptFailureDetails = {
   readonly code: string;
+  /** The code of the pause that the failure requests. Default: `code`. */
+  readonly pauseCode?: string;
   /** An HTTP-like status, used in the outcome if the policy is "kill". */
   readonly status: number;
   readonly message: string;
@@ -87,7 +89,7 @@ export function failAttempt(context: ApplyContext, row: Invocation, failure: Att
     return;
   }
   if (failure.behavior === ErrorBehavior.Pause) {
-    pauseInvocation(context, row, failure.code, failure.message);
+    pauseInvocation(context, row, failure.pauseCode ?? failure.code, failure.message);
     return;
   }
   const { retryPolicy } = context.tables.invocationSettings(row);

@@ -58,6 +58,18 @@ export function lastAttemptFailure({
   return events.findLast(({ kind }) => kind === "attempt-failed") ?? lastFailure;
 }
 
+/**
+ * Returns true if the invocation is paused because a step's result was not stored, so that resuming would repeat the step. The
+ * engine does not read a message that is too large, so it assumes that the message was the result of an open step.
+ */
+export function hasUnstoredResult({ status, events, open, lastFailure }: Readonly<Invocation>): boolean {
+  if (status !== "paused") return false;
+  const code = events.findLast(({ kind }) => kind === "paused")?.code;
+  const wasUnread = code === "message-too-large" && lastFailure?.relatedCommandIndex === -1;
+  if (code !== "step-result-not-stored" && !wasUnread) return false;
+  return [...open.values()].some(({ kind }) => kind === "run");
+}
+
 /** Returns the last failure, ignoring transient interruptions such as a restart of the server or of the handler's process. */
 function persistentFailure(row: Readonly<Invocation>): CallHistoryEvent | undefined {
   const isRunning = row.status === "running";
@@ -83,7 +95,9 @@ export function findCurrentFailure(
 ): CurrentFailure | undefined {
   const seen = fullFailure(row, newestFirst);
   if (seen === undefined) return undefined;
-  const { message, where } = seen;
+  const { where } = seen;
+  // Later lines contain the result's data, which must not reach alerts or split failure groups.
+  const message = hasUnstoredResult(row) ? (seen.message.split("\n", 1)[0] ?? "") : seen.message;
   return {
     ...seen,
     message: truncateText(message, TEXT_LENGTH_MAX),

@@ -1,5 +1,6 @@
 /** Writes the log lines for server lifecycle events, operator actions and failed attempts. */
 
+import { hasUnstoredResult } from "@holdfast/engine";
 import {
   HOLDFAST_VERSION,
   auditActionText,
@@ -137,6 +138,7 @@ export function attemptFailureLogger(log: ServerLog): AttemptFailureSink {
           by,
           reason,
           status: invocation.status,
+          ...(hasUnstoredResult(invocation) && { hasUnstoredResult: true }),
           nextTryMs,
         },
         // Group by deployment. While a handler process is down, all of its invocations fail for the same reason.
@@ -155,7 +157,10 @@ function describeFailure({ attempt, step, executions }: FailureLogEntry, reason:
   return `attempt ${attempt} failed${step === "" || reason.includes(name) ? "" : ` in step ${name}`}`;
 }
 
-function describeNextStep({ invocation: { id, status }, nextTryMs }: FailureLogEntry): string {
+function describeNextStep({ invocation, nextTryMs }: FailureLogEntry): string {
+  const { id, status } = invocation;
+  if (hasUnstoredResult(invocation))
+    return `paused until you supply the step's result with complete-step. For details, run: holdfast invocations describe ${id}`;
   if (nextTryMs !== undefined)
     return nextTryMs <= 0 ? "retrying immediately" : `retrying in ${formatDuration(nextTryMs, 1)}`;
   return status === "paused"

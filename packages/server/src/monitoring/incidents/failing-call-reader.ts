@@ -1,6 +1,7 @@
 /** Reads the in-flight calls of one handler that are failing or paused. */
 
 import {
+  hasUnstoredResult,
   failureGroupId,
   findCurrentFailure,
   lastAttemptFailure,
@@ -50,6 +51,7 @@ export type FailingCall = ScannedCall & {
   readonly failedOn: string;
   /** `code` is the error's code, or "paused" if an operator paused the call. */
   readonly pause: { readonly at: number; readonly code: string } | undefined;
+  readonly hasUnstoredResult: boolean;
   readonly isBackingOff: boolean;
   readonly isUndoing: boolean;
   readonly isLostInPause: boolean;
@@ -150,6 +152,7 @@ function stoppedOf(
     deployment: row.deployment ?? "",
     failedOn: (STUCK_STATUSES.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
     pause: pause && { at: pause.at, code: pause.code },
+    hasUnstoredResult: hasUnstoredResult(row),
     isBackingOff: row.status === "backing-off",
     isLostInPause: wouldPauseDropCall(row),
     isUndoing: isUndoing(row),

@@ -507,8 +507,15 @@ function retryActions(
   // Selecting by error would also retry the unsafe calls that have the same error.
   const mixed = new Set(calls.filter((one) => one.isBackingOff && !isSafe(one)).map(({ group }) => group));
   const retried = safe.length + unread <= IDS_MAX ? safe : safe.filter(({ group }) => !mixed.has(group));
-  const resumed = calls.filter(({ pause }) => pause !== undefined && !NOT_RESUMABLE.has(pause.code));
+  const resumed = calls.filter(
+    ({ pause, hasUnstoredResult }) =>
+      pause !== undefined && !NOT_RESUMABLE.has(pause.code) && !hasUnstoredResult,
+  );
+  const unstored = calls.find(({ hasUnstoredResult }) => hasUnstoredResult);
   return [
+    ...(unstored === undefined
+      ? []
+      : [inspectCallLink("Supply the result of the step that has run", unstored.id)]),
     ...(retried.length === 0
       ? []
       : [suggestBulkAction("retry", "Retry now", selectionOf(handler, retried, unread))]),
@@ -541,6 +548,8 @@ function pauseForecast(calls: readonly FailingCall[]): string {
 
 function retryForecast(calls: readonly FailingCall[], now: number): string {
   const paused = calls.filter(({ pause }) => pause !== undefined).length;
+  if (paused > 0 && calls.every(({ hasUnstoredResult }) => hasUnstoredResult))
+    return "A step has run, but its result was not stored. Supply it with complete-step, because resuming would run the step again";
   if (paused === calls.length) return "A paused call is not retried until you resume it";
   const already = paused === 0 ? "" : `. ${countNoun(paused, "call is", "calls are")} already paused`;
   const ends = calls.flatMap(({ end }) => end ?? []).toSorted((a, b) => a.at - b.at);

@@ -263,6 +263,17 @@ test("during a pause, incidents do not suggest a pause, and list the calls that 
   );
 });
 
+test("an incident neither suggests repeating a step whose result was not stored, nor quotes the result", async (t) => {
+  const crm = service("crm", {
+    sync: (ctx) => ctx.run("login", (): unknown => ({ token: "secret", close() {} })),
+  });
+  const harness = await WatchHarness.start(t, [crm]);
+  await harness.past.client.send(crm.sync);
+  const [incident] = (await harness.after(2)).open;
+  assert.match(incident.outlook, /Supply it with complete-step/);
+  assert.doesNotMatch(JSON.stringify(incident), /invocations resume|secret/);
+});
+
 test("a release that fails every call permanently pages, although the service has only a minute of history", async (t) => {
   const harness = await WatchHarness.start(
     t,

@@ -5,6 +5,7 @@
  */
 
 import {
+  hasUnstoredResult,
   ENGINE_CRASHED,
   ENGINE_RESTARTED,
   isInBacklog,
@@ -405,7 +406,7 @@ function pauseWait(row: Readonly<Invocation>, now: number): Wait {
   return {
     info: {
       kind: "operator",
-      detail: `an operator to resume, cancel or kill it: ${truncateForList(why ?? "it is paused")}`,
+      detail: `an operator to ${hasUnstoredResult(row) ? "set the result of its step, or to" : "resume,"} cancel or kill it: ${truncateForList(why ?? "it is paused")}`,
       since: toIso(row.modifiedAt),
     },
     sentence: `paused ${formatElapsed(row.modifiedAt, now)} ago${why === undefined ? "" : `: ${toOneLine(why)}`}`,

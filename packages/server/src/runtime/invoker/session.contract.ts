@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { hasUnstoredResult } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 import { CancelledError, handler, object, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
@@ -436,6 +437,7 @@ function checkLimits(check: CheckSession, { endsAtWaits = false }: WireTraits): 
       const large = await world.client.send(flow.large);
       await until(() => world.status(large.invocationId) === "paused", "the pause");
       assert.match(world.reason(large.invocationId), /^message-too-large: .*messageBytesMax.*200000/s);
+      assert.ok(hasUnstoredResult(world.row(large.invocationId)));
       await settle();
       assert.equal(world.row(large.invocationId).attempt, 1, "it does not loop");
       gate.open();

@@ -1,6 +1,7 @@
 /** Converts invocations to their admin API representation. */
 
 import {
+  hasUnstoredResult,
   type JournalEntry,
   lastAttemptFailure,
   nextRetryTime,
@@ -18,6 +19,7 @@ import {
   hasUnreportedCleanupFailure,
 } from "@holdfast/engine";
 import {
+  errorCatalogue,
   type FailureInfo,
   type InvocationDetail,
   isCommandType,
@@ -82,7 +84,6 @@ export function invocationSummary(
   const { target } = row;
   const waits = listCallWaits(context, row);
   const reason = waitReason(context, row);
-  const failure = lastAttemptFailure(row);
   const ending = endingOf(row);
   return {
     id: row.id,
@@ -104,7 +105,7 @@ export function invocationSummary(
     attempt: row.attempt,
     retryCount: row.retryCount,
     ...optionalTime("nextRetryAt", nextRetryTime(context.tables, row)),
-    ...(failure === undefined ? {} : { lastFailure: attemptFailureInfo(failure, lengthMax) }),
+    ...lastFailureFields(row, lengthMax),
     ...(reason === undefined ? {} : { reason }),
     ...(waits.length === 0 ? {} : { waitingFor: waits.slice(0, waitsMax) }),
     ...(waits.length > waitsMax ? { waitingForCount: waits.length } : {}),
@@ -192,6 +193,18 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
       return { kind: "event", name, eventId: id.join(" ") };
     }
   }
+}
+
+function lastFailureFields(
+  row: Readonly<Invocation>,
+  lengthMax: number,
+): Pick<InvocationSummary, "lastFailure" | "hasUnstoredResult"> {
+  const failure = lastAttemptFailure(row);
+  if (failure === undefined) return {};
+  const lastFailure = attemptFailureInfo(failure, lengthMax);
+  if (!hasUnstoredResult(row)) return { lastFailure };
+  const { hint } = errorCatalogue["step-result-not-stored"];
+  return { lastFailure: { ...lastFailure, hint }, hasUnstoredResult: true };
 }
 
 function eventInfo(event: EngineEvent): InvocationEventInfo {

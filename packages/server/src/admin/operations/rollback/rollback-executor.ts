@@ -45,7 +45,7 @@ import { mergeCompatGroups, mergeCheckTags } from "../check/merge-reports.ts";
 import { toReplayCheckCallRef } from "../check/replay-cases.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 import { moveInvocations } from "../versions/move-invocations.ts";
-import { isPausedByOperator } from "../versions/unserved-invocations.ts";
+import { mustStayPaused } from "../versions/unserved-invocations.ts";
 
 // The stored form of a rollback request (an order).
 
@@ -141,7 +141,7 @@ export class RollbackMoveSelector {
     if (verdict.kind !== "goes-on" || verdict.replays === true) going.unchecked += 1;
     if (row.status === "suspended") going.waiting += 1;
     else if (row.status === "running") going.running += 1;
-    else if (isPausedByOperator(row)) going.held += 1;
+    else if (mustStayPaused(row)) going.held += 1;
     this.#tags.add(toReplayCheckCallRef(row).tags);
   };
 
@@ -181,7 +181,7 @@ export const ROLLBACK_ROUND_JOB: PartitionJob<
         filter: { service, deployment: from, ...(ids && { ids }) },
         onVerdict: tally.onVerdict,
         takes: tally.takes,
-        resumes: (row) => !isPausedByOperator(row),
+        resumes: (row) => !mustStayPaused(row),
         isStopped,
       });
       busy.push(moves);

@@ -32,7 +32,7 @@ import {
   countUnserved,
   findUnservedCalls,
   hasProgressed,
-  isPausedByOperator,
+  mustStayPaused,
   latestDeploymentToMoveTo,
   unregisteredHandlers,
   totalUnserved,
@@ -399,7 +399,7 @@ export class InvocationUpgrader {
         isLeftOut: (row) => hasProgressed(row) || checkCanRunOnDeployment(tables, to, row) !== undefined,
         isStopped: () => this.#isClosed || latestDeploymentToMoveTo(tables, handler) !== to,
         takes: (_row, verdict) => verdict.kind !== "stops",
-        resumes: (row) => !isPausedByOperator(row),
+        resumes: (row) => !mustStayPaused(row),
       });
     }
   }

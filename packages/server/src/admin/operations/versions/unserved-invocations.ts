@@ -4,6 +4,7 @@
  */
 
 import {
+  hasUnstoredResult,
   IN_PROCESS_SCHEME,
   lastAttemptFailure,
   neverReachedHandler,
@@ -61,7 +62,7 @@ export const CODE_REPLACEMENT_WARNING =
  * invocation since.
  */
 export function lacksCompatibleCode(row: Readonly<Invocation>): boolean {
-  if (isPausedByOperator(row)) return false;
+  if (mustStayPaused(row)) return false;
   const { code = "", message = "" } = lastAttemptFailure(row) ?? {};
   return INCOMPATIBLE_CODES.has(code) || LEGACY_INCOMPATIBLE_MESSAGE.test(message);
 }
@@ -69,13 +70,14 @@ export function lacksCompatibleCode(row: Readonly<Invocation>): boolean {
 /** The server uses the same code for a call that it has held back, which a replay alone must not release. */
 export function isUndecodable(row: Readonly<Invocation>): boolean {
   return (
-    lastAttemptFailure(row)?.code === "incompatible-code" &&
-    !neverReachedHandler(row) &&
-    !isPausedByOperator(row)
+    lastAttemptFailure(row)?.code === "incompatible-code" && !neverReachedHandler(row) && !mustStayPaused(row)
   );
 }
 
-export function isPausedByOperator({ status, events }: Readonly<Invocation>): boolean {
+/** Returns true if only an operator may resume the invocation: an operator paused it, or resuming would repeat a successful step. */
+export function mustStayPaused(row: Readonly<Invocation>): boolean {
+  const { status, events } = row;
+  if (hasUnstoredResult(row)) return true;
   return status === "paused" && events.findLast(({ kind }) => kind === "paused")?.code === "paused";
 }
 

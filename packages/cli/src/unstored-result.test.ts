@@ -1,0 +1,127 @@
+/** Tests steps that return instances, and follows the advice for a result that cannot be stored. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { connect } from "@holdfast/client";
+import { aesGcmCodec, serve, service } from "@holdfast/sdk";
+import { createTestEngine } from "@holdfast/server/testing";
+import { until } from "@holdfast/testkit";
+
+import { QueryHarness } from "../../server/src/sql/testing/query-harness.ts";
+import { runInProcess } from "./testing/run-in-process.ts";
+
+class Receipt {
+  card = "card  of Ada";
+  at = new Date(0);
+}
+class PrintableReceipt extends Receipt {
+  print(): void {}
+}
+const PLAIN = { card: "card  of Ada", at: new Date(0) };
+const codec = aesGcmCodec({ keys: { k: new Uint8Array(32) }, current: "k", acceptPlain: ["input"] });
+
+test("the first execution and a replay both receive an instance as a plain object", async () => {
+  const seen = [];
+  const shop = service("shop", {
+    order: async (ctx) => {
+      seen.push(await ctx.run("charge", () => new Receipt()));
+      await ctx.sleep("1d");
+    },
+  });
+  await using engine = await createTestEngine({ services: [shop] });
+  await engine.send(shop.order);
+  await engine.advance("2d");
+  assert.deepEqual(seen, [PLAIN, PLAIN]);
+});
+
+/** Pauses an invocation whose concurrent steps return `values`. */
+async function pauseWith(t, values: readonly unknown[], options = {}) {
+  const { server } = await QueryHarness.start(t);
+  const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });
+  const seen = { executions: 0, log: "", results: undefined };
+  const charge = (value: unknown): unknown => {
+    seen.executions += 1;
+    return value;
+  };
+  const shop = service("shop", {
+    order: async (ctx) => {
+      seen.results = await Promise.all(values.map((value) => ctx.run("charge", () => charge(value))));
+    },
+  });
+  const log = ({ message }): void => void (seen.log += message);
+  const endpoint = await serve({ services: [shop], port: 0, log, ...options });
+  t.after(() => endpoint.close());
+  await client.admin.deployments.register({ url: endpoint.url });
+  const { invocationId: id } = await client.send(shop.order);
+  await until(async () => (await client.admin.invocations.get(id)).hasUnstoredResult);
+  await client.admin.deployments.register({ url: endpoint.url, force: true });
+  const run = async (line: string): Promise<string> => {
+    const words = line.match(/'[^']*'|\S+/g).map((word) => word.replaceAll("'", ""));
+    const { stdout, stderr } = await runInProcess(words.slice(1), {
+      variables: { HOLDFAST_ADMIN_URL: server.adminUrl },
+    });
+    assert.equal(stderr, "");
+    return stdout;
+  };
+  return { id, seen, run };
+}
+
+for (const [name, options] of [
+  ["plain", {}],
+  ["encrypted", { codec }],
+] as const) {
+  test(`the suggested commands supply ${name} results without repeating the steps`, async (t) => {
+    const amount = { toJSON: () => "1.50" };
+    const { seen, run } = await pauseWith(t, [new PrintableReceipt(), { amount }], options);
+    assert.match(seen.log, /the method print.*The step has already run/);
+    assert.doesNotMatch(seen.log, /of Ada/);
+    const description = await run(/holdfast invocations describe \w+/.exec(seen.log)[0]);
+    assert.doesNotMatch(description, /\bresume\b/);
+    assert.equal(description.includes("of Ada"), name === "plain");
+    for (const command of new Set(description.match(/(?<=^ *)holdfast invocations complete-step.*'$/gm)))
+      await run(command);
+    await until(() => seen.results);
+    assert.deepEqual([seen.results, seen.executions], [[PLAIN, { amount: "1.50" }], 2]);
+  });
+}
+
+test("a rollback moves the invocation without repeating the step", async (t) => {
+  const { server } = await QueryHarness.start(t);
+  const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });
+  const deploy = async (result: unknown) => {
+    const shop = service("shop", { order: (ctx) => ctx.run("charge", () => result) });
+    const endpoint = await serve({ services: [shop], port: 0, log: () => {} });
+    t.after(() => endpoint.close());
+    return { shop, ...(await client.admin.deployments.register({ url: endpoint.url })) };
+  };
+  const { shop, deployment } = await deploy(PLAIN);
+  await deploy(new PrintableReceipt());
+  const { invocationId } = await client.send(shop.order);
+  const read = () => client.admin.invocations.get(invocationId);
+  await until(async () => (await read()).hasUnstoredResult);
+  await client.admin.services.rollBack("shop", { because: "receipts cannot be stored" });
+  await until(async () => (await read()).deployment === deployment.id);
+  assert.partialDeepStrictEqual(await read(), { status: "paused", attempt: 1, hasUnstoredResult: true });
+});
+
+const failingCodec = {
+  encode: (value, root, place) => {
+    if (place.kind === "step") throw new Error("the key service is down");
+    return codec.encode(value, root, place);
+  },
+  decode: (bytes) => (bytes.length === 0 ? undefined : JSON.parse(new TextDecoder().decode(bytes))),
+};
+
+for (const [name, value, options] of [
+  ["is too large", "of Ada".repeat(2_000), { messageBytesMax: 4_096 }],
+  ["has no public data", new Response("of Ada"), {}],
+  ["the codec fails to encode", PLAIN, { codec: failingCodec }],
+] as const) {
+  test(`an operator replaces a result that ${name}`, async (t) => {
+    const { id, seen, run } = await pauseWith(t, [value], options);
+    assert.doesNotMatch(await run(`holdfast invocations describe ${id}`), /of Ada|\bresume\b|--value '/);
+    await run(`${/holdfast invocations complete-step.*--value/.exec(seen.log)[0]} 17`);
+    await until(() => seen.results);
+    assert.deepEqual([seen.results, seen.executions], [[17], 1]);
+  });
+}
