@@ -8,7 +8,7 @@ import { builtReports } from "./cloud.ts";
 import { reports } from "./nightly.ts";
 
 test("the report is built every night, and for one customer on the last day of the month", async () => {
-  await using engine = await createTestEngine({ services: [reports] });
+  await using engine = await createTestEngine({ services: [reports], replay: "always", whenPaused: "fail" });
   await engine.schedules.create("report.acme", reports.nightly, { cron: "0 6 L * *", scope: "acme" });
   await engine.advance("31d");
 

@@ -24,5 +24,5 @@ export const assistant = chat(
     toolApproval: { refund: "user-approval" },
     stopWhen: stepCountIs(10),
   },
-  { cancellation: "strict" },
+  { rules: "v1" },
 );
