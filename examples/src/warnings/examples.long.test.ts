@@ -16,7 +16,7 @@ async function collectWarnings(...args: string[]): Promise<string[]> {
 
 it("finds a warning that a test discards", async () => {
   const program = `
-    import { service } from "@holdfast/sdk";
+    import { service } from "@holdfast/sdk/v1";
     import { createTestEngine } from "@holdfast/server/testing";
     const shop = service("shop", { go: async () => Date.now() });
     await using engine = await createTestEngine({ services: [shop], log() {} });

@@ -7,7 +7,7 @@ import { PassThrough } from "node:stream";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { type Context, service } from "@holdfast/sdk";
+import { type Context, service } from "@holdfast/sdk/v1";
 import { createTestEngine } from "@holdfast/server/testing";
 import { runProgram, until } from "@holdfast/testkit";
 import { trace } from "@opentelemetry/api";
