@@ -1,6 +1,8 @@
 /** An in-process Slipway: its durable services and operations on a test engine, with a fake machine that records calls. */
 
-import { parseDuration, type Servable } from "@holdfast/sdk/v1";
+import assert from "node:assert/strict";
+
+import { parseDuration, type LogSink, type Servable } from "@holdfast/sdk/v1";
 import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
 import type { Dialect } from "kysely";
 
@@ -18,6 +20,8 @@ export class TestSlipway implements AsyncDisposable {
   readonly machine: FakeMachine;
   engine: TestEngine;
   readonly #services: OperationDeps["services"];
+  /** The development warnings about the handlers. Each one fails the test when this object is disposed. */
+  readonly #warnings: string[] = [];
   /** The number of statements sent to the database. Set only if the test supplies a database, which runs in real time. */
   #statements: { count: number } | undefined = undefined;
 
@@ -37,7 +41,13 @@ export class TestSlipway implements AsyncDisposable {
       (ms, wake) => engine.clock.after(ms, wake),
     );
     const services = defineSlipwayServices(machine);
-    const engine: TestEngine = await createTestEngine({ services: listSlipwayServices(services) });
+    const log: LogSink = ({ level, service, key, handler, message }) => {
+      const line = `[${service}/${key}/${handler}] ${message}`;
+      console[level](line);
+      // Every development warning names this option. Other warnings, such as those about slow steps, depend on real time.
+      if (level === "warn" && message.includes("warnings: false")) world.#warnings.push(line);
+    };
+    const engine: TestEngine = await createTestEngine({ services: listSlipwayServices(services), log });
     now = () => engine.clock.now();
     const world = new TestSlipway(machine, services, engine);
     if (dialect !== undefined) world.#statements = statements;
@@ -135,6 +145,7 @@ export class TestSlipway implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.engine.close();
     await this.machine.database.close();
+    assert.deepEqual(this.#warnings, []);
   }
 }
 
