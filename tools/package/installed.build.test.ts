@@ -220,7 +220,9 @@ console.log(A.Orders, B.Orders, C.Orders);
     });
 
   it("scaffolds a project whose workflow survives `kill -9`", async (t) => {
-    await run(binary(".bin/holdfast"), "init", "first", "--no-install");
+    const printed = await run(binary(".bin/holdfast"), "init", "first", "--no-install");
+    const [rules] = /node_modules\S+\.md/.exec(printed);
+    assert.match(readFileSync(join(folder, rules), "utf8"), /^# Rules for coding assistants/);
     const project = join(folder, "first");
     const tested = await runProgram(process.execPath, ["--test", "--test-reporter=tap"], {
       directory: project,

@@ -23,6 +23,8 @@ import { recordRegistry } from "../init/project-registry.ts";
 import { planScaffold } from "../init/scaffold-plan.ts";
 import { writeScaffold } from "../init/write-scaffold.ts";
 
+const ASSISTANT_RULES = "node_modules/holdfast/docs/start/coding-assistants.md";
+
 export const init: CliCommand = defineCommand({
   description:
     "Adds a workflow, a test, and scripts to run them to a new or existing project. The command follows the project's package manager, " +
@@ -105,6 +107,7 @@ export const init: CliCommand = defineCommand({
       if (warning !== undefined) out.print(warning);
       printNextSteps(out, next);
       out.print(`Add your own services to ${services}. The dev server reloads the file when you save it.`);
+      out.print(`If you use a coding assistant, have it read ${ASSISTANT_RULES}`);
     });
   },
 });

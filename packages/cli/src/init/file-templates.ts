@@ -7,22 +7,15 @@ export const GITIGNORE_ENTRIES = ["node_modules/", ".holdfast/", "holdfast-data/
 export function servicesTemplate(sample: ScaffoldPlan): string {
   const type = sample.isTypeScript ? ": string" : "";
   const doc = (name: string): string => (sample.isTypeScript ? "" : `/** @param {string} ${name} */\n`);
-  return `${importLine(sample, "workflow", "holdfast")}
+  return `${importLine(sample, "workflow", "holdfast/v1")}
 // Runs once per key, for example "shop-42". After a crash, the workflow resumes
 // after its last completed step.
-${sample.usesRequire ? "exports." : "export const "}deploy = workflow(
-  "deploy",
-  {
-    cancellation: "strict", // A cancelled workflow starts no further steps.
-    undoIfUnknown: true, // A failed step that may have taken effect is undone.
-  },
-  async (ctx) => {
-    const image = await ctx.run("build", () => build(ctx.key));
-    await ctx.sleep("20s"); // Kill the process during this sleep, then restart.
-    await ctx.run("switch traffic", () => switchTraffic(image));
-    return \`\${image} is live\`;
-  },
-);
+${sample.usesRequire ? "exports." : "export const "}deploy = workflow("deploy", async (ctx) => {
+  const image = await ctx.run("build", () => build(ctx.key));
+  await ctx.sleep("20s"); // Kill the process during this sleep, then restart.
+  await ctx.run("switch traffic", () => switchTraffic(image));
+  return \`\${image} is live\`;
+});
 
 // Your own code: call any API or database here. The functions can be async.
 
@@ -48,7 +41,11 @@ export function testTemplate(sample: ScaffoldPlan): string {
   return `${header}${testImports(sample)}
 ${importLine(sample, "deploy", specifier)}
 ${framework === "node:test" && sample.test.path.endsWith("ts") ? "void " : ""}test("a release goes live", async () => {
-  const engine = await createTestEngine({ services: [deploy] });
+  const engine = await createTestEngine({
+    services: [deploy],
+    replay: "always", // Replays after every operation, as after a crash.
+    whenPaused: "fail", // Fails the test instead of waiting for an operator.
+  });
   try {
     const release = await engine.send(deploy, "shop-42");
     await engine.advance("20s"); // Advances the engine's clock without waiting.

@@ -72,7 +72,9 @@ function servicesPath({ directory, compiler, scripts, sources }: UserPackage, ex
           .toLowerCase() === stem.toLowerCase(),
     );
     if (existing.length === 0) return `${stem}.${extension}`;
-    const own = existing.find((path) => imports(join(directory, path), "holdfast"));
+    const own = existing.find((path) =>
+      ["holdfast", "holdfast/v1"].some((entry) => imports(join(directory, path), entry)),
+    );
     if (own !== undefined) return own;
   }
 }

@@ -6,6 +6,8 @@ import { test } from "node:test";
 
 import { runInProcess } from "../testing/run-in-process.ts";
 
+const ENV_FILES = "--optional-env-file .env --optional-env-file .env.local";
+
 function project(t, files = {}) {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-init-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
@@ -36,11 +38,21 @@ test("an empty directory gets a project, and a second run changes nothing", asyn
   ]);
   const manifest = JSON.parse(read("package.json"));
   assert.equal(manifest.type, "module");
-  assert.deepEqual(manifest.scripts, { dev: "holdfast dev src/services.ts", test: "node --test" });
+  assert.deepEqual(manifest.scripts, {
+    dev: `holdfast dev src/services.ts ${ENV_FILES}`,
+    test: "node --test",
+  });
   const again = await init();
   assert.deepEqual(again.written, []);
   assert.deepEqual(again.commands, { dev: "npm run dev", test: "npm test" });
 });
+
+for (const entry of ["holdfast", "holdfast/v1"])
+  test(`existing services that import ${entry} get no second sample`, async (t) => {
+    const { init } = project(t, { "src/services.ts": `import { service } from "${entry}";` });
+    const { services, written } = await init();
+    assert.deepEqual([services, written], ["src/services.ts", ["package.json", ".gitignore"]]);
+  });
 
 test("scripts of other tools are kept, and `init` does not suggest running them", async (t) => {
   const scripts = { dev: "nodemon index.js", test: "jest" };
@@ -67,7 +79,11 @@ test("a CommonJS project keeps its module type, its scripts and its formatting",
   assert.match(written, /^\uFEFF\{\r\n\t"name": "shop",\r\n/);
   assert.deepEqual(JSON.parse(written.slice(1)), {
     name: "shop",
-    scripts: { dev: "vite", test: "node --test", "dev:holdfast": "holdfast dev src/services.mts" },
+    scripts: {
+      dev: "vite",
+      test: "node --test",
+      "dev:holdfast": `holdfast dev src/services.mts ${ENV_FILES}`,
+    },
   });
   assert.equal(read(".gitignore"), "/node_modules\r\ndist\r\n.holdfast/\r\nholdfast-data/\r\n");
   assert.match(read("src/services.test.mts"), /from "\.\/services\.mts"/);

@@ -7,6 +7,9 @@ import { formatPackageJson } from "./package-json.ts";
 import { missingLines, readFileIfExists, writeProjectFile } from "./project-directory.ts";
 import type { ScaffoldPlan } from "./scaffold-plan.ts";
 
+/** Node itself reads `--env-file` in any position, and exits if the file is missing, as it is in a fresh clone. */
+const ENV_FILE_OPTIONS = "--optional-env-file .env --optional-env-file .env.local";
+
 export type ScaffoldResult = {
   /** The project-relative paths of the files that were created or changed. */
   readonly written: readonly string[];
@@ -27,7 +30,7 @@ export function writeScaffold(project: UserPackage, sample: ScaffoldPlan): Scaff
   // The sample test would fail with services that the user has written.
   const isFirstRun = !exists(sample.services);
   const hasDev = project.scripts["dev"]?.includes("holdfast dev") === true;
-  const dev = hasDev ? "dev" : addScript("dev", `holdfast dev ${sample.services}`);
+  const dev = hasDev ? "dev" : addScript("dev", `holdfast dev ${sample.services} ${ENV_FILE_OPTIONS}`);
   const hasTest = isFirstRun || exists(sample.test.path);
   const test = addScript("test", hasTest ? sample.test.script : (project.scripts["test"] ?? "node --test"));
 
