@@ -113,8 +113,9 @@ function syncNamedImports(): void {
 
 /** An accessor is left alone, because replacing it would bypass its setter. */
 function needsWrapper([owner = {}, property]: Source): boolean {
-  const descriptor = Object.getOwnPropertyDescriptor(owner, property) ?? {};
-  return !("get" in descriptor) && !wrappers.has(descriptor.value as object);
+  // Read the value first, which turns a lazy global into a data property.
+  if (wrappers.has(Reflect.get(owner, property) as object)) return false;
+  return !("get" in (Object.getOwnPropertyDescriptor(owner, property) ?? {}));
 }
 
 function wrap([owner = {}, property, read]: Source, listener: NondeterminismListener): Restore {

@@ -22,43 +22,44 @@ const REFERENCE = /(new )?\bDate\b(\(\)|.?)/g;
 export class DateReferenceWatcher {
   readonly #accessor: PropertyDescriptor & { readonly get: () => unknown };
   readonly #removeHooks: (() => void) | undefined;
-  /** The global's data property, while the getter is in its place. */
-  #replaced: PropertyDescriptor | undefined;
+  /** The data property that the getter last replaced. It is kept, because other code may have copied the getter. */
+  #replaced: PropertyDescriptor = {};
+  #isEntered = false;
 
   constructor(isInHandler: () => boolean, onReference: (entry: object) => void) {
     const get = (): unknown => {
-      const value: unknown = this.#replaced?.value;
+      const value: unknown = this.#replaced.value;
       onReference(get);
       return value;
     };
     const set = (value: DateConstructor): void => {
-      this.leave();
-      globalThis.Date = value;
+      Reflect.defineProperty(globalThis, "Date", { ...this.#replaced, value });
     };
-    this.#accessor = { get, set };
+    // In a `vm` context, which Jest uses, an omitted attribute becomes false instead of keeping its value.
+    this.#accessor = { get, set, configurable: true };
     try {
       this.#removeHooks = runtime.process.getBuiltinModule("node:v8").promiseHooks.createHook({
         before: () => (isInHandler() ? this.enter() : undefined),
         after: () => void this.leave(),
       });
     } catch {
-      // Without promise hooks, only the code before the handler's first `await` is watched.
+      // Without promise hooks, at most the code before the handler's first `await` is watched.
     }
   }
 
   enter(): void {
     const descriptor = Object.getOwnPropertyDescriptor(globalThis, "Date");
-    if (descriptor?.writable === true && Reflect.defineProperty(globalThis, "Date", this.#accessor))
-      this.#replaced = descriptor;
+    if (descriptor?.writable !== true || descriptor.configurable !== true) return;
+    this.#replaced = descriptor;
+    this.#isEntered = Reflect.defineProperty(globalThis, "Date", this.#accessor);
   }
 
   /** Restores the data property. Returns true if the getter was installed. */
   leave(): boolean {
-    const replaced = this.#replaced;
-    if (replaced === undefined) return false;
-    this.#replaced = undefined;
+    if (!this.#isEntered) return false;
+    this.#isEntered = false;
     const current: { readonly get?: unknown } = Object.getOwnPropertyDescriptor(globalThis, "Date") ?? {};
-    return current.get === this.#accessor.get && Reflect.defineProperty(globalThis, "Date", replaced);
+    return current.get === this.#accessor.get && Reflect.defineProperty(globalThis, "Date", this.#replaced);
   }
 
   close(): void {

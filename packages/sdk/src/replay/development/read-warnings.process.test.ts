@@ -5,6 +5,7 @@ import { once } from "node:events";
 import fs, { readFileSync } from "node:fs";
 import { createServer, get } from "node:http";
 import { it } from "node:test";
+import { runInNewContext } from "node:vm";
 
 import { loadConfig, startServer } from "@holdfast/server";
 import { createTestEngine } from "@holdfast/server/testing";
@@ -12,6 +13,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { type Context, fetchHandler, handler, serve, service, toNodeHandler } from "../../node/index.ts";
+import { DateReferenceWatcher } from "./date-references.ts";
 
 const SOURCE = readFileSync(import.meta.filename, "utf8").split("\n");
 
@@ -86,6 +88,14 @@ it("keeps the identity of Date, and restores the globals before the engine close
   await using engine = await createTestEngine({ services: [shop] });
   assert.deepEqual(await engine.call(shop.go), [true, true]);
   assert.deepEqual(globals(), before);
+});
+
+it("restores Date in a vm context", () => {
+  const program = `
+    const watcher = new (${String(DateReferenceWatcher)})(() => true, () => {});
+    watcher.enter();
+    watcher.leave() && Object.getOwnPropertyDescriptor(globalThis, "Date").value === Date`;
+  assert.equal(runInNewContext(program), true);
 });
 
 it("keeps mocks that are installed before or during an attempt", async (t) => {
