@@ -374,3 +374,22 @@ test("work that started at a URL continues in a file", async (t) => {
   const attached = await fetch(`${ingressUrl}/restate/workflow/deploy/shop/attach`);
   assert.equal(await attached.json(), "shop by Hello");
 });
+
+test("warns about a clock outside a step, unless --no-warnings is set", async () => {
+  for (const flags of [[], ["--no-warnings"]]) {
+    using files = project();
+    files.write(
+      "services.ts",
+      `import { service } from "@holdfast/sdk";
+      export const shop = service("shop", { go: async (ctx) => (ctx.log.warn("finished at " + new Date()), "done") });`,
+    );
+    await using dev = start(files.path, flags);
+    const { ingressUrl } = await dev.event("server");
+    await dev.event("ready");
+    await call(ingressUrl, "shop/go");
+    dev.signal("SIGINT");
+    const { stdout } = await dev.ended;
+    assert.match(stdout, /finished at/);
+    assert.equal(stdout.includes("services.ts:2: new Date() reads the clock"), flags.length === 0);
+  }
+});

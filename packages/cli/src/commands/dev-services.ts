@@ -24,7 +24,10 @@ import { readPort } from "../shared/option-parsers.ts";
  */
 export const devServices: CliCommand = defineCommand({
   args: [{ name: "file", help: "the services file" }],
-  options: { port: stringFlag("PORT", "port to listen on, if it is free") },
+  options: {
+    port: stringFlag("PORT", "port to listen on, if it is free"),
+    "no-warnings": { type: "boolean", help: "do not warn about mistakes in handlers" },
+  },
   async run({ args, options, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
     process.on("disconnect", () => process.exit());
@@ -34,7 +37,7 @@ export const devServices: CliCommand = defineCommand({
     const port = readPort(options.port, "--port") ?? 0;
     try {
       if (file.endsWith(".go")) await superviseGoProgram(dirname(file), port, stopped);
-      const endpoint = await start(file, port);
+      const endpoint = await start(file, port, !options["no-warnings"]);
       await sendToParent({ kind: "ready", url: endpoint.url, port: endpoint.port });
       await endpoint.close({ drainTimeout: `${await stopped}ms` });
     } catch (error) {
@@ -64,7 +67,7 @@ function reportImported(file: string): void {
   void sendToParent({ kind: "imported", file, stamp: fileChangeStamp(file) }); // Loading continues even if this fails.
 }
 
-async function start(file: string, port: number): Promise<ServedEndpoint> {
+async function start(file: string, port: number, warnings: boolean): Promise<ServedEndpoint> {
   const sdk = new ImportedSdkLocator();
   const reported = new Set<string>();
   const services = await loadServices(file, (imported) => {
@@ -82,7 +85,8 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
       port: at,
       ...(interceptors === undefined ? {} : { interceptors }),
       drainTimeout: `${DEV_DRAIN_MS.reload}ms`,
-      [DEV_MODE_SYMBOL]: true,
+      // Older SDKs do not read `isDevelopment` from the server.
+      ...(warnings && { [DEV_MODE_SYMBOL]: true }),
     });
   return serveAt(port).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "EADDRINUSE") return serveAt(0);

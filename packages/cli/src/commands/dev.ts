@@ -38,6 +38,7 @@ export const dev: CliCommand = defineCommand({
     "service-port": stringFlag("PORT", "port for your services; default: the port of the previous run"),
     "env-file": envFileOption,
     fresh: { type: "boolean", help: "delete all data before starting" },
+    "no-warnings": { type: "boolean", help: "do not warn about mistakes in handlers" },
   },
   examples: [
     { line: "holdfast dev services.ts", help: "start the server and print example calls" },
@@ -66,8 +67,10 @@ export const dev: CliCommand = defineCommand({
     using stop = createShutdownSignal(() => out.note("Stopping."));
     let follower: ApplicationFollower | undefined;
     let loadedAt = Date.now();
+    const warnings = !options["no-warnings"];
     const server = await startServer({
       config,
+      isDevelopment: warnings,
       // An application can run edited code before this process learns of the edit.
       hadOtherCode: (url, createdAt) => (isUrl ? url === target.url : createdAt < loadedAt),
       onFailed: (reason) => process.exit(engineFailureExitCode(reason)),
@@ -87,7 +90,8 @@ export const dev: CliCommand = defineCommand({
       reporter,
       lastPort,
     });
-    const common = { deployment, reporter, stop, directory, variables: childVariables(environment, out) };
+    const variables = childVariables(environment, out);
+    const common = { deployment, reporter, stop, directory, variables, warnings };
     if (isUrl) {
       follower = new ApplicationFollower({ ...common, url: target.url, engine });
       await follower.run();

@@ -32,6 +32,8 @@ export type ApplicationFollowerOptions = {
   readonly deployment: DevDeployment;
   readonly reporter: DevReporter;
   readonly stop: AbortSignal;
+  /** False turns off the development warnings. */
+  readonly warnings: boolean;
 } & Pick<CliEnv, "directory" | "variables">;
 
 export class ApplicationFollower {
@@ -130,7 +132,8 @@ export class ApplicationFollower {
 
   /** Analyzes the sources in the background. The next registration aborts the analysis. */
   async #reportMistakes(): Promise<void> {
-    const { directory, reporter, stop } = this.#options;
+    const { directory, reporter, stop, warnings } = this.#options;
+    if (!warnings) return;
     this.#analysis?.abort();
     this.#analysis = new AbortController();
     const signal = AbortSignal.any([stop, this.#analysis.signal]);

@@ -30,7 +30,7 @@ export type DevSessionOptions = {
   /** Called before each start of the services process. */
   readonly onLoad: () => void;
   readonly stop: AbortSignal;
-} & Pick<DevServicesProcessOptions, "directory" | "variables">;
+} & Pick<DevServicesProcessOptions, "directory" | "variables" | "warnings">;
 
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 5_000;
@@ -74,7 +74,7 @@ export class DevSession {
 
   /** Runs the services process once. Resolves after the process has exited. */
   async #runOnce(began: number): Promise<RunEnd> {
-    const { file, envFiles, directory, variables, reporter, stop } = this.#options;
+    const { file, envFiles, directory, variables, warnings, reporter, stop } = this.#options;
     this.#options.onLoad();
     const loaded = [file];
     const services = new DevServicesProcess({
@@ -82,6 +82,7 @@ export class DevSession {
       directory,
       variables: withEnvFiles(variables, envFiles, (message) => reporter.warning(message)),
       port: this.#port,
+      warnings,
       onImported: (imported, stamp) => {
         loaded.push(imported);
         this.#files.add(imported, stamp);
@@ -95,7 +96,7 @@ export class DevSession {
     if ("kind" in outcome) await this.#report(outcome, { began, pid: services.pid });
     // If the file failed to load, ignore the process exit and wait for the file to change before restarting.
     const isReady = "kind" in outcome && outcome.kind === "ready";
-    if (isReady && !file.endsWith(".go")) void this.#reportMistakes(loaded, interrupted.signal);
+    if (isReady && warnings && !file.endsWith(".go")) void this.#reportMistakes(loaded, interrupted.signal);
     const exited = services.exited.then((how): RunEnd => ({ why: "exited", how }));
     const ended = await Promise.race([changed, stopped, ...(isReady ? [exited] : [])]);
     await services.stop(isReady && ended.why === "stopped" ? DEV_DRAIN_MS.stop : DEV_DRAIN_MS.reload);

@@ -15,6 +15,8 @@ const EXIT_MS_MAX = 2_000;
 export type DevServicesProcessOptions = {
   readonly file: string;
   readonly port: number;
+  /** False turns off the development warnings. */
+  readonly warnings: boolean;
   readonly directory: string;
   readonly variables: Readonly<Record<string, string | undefined>>;
   readonly onImported: (file: string, stamp: string) => void;
@@ -33,6 +35,7 @@ export class DevServicesProcess {
   constructor(options: DevServicesProcessOptions) {
     const { file: program, args } = cliSpawnCommand();
     const argv = ["dev-services", options.file, "--port", String(options.port)];
+    if (!options.warnings) argv.push("--no-warnings");
     this.#child = spawn(program, [...args, ...argv], {
       cwd: options.directory,
       env: options.variables,
