@@ -184,9 +184,10 @@ class FetchEndpoint {
   #run(start: StartMessage, journal: readonly EngineMessage[]): Response {
     if (start.isTrial !== true && this.#environment.left.isOpen(start))
       return json(409, { message: "this attempt or a newer one is already running on this endpoint" });
+    const defer = pickDeferFunction(this.#programs.hasV1Rules(start, journal));
     // Give each request its own `turns` queue. Cloudflare's runtime drops the callbacks of a finished request, so a shared
     // queue would wait for those callbacks forever.
-    const environment = { ...this.#environment, turns: trackMicrotaskDrain(pickDeferFunction()) };
+    const environment = { ...this.#environment, turns: trackMicrotaskDrain(defer) };
     const body = attemptResponseStream({
       environment,
       journal,

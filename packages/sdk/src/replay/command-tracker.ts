@@ -43,6 +43,10 @@ export function newRunCommand(
  */
 const V1_RULES = ["rules", "v1"] as const;
 
+export function recordsV1Rules(firstCommand: Command): boolean {
+  return new Map(firstCommand.positions).get(V1_RULES[0]) === V1_RULES[1];
+}
+
 export class CommandTracker {
   isV1 = false;
   /** The number of cancellations that have been delivered. */
@@ -93,7 +97,7 @@ export class CommandTracker {
     if (this.#recorded.length === 0) {
       this.beganOnOlderSdk = command.cancelsBefore === undefined;
       this.cancellation = command.cancellation;
-      this.isV1 = new Map(command.positions).get(V1_RULES[0]) === V1_RULES[1];
+      this.isV1 = recordsV1Rules(command);
     }
     if (command.type === MessageType.Call) this.pendingCalls += 1;
     this.kept?.count(command);

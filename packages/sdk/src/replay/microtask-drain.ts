@@ -67,8 +67,13 @@ export function trackMicrotaskDrain(defer: (callback: () => void) => void): Turn
   };
 }
 
-/** Returns the cheapest way to wait for an empty microtask queue in this runtime. */
-export function pickDeferFunction(): (callback: () => void) => void {
+/**
+ * Returns the cheapest way to wait for an empty microtask queue in this runtime.
+ *
+ * Cloudflare's runtime delivers the message of a channel in a microtask, before the queue has drained. The order of commands in
+ * stored journals depends on that timing, so only invocations with the rules of `holdfast/v1` use a timer instead.
+ */
+export function pickDeferFunction(isV1 = false): (callback: () => void) => void {
   const { process, Bun, Deno, navigator, setImmediate } = globalThis as RuntimeGlobals;
   const isWorkerd = navigator?.userAgent === "Cloudflare-Workers";
   // Node runs its nextTick queue each time the microtask queue drains. Other runtimes interleave the two differently.
@@ -76,8 +81,8 @@ export function pickDeferFunction(): (callback: () => void) => void {
   const nextTick = isNode ? process?.nextTick : undefined;
   if (process !== undefined && nextTick !== undefined) return (callback) => nextTick.call(process, callback);
   if (setImmediate !== undefined) return (callback) => setImmediate(callback);
-  // Cloudflare's runtime delivers the message of a channel in a microtask, before the queue has drained.
-  if (isWorkerd || typeof MessageChannel === "undefined") return (callback) => void setTimeout(callback, 0);
+  if ((isWorkerd && isV1) || typeof MessageChannel === "undefined")
+    return (callback) => void setTimeout(callback, 0);
   return deferByMessage();
 }
 
