@@ -37,10 +37,10 @@ export interface AsyncContexts {
 interface HandlerOwner {
   /** Called when a promise in the handler's code is rejected and the rejection has not been handled. */
   unhandledRejection(reason: unknown): void;
+  /** Called instead of `unhandledRejection` for the error of an operation, because the handler may still await the promise. */
+  branchRejected?(promise: Promise<unknown>, error: object): void;
   /** See `UnconsumedHandleTracker`. */
-  readonly unconsumed?:
-    | { nativeRaceStarted(): void; branchRejected(promise: Promise<unknown>, error: unknown): void }
-    | undefined;
+  readonly unconsumed?: { nativeRaceStarted(): void } | undefined;
 }
 
 export interface CapturedAsyncContext {
@@ -119,7 +119,7 @@ export function catchUnhandledRejections(): void {
     // Node calls this listener in the asynchronous context of the promise.
     const handler = systemAsyncContexts?.handler();
     if (typeof reason === "object" && reason !== null && ignorableErrors.has(reason))
-      return handler?.unconsumed?.branchRejected(promise, reason);
+      return handler?.branchRejected?.(promise, reason);
     systemAsyncContexts?.rejectionListener()?.(reason);
     if (handler !== undefined) handler.unhandledRejection(reason);
     else if (process.listenerCount?.("unhandledRejection") === 1)

@@ -30,6 +30,7 @@ import {
   errorString,
   withFailedUndos,
 } from "./error-conversion.ts";
+import { FailedBranchTracker } from "./failed-branches.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
 import type { PendingSteps } from "./pending-steps.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
@@ -90,6 +91,8 @@ export class SdkInvocationFinalizer {
   #hasCancelledCalls = false;
   #hasEndedCalls = false;
   #hasLoggedAbandonment = false;
+  #failedBranches: FailedBranchTracker | undefined = undefined;
+  #reportsFailedBranches = false;
 
   constructor(
     host: Host,
@@ -129,6 +132,13 @@ export class SdkInvocationFinalizer {
     }
     this.hasBegun = true;
     this.#conclude(this.#toOutcome(result)).catch((error: unknown) => this.#host.failWith(error));
+  }
+
+  branchRejected(promise: Promise<unknown>, error: object): void {
+    if (this.#host.start.isTrial === true) return;
+    (this.#failedBranches ??= new FailedBranchTracker(this.#host)).add(promise, error);
+    // A replay can reach the end of the handler before the runtime reports the rejection.
+    if (this.#reportsFailedBranches) this.#failedBranches.report();
   }
 
   /** Ends a stopped handler without waiting for its remaining branches. */
@@ -213,6 +223,8 @@ export class SdkInvocationFinalizer {
     if (this.#cancelled === undefined) host.unconsumed?.handlerReturned();
     const unawaited = findUnawaited(this.#operations, includesFailed);
     if (unawaited !== undefined) throw unawaitedOperationError(unawaited, host.start.invocationId);
+    this.#reportsFailedBranches = this.#cancelled === undefined;
+    if (this.#reportsFailedBranches) this.#failedBranches?.report();
     this.#withdrawWaits();
     host.undos.warnOfLostRaces();
     const { values } = this.#steps;

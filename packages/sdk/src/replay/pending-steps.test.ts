@@ -188,16 +188,30 @@ test("the context cannot be used inside a step, either synchronously or after an
   }
 });
 
-test("without asynchronous contexts, a nested step is rejected and a concurrent step is not", async () => {
+test("without asynchronous contexts, a step may wait for a branch of its handler", async () => {
+  const { engine, logged } = drive(
+    (ctx) => {
+      const branch = (async () => (await ctx.run("first", () => 1)) + (await ctx.run("second", () => 2)))();
+      return ctx.run("report", async () => await branch);
+    },
+    { environment: { contexts: undefined } },
+  );
+  assert.equal(valueOf(await engine.run()), 3);
+  assert.deepEqual(logged, []);
+});
+
+test("without asynchronous contexts, a nested step causes a warning and a concurrent step does not", async () => {
   const options = { environment: { contexts: undefined } };
-  const nested = drive((ctx) => {
-    const helper = async () => {
-      await new Promise((resolve) => setImmediate(resolve));
-      await ctx.run("inner", () => 1);
-    };
-    return ctx.run("outer", () => Promise.all([helper(), helper()]));
-  }, options);
-  assert.match(errorIn(await nested.engine.attempt()).message, /NestedOperationError: ctx\.run/);
+  const nested = drive(
+    (ctx) =>
+      ctx.run("outer", async () => {
+        await new Promise((resolve) => setImmediate(resolve));
+        await ctx.run("inner", () => 1);
+      }),
+    options,
+  );
+  await nested.engine.attempt();
+  assert.match(nested.logged[0]?.message ?? "", /ctx\.run may have been called inside a ctx\.run step/);
 
   const concurrent = drive(async (ctx) => {
     const { promise, resolve } = Promise.withResolvers<number>();

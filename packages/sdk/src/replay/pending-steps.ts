@@ -24,7 +24,6 @@ import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-i
 import type { SessionSerde } from "./session-codec.ts";
 import { FencingTokenSource, type StepStreamOutput } from "./step-executions.ts";
 import type { StepRunner } from "./step-runner.ts";
-import { StepStackMarker } from "./step-stack-marker.ts";
 import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./stream-write-target.ts";
 
 /** The steps of an attempt that have no recorded result, and their shared state. */
@@ -45,8 +44,6 @@ export class PendingSteps {
   /** True if no more step functions may start in this attempt. */
   isDraining = false;
   hasBegunUndo = false;
-  /** Set only in runtimes without asynchronous contexts. */
-  stackMarker: StepStackMarker | undefined = undefined;
   readonly abandoned: AbandonedStep[] = [];
   /** The abort reason of `ctx.cancelSignal`. Set once the handler has accessed that signal and the signal has aborted. */
   cancelReason: TerminalError | undefined = undefined;
@@ -191,8 +188,7 @@ export class PendingSteps {
     const { contexts } = this.environment;
     this.#callDepth += 1;
     try {
-      if (contexts !== undefined) return ignoreReads(() => contexts.runStep(this, run, step));
-      return (this.stackMarker ??= new StepStackMarker()).mark(run(step));
+      return contexts === undefined ? run(step) : ignoreReads(() => contexts.runStep(this, run, step));
     } finally {
       this.#callDepth -= 1;
     }
@@ -206,11 +202,14 @@ export class PendingSteps {
 
   /** True if the calling code belongs to the function of one of these steps. */
   get isInside(): boolean {
-    return (
-      this.#callDepth > 0 ||
-      this.environment.contexts?.step() === this ||
-      this.stackMarker?.isInsideStep === true
-    );
+    return this.#callDepth > 0 || this.environment.contexts?.step() === this;
+  }
+
+  /** True if a step is running in a runtime in which `isInside` cannot follow it across an `await`. */
+  get hasUntrackedStep(): boolean {
+    if (this.environment.contexts !== undefined) return false;
+    for (const step of this.#active) if (step.state === "running") return true;
+    return false;
   }
 
   #start(step: StepRunner): void {

@@ -103,3 +103,23 @@ test("development reports the failure of an async function, unless the handler a
     stderr,
   );
 });
+
+test("production logs the failure of an async function that is never awaited, live and after a replay", () => {
+  const { stdout, stderr } = runNode(`
+    import { TerminalError } from ${JSON.stringify(new URL("../errors.ts", import.meta.url).href)};
+    import { drive } from ${JSON.stringify(new URL("../testing/drive-handler.ts", import.meta.url).href)};
+    for (const isAwaited of [false, true]) for (const duration of ["1s", "1d"]) {
+      const { engine, logged } = drive(async (ctx) => {
+        const charge = async () => await ctx.run("charge", () => { throw new TerminalError("declined"); });
+        const branches = Array.from({ length: 70 }, charge);
+        await ctx.sleep(duration);
+        await ctx.sleep(duration);
+        for (const branch of branches.slice(isAwaited ? 0 : 2)) try { await branch; } catch {}
+      });
+      const { kind } = await engine.run(100);
+      await new Promise(setImmediate);
+      console.log(kind, logged.length, ...logged.map(({ message }) => message));
+    }
+  `);
+  assert.match(stdout, /^(completed 1 .*never awaited .*declined.*\n){2}(completed 0\n){2}$/, stderr);
+});

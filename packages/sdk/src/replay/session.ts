@@ -55,7 +55,12 @@ import {
   type StackCutoffFn,
   type IssuedCommand,
 } from "./command-tracker.ts";
-import { hasDevelopmentWarnings, takeRetryHint, warnOfLostRaceWait } from "./development-warnings.ts";
+import {
+  hasDevelopmentWarnings,
+  takeRetryHint,
+  warnOfLostRaceWait,
+  warnOfPossibleNesting,
+} from "./development-warnings.ts";
 import { stopWatchingReads, watchReads } from "./development/read-warnings.ts";
 import { UnconsumedHandleTracker } from "./development/unconsumed-handles.ts";
 import {
@@ -97,7 +102,6 @@ import { isSchemaSignal, ValidationNoteTracker } from "./schema-notes.ts";
 import { SessionSerde } from "./session-codec.ts";
 import { stepExecutionGroupKey } from "./step-executions.ts";
 import { StepRunner, type ParsedStepOptions } from "./step-runner.ts";
-import { warnOfPossibleNesting } from "./step-stack-marker.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideSdkAttemptEnd, type SuspendDecision } from "./suspension.ts";
 import { UndoStack } from "./undo-stack.ts";
@@ -200,6 +204,10 @@ export class HandlerSession implements SdkSessionPort {
 
   unhandledRejection(reason: unknown): void {
     logUnhandledRejection(this, reason);
+  }
+
+  branchRejected(promise: Promise<unknown>, error: object): void {
+    this.#ending.branchRejected(promise, error);
   }
 
   // -- 1. messages from the engine ------------------------------------------------------------------------------------
@@ -475,9 +483,9 @@ export class HandlerSession implements SdkSessionPort {
       );
     // No delivery has triggered this call, so it comes from a timer or from I/O. Only a guess links it to a step.
     if (
-      this.#steps.stackMarker?.hasRunningStep === true &&
       this.#hasHandlerStarted &&
       !this.#hasPendingTasks &&
+      this.#steps.hasUntrackedStep &&
       this.program.warnings !== false
     )
       warnOfPossibleNesting(this, what);

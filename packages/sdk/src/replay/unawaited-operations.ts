@@ -32,7 +32,7 @@ export function findUnawaited(
   );
 }
 
-export function describeFailure({ failure }: DurableOp): string {
+export function describeFailure(failure: unknown): string {
   return truncateText(errorString(failure), FAILURE_LENGTH_MAX);
 }
 
@@ -41,7 +41,7 @@ export function unawaitedOperationError(operation: DurableOp, invocationId: stri
   // Code that awaits the failure cannot replay the commands that followed it, not even to undo them.
   if (operation.isSettled)
     return new UnawaitedOperationError(
-      `the handler returned, but ${what} had failed and was never awaited (${describeFailure(operation)}). ` +
+      `the handler returned, but ${what} had failed and was never awaited (${describeFailure(operation.failure)}). ` +
         `First end this invocation and run its undo steps: holdfast invocations cancel ${invocationId}. ` +
         "Then add `await`, which this invocation may be unable to replay. " +
         "To ignore the failure instead, append .catch(() => {}) without `await`, and resume on that code.",

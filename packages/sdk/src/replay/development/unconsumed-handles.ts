@@ -4,10 +4,11 @@
  *
  * The tracker only reads counters. It never subscribes to a promise, so it cannot change the order of a handler's code.
  */
-import { derivedPromiseOrigin, linkDerivedPromise } from "../derived-promise.ts";
+import { derivedPromiseOrigin } from "../derived-promise.ts";
 import { warnOnce } from "../development-warnings.ts";
 import { DurableOp, DurablePromise, type SettledOperationCounter } from "../durable-operations.ts";
 import type { LogContext } from "../error-conversion.ts";
+import { observeUse } from "../failed-branches.ts";
 import { describeFailure } from "../unawaited-operations.ts";
 import { captureCallSite, describeCallSite, type CallSite } from "./call-site.ts";
 import { observeNativeRaces } from "./native-races.ts";
@@ -70,11 +71,10 @@ export class UnconsumedHandleTracker {
   readonly #receipts: SettledOperationCounter;
   #handles: WatchedHandle[] = [];
   #pruneAt = PRUNE_AT_MIN;
-  /** By error, whether the handler has since used each promise that was rejected without a handler. */
-  readonly #rejections = new Map<unknown, Array<() => boolean>>();
+  /** The pruned handles of failed operations, by error. */
+  readonly #failed = new WeakMap<object, WatchedHandle>();
   /** The number of outcomes that the handler had received at its last native race. */
   #receiptsAtRace: number | undefined;
-  #hasReturned = false;
   #reports = 0;
 
   constructor(attempt: LogContext, receipts: SettledOperationCounter) {
@@ -96,22 +96,24 @@ export class UnconsumedHandleTracker {
     this.#receiptsAtRace = this.#receipts.count;
   }
 
-  /** Call when the error of an operation has rejected one of the handler's own promises, which nothing is awaiting yet. */
-  branchRejected(promise: Promise<unknown>, error: unknown): void {
-    this.#rejections.set(error, [...(this.#rejections.get(error) ?? []), observeUse(promise)]);
-    // A replay can reach the end of the handler before the runtime reports the rejection.
-    if (!this.#hasReturned || this.#reports >= REPORTS_MAX) return;
-    const failed = this.#handles.find(({ operation }) => operation?.failure === error);
-    if (failed !== undefined) this.#report(failed);
+  /** Warns that nothing awaited a branch that failed with `error`. Returns false if no watched operation has that error. */
+  reportFailedBranch(error: object): boolean {
+    if (this.#reports >= REPORTS_MAX) return false;
+    const handle =
+      this.#failed.get(error) ?? this.#handles.find(({ operation }) => operation?.failure === error);
+    if (handle === undefined) return false;
+    this.#report(
+      handle,
+      `failed in a branch that was never awaited (${describeFailure(error)}). ${AWAIT_BRANCH}`,
+    );
+    return true;
   }
 
   handlerReturned(): void {
-    this.#hasReturned = true;
-    for (const handle of this.#handles) this.#report(handle);
+    for (const handle of this.#handles) this.#report(handle, this.#findProblem(handle));
   }
 
-  #report(handle: WatchedHandle): void {
-    const problem = this.#findProblem(handle);
+  #report(handle: WatchedHandle, problem: string | undefined): void {
     if (problem !== undefined && ++this.#reports <= REPORTS_MAX)
       warnOnce(this.#attempt, "unconsumed", `${handle.label} ${problem}`, describeCallSite(handle.site));
   }
@@ -119,14 +121,12 @@ export class UnconsumedHandleTracker {
   #findProblem(handle: WatchedHandle): string | undefined {
     const { operation } = handle;
     if (operation?.hasIgnoredFailure === true)
-      return `failed and was never awaited, so the handler continued (${describeFailure(operation)}). Add \`await\`.`;
+      return `failed and was never awaited, so the handler continued (${describeFailure(operation.failure)}). Add \`await\`.`;
     if (!handle.isConsumed())
       return operation?.kind === "call"
         ? "was never awaited. Add `await`, or use ctx.send if you do not need the result."
         : `was never awaited, so the handler continued without it. Add \`await\`${operation?.kind === "awakeable" ? " before its promise" : ""}.`;
     if (operation === undefined || operation.isExempt) return undefined;
-    if (this.#rejections.get(operation.failure)?.some((isUsed) => !isUsed()) === true)
-      return `failed in a branch that was never awaited (${describeFailure(operation)}). ${AWAIT_BRANCH}`;
     if (operation.isSettled || handle.isListener || this.#mayHaveLostRace(handle)) return undefined;
     return `was still running when the handler returned, so its branch was abandoned. ${AWAIT_BRANCH} If a Promise.all has failed, use Promise.allSettled.`;
   }
@@ -138,25 +138,16 @@ export class UnconsumedHandleTracker {
   }
 
   #prune(): void {
+    for (const handle of this.#handles) {
+      const failure = handle.operation?.failure;
+      if (typeof failure === "object" && failure !== null) this.#failed.set(failure, handle);
+    }
     this.#handles = this.#handles.filter(
       ({ isConsumed, operation }) =>
-        !isConsumed() || operation?.isSettled === false || operation?.failure !== undefined,
+        !isConsumed() || operation?.isSettled === false || operation?.hasIgnoredFailure === true,
     );
     this.#pruneAt = Math.max(PRUNE_AT_MIN, this.#handles.length * 2);
   }
-}
-
-/** Returns a function that tells whether code has awaited, chained or raced the promise since this call. */
-function observeUse(promise: Promise<unknown>): () => boolean {
-  if (promise instanceof DurablePromise) return () => promise.awaited || promise.operation?.isExempt === true;
-  if (Object.getPrototypeOf(promise) === Promise.prototype && Object.isExtensible(promise)) {
-    const counter = { uses: 0, throttle: undefined, use: (): void => void (counter.uses += 1) };
-    void linkDerivedPromise(promise, counter, 0);
-  }
-  const source = derivedPromiseOrigin(promise)?.source;
-  if (source === undefined) return () => true;
-  const { uses } = source;
-  return () => source.uses > uses || (source instanceof DurableOp && source.isExempt);
 }
 
 /** `await` and the combinators pass anonymous built-in functions to `then`. */

@@ -42,6 +42,7 @@ const forgetCharge = (ctx) => void ctx.run("charge", decline);
 describe("a failure that nothing awaited", () => {
   for (const [name, begin] of Object.entries({
     "a step": forgetCharge,
+    "a step with an output schema": (ctx) => void ctx.run("charge", decline, { output: z.string() }),
     "a call": (ctx) => void ctx.call(bank.charge),
     "a transaction": (ctx) => void transaction(ctx, database, "charge", decline),
     "an awakeable": (ctx) => ctx.rejectAwakeable(ctx.awakeable("payment").id, "card declined"),
@@ -143,6 +144,17 @@ describe("correct code neither pauses nor warns:", () => {
       const debit = transaction(ctx, database, "debit", decline);
       await ctx.sleep("1s");
       await debit.catch(ignore);
+    },
+    "a cancelled call": (ctx) =>
+      ctx.race([ctx.run("a", ignore), ctx.call(bank.charge)], { cancelLosers: true }),
+    "a failure that is caught in cleanup": (ctx) =>
+      ctx.cleanup((c) => c.run("release", decline)).catch(ignore),
+    "a rejected wait with a timeout": async (ctx) => {
+      await ctx.promise("approval").reject("denied");
+      await ctx.promise("approval").get({ timeout: "1s" });
+    },
+    "parallel failures that are caught in turn": async (ctx) => {
+      for (const step of [ctx.run("a", decline), ctx.run("b", decline)]) await step.catch(ignore);
     },
     "a timeout": (ctx) => ctx.promise("approval").get({ timeout: "1s" }),
     "a listener": (ctx) => void ctx.promise("approval").then(ignore, ignore),
