@@ -58,7 +58,7 @@ export interface Environment {
    * case the engine sends nothing after the journal, and the handler's process may stop once it has responded.
    */
   readonly acknowledges: boolean;
-  /** Undefined if the runtime has no asynchronous contexts. `StepStackMarker` then detects the use of `ctx` inside a step. */
+  /** Undefined if the runtime has no asynchronous contexts. The use of `ctx` in a step is then rejected only before its first `await`. */
   readonly contexts: AsyncContexts | undefined;
   /**
    * The step executions that have outlived their attempt. Shared by all handlers in a process, regardless of which engine
