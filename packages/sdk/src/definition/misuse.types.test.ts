@@ -167,9 +167,9 @@ async function steps(ctx: Context): Promise<void> {
         id = 7;
       })(),
   );
-  // @ts-expect-error: an instance with a method cannot be stored
   void ctx.run(
     "record",
+    // @ts-expect-error: an instance with a method cannot be stored
     () =>
       new (class {
         save(): void {}
