@@ -8,6 +8,6 @@ export * from "../v1/portable-exports.ts";
 export { toNodeHandler } from "./to-node-handler.ts";
 
 /** Creates a codec that encrypts every value with AES-256-GCM. */
-export const aesGcmCodec: typeof baseAesGcmCodec = withStrictOptions(baseAesGcmCodec);
+export const aesGcmCodec: typeof baseAesGcmCodec = /* @__PURE__ */ withStrictOptions(baseAesGcmCodec);
 /** Serves handlers to a Holdfast server. */
-export const serve: typeof baseServe = withStrictOptions(baseServe);
+export const serve: typeof baseServe = /* @__PURE__ */ withStrictOptions(baseServe);
