@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { service, TerminalError, type Context } from "@holdfast/sdk";
+import * as v1 from "@holdfast/sdk/v1";
 import { createTestEngine } from "@holdfast/server/testing";
 import { until } from "@holdfast/testkit";
 import { APICallError, Output, stepCountIs, tool } from "ai";
@@ -271,4 +272,14 @@ it("makes a handler wait for onEnd if it reads the result while onEnd is running
     return [await result.text, saved];
   });
   assert.deepEqual(await run.handle.attach(), ["a", "a"]);
+});
+
+it("an unknown option of durable pauses only a handler of holdfast/v1", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const run = (ctx: Context) => void durable(ctx, { toolStep: {} } as never);
+  const [older, current] = [service("older", { run }), v1.service("current", { run })];
+  await using engine = await createTestEngine({ services: [older, current], whenPaused: "fail", log() {} });
+  await engine.call(older.run);
+  assert.match(warn.mock.calls[0].arguments[0], /ignoring the unknown option "toolStep"/);
+  await assert.rejects(engine.call(current.run), /durable: unknown option "toolStep"/);
 });

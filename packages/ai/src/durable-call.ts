@@ -3,7 +3,6 @@
  *
  * The AI SDK receives a response only after it is recorded, so the first run and every replay give it the same input.
  */
-import { warnOfUnknownOptions } from "@holdfast/protocol";
 import {
   CancelledError,
   NestedOperationError,
@@ -15,6 +14,7 @@ import {
   type RunOptions,
   type StepContext,
 } from "@holdfast/sdk";
+import { checkAdapterOptions } from "@holdfast/sdk/internals";
 import {
   gateway,
   generateId,
@@ -82,7 +82,7 @@ const steps = new WeakMap<object, StepContext>();
  * @example const { text } = await durable(ctx).generateText({ model, tools, prompt });
  */
 export function durable(ctx: Context, options: DurableOptions = {}): DurableAi {
-  warnOfUnknownOptions(options, { stream: true, modelStep: true, toolSteps: true }, "durable");
+  checkAdapterOptions(ctx, options, { stream: true, modelStep: true, toolSteps: true }, "durable");
   const { stream: name } = options;
   const execution: ModelCallObserver["execution"] = (step) => (part) => {
     if (name !== undefined && part.type === "text-delta") step.stream(name).write(part.delta);

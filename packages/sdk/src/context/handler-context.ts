@@ -15,6 +15,7 @@ import {
   type AttachTarget,
   type LogEntry,
   type StepRole,
+  warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
 import type {
@@ -48,7 +49,12 @@ import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import type { DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { checkAwakeableName, checkCtxOptions, checkIdempotencyKey } from "../replay/option-checks.ts";
+import {
+  checkAwakeableName,
+  checkCtxOptions,
+  checkIdempotencyKey,
+  type CheckedAttempt,
+} from "../replay/option-checks.ts";
 import { readVoidResult, optionalScopeField } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import type { ParsedStepOptions } from "../replay/step-runner.ts";
@@ -105,6 +111,18 @@ export function requireContextSession(ctx: unknown, what: string): HandlerSessio
 /** Returns true if the invocation has recorded strict cancellation, whatever the handler's options are now. */
 export function hasStrictCancellation(ctx: Context): boolean {
   return requireContextSession(ctx, "hasStrictCancellation").strict !== undefined;
+}
+
+/** Checks the options of an adapter's function by the rules of the invocation. `ctx` may be a test double. */
+export function checkAdapterOptions(
+  ctx: Context,
+  options: unknown,
+  names: Record<string, true>,
+  where: string,
+): void {
+  const session: CheckedAttempt | undefined = (ctx as Partial<HandlerContext>)[ENTER]?.(where);
+  if (session?.rejectsMisuse?.() === true) checkCtxOptions(session, options, names, where);
+  else warnOfUnknownOptions(options, names, where);
 }
 
 export class HandlerContext implements Context {
@@ -408,6 +426,7 @@ export class HandlerContext implements Context {
   awakeable<Value = unknown>(first?: string | StandardSchema, second?: StandardSchema): Awakeable<Value> {
     const [name, schema] = typeof first === "string" ? [first.toWellFormed(), second] : [undefined, first];
     checkAwakeableName(enter(this, "ctx.awakeable"), name);
+    if (schema?.["~standard"] === undefined) checkCtxOptions(this.#session, schema, {}, "ctx.awakeable");
     this.#session.positions.count("awakeable", name);
     const index = this.#root.#nextSignal;
     this.#root.#nextSignal += 1;
@@ -503,8 +522,8 @@ export class HandlerContext implements Context {
     return this.#seeded().uuid();
   }
 
-  promise(input: string): NamedPromise<never, never> {
-    requireSession(this, "ctx.promise");
+  promise(input: string, misplacedOptions?: unknown): NamedPromise<never, never> {
+    checkCtxOptions(requireSession(this, "ctx.promise"), misplacedOptions, {}, "ctx.promise");
     const name = toStoredString(input, "The name passed to ctx.promise");
     const { promises, service } = this.#handler;
     const schema = promises !== undefined && Object.hasOwn(promises, name) ? promises[name] : undefined;

@@ -38,17 +38,30 @@ export function newRunCommand(
 }
 
 /**
- * Marks the first command of an invocation that has the rules of `holdfast/v1`. It is an entry of `positions`, because older
+ * The key under which the first command records the invocation's rules. It is an entry of `positions`, because older
  * servers drop unknown fields when they re-encode a command.
  */
-const V1_RULES = ["rules", "v1"] as const;
+const RULES_KEY = "rules";
+
+/** The rules that a handler's current code selects. */
+export interface DeclaredRules {
+  /** True if new invocations get the rules of `holdfast/v1`. For this invocation, see `HandlerSession.isV1`. */
+  readonly isV1?: boolean | undefined;
+  readonly cancellation?: CancellationMode | undefined;
+  readonly undoIfUnknown?: boolean | undefined;
+}
+
+function recordedRules(firstCommand: Command): string | undefined {
+  return firstCommand.positions?.find(([key]) => key === RULES_KEY)?.[1];
+}
 
 export function recordsV1Rules(firstCommand: Command): boolean {
-  return new Map(firstCommand.positions).get(V1_RULES[0]) === V1_RULES[1];
+  return recordedRules(firstCommand) === "v1";
 }
 
 export class CommandTracker {
-  isV1 = false;
+  /** "v1", or "undo-if-unknown" if the invocation began on a handler of `holdfast` with that option. */
+  #rules: string | undefined = undefined;
   /** The number of cancellations that have been delivered. */
   cancels = 0;
   /** The value of `DurableOperationTable.waitsWithoutCommand` when the last cancellation was delivered. */
@@ -86,18 +99,28 @@ export class CommandTracker {
   }
 
   /** Sets the rules that the first command will record. Call before `load`, which replaces them with the recorded rules. */
-  proposeRules(isV1: boolean, option: CancellationMode | undefined): void {
+  proposeRules({ isV1 = false, cancellation: option, undoIfUnknown }: DeclaredRules): void {
     const cancellation = option ?? (isV1 ? "strict" : "once");
-    this.isV1 = isV1;
+    if (isV1) this.#rules = "v1";
+    else if (undoIfUnknown === true) this.#rules = "undo-if-unknown";
     this.cancellation =
       this.#start.endsCalls === true || cancellation === "strict" ? cancellation : undefined;
+  }
+
+  get isV1(): boolean {
+    return this.#rules === "v1";
+  }
+
+  /** Returns the default for steps. A switch to `holdfast/v1` makes the option redundant, so its removal must not turn it off. */
+  undoesUnknownSteps({ isV1, undoIfUnknown }: DeclaredRules): boolean {
+    return undoIfUnknown ?? (this.isV1 || (isV1 === true && this.#rules === "undo-if-unknown"));
   }
 
   load(command: Command): void {
     if (this.#recorded.length === 0) {
       this.beganOnOlderSdk = command.cancelsBefore === undefined;
       this.cancellation = command.cancellation;
-      this.isV1 = recordsV1Rules(command);
+      this.#rules = recordedRules(command);
     }
     if (command.type === MessageType.Call) this.pendingCalls += 1;
     this.kept?.count(command);
@@ -174,7 +197,8 @@ export class CommandTracker {
     // Do not record positions for commands that the SDK issues itself, such as undo steps. They can follow a failure that a
     // replay does not reproduce.
     const positions = entry === undefined ? undefined : this.#positions.record();
-    if (this.isV1 && this.#index === 1) meta.positions = [V1_RULES, ...(positions ?? [])];
+    if (this.#rules !== undefined && this.#index === 1)
+      meta.positions = [[RULES_KEY, this.#rules], ...(positions ?? [])];
     else if (positions !== undefined) meta.positions = positions;
     const hash = commandInputHash(command);
     if (hash !== undefined) meta.inputHash = hash;

@@ -21,7 +21,6 @@ import {
   ABORT_REASON_TIMEOUT,
   type AwaitedIds,
   CANCEL_SIGNAL_INDEX,
-  type CancellationMode,
   type Command,
   type EngineSessionPort,
   type EngineMessage,
@@ -52,6 +51,7 @@ import {
   CommandTracker,
   newRunCommand,
   type CallSites,
+  type DeclaredRules,
   type StackCutoffFn,
   type IssuedCommand,
 } from "./command-tracker.ts";
@@ -108,14 +108,10 @@ import { UndoStack } from "./undo-stack.ts";
 import { UNDO_IDS_FROM, type UndoStepRunner } from "./undo.ts";
 import { CtxCallPositions } from "./unjournaled-call-tracker.ts";
 
-export interface RunnableHandler extends SdkFinalizerOptions {
+export interface RunnableHandler extends SdkFinalizerOptions, DeclaredRules {
   /** The current "service/handler", if the program is served under a former name. */
   readonly currentName?: string | undefined;
   readonly callSites: CallSites;
-  /** True if new invocations get the rules of `holdfast/v1`. For this invocation, see `HandlerSession.isV1`. */
-  readonly isV1?: boolean | undefined;
-  readonly cancellation?: CancellationMode | undefined;
-  readonly undoIfUnknown?: boolean | undefined;
   /** True for the exclusive handlers of an object, of which only one runs at a time per key. */
   readonly isExclusive: boolean;
   /** Calls the handler, and then immediately calls `session.handlerStarted`. May throw, or return a promise. */
@@ -174,7 +170,7 @@ export class HandlerSession implements SdkSessionPort {
       this.notes,
     );
     this.#ending = new SdkInvocationFinalizer(this, program, this.#commands, this.#operations, this.#steps);
-    this.#commands.proposeRules(program.isV1 === true, program.cancellation);
+    this.#commands.proposeRules(program);
     this.#entriesMissing = start.knownEntries;
     environment.left.attemptBegins(this);
     if (start.knownEntries < 1) this.#failProtocol("a journal must contain at least the input entry");
@@ -632,7 +628,7 @@ export class HandlerSession implements SdkSessionPort {
       completionId,
       commandIndex: this.#commands.nextIndex,
       receivedPosition: this.#operations.receipts.position,
-      undoIfUnknown: options?.undoIfUnknown ?? this.program.undoIfUnknown ?? this.isV1,
+      undoIfUnknown: options?.undoIfUnknown ?? this.#commands.undoesUnknownSteps(this.program),
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });

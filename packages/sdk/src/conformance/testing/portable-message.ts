@@ -16,7 +16,9 @@ export function toPortableMessage(sent: SdkMessage): SdkMessage {
   const message = rest as SdkMessage;
   return {
     ...message,
-    ...("positions" in message && { positions: sortPairs(message.positions ?? []) }),
+    ...("positions" in message && {
+      positions: sortPairs(message.positions?.filter(([key]) => key !== "rules") ?? []),
+    }),
     ...("wakeUpAt" in message && { wakeUpAt: 0 }),
     ...("invokeAt" in message && { invokeAt: 0 }),
     ...("failure" in message && { failure: toPortableFailure(message.failure) }),

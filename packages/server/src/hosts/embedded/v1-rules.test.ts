@@ -108,6 +108,20 @@ for (const [change, from, to, before, after] of [
     assert.deepEqual(effects, after);
   });
 
+  test(`after ${change}, the recorded rules decide whether an unawaited failure pauses`, async () => {
+    const run = async (ctx) => {
+      void ctx.run("charge", () => Promise.reject(new v1.TerminalError("declined")));
+      await ctx.sleep("1m");
+    };
+    const shop = from.service("shop", { run });
+    const first = await open(shop);
+    const { invocationId } = await first.send(shop.run);
+    await first.settle();
+    await using engine = await first.restart([to.service("shop", { run })]);
+    await engine.advance("1h");
+    assert.equal(statusOf(engine, invocationId), from === v1 ? "paused" : "completed");
+  });
+
   for (const keepsJournal of [true, false]) {
     test(`after ${change}, a restart ${keepsJournal ? "from a later step keeps the" : "from the beginning has the new"} rules`, async (t) => {
       let isDown = true;
@@ -130,6 +144,24 @@ for (const [change, from, to, before, after] of [
   }
 }
 
+for (const [change, sdk, options, expected] of [
+  ["a switch to v1 removes it", v1, {}, V1_EFFECTS],
+  ["a switch to v1 sets it to false", v1, { undoIfUnknown: false }, []],
+  ["code with the older import removes it", older, {}, []],
+] as const) {
+  test(`an in-flight invocation ${expected.length > 0 ? "keeps" : "loses"} undoIfUnknown if ${change}`, async () => {
+    const effects = [];
+    const run = order(effects);
+    const shop = older.service("shop", { cancellation: "strict", undoIfUnknown: true }, { run });
+    const first = await open(shop);
+    const { invocationId } = await first.send(shop.run);
+    await first.settle();
+    await using engine = await first.restart([sdk.service("shop", options, { run })]);
+    await cancelAfterCharge(engine, invocationId);
+    assert.deepEqual(effects, expected);
+  });
+}
+
 const callee = v1.workflow("callee", () => {});
 const mail = v1.service("mail", { send() {} });
 const MISTAKES: Array<[RegExp, (ctx) => unknown]> = [
@@ -140,6 +172,8 @@ const MISTAKES: Array<[RegExp, (ctx) => unknown]> = [
   [/ctx.call: the idempotency key is NaN/, (ctx) => ctx.call(mail.send, 1, { idempotencyKey: Number.NaN })],
   [/ctx.emit: the idempotency key is false/, (ctx) => ctx.emit(v1.event("a"), 1, { id: false })],
   [/"replace" has no effect/, (ctx) => ctx.send(callee, "k", 1, { singleton: "replace" })],
+  [/ctx.promise: unknown option "timeout"/, (ctx) => ctx.promise("a", { timeout: "1d" })],
+  [/ctx.awakeable: unknown option "timeout"/, (ctx) => ctx.awakeable("a", { timeout: "1d" })],
   [/ctx.awakeable requires a name/, (ctx) => ctx.awakeable()],
   [/requires a name/, (ctx) => ctx.cleanup((cleanup) => cleanup.awakeable(""))],
 ];
