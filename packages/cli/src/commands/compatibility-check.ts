@@ -161,16 +161,20 @@ async function checkFile(
   const envFiles = options["env-file"].map((name) => resolve(environment.directory, name));
   const variables = withEnvFiles(environment.variables, envFiles, (message) => out.note(escapeLine(message)));
   const fileCheck = new FileReplayCheck(file, { ...environment, variables });
+  const ended = new AbortController();
+  using _abortOnError = { [Symbol.dispose]: () => ended.abort() };
+  const loaded = fileCheck.manifest.then(
+    () => [file, ...fileCheck.loadedFiles],
+    () => [],
+  );
+  const sourceWarnings = analyzeSources(loaded, environment, ended.signal);
   const report = await fileCheck.run(journals, (count) => {
     if (count % PROGRESS_EVERY === 0) out.progress(`${count} journals`);
   });
   out.endProgress();
   const failure = fileCheck.hasLostProcess ? "the new code crashed or blocked its process" : undefined;
   const changes = await changedTriggers(journals, await fileCheck.manifest, out);
-  const warnings = [
-    ...(changes.warnings ?? []),
-    ...(await analyzeSources([file, ...fileCheck.loadedFiles], environment)),
-  ];
+  const warnings = [...(changes.warnings ?? []), ...(await sourceWarnings)];
   return { report, failure, ...changes, ...(warnings.length > 0 && { warnings }) };
 }
 

@@ -61,7 +61,11 @@ export class HandlerDataTracer {
       const inner = ts.isArrayLiteralExpression(node)
         ? node.elements[0]
         : this.#project.property(node, keys[0] ?? "");
-      if (keys.length === 1 || inner === undefined) return [];
+      if (keys.length === 1) return [];
+      if (inner === undefined) {
+        const spread = ts.isObjectLiteralExpression(node) && node.properties.find(ts.isSpreadAssignment);
+        return spread ? this.trace(spread.expression, keys) : [];
+      }
       return this.#isPerAttempt(inner)
         ? this.trace(ts.isSpreadElement(inner) ? inner.expression : inner, keys.slice(1))
         : undefined;
@@ -70,12 +74,19 @@ export class HandlerDataTracer {
     if (CREATES_DATA.test(node.expression.getText()) || this.#contexts.operation(node) !== undefined)
       return [];
     const call = methodCall(node);
+    const [callback] = node.arguments ?? [];
+    if (callback && keys.length > 1 && /^(map|flatMap)$/.test(call?.method ?? ""))
+      return this.#traceResult(callback, keys.slice(1));
     if (call && COPYING_METHOD.test(call.method))
       return keys.length === 1 ? [] : this.trace(call.receiver, keys);
     if (call && ELEMENT_METHOD.test(call.method)) return this.trace(call.receiver, [undefined, ...keys]);
     // On an instance of another class, a method such as `set` can write to a database.
     if (ts.isNewExpression(node)) return keys.length === 1 && keys[0] !== undefined ? [] : undefined;
-    const callee = this.#project.definition(node.expression);
+    return this.#traceResult(node.expression, keys);
+  }
+
+  #traceResult(expression: Node, keys: AccessPath["keys"]): ChangedVariable[] | undefined {
+    const callee = this.#project.definition(expression);
     if (!isFunction(callee) || this.#visited.has(callee)) return undefined;
     this.#visited.add(callee);
     return returnedValues(callee).some((value) => this.trace(value, keys)) ? [] : undefined;
@@ -88,6 +99,8 @@ export class HandlerDataTracer {
 
   #traceVariable(node: Node, keys: AccessPath["keys"]): ChangedVariable[] | undefined {
     if (ts.isBindingElement(node)) {
+      // A rest element is a shallow copy.
+      if (node.dotDotDotToken && keys.length === 1) return [];
       const key = ts.isObjectBindingPattern(node.parent)
         ? (node.propertyName ?? node.name).getText()
         : undefined;

@@ -35,7 +35,9 @@ const OPTIONS: CompilerOptions = {
 export class SourceProject {
   readonly nodes: readonly Node[];
   readonly #checker: TypeChecker;
-  readonly #references = new Map<Node, readonly Node[]>();
+  /** The identifiers in each function or file, by name. */
+  readonly #identifiers = new Map<Node, ReadonlyMap<string | undefined, readonly Node[]>>();
+  readonly #isReassigned = new Map<Node, boolean>();
 
   constructor(files: readonly string[]) {
     const program = ts.createProgram(files.filter(isProjectSource), OPTIONS, createHost(files[0] ?? ""));
@@ -59,14 +61,14 @@ export class SourceProject {
 
   /** Returns the uses of a variable in its own file. */
   references(variable: Node): readonly Node[] {
-    return getOrCompute(this.#references, variable, () => {
-      const { name } = variable as { readonly name?: Node };
-      const text = name?.getText();
-      return descendants(enclosingFunction(variable) ?? variable.getSourceFile()).filter(
-        (node) =>
-          ts.isIdentifier(node) && node.text === text && node !== name && this.declaration(node) === variable,
-      );
-    });
+    const { name } = variable as { readonly name?: Node };
+    const scope = enclosingFunction(variable) ?? variable.getSourceFile();
+    const byName = getOrCompute(this.#identifiers, scope, () =>
+      Map.groupBy(descendants(scope).filter(ts.isIdentifier), ({ text }) => text),
+    );
+    return (byName.get(name?.getText()) ?? []).filter(
+      (node) => node !== name && this.declaration(node) === variable,
+    );
   }
 
   /** Follows names to the expression or declaration that defines a value. Stops at a variable that is reassigned. */
@@ -126,7 +128,8 @@ export class SourceProject {
       return assignment.right;
     if (!ts.isVariableDeclaration(node)) return undefined;
     const isAssigned = (use: Node): boolean => ancestors(use).flatMap(assignmentTargets).includes(use);
-    return node.parent.flags & ts.NodeFlags.Const || !this.references(node).some(isAssigned)
+    return node.parent.flags & ts.NodeFlags.Const ||
+      !getOrCompute(this.#isReassigned, node, () => this.references(node).some(isAssigned))
       ? node.initializer
       : undefined;
   }

@@ -119,6 +119,33 @@ test("correct steps, shared objects and other libraries cause no warning", () =>
   );
 });
 
+test("a step may change a copy, or a value that is replaced before it is read", () => {
+  assertHandlers(`
+    await c.run("a", () => { const { secret, ...x } = input; x.id = 1; }); return input;
+    await c.run("a", () => { for (const x of input.map((y) => ({ ...y }))) x.id = 1; }); return input;
+    for (const x of input.map((id) => db.doc(id))) await c.run("a", () => x.delete()); return input;
+    const x = { ...clients }; await c.run("a", () => x.redis.set(1, 1)); return f(x);
+    let x = input; while (!x.done) x = await c.run("a", () => { x.done = f(); return x; });
+    const x = {}; for (const y of input) await c.run("a", () => { x.page = y; return f(x); });
+    let x; for (;;) await c.run("a", () => { if (!x) x = f(); x.g(); });
+    const x = input.map((id) => ({ id })); await c.run("a", () => { x[0].id = 1; }); return x; //! changes
+    const x = { ...input }; await c.run("a", () => x.ids.push(1)); return x; //! changes
+    input.id = await c.run("a", () => input.ids.push(1)); return input; //! changes`);
+});
+
+test("a branch that cannot follow the step is not a reader", () => {
+  assertHandlers(`
+    if (f()) return c.run("a", () => { input.id = 1; }); return input;
+    if (f()) await c.run("a", () => { input.id = 1; }); else f(input);
+    let x; if (f()) await c.run("a", () => { x = 1; }); return x; //! assigns
+    let x; for (;;) if (f()) await c.run("a", () => { x = 1; }); else f(x); //! assigns
+    let x; try { await c.run("a", () => { x = 1; }); return; } finally { f(x); } //! assigns`);
+});
+
+test("deeply nested generated code does not prevent warnings", () => {
+  assertHandlers(`${MISTAKE} //! total`, `const text = ${'"a" + '.repeat(8000)}"";`);
+});
+
 test("a discarded operation and a promise in a condition are reported", () => {
   assertHandlers(`
     c.sleep("3d"); //! ctx.sleep(…) is not awaited

@@ -37,10 +37,11 @@ export function findStepAssignments(project: SourceProject, contexts: HandlerCon
       .flatMap((body) => descendants(body))
       .flatMap((node) =>
         changeTargets(node).flatMap((target) => {
+          if (receivesResult(target, step.call)) return [];
           // An object's own `add` or `set` is not the method of a collection.
           if (project.property(target, methodCall(node)?.method ?? "")) return [];
           const lost = changedVariables(target, ts.isCallExpression(node)).find((changed) =>
-            isReadLater(project, changed, step),
+            isReadLater(project, changed, step, target),
           );
           return lost ? [{ node: target, message: describe(lost) }] : [];
         }),
@@ -64,10 +65,18 @@ function changeTargets(node: Node): Node[] {
   return call && MUTATING_METHOD.test(call.method) ? [call.receiver] : [];
 }
 
+/** True if the step's result replaces the changed value, as in `order = await ctx.run(…)`. */
+function receivesResult(target: Node, call: Node): boolean {
+  return assignmentTargets(call.parent.parent).some((assigned) =>
+    `${target.getText()}.`.startsWith(`${assigned.getText()}.`),
+  );
+}
+
 function isReadLater(
   project: SourceProject,
   changed: ChangedVariable,
   { call, bodies, callbacks }: SourceStep,
+  target: Node,
 ): boolean {
   const { variable, root } = changed;
   const isInStep = (node: Node): boolean => [...bodies, ...callbacks].some((body) => contains(body, node));
@@ -75,16 +84,34 @@ function isReadLater(
   // If the step is in a helper function, the variable's own function changes it where it calls the helper.
   const site = contains(enclosingFunction(variable) ?? variable, call) ? call : root;
   const repeated = ancestors(site.parent).findLast((node) => isRepeated(node) && !contains(node, variable));
+  // A computed key can name a different element each time.
+  const names = [root, ...(changed.keys.includes(undefined) ? [] : [target])].map((node) => node.getText());
   return project.references(variable).some((use) => {
-    if (!readsChange(use, changed) || isOverwritten(use, site)) return false;
+    if (!readsChange(use, changed) || isOverwritten(use, site, names)) return false;
     // In a loop, the same function is also a later step. It is assumed to use another element if a key is computed.
     if (isInStep(use)) return repeated !== undefined && !changed.keys.slice(0, -1).includes(undefined);
+    if (!repeated && isInOtherBranch(use, site, variable)) return false;
     // A literal keeps a reference to the object, so it can expose a later change.
     const isCaptured =
       changed.keys.length > 0 &&
       ts.isObjectLiteralElement(use.parent) &&
       ts.isVariableDeclaration(use.parent.parent.parent);
     return use !== root && (isCaptured || use.pos >= (repeated ?? site).pos || isDeferred(use, variable));
+  });
+}
+
+/** True if the reference is in the `else` of the step's branch, or follows a branch that returns. */
+function isInOtherBranch(use: Node, site: Node, variable: Node): boolean {
+  return ancestors(site).some((branch) => {
+    if (enclosingFunction(branch) !== enclosingFunction(variable) || use.pos < branch.end) return false;
+    const { parent } = branch;
+    if (ts.isIfStatement(parent) && parent.thenStatement === branch && contains(parent, use)) return true;
+    const last = ts.isBlock(branch) || ts.isCaseClause(branch) ? branch.statements.at(-1) : branch;
+    return (
+      ts.isReturnStatement(last ?? branch) &&
+      !ts.findAncestor(branch, ts.isTryStatement) &&
+      !isDeferred(use, variable)
+    );
   });
 }
 
@@ -115,16 +142,24 @@ function readsChange(use: Node, { keys }: ChangedVariable): boolean {
     .every((key, index) => key === undefined || key === "length" || key === (keys[index] ?? key));
 }
 
-/** True if a statement between the step and the reference always assigns the variable. Each step can also initialize it lazily. */
-function isOverwritten(use: Node, site: Node): boolean {
+/** True if a statement between the step and the reference always assigns one of `names`. Each step can also initialize it lazily. */
+function isOverwritten(use: Node, site: Node, names: readonly string[]): boolean {
   return ancestors(use)
     .filter(ts.isBlock)
     .some((block) => {
       const hasStep = contains(block, site);
       if (hasStep && isDeferred(site, block)) return false;
-      return block.statements.filter(ts.isExpressionStatement).some(({ expression, end }) => {
+      const isTarget = (node?: Node): boolean => names.includes(node?.getText() ?? "");
+      return block.statements.some((statement) => {
+        if (!hasStep && ts.isIfStatement(statement) && statement.pos <= use.pos)
+          return (
+            names.some((name) => statement.expression.getText() === `!${name}`) &&
+            descendants(statement.thenStatement).flatMap(assignmentTargets).some(isTarget)
+          );
+        if (!ts.isExpressionStatement(statement)) return false;
+        const { expression, end } = statement;
         const [target] = hasStep ? operands(expression, "=") : operands(expression, "=", "??=", "||=");
-        return target?.getText() === use.getText() && end <= use.pos && (!hasStep || end >= site.end);
+        return isTarget(target) && end <= use.pos && (!hasStep || end >= site.end);
       });
     });
 }

@@ -11,16 +11,18 @@ export type SourceFinding = { readonly node: Node; readonly message: string };
 /** An expression such as `order.items[index]`. A computed key is undefined. */
 export type AccessPath = { readonly root: Node; readonly keys: ReadonlyArray<string | undefined> };
 
-/** Returns the node and its descendants in source order, without types. */
-export function descendants(node: Node, found: Node[] = []): Node[] {
-  found.push(node);
-  node.forEachChild((child) => void (ts.isTypeNode(child) || descendants(child, found)));
+/** Returns the node and its descendants, without types. Generated code can be too deep for recursion. */
+export function descendants(root: Node): Node[] {
+  const found = [root];
+  for (const node of found) node.forEachChild((child) => void (ts.isTypeNode(child) || found.push(child)));
   return found;
 }
 
 /** Returns the node and its ancestors, innermost first. */
-export function ancestors(node: Node): Node[] {
-  return ts.isSourceFile(node) ? [node] : [node, ...ancestors(node.parent)];
+export function ancestors(start: Node): Node[] {
+  const found = [start];
+  for (const node of found) if (!ts.isSourceFile(node)) found.push(node.parent);
+  return found;
 }
 
 export function contains(outer: Node, inner: Node): boolean {
