@@ -42,6 +42,7 @@ test("an empty directory gets a project, and a second run changes nothing", asyn
     dev: `holdfast dev src/services.ts ${ENV_FILES}`,
     test: "node --test",
   });
+  assert.match(read(".gitignore"), /^\.env\n\.env\.local$/m);
   const again = await init();
   assert.deepEqual(again.written, []);
   assert.deepEqual(again.commands, { dev: "npm run dev", test: "npm test" });

@@ -7,8 +7,9 @@ import { formatPackageJson } from "./package-json.ts";
 import { missingLines, readFileIfExists, writeProjectFile } from "./project-directory.ts";
 import type { ScaffoldPlan } from "./scaffold-plan.ts";
 
+const ENV_FILES = [".env", ".env.local"];
 /** Node itself reads `--env-file` in any position, and exits if the file is missing, as it is in a fresh clone. */
-const ENV_FILE_OPTIONS = "--optional-env-file .env --optional-env-file .env.local";
+const ENV_FILE_OPTIONS = ENV_FILES.map((file) => `--optional-env-file ${file}`).join(" ");
 
 export type ScaffoldResult = {
   /** The project-relative paths of the files that were created or changed. */
@@ -40,7 +41,11 @@ export function writeScaffold(project: UserPackage, sample: ScaffoldPlan): Scaff
     files.set("package.json", formatPackageJson(updated, readFileIfExists(join(directory, "package.json"))));
   }
   const ignored = exists(".gitignore") ? readFileSync(join(directory, ".gitignore")) : Buffer.alloc(0);
-  const addition = missingLines(ignored.toString(), GITIGNORE_ENTRIES);
+  // An existing project may commit its `.env` on purpose.
+  const addition = missingLines(ignored.toString(), [
+    ...GITIGNORE_ENTRIES,
+    ...(exists(".gitignore") ? [] : ENV_FILES),
+  ]);
   // The existing bytes are kept, because they may not be UTF-8.
   if (addition !== "") files.set(".gitignore", Buffer.concat([ignored, Buffer.from(addition)]));
   if (isFirstRun) files.set(sample.services, servicesTemplate(sample));
