@@ -35,7 +35,8 @@ function order(result: string, step = "reserve") {
 
 async function startApplication(port: number, handle: (request: Request) => Promise<Response>) {
   const application = { handle, [Symbol.dispose]: () => server.close().closeAllConnections() };
-  const server = createServer(toNodeHandler((request) => application.handle(request)));
+  const listener = toNodeHandler((request) => application.handle(request));
+  const server = createServer((request, response) => void listener(request, response));
   await once(server.listen(port, "127.0.0.1"), "listening");
   return application;
 }
@@ -160,4 +161,25 @@ test("an invalid URL and the options for files are rejected before the server st
     [/--service-port cannot/, `http://${address}`, "--service-port", "0"],
   ] as const)
     assert.match((await runInProcess(["dev", ...args])).stderr, expected);
+});
+
+test("work moves to a URL that the user has already registered", async () => {
+  using directory = new TemporaryDirectory();
+  const [firstPort, port] = [await freePort(), await freePort()];
+  const url = `http://127.0.0.1:${port}`;
+  using _second = await startApplication(port, fetchHandler([order("second")]));
+  let id: string;
+  {
+    using _first = await startApplication(firstPort, fetchHandler([order("first")]));
+    await using dev = await startDev(`http://127.0.0.1:${firstPort}`, directory.path);
+    await dev.event("ready");
+    id = await dev.startOrder("ada");
+    await dev.admin.deployments.register({ url });
+  }
+  await using dev = await startDev(url, directory.path);
+  const { deployment } = await dev.event("ready");
+  await until(async () => (await dev.admin.invocations.get(id)).deployment === deployment);
+  await dev.approve("ada");
+  assert.equal(await dev.result("ada"), "second");
+  assert.doesNotMatch(dev.output, /"unserved"/);
 });

@@ -51,8 +51,10 @@ export class DevDeployment {
     });
     this.#id = id;
     await admin.invocations.bulk({ action: "resume", filter: { deployment: id, status: ["backing-off"] } });
-    for (const other of remaining)
-      await admin.invocations.bulk({ action: "move", filter: { deployment: other } });
+    for (const other of remaining) {
+      const move = await admin.invocations.bulk({ action: "move", filter: { deployment: other } });
+      for await (const { finished } of admin.invocations.followBulk(move)) if (finished) break;
+    }
     this.#reportedUnserved = 0;
     // Not awaited, so that the next reload does not wait for the replay checks. Errors are ignored, because a reload or a
     // stop can interrupt the checks.
