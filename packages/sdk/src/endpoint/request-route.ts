@@ -25,7 +25,9 @@ export function findRoute(
 ): RequestRoute | undefined {
   const { pathname, search } = new URL(request.url);
   const route = ROUTE.exec(
-    basePath !== undefined && pathname.startsWith(basePath) ? pathname.slice(basePath.length) : pathname,
+    basePath !== undefined && pathname.startsWith(`${basePath}/`)
+      ? pathname.slice(basePath.length)
+      : pathname,
   )?.[0];
   if (route === undefined) return undefined;
   const mountPath = pathname.slice(0, -route.length);
@@ -37,9 +39,9 @@ export function findRoute(
 
 /**
  * A framework may remove the first segments of `basePath` from the URL. A client could also omit them, to avoid a proxy that
- * guards that path. The shorter path is therefore accepted only if the signature will prove the full path, or if Next.js has
- * routed the request, which it does only below its own base path.
+ * guards that path. The shorter path is therefore accepted only if the signature will prove the full path. In Next.js, an
+ * unsigned request is also routed, so that health checks work and the other routes report the missing signature.
  */
 function mayOmitPrefix(request: Request, verifiesSignatures: boolean): boolean {
-  return (verifiesSignatures && request.headers.has(SIGNATURE_HEADER)) || "nextUrl" in request;
+  return verifiesSignatures && (request.headers.has(SIGNATURE_HEADER) || "nextUrl" in request);
 }

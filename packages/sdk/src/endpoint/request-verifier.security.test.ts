@@ -126,10 +126,14 @@ test("if a framework removes a prefix, the signature must cover the configured b
     assert.equal(await status("/api/holdfast/", mountPath), 200);
   assert.equal(await status("/staging/holdfast", "/holdfast"), 401);
   assert.equal(await status("/staging/api/holdfast", "/api/holdfast"), 401);
+  assert.equal(await status("/in", ""), 401, "the route also starts with /in");
   assert.equal(await status("/api/holdfast", "/other"), 404);
 });
 
 test("without identityKeys, a client cannot omit a part of the base path", async () => {
   const open = fetchHandler([tested], { basePath: "/api/holdfast" });
-  assert.equal((await open(signed({ url: URL_SIGNED.replace("/api", "") }))).status, 404);
+  const url = URL_SIGNED.replace("/api", "");
+  assert.equal((await open(signed({ url }))).status, 404);
+  // A catch-all route of Next.js receives this request.
+  assert.equal((await open(Object.assign(signed({ url }), { nextUrl: new URL(url) }))).status, 404);
 });

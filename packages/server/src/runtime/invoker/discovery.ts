@@ -245,7 +245,7 @@ function statusHint({ status, headers }: DiscoveryResponse): string {
     return ". Redirects to another address are not followed. Register the final URL, and exempt it from login redirects";
   if (status >= 500) return ". Check the endpoint's log for the error";
   if (status === 404)
-    return ". Check that this is the address of an SDK endpoint. If the endpoint sets basePath, it must be the whole path of this URL";
+    return ". Check that this is the address of an SDK endpoint. If the endpoint sets basePath, it must be the whole path of this URL. Without identityKeys, you can omit basePath";
   if (status !== 401 && status !== 403) return ". Check that this is the address of an SDK endpoint";
   return ". The endpoint may require additional headers, or this server's key in its identityKeys (`holdfast version --server` shows the key)";
 }

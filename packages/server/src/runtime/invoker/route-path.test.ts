@@ -50,7 +50,6 @@ async function openApp(options: FetchHandlerOptions, http = "1.1") {
 
 for (const [options, http] of [
   [{}, "1.1"],
-  [{ basePath }, "1.1"],
   [{ basePath, identityKeys }, "1.1"],
   [{ basePath, identityKeys }, "2"],
 ] as const) {
