@@ -55,35 +55,43 @@ async function pauseWith(t, values: readonly unknown[], options = {}) {
   const { invocationId: id } = await client.send(shop.order);
   await until(async () => (await client.admin.invocations.get(id)).hasUnstoredResult);
   await client.admin.deployments.register({ url: endpoint.url, force: true });
+  const cli = (args: string[]) => runInProcess(args, { variables: { HOLDFAST_ADMIN_URL: server.adminUrl } });
   const run = async (line: string): Promise<string> => {
-    const words = line.match(/'[^']*'|\S+/g).map((word) => word.replaceAll("'", ""));
-    const { stdout, stderr } = await runInProcess(words.slice(1), {
-      variables: { HOLDFAST_ADMIN_URL: server.adminUrl },
-    });
+    const { stdout, stderr } = await cli(line.split(" ").slice(1));
     assert.equal(stderr, "");
     return stdout;
   };
-  return { id, seen, run };
+  return { id, seen, run, cli, client };
 }
 
-for (const [name, options] of [
-  ["plain", {}],
-  ["encrypted", { codec }],
-] as const) {
-  test(`the suggested commands supply ${name} results without repeating the steps`, async (t) => {
-    const amount = { toJSON: () => "1.50" };
-    const { seen, run } = await pauseWith(t, [new PrintableReceipt(), { amount }], options);
-    assert.match(seen.log, /the method print.*The step has already run/);
-    assert.doesNotMatch(seen.log, /of Ada/);
-    const description = await run(/holdfast invocations describe \w+/.exec(seen.log)[0]);
-    assert.doesNotMatch(description, /\bresume\b/);
-    assert.equal(description.includes("of Ada"), name === "plain");
-    for (const command of new Set(description.match(/(?<=^ *)holdfast invocations complete-step.*'$/gm)))
-      await run(command);
-    await until(() => seen.results);
-    assert.deepEqual([seen.results, seen.executions], [[PLAIN, { amount: "1.50" }], 2]);
-  });
-}
+test("the suggested commands supply results without repeating the steps", async (t) => {
+  const { id, seen, run } = await pauseWith(t, [new PrintableReceipt(), { toJSON: () => "1.50" }]);
+  assert.match(seen.log, /the method print.*The step has already run/);
+  const description = await run(`holdfast invocations describe ${id}`);
+  assert.doesNotMatch(description, /\bresume\b/);
+  const commands = new Set(
+    description.match(/holdfast invocations complete-step \w+ --command \d+ --value/g),
+  );
+  for (const [index, command] of [...commands].entries()) await run(`${command} ${index}`);
+  await until(() => seen.results);
+  assert.deepEqual([seen.results, seen.executions], [[0, 1], 2]);
+});
+
+test("the error omits the result's data, because viewers can read errors", async (t) => {
+  const { id, seen, client } = await pauseWith(t, [new PrintableReceipt()]);
+  assert.doesNotMatch(seen.log + JSON.stringify(await client.admin.invocations.get(id)), /of Ada/);
+});
+
+test("resume warns about the step, and still resumes", async (t) => {
+  const { id, seen, run, cli, client } = await pauseWith(t, [new PrintableReceipt()]);
+  await run("holdfast invocations resume --status backing-off --yes");
+  for (const selection of [[id, "--dry-run"], [id], [id, id.slice(0, -1), "--dry-run"], ["shop"]]) {
+    const { stderr } = await cli(["invocations", "resume", ...selection, "--yes"]);
+    assert.match(stderr, new RegExp(`Warning: .*${id}.*already run.*complete-step`));
+    await until(async () => (await client.admin.invocations.get(id)).hasUnstoredResult);
+  }
+  assert.equal(seen.executions, 3);
+});
 
 test("a rollback moves the invocation without repeating the step", async (t) => {
   const { server } = await QueryHarness.start(t);
@@ -119,7 +127,7 @@ for (const [name, value, options] of [
 ] as const) {
   test(`an operator replaces a result that ${name}`, async (t) => {
     const { id, seen, run } = await pauseWith(t, [value], options);
-    assert.doesNotMatch(await run(`holdfast invocations describe ${id}`), /of Ada|\bresume\b|--value '/);
+    assert.doesNotMatch(await run(`holdfast invocations describe ${id}`), /of Ada|\bresume\b/);
     await run(`${/holdfast invocations complete-step.*--value/.exec(seen.log)[0]} 17`);
     await until(() => seen.results);
     assert.deepEqual([seen.results, seen.executions], [[17], 1]);

@@ -15,19 +15,5 @@ export const PROTOCOL_VIOLATION_CODE = 571;
  */
 export const INCOMPATIBLE_ERROR_CODE = 690;
 
-/**
- * A step's function has succeeded, but its result cannot be stored. Lines after the first may contain the result's data. Older
- * servers treat this code like 500.
- */
+/** A step's function has succeeded, but its result cannot be stored. Older servers treat this code like 500. */
 export const UNSTORED_RESULT_CODE = 691;
-
-/** Returns the text of an `ErrorMessage` without the data of step results. */
-export function loggableErrorText({
-  code,
-  message,
-}: {
-  readonly code: number;
-  readonly message: string;
-}): string {
-  return code === UNSTORED_RESULT_CODE ? (message.split("\n", 1)[0] ?? "") : message;
-}

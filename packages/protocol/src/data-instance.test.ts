@@ -22,6 +22,7 @@ test("an instance that has only data is encoded like a plain object", () => {
     [Order.create(), { id: 7, at: new Date(0), lines: [{ id: 7 }] }],
     [new Map([[1, Object.freeze(new Entity())]]), new Map([[1, { id: 7 }]])],
     [runInNewContext("new (class { $date = 1 })"), { $date: 1 }],
+    [Object.create(Object.create(null)), {}],
     [runInNewContext("new function Row() { this.id = 7 }"), { id: 7 }],
   ])
     assert.deepEqual(encodeValue(instance), encodeValue(plain));

@@ -20,8 +20,9 @@ export function findNonDataMember(instance: object): string | undefined {
     if (typeof key === "symbol" || property?.enumerable !== true || !("value" in property))
       return describeMember(instance, key, "hidden");
   }
-  // Such an instance is an opaque handle: any state is in private fields or in a WeakMap.
-  return keys.length === 0 ? "no public fields" : undefined;
+  // Such an instance is an opaque handle: any state is in private fields or in a WeakMap. An object without a
+  // constructor is a dictionary, such as a parsed query string, and can be empty.
+  return keys.length === 0 && "constructor" in instance ? "no public fields" : undefined;
 }
 
 /** Also recognizes the `Object.prototype` of another realm. */

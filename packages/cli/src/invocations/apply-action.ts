@@ -24,6 +24,7 @@ import { printBulkReport, runBulkActions, type BulkReport } from "./bulk-run.ts"
 import { callFilterFlags } from "./filter-options.ts";
 import { formatRestartPlan, restartTableLines } from "./restart-plan.ts";
 import { answerCommandLines, type EnteredCliCommand } from "./restart-questions.ts";
+import { resumeWarnings } from "./resume-warning.ts";
 import { readCallSelection, type InvocationSelection } from "./selection.ts";
 import { printInvocations } from "./summary-table.ts";
 
@@ -72,6 +73,9 @@ export async function runCliCallAction(
 ): Promise<ExitCode> {
   const { client, out } = action;
   const selection = await readCallSelection(args, options, { client, now: out.now });
+  // A failed check must not prevent the action, which reports its own errors.
+  if (!out.isJson && (action.name === "resume" || action.fields["resume"] === true))
+    out.warnings(await resumeWarnings(client, selection).catch(() => []));
   if (selection.kind === "filter")
     return runFiltered(action, filterJob(action, selection, args, options), options);
   const { ids } = selection;

@@ -6,7 +6,6 @@
  * because a serverless platform may stop the process once it has responded.
  */
 import {
-  loggableErrorText,
   type AttemptInfo,
   type AttemptOutcome,
   type AttemptTraceContext,
@@ -195,10 +194,7 @@ export class InterceptingSession implements SdkSessionPort {
   #toOutcome(last: SdkMessage): AttemptOutcome {
     if (last.type === MessageType.Suspension) return { status: "suspended" };
     if (last.type === MessageType.Error)
-      return {
-        status: "errored",
-        error: Object.assign(new Error(loggableErrorText(last)), { stack: last.stacktrace }),
-      };
+      return { status: "errored", error: Object.assign(new Error(last.message), { stack: last.stacktrace }) };
     const output = this.#output;
     return output?.kind === "failure"
       ? { status: "failed", error: failureToError(output.failure) }

@@ -12,7 +12,6 @@
  * and a recorded output therefore take precedence over the commands that the code issues at those positions.
  */
 import {
-  loggableErrorText,
   CANCEL_REASON_KEY,
   type CancelReason,
   type Command,
@@ -418,9 +417,12 @@ const CAUSE_LENGTH_MAX = 1_000;
  * different error has the same output. The cause is a copy without custom fields, because some libraries attach whole
  * requests to their errors.
  */
-export function cancelledOutcome(error: ErrorMessage, reason: CancelReason | undefined): CancelledError {
-  const cause = new Error(loggableErrorText(error).slice(0, CAUSE_LENGTH_MAX).toWellFormed());
-  cause.stack = error.stacktrace.slice(0, CAUSE_LENGTH_MAX).toWellFormed();
+export function cancelledOutcome(
+  { message, stacktrace }: ErrorMessage,
+  reason: CancelReason | undefined,
+): CancelledError {
+  const cause = new Error(message.slice(0, CAUSE_LENGTH_MAX).toWellFormed());
+  cause.stack = stacktrace.slice(0, CAUSE_LENGTH_MAX).toWellFormed();
   return Object.defineProperty(new CancelledError(undefined, reason), "cause", { value: cause });
 }
 

@@ -29,7 +29,6 @@ import {
   TICKET_USED_CODE,
   toCancellationDetails,
   UnstorableValueError,
-  loggableErrorText,
   type SdkMessage,
   UNSTORED_RESULT_CODE,
   withInstancesRejected,
@@ -305,11 +304,8 @@ const EXCERPT_LENGTH_MAX = 1_000;
 
 export type LogContext = { readonly start: StartMessage; readonly environment: Environment };
 
-export function logFailedAttempt(logged: LogContext, error: ErrorMessage, hint = ""): void {
-  log(
-    logged,
-    `attempt ${logged.start.attempt} failed: ${formatError(loggableErrorText(error), error.stacktrace)}${hint}`,
-  );
+export function logFailedAttempt(logged: LogContext, { message, stacktrace }: ErrorMessage, hint = ""): void {
+  log(logged, `attempt ${logged.start.attempt} failed: ${formatError(message, stacktrace)}${hint}`);
 }
 
 export function logError(logged: LogContext, what: string, error: unknown, hint = ""): void {
@@ -325,10 +321,10 @@ export function logUnhandledRejection(logged: LogContext, reason: unknown): void
 }
 
 /** Logs a failure that ends a cancelled invocation instead of being retried. */
-export function logFailureAfterCancel(logged: LogContext, error: ErrorMessage): void {
+export function logFailureAfterCancel(logged: LogContext, { message, stacktrace }: ErrorMessage): void {
   log(
     logged,
-    `not retrying, because the invocation was cancelled: ${formatError(loggableErrorText(error), error.stacktrace)}`,
+    `not retrying, because the invocation was cancelled: ${formatError(message, stacktrace)}`,
     "warn",
   );
 }

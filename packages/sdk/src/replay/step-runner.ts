@@ -424,19 +424,19 @@ export class StepRunner {
     this.#endExecution(undefined);
     let bytes: Uint8Array;
     try {
-      bytes = this.#encode(value);
+      bytes = this.#steps.values.encode(
+        value,
+        `result of ctx.run(${JSON.stringify(this.name)})`,
+        this.location,
+      );
     } catch (error) {
-      this.#pauseWithoutResult(value, error);
+      this.#pauseWithoutResult(error);
       return;
     }
     this.#propose({ kind: "value", value: bytes });
   }
 
-  #encode(value: unknown): Uint8Array {
-    return this.#steps.values.encode(value, `result of ctx.run(${JSON.stringify(this.name)})`, this.location);
-  }
-
-  #pauseWithoutResult(value: unknown, cause: unknown): void {
+  #pauseWithoutResult(cause: unknown): void {
     const error = this.errorMessage(cause, ErrorBehavior.Pause);
     if (this.#isSafeToRepeat) return this.#endAttemptWith(error);
     this.#endAttemptWith(
@@ -444,8 +444,6 @@ export class StepRunner {
         invocationId: this.#steps.invocationId,
         commandIndex: this.commandIndex,
         isAtMostOnce: this.#isAtMostOnce,
-        value,
-        encode: (data) => this.#encode(data),
       }),
     );
   }

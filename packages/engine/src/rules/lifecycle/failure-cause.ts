@@ -95,9 +95,7 @@ export function findCurrentFailure(
 ): CurrentFailure | undefined {
   const seen = fullFailure(row, newestFirst);
   if (seen === undefined) return undefined;
-  const { where } = seen;
-  // Later lines contain the result's data, which must not reach alerts or split failure groups.
-  const message = hasUnstoredResult(row) ? (seen.message.split("\n", 1)[0] ?? "") : seen.message;
+  const { message, where } = seen;
   return {
     ...seen,
     message: truncateText(message, TEXT_LENGTH_MAX),

@@ -1,7 +1,7 @@
 /** Describes the failures of attempts and steps, and reports them to a log. */
 
 import { type Invocation, nextRetryTime, type Tables } from "@holdfast/engine";
-import { loggableErrorText, type LogEntry, type LogSink, MessageType } from "@holdfast/protocol";
+import { type LogEntry, type LogSink, MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession, RetryableFailure } from "./attempt-session.ts";
@@ -133,8 +133,8 @@ export function logHandlerFailure(
   if (message.type === MessageType.Error) {
     const code =
       invocation?.events.findLast(({ kind }) => kind === "attempt-failed")?.code ?? "handler-error";
-    const { relatedCommandName: step = "" } = message;
-    logAttemptFailure(options, id, { attempt, by, code, message: loggableErrorText(message), step });
+    const { message: reason, relatedCommandName: step = "" } = message;
+    logAttemptFailure(options, id, { attempt, by, code, message: reason, step });
     return;
   }
   const { completionId, failure, failures: executions, nextDelayMs: nextTryMs } = message;

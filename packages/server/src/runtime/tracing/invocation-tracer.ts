@@ -11,13 +11,7 @@
  */
 
 import type { Invocation, JournalEntry, ApplyOutcome, RecordBody, Tables } from "@holdfast/engine";
-import {
-  loggableErrorText,
-  MessageType,
-  truncateText,
-  type Result,
-  type SdkMessage,
-} from "@holdfast/protocol";
+import { MessageType, truncateText, type Result, type SdkMessage } from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
 import type { EngineClock } from "../processor/engine-clock.ts";
@@ -150,7 +144,7 @@ export class InvocationTracer {
         traceparent: withParentSpan(context.traceparent, spanIdOf(row, number)),
       }),
       ended: (by) => {
-        if (by.type === MessageType.Error) end("failed", `${by.code}: ${loggableErrorText(by)}`);
+        if (by.type === MessageType.Error) end("failed", `${by.code}: ${by.message}`);
         else end(by.type === MessageType.Suspension ? "suspended" : "completed");
       },
       failed: (reason) => end("failed", reason),
