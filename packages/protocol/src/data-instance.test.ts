@@ -34,7 +34,7 @@ test("an instance is rejected if a plain object would lack one of its members", 
     [create("{ id = 1; #total = 2; get total() { return this.#total } }"), /the accessor total/],
     [create("{ #total = 2 }"), /no public fields/],
     [create("extends (class { save() {} }) { id = 1 }"), /the method save/],
-    [create("{ id = 1; toJSON() {} }"), /the method toJSON/],
+    [create("{ id = 1; save() {} toJSON() {} }"), /the result of its toJSON/],
     [create("{ id = 1; *[Symbol.iterator]() {} }"), /the method Symbol/],
     [create("{ save = () => {} }"), /value\.save: a function/],
     [create("{ id = 1; [Symbol('state')] = 2 }"), /hidden property Symbol\(state\)/],
@@ -43,7 +43,7 @@ test("an instance is rejected if a plain object would lack one of its members", 
     [Object.create(new Entity()), /inherited property id/],
     ...["Array", "Map", "Set", "Date", "String", "Intl.Collator"].map((base) => [
       create(`extends ${base} { id = 1 }`),
-      /internal state/,
+      base === "Date" ? /the result of its toJSON/ : /internal state/,
     ]),
   ])
     assert.throws(() => encodeValue(instance), reason);

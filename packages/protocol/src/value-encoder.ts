@@ -187,9 +187,11 @@ class ValueWriter {
     const hint = "Store plain data, and build the instance from it again.";
     if (rejectsInstances) return this.#reject(describe(value), hint);
     const member = findNonDataMember(value);
-    return member === undefined
-      ? this.#writeRecord(value)
-      : this.#reject(describe(value), `It has ${member}. ${hint}`);
+    if (member === undefined) return this.#writeRecord(value);
+    return this.#reject(
+      describe(value),
+      "toJSON" in value ? "Store the result of its toJSON() method instead." : `It has ${member}. ${hint}`,
+    );
   }
 
   #writeKnown(value: object, tag: string): string | undefined {

@@ -106,7 +106,10 @@ it("a paused invocation is logged with the call that resumes it, including after
   const { invocationId } = await run(first).submit();
   await until(() => logged.length === 2, "it is logged");
   assert.match(logged[0] ?? "", /^attempt 1 failed: step "total": UnstorableValueError/);
-  assert.equal(logged[1], `paused; to resume, call \`await engine.handle("${invocationId}").resume()\``);
+  assert.equal(
+    logged[1],
+    `paused; to continue without repeating the step, call \`await engine.handle("${invocationId}").act("complete-step", { value })\``,
+  );
   await first.close();
 
   await using mended = await open(42);

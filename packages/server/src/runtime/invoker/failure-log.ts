@@ -1,6 +1,6 @@
 /** Describes the failures of attempts and steps, and reports them to a log. */
 
-import { type Invocation, nextRetryTime, type Tables } from "@holdfast/engine";
+import { hasUnstoredResult, type Invocation, nextRetryTime, type Tables } from "@holdfast/engine";
 import { type LogEntry, type LogSink, MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
@@ -62,7 +62,9 @@ export class AttemptFailureLog implements AttemptFailureSink {
     // Lost connections are not logged, because every restart of a handler process breaks many of them.
     if (by === "engine") this.#writeReason(failure);
     if (row.status !== "paused") return;
-    const text = `paused; to resume, call \`await engine.handle("${row.id}").resume()\``;
+    const text = hasUnstoredResult(row)
+      ? `paused; to continue without repeating the step, call \`await engine.handle("${row.id}").act("complete-step", { value })\``
+      : `paused; to resume, call \`await engine.handle("${row.id}").resume()\``;
     logInvocationEntry(this.#options.log, row, { level: "error", attempt, message: text });
   }
 
