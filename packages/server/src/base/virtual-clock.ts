@@ -1,9 +1,11 @@
 /** A clock for tests and simulations. It advances only when `step` is called. */
 
-// Imported explicitly, because tests replace the globals with fakes.
-import { clearImmediate, setImmediate } from "node:timers";
+import * as timers from "node:timers";
 
 import type { Clock } from "./clock.ts";
+
+// Keep the real timers. `replay: "always"` updates named imports from built-in modules, which copies a test's fakes to them.
+const { clearImmediate, setImmediate } = timers;
 
 /** The default start of an application's tests: 2030-01-01T00:00:00Z, which is easy to tell apart from the real time. */
 export const TEST_START_TIME = 1_893_456_000_000;

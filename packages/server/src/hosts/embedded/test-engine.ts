@@ -5,7 +5,7 @@
 
 // Imported explicitly, because tests replace the globals with fakes.
 import { performance } from "node:perf_hooks";
-import { setImmediate } from "node:timers";
+import * as timers from "node:timers";
 
 import {
   parseDuration,
@@ -50,6 +50,9 @@ import {
 import { AlwaysReplayTestMode } from "./always-replay-test-mode.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
 import { TestStallWarning } from "./test-stall-warning.ts";
+
+// Keep the real timers. `replay: "always"` updates named imports from built-in modules, which copies a test's fakes to them.
+const { setImmediate } = timers;
 
 // This must happen at import time, before a test mocks any built-in module.
 wrapCryptoModule();

@@ -3,13 +3,16 @@
  * would hang silently. Also implements `whenPaused: "fail"`.
  */
 
-import { setTimeout } from "node:timers";
+import * as timers from "node:timers";
 
 import type { Invocation } from "@holdfast/engine";
 import { formatDuration, type LogSink, type CallWaitInfo } from "@holdfast/protocol";
 
 import type { VirtualClock } from "../../base/index.ts";
 import { type Engine, logInvocationEntry, listCallWaits } from "../../runtime/index.ts";
+
+// Keep the real timers. `replay: "always"` updates named imports from built-in modules, which copies a test's fakes to them.
+const { clearTimeout, setTimeout } = timers;
 
 /** The idle time before the warning, in real milliseconds. */
 const IDLE_MS = 1_000;
@@ -80,8 +83,9 @@ export class TestStallWarning {
     if (this.#awaited.size === 0) return;
     this.#arm();
     // The remaining results depend on the test or on a running step. Unref the timer, so that the process can exit if
-    // neither has pending work.
-    if (!hasMoved) this.#timer?.unref();
+    // neither has pending work. However, a pause can follow a step, and only this timer reports it.
+    const mayFail = this.#failsWhenPaused && !this.#engine.isQuiet;
+    if (!hasMoved && !mayFail) this.#timer?.unref();
   }
 
   #rejectPaused(): void {

@@ -40,6 +40,17 @@ it('whenPaused: "fail" rejects with the cause, also behind a callee or a lock', 
   assert.equal(await handle.attach(), "charged");
 });
 
+it("keeps the process alive to report a pause after a slow step", async () => {
+  const bank = service("bank", {
+    charge: async (ctx: Context) => {
+      await ctx.run("slow", () => new Promise((resolve) => void setTimeout(resolve, 2_500)));
+      throw new PauseError("the token has expired");
+    },
+  });
+  await using engine = await createTestEngine({ services: [bank], whenPaused: "fail", log: () => {} });
+  await assert.rejects(engine.call(bank.charge), /is paused: .*expired/);
+});
+
 it("by default, warns with the name of the option and waits for a resumption", async () => {
   const { token, bank, services } = createServices();
   const logged: string[] = [];
@@ -54,3 +65,17 @@ it("by default, warns with the name of the option and waits for a resumption", a
 
 it("rejects other values of whenPaused", () =>
   assert.rejects(createTestEngine({ services: [], whenPaused: true as never }), /must be "wait" or "fail"/));
+
+// This test is last, because `replay: "always"` leaves its fakes in the named imports of other modules.
+it("rejects if the test has installed fake timers", async (t) => {
+  t.mock.timers.enable();
+  const { bank, services } = createServices();
+  await using engine = await createTestEngine({
+    services,
+    whenPaused: "fail",
+    replay: "always",
+    log: () => {},
+  });
+  await engine.advance("1s");
+  await assert.rejects(engine.call(bank.charge), /is paused: .*expired/);
+});
