@@ -33,19 +33,38 @@ const runtime = globalThis as {
   };
 };
 
-/** A wrapper's link to its function. Test runners and hot reloading load this module repeatedly, and wrappers must not pile up. */
+/** A wrapper's link to its function. Jest shares built-in modules between global objects, and wrappers must not pile up. */
 const WRAPPED = Symbol.for("holdfast.wrapped-function");
 const REQUEST_CHANNEL = "http.client.request.created";
 
-const listeners = new Set<NondeterminismListener>();
-const strictListeners = new Set<NondeterminismListener>();
-const wrappers = new WeakSet<object>();
-const restores = new Map<object, readonly Restore[]>();
-let isCryptoModuleWrapped = false;
+/** All copies of this module share one registry, so that they do not replace each other's wrappers. */
+const REGISTRY = Symbol.for("holdfast.nondeterministic-reads");
+
+interface Registry {
+  readonly listeners: Set<NondeterminismListener>;
+  readonly strictListeners: Set<NondeterminismListener>;
+  readonly wrappers: WeakSet<object>;
+  readonly restores: Map<object, readonly Restore[]>;
+  isCryptoModuleWrapped?: true;
+}
+
+let cachedRegistry: Registry | undefined;
+
+function registry(): Registry {
+  if (cachedRegistry !== undefined) return cachedRegistry;
+  cachedRegistry = (Reflect.get(globalThis, REGISTRY) as Registry | undefined) ?? {
+    listeners: new Set(),
+    strictListeners: new Set(),
+    wrappers: new WeakSet(),
+    restores: new Map(),
+  };
+  Reflect.defineProperty(globalThis, REGISTRY, { value: cachedRegistry, configurable: true });
+  return cachedRegistry;
+}
 
 /** Adds a listener, and returns a function that removes it. `Date` keeps its identity, so `new Date()` is not reported. */
 export function watchNondeterminism(listener: NondeterminismListener): Restore {
-  return subscribe(listeners, listener, () => {
+  return subscribe(registry().listeners, listener, () => {
     const sources: Source[] = [...globalSources(), [globalThis, "fetch", { name: "fetch()", of: "network" }]];
     return [...sources.filter(needsWrapper).map((source) => wrap(source, notify)), watchRequests()];
   });
@@ -56,7 +75,7 @@ export function watchNondeterminism(listener: NondeterminismListener): Restore {
  * wrappers: what they receive must not depend on whether warnings are enabled.
  */
 export function watchNondeterminismStrictly(listener: NondeterminismListener): Restore {
-  return subscribe(strictListeners, listener, () => {
+  return subscribe(registry().strictListeners, listener, () => {
     const wrapped = [...globalSources(), ...cryptoSources()].map((source) => wrap(source, notifyAll));
     syncNamedImports();
     return [syncNamedImports, ...wrapped, ...replaceDate()];
@@ -68,8 +87,8 @@ export function watchNondeterminismStrictly(listener: NondeterminismListener): R
  * built-in modules to their importers, so call this before a test can have installed one.
  */
 export function wrapCryptoModule(): void {
-  if (isCryptoModuleWrapped) return;
-  isCryptoModuleWrapped = true;
+  if (registry().isCryptoModuleWrapped) return;
+  registry().isCryptoModuleWrapped = true;
   for (const source of cryptoSources().filter(needsWrapper)) wrap(source, notify);
   syncNamedImports();
 }
@@ -80,11 +99,11 @@ function subscribe(
   install: () => readonly Restore[],
 ): Restore {
   wrapCryptoModule();
-  if (group.size === 0) restores.set(group, install());
+  if (group.size === 0) registry().restores.set(group, install());
   group.add(listener);
   return () => {
     if (!group.delete(listener) || group.size > 0) return;
-    for (const restore of restores.get(group)?.toReversed() ?? []) restore();
+    for (const restore of registry().restores.get(group)?.toReversed() ?? []) restore();
   };
 }
 
@@ -114,7 +133,7 @@ function syncNamedImports(): void {
 /** An accessor is left alone, because replacing it would bypass its setter. */
 function needsWrapper([owner = {}, property]: Source): boolean {
   // Read the value first, which turns a lazy global into a data property.
-  if (wrappers.has(Reflect.get(owner, property) as object)) return false;
+  if (registry().wrappers.has(Reflect.get(owner, property) as object)) return false;
   return !("get" in (Object.getOwnPropertyDescriptor(owner, property) ?? {}));
 }
 
@@ -128,7 +147,7 @@ function wrap([owner = {}, property, read]: Source, listener: NondeterminismList
   const get = (target: AnyFunction, key: PropertyKey): unknown =>
     key === WRAPPED ? { wrapper, target } : Reflect.get(target, key);
   const wrapper: AnyFunction = new Proxy(unwrap(current), { apply, get });
-  wrappers.add(wrapper);
+  registry().wrappers.add(wrapper);
   return replace(owner, property, wrapper);
 }
 
@@ -172,10 +191,10 @@ function replace(owner: object, property: string, value: unknown): Restore {
 }
 
 function notify(read: NondeterministicRead, entry: AnyFunction): void {
-  for (const listener of listeners) listener(read, entry);
+  for (const listener of registry().listeners) listener(read, entry);
 }
 
 function notifyAll(read: NondeterministicRead, entry: AnyFunction): void {
-  for (const listener of strictListeners) listener(read, entry);
+  for (const listener of registry().strictListeners) listener(read, entry);
   notify(read, entry);
 }

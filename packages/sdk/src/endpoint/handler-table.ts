@@ -56,7 +56,11 @@ import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError, UnencryptedValueError } from "../errors.ts";
 import { catchUnhandledRejections } from "../replay/async-contexts.ts";
 import { CallSites, recordsV1Rules } from "../replay/command-tracker.ts";
-import { toDevelopmentEnvironment, toUnwatchedPort } from "../replay/development/read-warnings.ts";
+import {
+  isProductionProcess,
+  toDevelopmentEnvironment,
+  toUnwatchedPort,
+} from "../replay/development/read-warnings.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
 import {
   markCodeIncompatible,
@@ -138,7 +142,8 @@ export class HandlerRegistry {
       const { testTime } = start;
       const timed: Environment =
         testTime === undefined ? environment : { ...environment, now: () => testTime, isClockStopped: true };
-      const isDevelopment = start.isDevelopment === true || environment.isDevelopment === true;
+      const isDevelopment =
+        environment.isDevelopment === true || (start.isDevelopment === true && !isProductionProcess());
       const own = isDevelopment ? toDevelopmentEnvironment(timed) : timed;
       const port = isDevelopment ? toUnwatchedPort(engine) : engine;
       if (this.#hooks !== undefined && program !== undefined)

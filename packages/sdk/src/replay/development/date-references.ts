@@ -6,15 +6,20 @@
 import type { StackFrame } from "./call-site.ts";
 
 interface BuiltinModules {
-  readonly "node:fs": { readFileSync(path: string, encoding: "utf8"): string };
+  readonly "node:fs": { readonly readFileSync: (path: string, encoding: "utf8") => string };
   readonly "node:v8": {
     readonly promiseHooks: { createHook(hooks: Record<"before" | "after", () => void>): () => void };
   };
 }
 
 const runtime = globalThis as unknown as {
-  readonly process: { getBuiltinModule<Name extends keyof BuiltinModules>(name: Name): BuiltinModules[Name] };
+  readonly process?: {
+    getBuiltinModule?<Name extends keyof BuiltinModules>(name: Name): BuiltinModules[Name] | undefined;
+  };
 };
+
+// Capture the function, because a call to a test's mock would consume one of its results.
+const readFileSync = runtime.process?.getBuiltinModule?.("node:fs")?.readFileSync;
 
 /** Matches `Date` and the character after it, or empty parentheses. */
 const REFERENCE = /(new )?\bDate\b(\(\)|.?)/g;
@@ -38,7 +43,7 @@ export class DateReferenceWatcher {
     // In a `vm` context, which Jest uses, an omitted attribute becomes false instead of keeping its value.
     this.#accessor = { get, set, configurable: true };
     try {
-      this.#removeHooks = runtime.process.getBuiltinModule("node:v8").promiseHooks.createHook({
+      this.#removeHooks = runtime.process?.getBuiltinModule?.("node:v8")?.promiseHooks.createHook({
         before: () => (isInHandler() ? this.enter() : undefined),
         after: () => void this.leave(),
       });
@@ -71,7 +76,7 @@ export class DateReferenceWatcher {
 /** Returns true if the reference at `frame` calls `Date` without arguments. A frame can point to the start of its statement. */
 export function createsCurrentDate({ file, line, column }: StackFrame): boolean {
   try {
-    const source = runtime.process.getBuiltinModule("node:fs").readFileSync(file, "utf8");
+    const source = readFileSync?.(file, "utf8") ?? "";
     const references = [...(source.split("\n")[line - 1] ?? "").matchAll(REFERENCE)];
     const [, keyword, next] = references.find((match) => match.index + match[0].length > column) ?? [];
     return next === "()" || (keyword !== undefined && next !== "(");

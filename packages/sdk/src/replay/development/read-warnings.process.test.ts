@@ -7,6 +7,7 @@ import { createServer, get } from "node:http";
 import { it } from "node:test";
 import { runInNewContext } from "node:vm";
 
+import { watchNondeterminism, watchNondeterminismStrictly } from "@holdfast/protocol";
 import { loadConfig, startServer } from "@holdfast/server";
 import { createTestEngine } from "@holdfast/server/testing";
 import { TemporaryDirectory } from "@holdfast/testkit";
@@ -124,8 +125,42 @@ it('does not make replay: "always" reject requests, mocks or captured functions'
   assert.equal(await engine.call(shop.go), 0.5);
 });
 
-for (const isDevelopment of [true, false])
-  it(`serve and fetchHandler warn only if the server asks for it: ${isDevelopment}`, async (t) => {
+it("does not call a test's mock to read the source", async (t) => {
+  const { mock } = t.mock.method(fs, "readFileSync", () => "");
+  assert.equal((await collectWarnings(async () => new Date())).length, 1);
+  assert.equal(mock.callCount(), 0);
+});
+
+it("does not throw the detector's errors into the handler", async (t) => {
+  t.mock.method(process, "cwd", () => assert.fail("the directory was deleted"));
+  let result: unknown;
+  await collectWarnings(async () => (result = await Promise.try(() => Math.random()).catch(String)));
+  assert.equal(typeof result, "number");
+});
+
+it("notifies overlapping listeners from two copies of the package, and removes all wrappers", async () => {
+  const url = new URL("nondeterministic-reads.ts?copy", import.meta.resolve("@holdfast/protocol"));
+  const copy = await import(url.href);
+  const { random } = Math;
+  for (const watchers of [
+    [watchNondeterminismStrictly, copy.watchNondeterminism],
+    [watchNondeterminism, copy.watchNondeterminism],
+  ]) {
+    const notified: number[] = [];
+    const stops = watchers.map((watch, index) => watch(() => notified.push(index)));
+    Math.random();
+    for (const stop of stops) stop();
+    assert.deepEqual([notified, Math.random], [[0, 1], random]);
+  }
+});
+
+for (const [isDevelopment, mode, warns] of [
+  [true, "development", true],
+  [false, "development", false],
+  [true, "production", false],
+] as const)
+  it(`serve and fetchHandler with isDevelopment: ${isDevelopment} and NODE_ENV=${mode}`, async (t) => {
+    t.mock.property(process, "env", { ...process.env, NODE_ENV: mode });
     const warned: string[] = [];
     const log = (entry) => void warned.push(`${entry.service} ${entry.message.split(" ")[1]}`);
     const go = async (ctx: Context) => {
@@ -154,7 +189,7 @@ for (const isDevelopment of [true, false])
     } finally {
       await server.close();
     }
-    assert.deepEqual(warned, isDevelopment ? ["native Math.random()", "route Math.random()"] : []);
+    assert.deepEqual(warned, warns ? ["native Math.random()", "route Math.random()"] : []);
   });
 
 // This test is last, because freezing cannot be undone.

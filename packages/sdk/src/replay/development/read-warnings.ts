@@ -19,8 +19,13 @@ interface WatchedAttempt extends LogContext {
   progressAtOutsideWait(): number | undefined;
 }
 
-/** `inspections` counts the stacks that have been read, by the name of the read. */
-type Watch = { readonly attempt: WatchedAttempt; readonly inspections: Map<string, number> };
+interface Watch {
+  readonly attempt: WatchedAttempt;
+  /** Counts the stacks that have been read, by the name of the read. */
+  readonly inspections: Map<string, number>;
+  /** Whether a reference to `Date` reads the clock, by the text of its stack frame. */
+  readonly dateReferences: Map<unknown, boolean>;
+}
 
 const FRAMES_MAX = 50;
 /** The limit for one function in one attempt. Reading a stack for each call would stall a loop over `Math.random()`. */
@@ -51,7 +56,7 @@ export function watchReads(attempt: WatchedAttempt, invoke: () => unknown): unkn
       (entry) => onRead(DATE_REFERENCE, entry),
     ),
   };
-  watches.set(attempt, { attempt, inspections: new Map() });
+  watches.set(attempt, { attempt, inspections: new Map(), dateReferences: new Map() });
   detectors.dates.enter();
   try {
     return invoke();
@@ -75,6 +80,16 @@ export function ignoreReads<Result>(callback: () => Result): Result {
     return contexts.runUnwatched(callback);
   } finally {
     if (wasInHandler) detectors?.dates.enter();
+  }
+}
+
+/** A request can be unauthenticated, so it must not enable warnings in a production process. */
+export function isProductionProcess(): boolean {
+  const { process } = globalThis as { readonly process?: { readonly env: { readonly NODE_ENV?: string } } };
+  try {
+    return process?.env.NODE_ENV === "production";
+  } catch {
+    return false; // Deno can deny access to the environment.
   }
 }
 
@@ -113,18 +128,35 @@ function onRead(read: NondeterministicRead, entry: object): void {
   if (watch === undefined || count >= INSPECTIONS_MAX) return;
   const { attempt, inspections } = watch;
   inspections.set(read.name, count + 1);
-  // Formatting a stack can run a test runner's code, which may read the clock.
-  contexts?.runUnwatched(() => {
+  runDetector(() => {
+    if (read === DATE_REFERENCE && !isClockReference(watch, entry)) return;
     const frames = stackFrames(captureCallSite(entry, FRAMES_MAX));
     const origin = findReadOrigin(read, frames);
     if (origin === undefined) return;
-    if (read === DATE_REFERENCE && !frames.slice(0, 1).some(createsCurrentDate)) return;
     if (read.of !== "network" || origin.packageName === undefined) return warn(attempt, read, origin);
     // Exporters of logs and spans also send requests, but the handler does not wait for those.
     attempt.environment.turns.whenQuiet(() => {
-      if (!attempt.isOver && attempt.progressAtOutsideWait() !== undefined) warn(attempt, read, origin);
+      if (!attempt.isOver && attempt.progressAtOutsideWait() !== undefined)
+        runDetector(() => warn(attempt, read, origin));
     });
   });
+}
+
+/** Formatting a stack can run a test runner's code, which may read the clock or throw. */
+function runDetector(detect: () => void): void {
+  try {
+    contexts?.runUnwatched(detect);
+  } catch {
+    // A failed warning must not change what the handler does.
+  }
+}
+
+/** Correct handlers refer to `Date` in loops, so this reads only one frame, and reads its source once. */
+function isClockReference({ dateReferences }: Watch, entry: object): boolean {
+  const site = captureCallSite(entry, 1);
+  const readsClock = dateReferences.get(site.stack) ?? stackFrames(site).some(createsCurrentDate);
+  dateReferences.set(site.stack, readsClock);
+  return readsClock;
 }
 
 function warn(attempt: LogContext, read: NondeterministicRead, { frame, packageName }: ReadOrigin): void {
