@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { it } from "node:test";
 
 import { type Context, object, PauseError, service, workflow } from "@holdfast/sdk";
@@ -40,15 +41,22 @@ it('whenPaused: "fail" rejects with the cause, also behind a callee or a lock', 
   assert.equal(await handle.attach(), "charged");
 });
 
-it("keeps the process alive to report a pause after a slow step", async () => {
-  const bank = service("bank", {
-    charge: async (ctx: Context) => {
-      await ctx.run("slow", () => new Promise((resolve) => void setTimeout(resolve, 2_500)));
-      throw new PauseError("the token has expired");
-    },
+it("keeps the process alive to report a pause after a slow step", () => {
+  const program = `
+    import { PauseError, service } from "@holdfast/sdk";
+    import { createTestEngine } from "./test-engine.ts";
+    const bank = service("bank", {
+      charge: async (ctx) => {
+        await ctx.run("slow", () => new Promise((resolve) => setTimeout(resolve, 3200)));
+        throw new PauseError("the token has expired");
+      },
+    });
+    await using engine = await createTestEngine({ services: [bank], whenPaused: "fail", log: () => {} });
+    console.log(await engine.call(bank.charge).catch(String));`;
+  const output = execFileSync(process.execPath, ["--input-type=module", "-e", program], {
+    cwd: import.meta.dirname,
   });
-  await using engine = await createTestEngine({ services: [bank], whenPaused: "fail", log: () => {} });
-  await assert.rejects(engine.call(bank.charge), /is paused: .*expired/);
+  assert.match(String(output), /is paused: .*expired/);
 });
 
 it("by default, warns with the name of the option and waits for a resumption", async () => {
