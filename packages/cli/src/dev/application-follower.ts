@@ -10,7 +10,7 @@ import type { Engine, LogLine } from "@holdfast/server";
 
 import { toErrorReport, type ErrorReport } from "../error-report.ts";
 import type { CliEnv } from "../process-environment.ts";
-import { analyzeSources } from "../source-analysis/analysis-process.ts";
+import { BackgroundAnalysis } from "../source-analysis/background-analysis.ts";
 import type { DevDeployment } from "./dev-deployment.ts";
 import type { DevReporter } from "./dev-reporter.ts";
 import { isListening } from "./is-listening.ts";
@@ -50,10 +50,11 @@ export class ApplicationFollower {
   readonly #reported = new Set<string>();
   /** Why the application last rejected an attempt. It is reported only if the manifest shows no other problem. */
   #rejection: string | undefined;
-  #analysis: AbortController | undefined;
+  readonly #analysis: BackgroundAnalysis;
 
   constructor(options: ApplicationFollowerOptions) {
     this.#options = options;
+    this.#analysis = new BackgroundAnalysis(options);
   }
 
   /** Runs until `stop` aborts. */
@@ -120,7 +121,7 @@ export class ApplicationFollower {
       await deployment.register(url, { began, pid: undefined });
       this.#manifest = manifest;
       this.#reported.clear();
-      void this.#reportMistakes();
+      if (this.#options.warnings) this.#analysis.request([this.#options.directory]);
       return;
     }
     if (rejection !== undefined && this.#isNew(rejection))
@@ -128,16 +129,6 @@ export class ApplicationFollower {
         `${rejection}. Check the application's output, and that its route accepts POST requests.`,
       );
     await deployment.recheck(url);
-  }
-
-  /** Analyzes the sources in the background. The next registration aborts the analysis. */
-  async #reportMistakes(): Promise<void> {
-    const { directory, reporter, stop, warnings } = this.#options;
-    if (!warnings) return;
-    this.#analysis?.abort();
-    this.#analysis = new AbortController();
-    const signal = AbortSignal.any([stop, this.#analysis.signal]);
-    for (const warning of await analyzeSources([directory], this.#options, signal)) reporter.warning(warning);
   }
 
   #reportFailure(failure: ErrorReport): void {

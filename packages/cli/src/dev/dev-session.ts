@@ -6,7 +6,7 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { toErrorReport } from "../error-report.ts";
 import { waitForAbort } from "../server/shutdown-signal.ts";
-import { analyzeSources } from "../source-analysis/analysis-process.ts";
+import { BackgroundAnalysis } from "../source-analysis/background-analysis.ts";
 import type { CodeLoad, DevDeployment } from "./dev-deployment.ts";
 import { saveDevPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
@@ -45,11 +45,13 @@ type RunEnd =
 export class DevSession {
   readonly #options: DevSessionOptions;
   readonly #files: WatchedFiles;
+  readonly #analysis: BackgroundAnalysis;
   #port: number;
   #retryMs = RETRY_MS_MIN;
 
   constructor(options: DevSessionOptions) {
     this.#options = options;
+    this.#analysis = new BackgroundAnalysis(options);
     this.#files = new WatchedFiles((message) => options.reporter.warning(message));
     this.#port = options.port;
   }
@@ -96,17 +98,11 @@ export class DevSession {
     if ("kind" in outcome) await this.#report(outcome, { began, pid: services.pid });
     // If the file failed to load, ignore the process exit and wait for the file to change before restarting.
     const isReady = "kind" in outcome && outcome.kind === "ready";
-    if (isReady && warnings && !file.endsWith(".go")) void this.#reportMistakes(loaded, interrupted.signal);
+    if (isReady && warnings && !file.endsWith(".go")) this.#analysis.request(loaded);
     const exited = services.exited.then((how): RunEnd => ({ why: "exited", how }));
     const ended = await Promise.race([changed, stopped, ...(isReady ? [exited] : [])]);
     await services.stop(isReady && ended.why === "stopped" ? DEV_DRAIN_MS.stop : DEV_DRAIN_MS.reload);
     return ended;
-  }
-
-  /** Runs in the background, so that it delays neither calls nor the next reload, which aborts it. */
-  async #reportMistakes(files: readonly string[], signal: AbortSignal): Promise<void> {
-    for (const warning of await analyzeSources(files, this.#options, signal))
-      this.#options.reporter.warning(warning);
   }
 
   async #untilChanged(signal: AbortSignal): Promise<RunEnd> {

@@ -10,6 +10,7 @@ import { JOURNAL_EXPORT_HEADER } from "../replay-check/journal-source.ts";
 import { writeFiles } from "../testing/load-project.ts";
 import { runInProcess } from "../testing/run-in-process.ts";
 import { analyzeSources } from "./analysis-process.ts";
+import { BackgroundAnalysis } from "./background-analysis.ts";
 
 const SHOP = `import { service } from "@holdfast/sdk";
 export const shop = service("shop", { async order(ctx) { ctx.sleep("3d"); } });`;
@@ -51,6 +52,27 @@ test("dev warns after the services are ready, and after a reload", async () => {
   writeFiles(directory, { "shop.mjs": `\n${SHOP}` });
   await dev.event("reloaded");
   assert.match(JSON.stringify(await dev.event("warning")), /"shop.mjs:3: ctx.sleep/);
+});
+
+test("reloads do not abort an analysis, and only the last one is analyzed next", async (t) => {
+  using project = new TemporaryDirectory();
+  const directory = writeProject(project);
+  const files = { "first.mjs": SHOP, "second.mjs": SHOP, "last.mjs": SHOP };
+  writeFiles(directory, files);
+  const warnings: string[] = [];
+  const finished = Promise.withResolvers<void>();
+  const warning = (message: string): void => {
+    if (warnings.push(message) === 2 || message.startsWith("last")) finished.resolve();
+  };
+  const analysis = new BackgroundAnalysis({
+    directory,
+    variables: {},
+    reporter: { warning },
+    stop: t.signal,
+  });
+  for (const name of Object.keys(files)) analysis.request([join(directory, name)]);
+  await finished.promise;
+  assert.match(warnings.join("\n"), /^first.mjs:2: .*\nlast.mjs:2: .*$/);
 });
 
 test("a failed analysis is a warning, and an aborted one has none", async () => {
