@@ -2,7 +2,7 @@
  * Finds the expressions that are a handler's context, regardless of their names. A context is the first parameter of a handler,
  * a parameter that receives a context, or a value with one of the SDK's context types.
  */
-import type { CallExpression, Node } from "typescript";
+import type { CallExpression, FunctionLikeDeclaration, Node } from "typescript";
 
 import { getOrCompute } from "../loader/tsconfig-cache.ts";
 import type { SourceProject } from "./project.ts";
@@ -27,7 +27,7 @@ const DEFINERS: ReadonlySet<string | undefined> = new Set([
 
 /** Inferring a type is slow, so only the receivers of these members are examined. */
 const MEMBERS =
-  /^(run|sleep|sleepUntil|call|attach|output|cleanup|race|signal|waitFor|promise|date|state|list|now|get|keys|read|length|peek|resolve|reject)$/;
+  /^(run|sleep|sleepUntil|call|attach|output|cleanup|race|signal|waitFor|awakeable|promise|date|state|list|now|get|keys|read|length|peek|resolve|reject)$/;
 
 export class HandlerContexts {
   readonly handlers: Set<Node> = new Set();
@@ -36,6 +36,9 @@ export class HandlerContexts {
   readonly #parameters = new Map<Node, boolean>();
   /** The calls that pass a context to each helper function. */
   readonly #callers = new Map<Node, Set<CallExpression>>();
+  /** The calls that pass a context with warnings. */
+  readonly #helperCalls = new Set<Node>();
+  readonly #capturesContext = new Map<Node, boolean>();
 
   constructor(project: SourceProject) {
     this.#project = project;
@@ -67,9 +70,34 @@ export class HandlerContexts {
   /** True for code that runs in each attempt, as `operation` does, unlike a module or a function that creates services. */
   isInHandler(node: Node, operation: Node): boolean {
     if (contains(enclosingFunction(operation) ?? operation, node)) return true;
+    return this.#contextScope(node) !== undefined;
+  }
+
+  /** Returns the function that the node calls, if that function receives or captures a context with warnings. */
+  calledHelper(node: Node): FunctionLikeDeclaration | undefined {
+    if (!ts.isCallExpression(node) || this.#contextScope(node) === undefined) return undefined;
+    const callee = this.#project.definition(node.expression);
+    return isFunction(callee) && (this.#helperCalls.has(node) || this.capturesContext(callee))
+      ? callee
+      : undefined;
+  }
+
+  /** True if a function calls an operation or a helper function with the context of an enclosing function. */
+  capturesContext(closure: Node): boolean {
+    const scope = this.#contextScope(closure);
+    if (scope === undefined || scope === closure) return false;
+    return getOrCompute(this.#capturesContext, closure, () => {
+      // This entry ends the analysis of a recursive function.
+      this.#capturesContext.set(closure, false);
+      return descendants(closure).some((node) => this.operation(node) ?? this.calledHelper(node));
+    });
+  }
+
+  /** Returns the innermost function that receives a context, starting at the node itself. */
+  #contextScope(node: Node): Node | undefined {
     return ancestors(node)
       .filter(isFunction)
-      .some(
+      .find(
         (each) =>
           this.#callers.has(each) || each.parameters.some((parameter) => this.#parameters.has(parameter)),
       );
@@ -119,6 +147,7 @@ export class HandlerContexts {
     for (const call of descendants(enclosingFunction(parameter) ?? parameter).filter(ts.isCallExpression))
       for (const recipient of this.#recipients(call, parameter)) {
         getOrCompute(this.#callers, enclosingFunction(recipient) ?? recipient, () => new Set()).add(call);
+        if (hasWarnings) this.#helperCalls.add(call);
         this.#addContext(recipient, hasWarnings);
       }
   }

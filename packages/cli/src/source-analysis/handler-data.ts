@@ -63,7 +63,7 @@ export class HandlerDataTracer {
         : this.#project.property(node, keys[0] ?? "");
       if (keys.length === 1) return [];
       if (inner === undefined) {
-        const spread = ts.isObjectLiteralExpression(node) && node.properties.find(ts.isSpreadAssignment);
+        const spread = ts.isObjectLiteralExpression(node) && node.properties.findLast(ts.isSpreadAssignment);
         return spread ? this.trace(spread.expression, keys) : [];
       }
       return this.#isPerAttempt(inner)

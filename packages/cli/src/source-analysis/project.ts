@@ -37,7 +37,7 @@ export class SourceProject {
   readonly #checker: TypeChecker;
   /** The identifiers in each function or file, by name. */
   readonly #identifiers = new Map<Node, ReadonlyMap<string | undefined, readonly Node[]>>();
-  readonly #isReassigned = new Map<Node, boolean>();
+  readonly #reassignments = new Map<Node, readonly Node[]>();
 
   constructor(files: readonly string[]) {
     const program = ts.createProgram(files.filter(isProjectSource), OPTIONS, createHost(files[0] ?? ""));
@@ -68,6 +68,16 @@ export class SourceProject {
     );
     return (byName.get(name?.getText()) ?? []).filter(
       (node) => node !== name && this.declaration(node) === variable,
+    );
+  }
+
+  /** Returns the assignments to a variable, apart from its initializer. */
+  reassignments(variable: Node): readonly Node[] {
+    if (!ts.isVariableDeclaration(variable) || variable.parent.flags & ts.NodeFlags.Const) return [];
+    return getOrCompute(this.#reassignments, variable, () =>
+      this.references(variable).flatMap((use) =>
+        ancestors(use).filter((node) => assignmentTargets(node).includes(use)),
+      ),
     );
   }
 
@@ -127,11 +137,7 @@ export class SourceProject {
     if (ts.isBinaryExpression(assignment) && assignment.operatorToken.getText() === "=")
       return assignment.right;
     if (!ts.isVariableDeclaration(node)) return undefined;
-    const isAssigned = (use: Node): boolean => ancestors(use).flatMap(assignmentTargets).includes(use);
-    return node.parent.flags & ts.NodeFlags.Const ||
-      !getOrCompute(this.#isReassigned, node, () => this.references(node).some(isAssigned))
-      ? node.initializer
-      : undefined;
+    return this.reassignments(node).length === 0 ? node.initializer : undefined;
   }
 }
 

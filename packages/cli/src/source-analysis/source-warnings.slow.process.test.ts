@@ -130,6 +130,8 @@ test("a step may change a copy, or a value that is replaced before it is read", 
     let x; for (;;) await c.run("a", () => { if (!x) x = f(); x.g(); });
     const x = input.map((id) => ({ id })); await c.run("a", () => { x[0].id = 1; }); return x; //! changes
     const x = { ...input }; await c.run("a", () => x.ids.push(1)); return x; //! changes
+    const x = { ...defaults, ...input }; await c.run("a", () => x.ids.push(1)); return x; //! changes
+    let x = 0; x += await c.run("a", () => { x = 1; return 1; }); return x;
     input.id = await c.run("a", () => input.ids.push(1)); return input; //! changes`);
 });
 
@@ -164,6 +166,66 @@ test("a discarded operation and a promise in a condition are reported", () => {
     await (input.cached ?? c.run("a", f));
     let x = c.sleep("1s"); while (x) { await x; x = undefined; }
     const x = input ? c.sleep("1s") : undefined; if (x) await x;`);
+});
+
+test("a result that is always an object is reported in a condition", () => {
+  assertHandlers(
+    `
+    const x = await c.promise("a").get({ timeout: "1d" }); if (!x) return; //! ctx.promise(…).get(…) is always an object
+    const x = c.promise("a").get(); return Boolean(await x); //! then test its \`value\`
+    let x = await c.promise("a").peek(); while (!x) x = await c.promise("a").peek(); //! always an object
+    return (await c.signal("a", options)) ?? "none"; //! always an object
+    const { timeout } = input; return (await c.waitFor(f, "a", { timeout })) === true; //! always an object
+    if (await approval(c)) return; //! always an object
+    if (await c.promise("a").resolve(1)) return; //! first
+    if (await c.awakeable("a")) return; //! Await its
+    const x = await approval(c); if (!x || !x.ok || x.value === true) return;
+    const { ok, value } = await approval(c); if (ok && value) return;
+    let x = await approval(c); x = x.value; if (x) return;
+    let x; if (input) x = await approval(c); if (x) return;
+    if (await c.signal("a", { schema }) || await c.waitFor(f, "a", { timeout: undefined }) || await c.output(f)) return;`,
+    'const options = { timeout: "1d" }; async function approval(c) { return await c.signal("a", options); }',
+  );
+});
+
+const HELPERS = `async function allowed(c) { return await c.run("a", f); }
+  const charge = ({ c }) => c.run("a", f), notify = async (c) => { c.send(f); }, key = (c) => c.key;
+  function timer(c, delay) { if (delay) return c.sleep(delay); }
+  const pool = { async forEach(work) { await work(); } };
+  async function main() { await f(service("s", { a: (c) => allowed(c) })); } main();`;
+
+test("a helper function that is not awaited is reported at its caller", () => {
+  assertHandlers(
+    `
+    if (!allowed(c)) return; //! allowed(…) is not awaited, so a condition
+    const x = notify(c); return x ? 1 : 2; //! notify(…)
+    allowed(c); //! allowed(…) is not awaited, so the code after it
+    charge({ c }); //! charge(…)
+    async function poll() { await poll(); await allowed(c); } poll(); //! poll(…)
+    (async () => { await c.sleep("1s"); })(); //! This call
+    void allowed(c); allowed(c).catch(f); notify(c); if (key(c) && await allowed(c)) return allowed(c);
+    const x = timer(c, input); if (x) await x;
+    const loop = (d) => loop(d); loop(c); if (await loop(c)) return;`,
+    HELPERS,
+  );
+});
+
+test("an array method that does not await its callback is reported", () => {
+  assertHandlers(
+    `
+    input.forEach(async (x) => { await c.run(x, f); }); //! forEach(…) does not await
+    await input.forEach(() => charge({ c })); //! runs immediately
+    await input.map(async () => { await allowed(c); }); //! map(…) does not await
+    return input.filter(async (x) => await c.state.get(x)); //! always truthy
+    const matches = async () => !(await allowed(c)); return input.find(matches); //! find(…)
+    return input.some((x) => c.call(x)); //! some(…)
+    return input.every(async () => allowed(c)); //! every(…)
+    input.forEach(async () => notify(c)); input.forEach((x) => c.send(x)); return input.filter(() => key(c));
+    const x = []; input.forEach(() => x.push(allowed(c))); await Promise.all([...x, ...input.map(() => allowed(c))]);
+    await c.run("a", () => cursor.forEach(async () => { await f(c.key); }));
+    await pool.forEach(() => allowed(c)); await limit.map(input, () => allowed(c));`,
+    HELPERS,
+  );
 });
 
 test("contexts are followed through helpers, types, files and module formats", () => {
@@ -209,7 +271,7 @@ test("a comment and the option turn warnings off", () => {
       async function unreported(c: Context) { ${MISTAKE} }
       async function reported(c) { ${MISTAKE} } //! total
       service("a", { ...quiet }, {
-        a: handler({}, async (c) => { await unreported(c); await reported(c); ${MISTAKE} }),
+        a: handler({}, async (c) => { unreported(c); reported(c); [1].forEach(() => reported(c)); ${MISTAKE} }),
         b: handler({ warnings: true }, async (c) => { await reported(c); ${MISTAKE} }), //! total
       });
       object("b", { a: shared(quiet, async (c) => { ${MISTAKE} }), async b(c) {

@@ -4,7 +4,7 @@ import { relative, resolve } from "node:path";
 import type { Node } from "typescript";
 
 import { HandlerContexts } from "./contexts.ts";
-import { findMissingAwaits } from "./missing-awaits.ts";
+import { findIgnoredResults } from "./ignored-results.ts";
 import { SourceProject } from "./project.ts";
 import { findStepAssignments } from "./step-assignments.ts";
 import { ts } from "./syntax.ts";
@@ -19,7 +19,7 @@ export function findSourceWarnings(paths: readonly string[], directory: string):
   const files = paths.flatMap((path) => (ts.sys.directoryExists(path) ? listCandidates(path) : [path]));
   const project = new SourceProject(files);
   const contexts = new HandlerContexts(project);
-  const warnings = [...findStepAssignments(project, contexts), ...findMissingAwaits(project, contexts)]
+  const warnings = [...findStepAssignments(project, contexts), ...findIgnoredResults(project, contexts)]
     .filter(({ node }) => !isIgnored(node))
     .map(
       ({ node, message }) =>
