@@ -120,6 +120,8 @@ export function checkAdapterOptions(
   names: Record<string, true>,
   where: string,
 ): void {
+  // Entering the session throws inside a step, where it is valid to create an adapter.
+  if (typeof options === "object" && Object.keys(options ?? {}).every((name) => name in names)) return;
   const session: CheckedAttempt | undefined = (ctx as Partial<HandlerContext>)[ENTER]?.(where);
   if (session?.rejectsMisuse?.() === true) checkCtxOptions(session, options, names, where);
   else warnOfUnknownOptions(options, names, where);
