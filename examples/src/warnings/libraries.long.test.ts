@@ -69,6 +69,24 @@ it("pino and winston cause no warning, even with custom timestamps and an HTTP t
   assert.equal(String(stream.read()).match(/paid/g)?.length, 8);
 });
 
+it('replay: "always" accepts the callbacks of loggers, but not those of tracers', async () => {
+  const [pino, { createLogger, format, transports }] = [load("pino"), load("winston")];
+  const stream = new PassThrough();
+  const custom = format.printf(({ message }) => `${new Date().toISOString()} ${Math.random()} ${message}`);
+  const options = { replay: "always" };
+  for (const create of [
+    () => pino({ timestamp: () => `,"time":${Date.now()}` }, stream),
+    () => createLogger({ format: custom, transports: [new transports.Stream({ stream })] }),
+    // A new logger buffers its entries, so the transport formats them later.
+    () => createLogger({ transports: [new transports.Stream({ stream, format: custom })] }),
+  ]) {
+    assert.deepEqual(await collectWarnings(() => void create().info("paid"), options), []);
+    assert.match(String(stream.read()), /paid/);
+  }
+  const traced = () => trace.getTracer("shop").startActiveSpan("work", () => Date.now());
+  await assert.rejects(collectWarnings(traced, options), /reads the clock/);
+});
+
 it("OpenTelemetry causes no warning in a handler or an interceptor", async () => {
   const exporter = new InMemorySpanExporter();
   new NodeTracerProvider({ idGenerator, spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
@@ -77,10 +95,12 @@ it("OpenTelemetry causes no warning in a handler or an interceptor", async () =>
   assert.equal(exporter.getFinishedSpans().length, 4);
 });
 
-it("reports uuid, nanoid, dayjs and axios at the line that calls them", async (t) => {
+it("reports uuid, nanoid, date-fns, dayjs and axios at the line that calls them", async (t) => {
   const [uuid, { nanoid }, dayjs, axios] = ["uuid", "nanoid", "dayjs", "axios"].map((name) => load(name));
   const { port } = await listen(t);
+  const [{ isPast }, { isMatch }] = [load("date-fns/isPast"), load("date-fns/isMatch")];
   const calls = {
+    "date-fns": () => isPast(0),
     uuid: () => uuid.v4(),
     nanoid: () => nanoid(),
     dayjs: () => dayjs(),
@@ -89,7 +109,11 @@ it("reports uuid, nanoid, dayjs and axios at the line that calls them", async (t
   for (const [name, work] of Object.entries(calls))
     assert.match(String(await collectWarnings(work)), new RegExp(`long.test.ts:\\d+: the package ${name} `));
   assert.deepEqual(
-    await collectWarnings(() => [dayjs(0).add(1, "day").format(), uuid.v5("a", uuid.NIL)]),
+    await collectWarnings(() => [
+      dayjs(0).add(1, "day").format(),
+      uuid.v5("a", uuid.NIL),
+      isMatch("2030", "yyyy"),
+    ]),
     [],
   );
 });

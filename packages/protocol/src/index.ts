@@ -615,6 +615,7 @@ export { BUILD_ID, HOLDFAST_VERSION } from "./release.ts";
 export { RELEASE_ADDRESSES } from "./release-addresses.ts";
 export {
   type NondeterministicRead,
+  isLoggerFrame,
   watchNondeterminism,
   watchNondeterminismStrictly,
   wrapCryptoModule,

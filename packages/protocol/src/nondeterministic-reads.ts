@@ -62,6 +62,17 @@ function registry(): Registry {
   return cachedRegistry;
 }
 
+const LOGGER_PATH =
+  /node_modules[/\\](?:bunyan|consola|log4js|logform|loglevel|pino|pino-pretty|tslog|winston|winston-transport)[/\\]/;
+
+/**
+ * Returns true if a stack frame or its path belongs to a logging library. What its callbacks read reaches only the log, whereas
+ * a tracer or a schema returns its callback's result to the handler.
+ */
+export function isLoggerFrame(frame: string): boolean {
+  return LOGGER_PATH.test(frame);
+}
+
 /** Adds a listener, and returns a function that removes it. `Date` keeps its identity, so `new Date()` is not reported. */
 export function watchNondeterminism(listener: NondeterminismListener): Restore {
   return subscribe(registry().listeners, listener, () => {

@@ -1,5 +1,5 @@
 /** Decides from a stack whether the application is responsible for a read. Loggers and tracers make harmless reads constantly. */
-import type { NondeterministicRead } from "@holdfast/protocol";
+import { isLoggerFrame, type NondeterministicRead } from "@holdfast/protocol";
 
 import { isApplicationFrame, type StackFrame } from "./call-site.ts";
 
@@ -11,21 +11,25 @@ export interface ReadOrigin {
 }
 
 /** Packages that read the clock or randomness only to return the value to their caller. */
-const VALUE_PACKAGES = new Set(["@paralleldrive/cuid2", "dayjs", "nanoid", "ulid", "uuid"]);
+const VALUE_PACKAGES = new Set(["@paralleldrive/cuid2", "date-fns", "dayjs", "nanoid", "ulid", "uuid"]);
 
 const PACKAGE_NAME = /.*node_modules\/((?:@[^/]+\/)?[^/]+)/;
 
 /** Returns undefined if the read is probably harmless. */
 export function findReadOrigin(
-  { of }: NondeterministicRead,
+  { name, of }: NondeterministicRead,
   frames: readonly StackFrame[],
 ): ReadOrigin | undefined {
+  // A logger can format a buffered entry later, when its caller is no longer on the stack.
+  if (frames.some(({ file }) => isLoggerFrame(file))) return undefined;
   const index = frames.findIndex(isApplicationFrame);
   const frame = frames[index];
   const callees = frame === undefined ? frames : frames.slice(0, index);
   const packageName = callees.map(findPackageName).findLast(Boolean);
   if (of === "network" && packageName !== undefined) return { frame, packageName };
   if (frame === undefined || isPackageCallback(frames.slice(index))) return undefined;
+  // `isMatch` creates a date only to validate a string.
+  if (packageName === "date-fns" && name === "new Date()") return undefined;
   if (packageName !== undefined) return VALUE_PACKAGES.has(packageName) ? { frame, packageName } : undefined;
   // The remaining callees belong to the runtime, which reads the clock for its own purposes.
   return of === "network" || callees.length === 0 ? { frame } : undefined;

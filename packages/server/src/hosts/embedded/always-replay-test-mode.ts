@@ -11,6 +11,7 @@ import {
   isFinalAttemptMessage,
   ABORT_REASON_SHUTDOWN,
   isCommandType,
+  isLoggerFrame,
   MessageType,
   type EngineSessionPort,
   type ErrorMessage,
@@ -25,7 +26,7 @@ import {
 const { queueMicrotask } = globalThis;
 
 /**
- * Matches a stack frame in a dependency or in Node. Loggers read the clock constantly, so a read from such a frame is
+ * Matches a stack frame in a dependency or in Node. Tracers read the clock constantly, so a read from such a frame is
  * reported only if a replay differs.
  */
 const FOREIGN_FRAME = /[/\\]node_modules[/\\]|\(?node:|<anonymous>\)?$/;
@@ -150,6 +151,7 @@ export class AlwaysReplayTestMode {
       const known = this.#invocations.get(start?.invocationId ?? "");
       if (start === undefined || known === undefined) continue;
       const frames = callerFrames(entry);
+      if (frames.some(isLoggerFrame)) return;
       const advice = of === "clock" ? "Use `await ctx.date.now()`" : "Use ctx.random() or ctx.uuid()";
       const own = frames.findIndex((frame) => !FOREIGN_FRAME.test(frame));
       const location = /([^/\\()\s]+:\d+):\d+\)?$/.exec(frames[own] ?? "")?.[1];
