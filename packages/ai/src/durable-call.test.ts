@@ -284,8 +284,10 @@ it("an unknown option of durable pauses only a handler of holdfast/v1", async (t
   await assert.rejects(engine.call(current.run), /durable: unknown option "toolStep"/);
 });
 
-it("a step can call a helper that creates durable functions without using them", async () => {
-  const createClients = (ctx: Context) => ({ ai: durable(ctx, { stream: "text" }), region: "eu" });
+it("a step can call a helper that creates durable functions without using them", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const options = { stream: "text", region: "eu" };
+  const createClients = (ctx: Context) => ({ ai: durable(ctx, options), region: options.region });
   const shop = service("shop", { run: (ctx: Context) => ctx.run("read", () => createClients(ctx).region) });
   await using engine = await createTestEngine({ services: [shop], whenPaused: "fail", log() {} });
   assert.equal(await engine.call(shop.run), "eu");

@@ -49,12 +49,7 @@ import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import type { DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import {
-  checkAwakeableName,
-  checkCtxOptions,
-  checkIdempotencyKey,
-  type CheckedAttempt,
-} from "../replay/option-checks.ts";
+import { checkAwakeableName, checkCtxOptions, checkIdempotencyKey } from "../replay/option-checks.ts";
 import { readVoidResult, optionalScopeField } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import type { ParsedStepOptions } from "../replay/step-runner.ts";
@@ -85,7 +80,15 @@ import {
 } from "./validate-arguments.ts";
 import { CodeVersionMarkers } from "./version-markers.ts";
 
-let requireSession: (context: HandlerContext | undefined, what: string) => HandlerSession;
+let findSession: (context: object | undefined) => HandlerSession | undefined;
+
+function requireSession(context: HandlerContext | undefined, what: string): HandlerSession {
+  const session = findSession(context);
+  if (session !== undefined) return session;
+  throw new UsageError(
+    `${what} must be called as a method of the original ctx. It does not work after \`const { … } = ctx\`, or on a copy or Proxy of ctx.`,
+  );
+}
 
 /** Must be called first in every method of `ctx`. Returns the session. */
 function enter(context: HandlerContext | undefined, what: string): HandlerSession {
@@ -120,10 +123,8 @@ export function checkAdapterOptions(
   names: Record<string, true>,
   where: string,
 ): void {
-  // Entering the session throws inside a step, where it is valid to create an adapter.
-  if (typeof options === "object" && Object.keys(options ?? {}).every((name) => name in names)) return;
-  const session: CheckedAttempt | undefined = (ctx as Partial<HandlerContext>)[ENTER]?.(where);
-  if (session?.rejectsMisuse?.() === true) checkCtxOptions(session, options, names, where);
+  const session = findSession(ctx);
+  if (session?.rejectsMisuse() === true) checkCtxOptions(session, options, names, where);
   else warnOfUnknownOptions(options, names, where);
 }
 
@@ -156,12 +157,7 @@ export class HandlerContext implements Context {
   }
 
   static {
-    requireSession = (context, what) => {
-      if (context !== undefined && #session in context) return context.#session;
-      throw new UsageError(
-        `${what} must be called as a method of the original ctx. It does not work after \`const { … } = ctx\`, or on a copy or Proxy of ctx.`,
-      );
-    };
+    findSession = (context) => (context !== undefined && #session in context ? context.#session : undefined);
   }
 
   [ENTER](what: string): HandlerSession {
