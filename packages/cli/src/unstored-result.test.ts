@@ -1,9 +1,10 @@
-/** Tests steps that return instances, and follows the advice for a result that cannot be stored. */
+/** Tests instances as results and arguments, and follows the advice for a result that cannot be stored. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
-import { aesGcmCodec, serve, service } from "@holdfast/sdk";
+import { aesGcmCodec, event, serve, service, workflow } from "@holdfast/sdk";
+import { workflow as v1Workflow } from "@holdfast/sdk/v1";
 import { createTestEngine } from "@holdfast/server/testing";
 import { until } from "@holdfast/testkit";
 
@@ -18,6 +19,7 @@ class PrintableReceipt extends Receipt {
   print(): void {}
 }
 const PLAIN = { card: "card  of Ada", at: new Date(0) };
+const anyValue = { "~standard": { version: 1, vendor: "test", validate: (value) => ({ value }) } };
 const codec = aesGcmCodec({ keys: { k: new Uint8Array(32) }, current: "k", acceptPlain: ["input"] });
 
 test("the first execution and a replay both receive an instance as a plain object", async () => {
@@ -33,6 +35,40 @@ test("the first execution and a replay both receive an instance as a plain objec
   await engine.advance("2d");
   assert.deepEqual(seen, [PLAIN, PLAIN]);
 });
+
+for (const [entryPoint, define, expected] of [
+  ["holdfast", workflow, "UnstorableValueError"],
+  ["holdfast/v1", v1Workflow, "stored"],
+] as const) {
+  test(`with ${entryPoint}, an instance as an argument of a ctx method has the outcome "${expected}"`, async () => {
+    const archive = service("archive", { add: async () => {} });
+    const outcomes = new Set<string>();
+    const order = define("order", { warnings: false, promises: { paid: anyValue } }, async (ctx) => {
+      const receipt = new Receipt();
+      for (const use of [
+        () => ctx.send(archive.add, receipt),
+        () => ctx.call(archive.add, { receipt }),
+        () => ctx.state.set("receipt", receipt),
+        () => ctx.state.list("receipts").append(receipt),
+        () => ctx.emit(event("paid"), receipt),
+        () => ctx.promise("paid").resolve(receipt),
+        () => ctx.sendSignal(ctx.invocationId, "paid", receipt),
+        () => ctx.resolveAwakeable(ctx.awakeable("paid").id, receipt),
+      ]) {
+        try {
+          await use();
+          outcomes.add("stored");
+        } catch (error) {
+          outcomes.add(error.name === expected ? expected : String(error));
+        }
+      }
+      return [receipt, await ctx.run("charge", () => receipt)];
+    });
+    await using engine = await createTestEngine({ services: [order, archive] });
+    assert.deepEqual(await engine.call(order, "1"), [PLAIN, PLAIN]);
+    assert.deepEqual([...outcomes], [expected]);
+  });
+}
 
 /** Pauses an invocation whose concurrent steps return `values`. */
 async function pauseWith(t, values: readonly unknown[], options = {}) {

@@ -56,7 +56,7 @@ export function splitCallArgs<Options extends FlowControl & QueueOptions>(
   }
   const flow = callFlowControl(session, handler, options);
   const location = { kind: "input", service, handler: name, key, ...optionalScopeField(flow) } as const;
-  const parameter = session.values.encode(input, `input of ${service}/${name}`, location);
+  const parameter = session.values.encodeArgument(input, `input of ${service}/${name}`, location);
   return { service, handler: name, key, flow, parameter, options };
 }
 

@@ -43,7 +43,7 @@ export function emitHandlerEvent(
   checkIdempotencyKey(session, rawId, "ctx.emit");
   const scope = resolveEventScope(session.start, options);
   const location = { kind: "event", name, key, ...scope } as const;
-  const value = session.values.encode(payload, `event "${name}"`, location);
+  const value = session.values.encodeArgument(payload, `event "${name}"`, location);
   const problem = eventValidationError({ name, key, id }, value.length);
   if (problem !== undefined) throw new UsageError(`${problem}.`);
   if (schema !== undefined && !session.notes.isReplaying)

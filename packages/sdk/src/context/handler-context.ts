@@ -443,7 +443,7 @@ export class HandlerContext implements Context {
     enter(this, "ctx.resolveAwakeable");
     const awakeableId = requireAwakeableId(id, "ctx.resolveAwakeable");
     const location = { kind: "awakeable", id: awakeableId } as const;
-    const bytes = this.#session.values.encode(value, "value of the awakeable", location);
+    const bytes = this.#session.values.encodeArgument(value, "value of the awakeable", location);
     const result = { kind: "value", value: bytes } as const;
     this.#session.issue({ type: MessageType.CompleteAwakeable, awakeableId, result }, this.resolveAwakeable);
   }
@@ -499,7 +499,7 @@ export class HandlerContext implements Context {
     const target = toStoredString(invocationId, "The invocation ID passed to ctx.sendSignal");
     const signalName = toStoredString(name, "The name passed to ctx.sendSignal");
     const location = { kind: "signal", invocationId: target, name: signalName } as const;
-    const bytes = this.#session.values.encode(value, toSignalName(signalName), location);
+    const bytes = this.#session.values.encodeArgument(value, toSignalName(signalName), location);
     const result = { kind: "value", value: bytes } as const;
     this.#session.issue({ type: MessageType.SendSignal, target, signalName, result }, this.sendSignal);
   }

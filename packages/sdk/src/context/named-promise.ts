@@ -67,7 +67,11 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   resolve(value: unknown): Promise<Settled<unknown>> {
     this.#session.assertOutsideStep("ctx.promise().resolve");
     this.#watched?.markConsumed();
-    const bytes = this.#session.values.encode(value, `promise ${JSON.stringify(this.#name)}`, this.#location);
+    const bytes = this.#session.values.encodeArgument(
+      value,
+      `promise ${JSON.stringify(this.#name)}`,
+      this.#location,
+    );
     const settle = (output: unknown): Promise<Settled<unknown>> =>
       this.#complete({ kind: "value", value: bytes }, { ok: true, value: output });
     const rejectOffer = (error: unknown): Promise<never> =>

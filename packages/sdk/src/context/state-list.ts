@@ -30,7 +30,7 @@ export class StateList implements List {
     const session = this.#session;
     session.assertOutsideStep("list.append");
     const what = `item of the list ${JSON.stringify(this.#name)}`;
-    const items = values.map((value) => session.values.encode(value, what, this.#location));
+    const items = values.map((value) => session.values.encodeArgument(value, what, this.#location));
     session.issue({ type: MessageType.AppendList, key: this.#name, items }, this.append);
   }
 

@@ -73,7 +73,7 @@ export class HandlerStateAccessor implements OpenState {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.set");
     const key = toStoredString(name, "The name passed to ctx.state.set");
-    const bytes = session.values.encode(
+    const bytes = session.values.encodeArgument(
       value,
       `state ${JSON.stringify(key)}`,
       session.values.keyed("state", key),

@@ -4,6 +4,7 @@ import {
   findLossyInteger,
   precisionLossMessage,
   ValueDecodeError,
+  withInstancesRejected,
   type CallCommand,
   type FlowControl,
   type NotificationResult,
@@ -30,20 +31,25 @@ const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
 /** The handlers and kinds of values for which a rounded integer has been logged. */
 const warnedSubjects = new Set<string>();
 
+interface SerdeSession {
+  readonly isV1: boolean;
+  failWith(error: PauseError): void;
+}
+
 export class SessionSerde {
   readonly #start: StartMessage;
   readonly #environment: Environment;
-  readonly #endAttempt: (error: PauseError) => void;
+  readonly #session: SerdeSession;
   /**
    * The random seed as a string, used as `ValuePlace.journal`. It is the same for an invocation and for restarts that keep
    * part of its journal.
    */
   #journal: string | undefined = undefined;
 
-  constructor(start: StartMessage, environment: Environment, endAttempt: (error: PauseError) => void) {
+  constructor(start: StartMessage, environment: Environment, session: SerdeSession) {
     this.#start = start;
     this.#environment = environment;
-    this.#endAttempt = endAttempt;
+    this.#session = session;
   }
 
   /** Throws UnstorableValueError or MessageTooLargeError, with a message that starts with `root`. */
@@ -55,6 +61,15 @@ export class SessionSerde {
       `${root} has ${bytes.length} bytes, more than the ${messageBytesMax} that one message may hold. ` +
         "Store large data elsewhere, and record its address.",
     );
+  }
+
+  /**
+   * Encodes an argument of a `ctx` method. The older rules also reject an instance that has only data: if a handler has caught
+   * that error, its journal lacks the command, so every replay must throw again.
+   */
+  encodeArgument(value: unknown, root: string, location: ValuePlace): Uint8Array {
+    if (this.#session.isV1) return this.encode(value, root, location);
+    return withInstancesRejected(() => this.encode(value, root, location));
   }
 
   /**
@@ -76,7 +91,7 @@ export class SessionSerde {
         });
       }
       if (!(error instanceof PauseError)) throw error;
-      this.#endAttempt(error);
+      this.#session.failWith(error);
       throw new AttemptOver();
     }
   }

@@ -152,7 +152,7 @@ export class HandlerSession implements SdkSessionPort {
     this.unconsumed = hasDevelopmentWarnings(this, program)
       ? new UnconsumedHandleTracker(this, this.#operations.receipts)
       : undefined;
-    this.values = new SessionSerde(start, environment, (error) => this.failWith(error));
+    this.values = new SessionSerde(start, environment, this);
     this.positions = new CtxCallPositions(this.#operations.named);
     this.#commands = new CommandTracker(start, environment, program.callSites, this.positions);
     this.notes = new ValidationNoteTracker(start, environment, engine, this.#commands);
