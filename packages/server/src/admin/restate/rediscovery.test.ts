@@ -85,7 +85,10 @@ describe("an endpoint that is not ready", () => {
       rejections = [404];
       const rejected = await admin(method, path, body);
       assert.deepEqual([rejected.status, rejected.json.restate_code], [500, "META0013"]);
-      assert.match(rejected.json.message, /returned status 404\. Check that .*SDK endpoint\. Check/);
+      assert.match(
+        rejected.json.message,
+        /returned status 404\. Check that .*SDK endpoint\. If .* omit basePath\. Check/,
+      );
     }
     assert.equal(asked, 2);
   });
