@@ -33,3 +33,31 @@ test("a directory and a binary file are ignored with a warning", () => {
   );
   assert.match(warnings.join("\n"), /EISDIR.*\n.*encrypted is ignored.*not a text file/);
 });
+
+function read(content: string | Buffer) {
+  using directory = new TemporaryDirectory();
+  writeFileSync(directory.file(".env"), content);
+  const warnings: string[] = [];
+  const variables = withEnvFiles({}, [directory.file(".env")], (message) => warnings.push(message));
+  return { variables, warnings };
+}
+
+test("trailing spaces, CR line endings and big-endian UTF-16 do not change the variables", () => {
+  for (const content of ["A= \nB=a$b", "A=\rB=a$b", Buffer.from("\uFEFFA=\nB=a$b", "utf16le").swap16()])
+    assert.deepEqual(read(content), { variables: { A: "", B: "a$b" }, warnings: [] });
+});
+
+test("references, invalid lines and invalid characters cause a warning that omits the value", () => {
+  for (const [content, expected] of [
+    [`B=secret\${A:-1}`, /^B .*not expanded/],
+    ["B=secret$A\nA=1", /^B .*not expanded/],
+    ["B=secret\\$", /^B .*not expanded/],
+    ["A=1\nB: secret", /\.env:2: .*NAME=value/],
+    ["set B=secret", /\.env:1: .*NAME=value/],
+    [Buffer.from("B=secreté", "latin1"), /^B .*UTF-8/],
+  ] as const) {
+    const text = read(content).warnings.join("\n");
+    assert.match(text, expected);
+    assert.doesNotMatch(text, /secret/);
+  }
+});
