@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { CliOutput } from "../output/output.ts";
 import { DevReporter } from "./dev-reporter.ts";
 
-test("log lines about unreachable services are hidden, and a pause is shown with the command to resume", () => {
+test("log lines about unreachable services are hidden, and a pause is shown with its own text", () => {
   let printed = "";
   const stream = { write: (text: string) => (printed += text), isTTY: false };
   const environment = {
@@ -25,5 +25,5 @@ test("log lines about unreachable services are hidden, and a pause is shown with
   assert.equal(printed, "holdfast │ the disk is full\n");
   printed = "";
   log("attempt 1 failed; paused", { by: "handler", status: "paused", invocation: "inv_1" });
-  assert.match(printed, /^holdfast │ Invocation paused\. .*: holdfast invocations resume inv_1\n$/);
+  assert.equal(printed, "holdfast │ attempt 1 failed; paused\n");
 });

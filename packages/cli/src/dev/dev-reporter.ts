@@ -153,22 +153,11 @@ export class DevReporter {
 
   /**
    * Reports a line of the server's log if it is relevant. Lines about the services process are skipped, because that process
-   * reports its own failures and is briefly unreachable on every reload.
+   * reports its own failures and is briefly unreachable on every reload. A pause is always shown, with its error and advice.
    */
-  log({
-    level,
-    message,
-    fields: { by = "engine", deployment, status, invocation, hasUnstoredResult },
-  }: LogLine): void {
-    if (level !== "info" && by === "engine" && deployment === undefined) this.warning(message);
-    else if (hasUnstoredResult === true)
-      this.warning(
-        `Invocation paused after a step that has already run. Supply its result with complete-step. For details, run: holdfast invocations describe ${String(invocation)}`,
-      );
-    else if (status === "paused")
-      this.warning(
-        `Invocation paused. Fix the cause, then run: holdfast invocations resume ${String(invocation)}`,
-      );
+  log({ level, message, fields: { by = "engine", deployment, status } }: LogLine): void {
+    if (status === "paused" || (level !== "info" && by === "engine" && deployment === undefined))
+      this.warning(message);
   }
 
   warning(message: string): void {

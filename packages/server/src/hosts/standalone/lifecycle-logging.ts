@@ -122,6 +122,8 @@ export function attemptFailureLogger(log: ServerLog): AttemptFailureSink {
       const address = key === "" ? `${service}/${handler}` : `${service}/${truncateForLog(key)}/${handler}`;
       const reason = truncateForLog(failure.message);
       const hint = code === "service-not-found" ? `. ${HOW_TO_SERVE}` : "";
+      // A pause must not be suppressed as a repeat of the failures that led to it.
+      const phase = invocation.status === "paused" ? "paused" : "failed";
       log.write(
         nextTryMs === undefined ? "error" : "warn",
         executions === undefined ? "attempt-failed" : "step-failed",
@@ -138,13 +140,12 @@ export function attemptFailureLogger(log: ServerLog): AttemptFailureSink {
           by,
           reason,
           status: invocation.status,
-          ...(hasUnstoredResult(invocation) && { hasUnstoredResult: true }),
           nextTryMs,
         },
         // Group by deployment. While a handler process is down, all of its invocations fail for the same reason.
         by === "connection"
-          ? `connection ${invocation.deployment}`
-          : `${service}/${handler} ${code} ${maskMessageValues(`${step} ${reason}`)}`,
+          ? `${phase} connection ${invocation.deployment}`
+          : `${phase} ${service}/${handler} ${code} ${maskMessageValues(`${step} ${reason}`)}`,
       );
     },
   };
@@ -157,13 +158,14 @@ function describeFailure({ attempt, step, executions }: FailureLogEntry, reason:
   return `attempt ${attempt} failed${step === "" || reason.includes(name) ? "" : ` in step ${name}`}`;
 }
 
-function describeNextStep({ invocation, nextTryMs }: FailureLogEntry): string {
+function describeNextStep({ invocation, nextTryMs, isPauseRequested }: FailureLogEntry): string {
   const { id, status } = invocation;
   if (hasUnstoredResult(invocation))
     return `paused until you supply the step's result with complete-step. For details, run: holdfast invocations describe ${id}`;
   if (nextTryMs !== undefined)
     return nextTryMs <= 0 ? "retrying immediately" : `retrying in ${formatDuration(nextTryMs, 1)}`;
-  return status === "paused"
-    ? `paused. To resume, run: holdfast invocations resume ${id}`
-    : "the invocation will not be retried";
+  if (status !== "paused") return "the invocation will not be retried";
+  return isPauseRequested === true
+    ? `paused. For details, run: holdfast invocations describe ${id}`
+    : `paused. To resume, run: holdfast invocations resume ${id}`;
 }

@@ -1,7 +1,7 @@
 /** Describes the failures of attempts and steps, and reports them to a log. */
 
 import { hasUnstoredResult, type Invocation, nextRetryTime, type Tables } from "@holdfast/engine";
-import { type LogEntry, type LogSink, MessageType } from "@holdfast/protocol";
+import { ErrorBehavior, type LogEntry, type LogSink, MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession, RetryableFailure } from "./attempt-session.ts";
@@ -21,6 +21,8 @@ export type FailureLogEntry = {
   readonly step: string;
   /** The number of times that the step has failed, if it is retried within the attempt. */
   readonly executions?: number;
+  /** True if the error itself asked for a pause. Resuming can then be wrong, so only its message gives advice. */
+  readonly isPauseRequested?: boolean;
   /** The time until the next retry, in ms. Undefined if the invocation is paused or has completed and will not be retried. */
   readonly nextTryMs: number | undefined;
 };
@@ -136,7 +138,8 @@ export function logHandlerFailure(
     const code =
       invocation?.events.findLast(({ kind }) => kind === "attempt-failed")?.code ?? "handler-error";
     const { message: reason, relatedCommandName: step = "" } = message;
-    logAttemptFailure(options, id, { attempt, by, code, message: reason, step });
+    const isPauseRequested = message.behavior === ErrorBehavior.Pause;
+    logAttemptFailure(options, id, { attempt, by, code, message: reason, step, isPauseRequested });
     return;
   }
   const { completionId, failure, failures: executions, nextDelayMs: nextTryMs } = message;
