@@ -73,6 +73,7 @@ export const dev: CliCommand = defineCommand({
       isDevelopment: warnings,
       // An application can run edited code before this process learns of the edit.
       hadOtherCode: (url, createdAt) => (isUrl ? url === target.url : createdAt < loadedAt),
+      followedUrl: isUrl ? target.url : undefined,
       onFailed: (reason) => process.exit(engineFailureExitCode(reason)),
       onLog: (line) => {
         reporter.log(line);

@@ -59,6 +59,7 @@ export function engineOptions(
     ...(spans === undefined ? {} : { spans }),
     checkStart: replayCheckUnstartedCall,
     hadOtherCode: options.hadOtherCode,
+    followedUrl: options.followedUrl,
     isDevelopment: options.isDevelopment,
     failures: attemptFailureLogger(serverLog),
     onFailed: (reason) => handleEngineFailure(options, serverLog, reason),

@@ -17,6 +17,8 @@ export type ServerOptions = {
    * in place. If the current code is incompatible with such an invocation, the invocation waits for compatible code.
    */
   readonly hadOtherCode?: WasCodeReplaced;
+  /** The application that `holdfast dev` follows. Its error statuses do not count against retry policies. @internal */
+  readonly followedUrl?: string | undefined;
   /** Asks the SDKs of all deployments to log development warnings, as `holdfast dev` does. */
   readonly isDevelopment?: boolean;
   /** Set in the processes that a supervisor starts. @internal */

@@ -45,6 +45,7 @@ const SERVER_OPTIONS: OptionNames<ServerOptions> = {
   config: true,
   services: true,
   hadOtherCode: true,
+  followedUrl: true,
   isDevelopment: true,
   partition: true,
   onFailed: true,

@@ -115,6 +115,8 @@ export type EngineOptions = {
    * instead.
    */
   readonly hadOtherCode?: WasCodeReplaced | undefined;
+  /** See `delayRetryIfRejected`. */
+  readonly followedUrl?: string | undefined;
   /** See `StartMessage.isDevelopment`. */
   readonly isDevelopment?: boolean | undefined;
   /** See `FirstAttemptReplayGate`. Without it, a delayed or queued call starts on the current code unchecked. */

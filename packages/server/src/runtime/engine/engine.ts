@@ -144,8 +144,7 @@ export class Engine implements EngineAccess {
     const idClock = options.testClock ?? options.clock;
     this.#ids = new InvocationIdGenerator(() => idClock.now(), current, options.outside?.fillRandom, former);
     this.#tracer = createTracer(options, processor);
-    const transportFor = (deployment: string): DeploymentLink | TransportDown =>
-      this.#transportFor(deployment);
+    const transportFor = (id: string): DeploymentLink | TransportDown => this.#transportFor(id);
     this.#invoker = new Invoker({
       clock: processor.clock,
       tables: processor.tables,
@@ -166,6 +165,7 @@ export class Engine implements EngineAccess {
       },
       tracer: this.#tracer,
       hadOtherCode: options.hadOtherCode,
+      followedUrl: options.followedUrl,
       isDevelopment: options.isDevelopment,
       failureLog:
         options.failures === undefined

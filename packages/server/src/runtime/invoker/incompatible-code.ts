@@ -54,7 +54,9 @@ export function delayRetryIfIncompatible(
   if (error.type !== MessageType.Error || hadOtherCode === undefined) return sent;
   const hasCode = error.code === JOURNAL_MISMATCH_CODE || error.code === INCOMPATIBLE_ERROR_CODE;
   if (!hasCode && !LEGACY_INCOMPATIBLE_MESSAGE.test(error.message)) return sent;
-  if (!isOnReplacedCode(tables, hadOtherCode, id)) return sent;
+  const row = tables.invocations.get(id);
+  const url = tables.deployments.get(row?.deployment ?? "")?.url;
+  if (row === undefined || url === undefined || !hadOtherCode(url, row.createdAt)) return sent;
   const message = { ...error, behavior: ErrorBehavior.Retry, nextRetryDelayMs: WAIT_MS };
   return { message, body: encodeMessage(message) };
 }
@@ -65,18 +67,11 @@ export function delayRetryIfIncompatible(
  */
 export function delayRetryIfRejected(
   tables: Tables,
-  hadOtherCode: WasCodeReplaced | undefined,
+  followedUrl: string | undefined,
   id: string,
   loss: AttemptLoss,
 ): AttemptLoss {
-  if (loss.code !== "endpoint-refused" || loss.pause || hadOtherCode === undefined) return loss;
-  return isOnReplacedCode(tables, hadOtherCode, id)
-    ? { retryDelayMs: REJECTED_WAIT_MS, ...loss, counted: false }
-    : loss;
-}
-
-function isOnReplacedCode(tables: Tables, hadOtherCode: WasCodeReplaced, id: string): boolean {
-  const row = tables.invocations.get(id);
-  const url = tables.deployments.get(row?.deployment ?? "")?.url;
-  return row !== undefined && url !== undefined && hadOtherCode(url, row.createdAt);
+  if (loss.code !== "endpoint-refused" || loss.pause || followedUrl === undefined) return loss;
+  const url = tables.deployments.get(tables.invocations.get(id)?.deployment ?? "")?.url;
+  return url === followedUrl ? { retryDelayMs: REJECTED_WAIT_MS, ...loss, counted: false } : loss;
 }

@@ -134,6 +134,7 @@ type InvokerOptions = {
   /** Undefined if failures are not logged. */
   readonly failureLog: AttemptFailureSink | undefined;
   readonly hadOtherCode?: WasCodeReplaced | undefined;
+  readonly followedUrl?: string | undefined;
   /** See `StartMessage.isDevelopment`. */
   readonly isDevelopment?: boolean | undefined;
 };
@@ -400,9 +401,9 @@ export class Invoker implements EffectRunner {
         const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id));
         this.#losses.add(() => {
           if (attempt.isOver) return;
-          const { tables, hadOtherCode } = this.#options;
+          const { tables, followedUrl } = this.#options;
           const reported = attemptLossFromSession(wasWaiting, transport, report);
-          const loss = delayRetryIfRejected(tables, hadOtherCode, attempt.id, reported);
+          const loss = delayRetryIfRejected(tables, followedUrl, attempt.id, reported);
           attempt.end();
           this.#count(attempt, "lost");
           attempt.span?.failed(loss.message);
