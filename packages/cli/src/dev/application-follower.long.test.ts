@@ -6,10 +6,11 @@ import { createServer } from "node:http";
 import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
-import { fetchHandler, serve, service, toNodeHandler, workflow } from "@holdfast/sdk";
+import { fetchHandler, PauseError, serve, service, toNodeHandler, workflow } from "@holdfast/sdk";
 import { freePort, HoldfastProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { runInProcess } from "../testing/run-in-process.ts";
+import { DEV_DIRECTORY, saveDevPort } from "./dev-directory.ts";
 
 const anything = {
   "~standard": { version: 1, vendor: "test", validate: (value: unknown) => ({ value }) },
@@ -182,4 +183,53 @@ test("work moves to a URL that the user has already registered", async () => {
   await dev.approve("ada");
   assert.equal(await dev.result("ada"), "second");
   assert.doesNotMatch(dev.output, /"unserved"/);
+});
+
+test("a deployment from 0.5 moves, and one that the user registers on its port stays", async () => {
+  using directory = new TemporaryDirectory();
+  const ports = [await freePort(), await freePort(), await freePort()] as const;
+  const [first = "", second = "", third = ""] = ports.map((port) => `http://127.0.0.1:${port}`);
+  saveDevPort(directory.file(DEV_DIRECTORY), ports[0]);
+  using application = await startApplication(ports[0], fetchHandler([order("first")]));
+  {
+    await using dev = await startDev(second, directory.path);
+    // Like 0.5, this registration has no metadata.
+    await dev.admin.deployments.register({ url: first });
+    await dev.startOrder("ada");
+    using _second = await startApplication(ports[1], fetchHandler([order("second")]));
+    await dev.event("ready");
+    application.handle = fetchHandler([greeter]);
+    await dev.admin.deployments.register({ url: first });
+  }
+  await using dev = await startDev(third, directory.path);
+  await dev.event("waiting");
+  // Continuous changes must not postpone the registration forever.
+  using _generator = setInterval(() => writeFileSync(directory.file("generated.ts"), ""), 20);
+  using _third = await startApplication(ports[2], fetchHandler([order("third")]));
+  await dev.event("ready");
+  await dev.event("reloaded");
+  assert.equal(await dev.post("greeter/greet"), "hello");
+  await dev.approve("ada");
+  assert.equal(await dev.result("ada"), "third");
+});
+
+test("a pause shows its own error, and resume is suggested only after the last retry", async () => {
+  using directory = new TemporaryDirectory();
+  const port = await freePort();
+  const failing = service(
+    "failing",
+    { retry: { attempts: 8, initial: 1, max: 1 } },
+    {
+      pause: () => Promise.reject(new PauseError("Cancel this order")),
+      retry: () => Promise.reject(new Error("offline")),
+    },
+  );
+  using _application = await startApplication(port, fetchHandler([failing]));
+  await using dev = await startDev(`http://127.0.0.1:${port}`, directory.path);
+  await dev.event("ready");
+  await dev.post("failing/pause/send");
+  await dev.says(/Cancel this order; paused.*invocations describe inv_/);
+  assert.doesNotMatch(dev.output, /resume/);
+  await dev.post("failing/retry/send");
+  await dev.says(/attempt 8 failed.*offline.*invocations resume inv_/);
 });

@@ -20,6 +20,8 @@ import { SourceTreeWatcher } from "./source-tree-watcher.ts";
 const PORT_CHECK_MS = 150;
 /** The time that the application's watcher gets to notice a saved file. */
 const SETTLE_MS = 400;
+/** Limits how long a series of changes, such as the output of a code generator, can postpone a request. */
+const SETTLE_MS_MAX = 5_000;
 const POLL_MS_MIN = 1_000;
 const POLL_MS_MAX = 15_000;
 const POLL_FACTOR = 3;
@@ -45,6 +47,8 @@ export class ApplicationFollower {
   #hasSeenSave = false;
   /** The `performance.now()` at which the manifest is requested next. */
   #pollAt = 0;
+  /** The latest value for `#pollAt`. The first change after a request sets it. */
+  #pollDeadline: number | undefined;
   #pollMs = POLL_MS_MIN;
   /** The problems that have been reported since the last registration. */
   readonly #reported = new Set<string>();
@@ -59,14 +63,20 @@ export class ApplicationFollower {
 
   /** Runs until `stop` aborts. */
   async run(): Promise<void> {
-    const { url, directory, stop } = this.#options;
+    const { url, directory, reporter, stop } = this.#options;
     const { hostname, port, protocol } = new URL(url);
     const host = hostname.replace(/^\[(.*)\]$/, "$1");
-    using sources = new SourceTreeWatcher(() => {
-      this.#hasSeenSave = true;
-      this.#expectChange(SETTLE_MS);
-    });
-    await sources.add(directory);
+    using sources = new SourceTreeWatcher(
+      () => {
+        this.#hasSeenSave = true;
+        this.#expectChange(SETTLE_MS);
+      },
+      () =>
+        reporter.warning(
+          "There are too many directories to watch, so some changes are noticed late. Run holdfast dev in your application's own directory.",
+        ),
+    );
+    await sources.start(directory);
     let wasOpen = true;
     while (!stop.aborted) {
       const isOpen = await isListening(host, Number(port || (protocol === "https:" ? 443 : 80)));
@@ -89,7 +99,8 @@ export class ApplicationFollower {
 
   #expectChange(delayMs: number): void {
     this.#isStale = true;
-    this.#pollAt = performance.now() + delayMs;
+    this.#pollDeadline ??= performance.now() + SETTLE_MS_MAX;
+    this.#pollAt = Math.min(this.#pollDeadline, performance.now() + delayMs);
     this.#pollMs = POLL_MS_MIN;
   }
 
@@ -97,6 +108,7 @@ export class ApplicationFollower {
   async #poll(): Promise<boolean> {
     // A change during the request sets an earlier time.
     this.#pollAt = Number.POSITIVE_INFINITY;
+    this.#pollDeadline = undefined;
     const failure = await this.#synchronize().then(() => undefined, toErrorReport);
     if (failure !== undefined) {
       this.#isStale = true;

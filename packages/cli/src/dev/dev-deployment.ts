@@ -71,8 +71,17 @@ export class DevDeployment {
   #replaceCode(url: string) {
     const { admin, server } = this.#options;
     const known = server.engine.tables.deploymentRows().find((row) => row.url === url);
-    const metadata = { ...known?.metadata, [OWNER_KEY]: "true" };
+    const isOwn = known === undefined || this.#ownDeployments().some(({ id }) => id === known.id);
+    const metadata = { ...known?.metadata, ...(isOwn && { [OWNER_KEY]: "true" }) };
     return admin.deployments.register({ url, force: true, breaking: true, metadata });
+  }
+
+  /** Once a deployment has the metadata, the last port is ignored, because the user may register another program there. */
+  #ownDeployments() {
+    const { server, lastPort } = this.#options;
+    const rows = server.engine.tables.deploymentRows();
+    const marked = rows.filter(({ metadata }) => OWNER_KEY in metadata);
+    return marked.length > 0 ? marked : rows.filter(({ url }) => url === `http://127.0.0.1:${lastPort}`);
   }
 
   /**
@@ -80,14 +89,9 @@ export class DevDeployment {
    * another address and have invocations. `deployments move` cannot be used, because it rejects code that lacks a handler.
    */
   async #changeAddress(url: string): Promise<readonly string[]> {
-    const {
-      server: { engine },
-      lastPort,
-    } = this.#options;
+    const { engine } = this.#options.server;
     const rows = engine.tables.deploymentRows();
-    const previous = rows.filter(
-      (row) => row.url !== url && (OWNER_KEY in row.metadata || row.url === `http://127.0.0.1:${lastPort}`),
-    );
+    const previous = this.#ownDeployments().filter((row) => row.url !== url);
     const last = previous.at(-1);
     if (last !== undefined && !rows.some((row) => row.url === url)) {
       const found = await engine.discover(url, {});
