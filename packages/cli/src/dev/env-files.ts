@@ -51,7 +51,9 @@ export function withEnvFiles(
 
 /** Next.js and Vite expand such values, but Node does not. Any other `$` is probably part of a password. */
 function needsExpansion(value: string, variables: CliEnv["variables"]): boolean {
-  return /\$\{\w|\\\$/.test(value) || value.matchAll(/\$(\w+)/g).some(([, name = ""]) => name in variables);
+  return (
+    /\$\{\w|\\\$/.test(value) || [...value.matchAll(/\$(\w+)/g)].some(([, name = ""]) => name in variables)
+  );
 }
 
 /** Returns the numbers of the lines that are not an assignment, a comment or part of a multiline value. */
