@@ -34,8 +34,12 @@ export class DevDeployment {
   /** Registers the code at `url`, and retries the invocations that failed on the previous code or while none was running. */
   async register(url: string, { began, pid }: CodeLoad): Promise<void> {
     const { admin, reporter, server } = this.#options;
+    // Decide this first, because a deployment from 0.5 is recognized only at its old address.
+    const isAtUrl = (row: { readonly url: string }): boolean => row.url === url;
+    const claims =
+      this.#ownDeployments().some(isAtUrl) || !server.engine.tables.deploymentRows().some(isAtUrl);
     const remaining = await this.#changeAddress(url);
-    const { deployment, changes } = await this.#replaceCode(url);
+    const { deployment, changes } = await this.#replaceCode(url, { claims });
     for (const warning of changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings))
       reporter.warning(warning);
     const id = deployment?.id ?? "";
@@ -68,11 +72,11 @@ export class DevDeployment {
     if (this.#reportedUnserved > 0) await this.#replaceCode(url);
   }
 
-  #replaceCode(url: string) {
+  /** `claims` marks the deployment as that of `dev`. */
+  #replaceCode(url: string, { claims = false } = {}) {
     const { admin, server } = this.#options;
     const known = server.engine.tables.deploymentRows().find((row) => row.url === url);
-    const isOwn = known === undefined || this.#ownDeployments().some(({ id }) => id === known.id);
-    const metadata = { ...known?.metadata, ...(isOwn && { [OWNER_KEY]: "true" }) };
+    const metadata = { ...known?.metadata, ...(claims && { [OWNER_KEY]: "true" }) };
     return admin.deployments.register({ url, force: true, breaking: true, metadata });
   }
 
