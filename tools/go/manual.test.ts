@@ -1,31 +1,32 @@
-/** The Go code in the manual is copied from files that the integration tests compile. This test needs no Go. */
+/** Every Go block in the manual is copied from a file that another test compiles. This test needs no Go. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { ROOT } from "../source-files.ts";
+import { listSourceFiles, ROOT } from "../source-files.ts";
 
-/** The directory in sdks/go/integration that has the code of each page. */
-const PAGES = {
-  "docs/start/go.md": "tutorial",
-  "docs/guides/migrate-from-restate-go.md": "manual",
-  "docs/reference/go-sdk.md": "manual",
-  "sdks/go/README.md": "manual",
-};
+const read = (path: string) => readFileSync(join(ROOT, path), "utf8");
 
-const read = (...path: string[]) => readFileSync(join(ROOT, ...path), "utf8");
+/** Removes indentation, so that a page can quote a function's body. The leading newline makes only whole lines match. */
+const normalize = (code: string) => `\n${code.replaceAll(/^[ \t]+/gm, "")}`;
 
-for (const [page, name] of Object.entries(PAGES)) {
-  test(`the Go code in ${page} occurs in a compiled file`, () => {
-    const directory = `sdks/go/integration/${name}`;
-    const files = readdirSync(join(ROOT, directory))
-      .filter((file) => file.endsWith(".go"))
-      .map((file) => read(directory, file));
-    const blocks = Array.from(read(page).matchAll(/^ *```go\n([^]*?)^ *```/gm), ([, code]) => code);
-    assert.deepEqual(
-      blocks.filter((code) => !files.some((file) => file.includes(code))),
-      [],
+test("every Go block in the manual occurs in a compiled file", () => {
+  const paths = listSourceFiles();
+  const sources = paths
+    .filter((path) => path.endsWith(".go") && !path.includes("/testdata/"))
+    .map((path) => normalize(read(path)));
+  const blocks = paths
+    .filter((path) => path.endsWith(".md"))
+    .flatMap((page) =>
+      Array.from(read(page).matchAll(/^ *```go(?:lang)?\b.*\n([^]*?)^ *```/gm), ([, code]) => ({
+        page,
+        code,
+      })),
     );
-  });
-}
+  assert.notEqual(blocks.length, 0);
+  assert.deepEqual(
+    blocks.filter(({ code }) => !sources.some((source) => source.includes(normalize(code)))),
+    [],
+  );
+});
