@@ -43,10 +43,25 @@ const PACKAGES = [
 const INSTALL_MS_MAX = 1_800_000;
 const PORT_IN_PAGES = /\b3000\b/g;
 
-/** A service that is served alongside the guide's workflow. Its step runs until its signal aborts. */
+/** A service that is served alongside the guide's workflow. The step of `hang` runs until its signal aborts. */
 const PROBE = `
-import { service } from "holdfast";
+import { service } from "holdfast/v1";
 const probe = service("probe", {
+  nest: (ctx) =>
+    ctx.run("outer", async () => {
+      await new Promise((resolve) => setTimeout(resolve, 1));
+      await ctx.run("inner", () => 1);
+    }),
+  order: async (ctx) => {
+    const order: string[] = [];
+    const branch = async (name: string, ticks: number) => {
+      await ctx.run(name, () => 1);
+      for (let tick = 0; tick < ticks; tick++) await Promise.resolve();
+      order.push(name);
+    };
+    await Promise.all([branch("first", 100), branch("second", 0)]);
+    return order;
+  },
   hang: (ctx) =>
     ctx.run("hang", ({ signal }) => {
       console.log("hanging");
@@ -61,7 +76,7 @@ const probe = service("probe", {
 `;
 
 /** A workerd configuration that stands in for wrangler, which needs internet access. It runs the Worker as wrangler would. */
-const WORKERD = `
+const workerdConfig = (date: string, flags: readonly string[]) => `
 using Workerd = import "/workerd/workerd.capnp";
 const config :Workerd.Config = (
   services = [(name = "app", worker = .app)],
@@ -69,11 +84,21 @@ const config :Workerd.Config = (
 );
 const app :Workerd.Worker = (
   modules = [(name = "worker", esModule = embed "worker.js")],
-  compatibilityDate = "2026-12-01",
+  compatibilityDate = "${date}",
+  compatibilityFlags = ${JSON.stringify(flags)},
 );
 `;
+const GUIDE_DATE =
+  /"compatibility_date": "(.+?)"/.exec(SECTIONS.get("cloudflare") ?? "")?.[1] ?? assert.fail();
 const BUNDLE =
   "esbuild worker.ts --bundle --format=esm --outfile=worker.js --conditions=workerd,worker,browser --external:node:*";
+
+/** The differences from the guide. */
+interface Variant {
+  readonly date?: string;
+  readonly flags?: readonly string[];
+  readonly entry?: string;
+}
 
 describe("the framework guides", () => {
   const directory = new TemporaryDirectory();
@@ -124,7 +149,9 @@ describe("the framework guides", () => {
   });
 
   /** Writes the files of a guide, runs its commands and returns the running app. */
-  const follow = async (section: string, folder: string, port: number): Promise<Child> => {
+  const follow = async (section: string, port: number, variant: Variant = {}): Promise<Child> => {
+    const { date = GUIDE_DATE, flags = [], entry = "holdfast/v1" } = variant;
+    const folder = directory.make(`${section}-${port}`);
     const at = { directory: folder, environment: { PORT: String(port) } };
     for (const [path, text] of [...filesIn("define"), ...filesIn(section)])
       write(join(folder, path), text, port);
@@ -132,27 +159,31 @@ describe("the framework guides", () => {
     const served = readFileSync(handlers, "utf8")
       .replace("publickeyv1_…", key)
       .replace("[signup]", "[signup, probe]");
-    writeFileSync(handlers, PROBE + served);
+    writeFileSync(handlers, (PROBE + served).replaceAll("holdfast/v1", entry));
     let commands = commandsIn(section);
     if (section === "cloudflare") {
-      write(join(folder, "config.capnp"), WORKERD, port);
+      write(join(folder, "config.capnp"), workerdConfig(date, flags), port);
       commands = [BUNDLE, "workerd serve config.capnp"];
     }
     for (const command of commands.slice(0, -1)) await run(command, at);
     return start(`exec ${commands.at(-1)}`, at);
   };
 
+  const register = async (app: Child, port: number): Promise<void> => {
+    const url = `http://localhost:${port}/api/holdfast`;
+    await until(
+      async () => app.exit !== undefined || (await fetch(`${url}/health`).catch(() => undefined))?.ok,
+      () => app.failure("the app does not answer").message,
+    );
+    await holdfast(`deployments register ${url}`);
+  };
+
   // The NestJS guide needs a generated project, so packages/cli/src/init/real-projects.long.test.ts follows it.
   for (const section of FRAMEWORKS) {
     it(`${section}: the app runs a workflow, and a cancellation stops a step`, async () => {
       const port = await freePort();
-      await using app = await follow(section, directory.make(section), port);
-      const url = `http://localhost:${port}/api/holdfast`;
-      await until(
-        async () => app.exit !== undefined || (await fetch(`${url}/health`).catch(() => undefined))?.ok,
-        () => app.failure("the app does not answer").message,
-      );
-      await holdfast(`deployments register ${url}`);
+      await using app = await follow(section, port);
+      await register(app, port);
 
       const { ingressUrl } = urls;
       const called = await post(`${ingressUrl}/signup/${section}/run`, '"ada@example.com"');
@@ -169,6 +200,38 @@ describe("the framework guides", () => {
       );
     });
   }
+
+  for (const variant of [{ date: "2026-08-04" }, { date: "2024-09-23", flags: ["nodejs_compat"] }])
+    it(`cloudflare with ${JSON.stringify(variant)}: results arrive in order, and a nested step fails`, async () => {
+      const port = await freePort();
+      await using app = await follow("cloudflare", port, variant);
+      await register(app, port);
+      assert.deepEqual(await post(`${urls.ingressUrl}/probe/order`), ["first", "second"]);
+      await post(`${urls.ingressUrl}/probe/nest/send`);
+      await app.says(/NestedOperationError: ctx\.run cannot be used inside/);
+    });
+
+  for (const variant of [
+    { date: "2026-08-03" },
+    { date: "2026-08-03", flags: ["nodejs_als"] },
+    { date: "2024-09-22", flags: ["nodejs_compat"] },
+  ])
+    it(`cloudflare with ${JSON.stringify(variant)}: the Worker does not start, and names the flag`, async () => {
+      await using app = await follow("cloudflare", await freePort(), variant);
+      await until(() => app.exit !== undefined);
+      assert.match((await app.ended).stderr, /"signup" uses holdfast\/v1.*"nodejs_compat".*new address/);
+    });
+
+  it("cloudflare without Node.js compatibility: the older rules keep their timing, and warn once", async () => {
+    const port = await freePort();
+    await using app = await follow("cloudflare", port, { date: "2026-08-03", entry: "holdfast" });
+    await register(app, port);
+    // Release 0.5 delivers the second result before the first branch has continued.
+    assert.deepEqual(await post(`${urls.ingressUrl}/probe/order`), ["second", "first"]);
+    // `stop` would end only the launcher of workerd.
+    await app.kill();
+    assert.equal((await app.ended).stderr.match(/cannot detect nested steps.*nodejs_compat/g)?.length, 1);
+  });
 });
 
 async function post(url: string, body?: string): Promise<unknown> {

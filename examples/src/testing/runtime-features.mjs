@@ -22,6 +22,9 @@ import {
   workflow,
 } from "@holdfast/sdk";
 
+// A test replaces the dynamic imports with `require`.
+const v1 = await import("@holdfast/sdk/v1");
+
 const anything = { "~standard": { version: 1, vendor: "none", validate: (value) => ({ value }) } };
 const paid = event("paid", { schema: anything });
 const effects = [];
@@ -47,7 +50,15 @@ const jobs = service("jobs", {
   receipt: handler({ on: paid }, (ctx, id) => ctx.run("send", () => void effects.push(`receipt ${id}`))),
   report: (ctx) => ctx.run("report", () => void effects.push("report")),
 });
-const services = [counter, order, jobs];
+const nesting = v1.service("nesting", {
+  run: (ctx) =>
+    ctx.run("outer", () =>
+      pause()
+        .then(() => ctx.run("inner", () => "accepted"))
+        .catch((error) => error.name),
+    ),
+});
+const services = [counter, order, jobs, nesting];
 
 async function waitForEffect(effect) {
   while (!effects.includes(effect)) await pause();
@@ -57,6 +68,7 @@ async function waitForEffect(effect) {
 async function useHandlers(client, id) {
   const large = "é".repeat(1_000_000);
   assert.ok((await client.call(jobs.echo, large, { idempotencyKey: id })) === large);
+  assert.equal(await client.call(nesting.run), "NestedOperationError");
 
   const approved = await client.send(order, id, "lamp");
   await client.promise(order, id, "approval").resolve(true);

@@ -41,6 +41,7 @@ import { findRoute, normalizePath, type RequestRoute } from "./request-route.ts"
 import { matchesSignedBody, RequestSignatureVerifier } from "./request-verifier.ts";
 import { attemptResponseStream } from "./response-stream.ts";
 import { type EngineAuthRejection, type IdentityOptions, unauthorizedResponse } from "./signature-claims.ts";
+import { checkWorkersCompatibility } from "./workers-compatibility.ts";
 
 export { FRAMES_MEDIA_TYPE };
 
@@ -79,7 +80,7 @@ const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/;
  * deployments register https://app.example/api/holdfast`.
  *
  * @throws TypeError if a value is not a definition, or if two definitions have the same name. Error if an identity key is
- * malformed.
+ * malformed, or if a Cloudflare Worker without Node.js compatibility serves a definition from `holdfast/v1`.
  * @example export default { fetch: fetchHandler([mail, counter]) };
  */
 export function fetchHandler(
@@ -102,6 +103,7 @@ class FetchEndpoint {
 
   constructor(definitions: readonly Servable[], options: FetchHandlerOptions) {
     const defined = toRuntimeDefinitions(definitions);
+    checkWorkersCompatibility(defined);
     this.#programs = new HandlerRegistry(defined, options.interceptors);
     this.#environment = defaultSessionEnvironment(options, { acknowledges: false });
     this.#manifest = manifestWithRelease(
@@ -184,10 +186,9 @@ class FetchEndpoint {
   #run(start: StartMessage, journal: readonly EngineMessage[]): Response {
     if (start.isTrial !== true && this.#environment.left.isOpen(start))
       return json(409, { message: "this attempt or a newer one is already running on this endpoint" });
-    const defer = pickDeferFunction(this.#programs.hasV1Rules(start, journal));
     // Give each request its own `turns` queue. Cloudflare's runtime drops the callbacks of a finished request, so a shared
     // queue would wait for those callbacks forever.
-    const environment = { ...this.#environment, turns: trackMicrotaskDrain(defer) };
+    const environment = { ...this.#environment, turns: trackMicrotaskDrain(pickDeferFunction()) };
     const body = attemptResponseStream({
       environment,
       journal,

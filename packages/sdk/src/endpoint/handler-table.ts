@@ -27,8 +27,6 @@ import {
   type Failure,
   type OnFailureHeader,
   truncateText,
-  type Command,
-  MessageType,
   type EventMetadata,
   type BatchEventIssue,
 } from "@holdfast/protocol";
@@ -55,7 +53,7 @@ import { requireTagEntries, type TagsFunction } from "../definition/tag-paths.ts
 import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError, UnencryptedValueError } from "../errors.ts";
 import { catchUnhandledRejections } from "../replay/async-contexts.ts";
-import { CallSites, recordsV1Rules } from "../replay/command-tracker.ts";
+import { CallSites } from "../replay/command-tracker.ts";
 import {
   isProductionProcess,
   toDevelopmentEnvironment,
@@ -69,7 +67,6 @@ import {
   AttemptOver,
   InvalidBatchError,
 } from "../replay/error-conversion.ts";
-import { isNotificationOrAck } from "../replay/incoming-messages.ts";
 import { interceptorHooks, type InterceptorHooks } from "../replay/interceptors/chain.ts";
 import { callInputLocation } from "../replay/session-codec.ts";
 import { type RunnableHandler, HandlerSession } from "../replay/session.ts";
@@ -119,14 +116,6 @@ export class HandlerRegistry {
         if (options.verify !== undefined)
           this.#verifiers.set(`${name}/${handler}${WEBHOOK_VERIFY_SUFFIX}`, options.verify);
     }
-  }
-
-  /** Returns the value that `HandlerSession.isV1` will have once the session has loaded this journal. */
-  hasV1Rules({ service, handler }: StartMessage, journal: readonly EngineMessage[]): boolean {
-    const first = journal.find((entry) => entry.type !== MessageType.Input && !isNotificationOrAck(entry));
-    return first === undefined
-      ? this.#programs.get(service)?.get(handler)?.isV1 === true
-      : recordsV1Rules(first as Command);
   }
 
   /** Opens a session for the attempt. If the handler does not exist, the attempt fails with an error that reports this. */

@@ -55,10 +55,6 @@ function recordedRules(firstCommand: Command): string | undefined {
   return firstCommand.positions?.find(([key]) => key === RULES_KEY)?.[1];
 }
 
-export function recordsV1Rules(firstCommand: Command): boolean {
-  return recordedRules(firstCommand) === "v1";
-}
-
 export class CommandTracker {
   /** "v1", or "undo-if-unknown" if the invocation began on a handler of `holdfast` with that option. */
   #rules: string | undefined = undefined;

@@ -34,14 +34,6 @@ export function warnOfUnprotectedCleanup(attempt: LogContext): void {
   );
 }
 
-/** Also warns in production, because the alternative is an attempt that hangs without an explanation. */
-export function warnOfPossibleNesting(attempt: LogContext, what: string): void {
-  const message =
-    `${what} may have been called inside a ctx.run step, which can make the step hang. Call it before or after the step. ` +
-    "This runtime cannot tell without AsyncLocalStorage. In Cloudflare Workers, add the flag nodejs_compat.";
-  warnOnce(attempt, "nested-step", message);
-}
-
 /** Returns a suffix for the log entry of a retried step, once for each handler. A retry is normal, so it gets no warning. */
 export function takeRetryHint({ start, environment }: LogContext): string {
   return isFirstWarning(environment.process, `${start.service}/${start.handler} retry`)

@@ -67,22 +67,21 @@ export function trackMicrotaskDrain(defer: (callback: () => void) => void): Turn
   };
 }
 
-/**
- * Returns the cheapest way to wait for an empty microtask queue in this runtime.
- *
- * Cloudflare's runtime delivers the message of a channel in a microtask, before the queue has drained. The order of commands in
- * stored journals depends on that timing, so only invocations with the rules of `holdfast/v1` use a timer instead.
- */
-export function pickDeferFunction(isV1 = false): (callback: () => void) => void {
-  const { process, Bun, Deno, navigator, setImmediate } = globalThis as RuntimeGlobals;
-  const isWorkerd = navigator?.userAgent === "Cloudflare-Workers";
+export function isCloudflareWorker(): boolean {
+  return (globalThis as RuntimeGlobals).navigator?.userAgent === "Cloudflare-Workers";
+}
+
+/** Returns the cheapest way to wait for an empty microtask queue in this runtime. */
+export function pickDeferFunction(): (callback: () => void) => void {
+  const { process, Bun, Deno, setImmediate } = globalThis as RuntimeGlobals;
   // Node runs its nextTick queue each time the microtask queue drains. Other runtimes interleave the two differently.
-  const isNode = Bun === undefined && Deno === undefined && !isWorkerd;
+  const isNode = Bun === undefined && Deno === undefined && !isCloudflareWorker();
   const nextTick = isNode ? process?.nextTick : undefined;
   if (process !== undefined && nextTick !== undefined) return (callback) => nextTick.call(process, callback);
   if (setImmediate !== undefined) return (callback) => setImmediate(callback);
-  if ((isWorkerd && isV1) || typeof MessageChannel === "undefined")
-    return (callback) => void setTimeout(callback, 0);
+  if (typeof MessageChannel === "undefined") return (callback) => void setTimeout(callback, 0);
+  // Cloudflare's runtime delivers the message before the queue has drained. Stored journals depend on that timing, so it must
+  // not change. `checkWorkersCompatibility` keeps definitions from `holdfast/v1` from using it.
   return deferByMessage();
 }
 

@@ -200,40 +200,6 @@ test("without asynchronous contexts, a step may wait for a branch of its handler
   assert.deepEqual(logged, []);
 });
 
-test("without asynchronous contexts, a nested step causes a warning and a concurrent step does not", async () => {
-  const options = { environment: { contexts: undefined } };
-  const nested = drive(
-    (ctx) =>
-      ctx.run("outer", async () => {
-        await new Promise((resolve) => setImmediate(resolve));
-        await ctx.run("inner", () => 1);
-      }),
-    options,
-  );
-  await nested.engine.attempt();
-  assert.match(nested.logged[0]?.message ?? "", /ctx\.run may have been called inside a ctx\.run step/);
-
-  const concurrent = drive(async (ctx) => {
-    const { promise, resolve } = Promise.withResolvers<number>();
-    const slow = ctx.run("slow", async () => await promise);
-    await ctx.run("first", async () => 1);
-    await ctx.run("second", async () => resolve(2));
-    return await slow;
-  }, options);
-  assert.equal(valueOf(await concurrent.engine.run()), 2);
-  assert.deepEqual(concurrent.logged, []);
-});
-
-test("without asynchronous contexts, the use of ctx in a step's timer causes a warning", async () => {
-  const { engine, logged } = drive(
-    (ctx) =>
-      ctx.run("outer", () => new Promise<void>((resolve) => setImmediate(() => resolve(ctx.sleep(1))))),
-    { environment: { contexts: undefined } },
-  );
-  await engine.attempt();
-  assert.match(logged[0]?.message ?? "", /ctx\.sleep may have been called inside a ctx\.run step/);
-});
-
 test("a step may call code that runs another handler in the same process", async () => {
   const inner = drive((ctx) => ctx.run("inner", () => 1));
   const outer = drive(async (ctx) => ctx.run("outer", async () => valueOf(await inner.engine.run())));

@@ -205,13 +205,6 @@ export class PendingSteps {
     return this.#callDepth > 0 || this.environment.contexts?.step() === this;
   }
 
-  /** True if a step is running in a runtime in which `isInside` cannot follow it across an `await`. */
-  get hasUntrackedStep(): boolean {
-    if (this.environment.contexts !== undefined) return false;
-    for (const step of this.#active) if (step.state === "running") return true;
-    return false;
-  }
-
   #start(step: StepRunner): void {
     this.#active.add(step);
     step.start();

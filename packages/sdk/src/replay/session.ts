@@ -55,12 +55,7 @@ import {
   type StackCutoffFn,
   type IssuedCommand,
 } from "./command-tracker.ts";
-import {
-  hasDevelopmentWarnings,
-  takeRetryHint,
-  warnOfLostRaceWait,
-  warnOfPossibleNesting,
-} from "./development-warnings.ts";
+import { hasDevelopmentWarnings, takeRetryHint, warnOfLostRaceWait } from "./development-warnings.ts";
 import { stopWatchingReads, watchReads } from "./development/read-warnings.ts";
 import { UnconsumedHandleTracker } from "./development/unconsumed-handles.ts";
 import {
@@ -477,14 +472,6 @@ export class HandlerSession implements SdkSessionPort {
       throw new NestedOperationError(
         `${what} cannot be used inside a ctx.run step, because a step is recorded as a single result. ${advice}`,
       );
-    // No delivery has triggered this call, so it comes from a timer or from I/O. Only a guess links it to a step.
-    if (
-      this.#hasHandlerStarted &&
-      !this.#hasPendingTasks &&
-      this.#steps.hasUntrackedStep &&
-      this.program.warnings !== false
-    )
-      warnOfPossibleNesting(this, what);
     if (!this.#ending.reportsLateCall) return;
     this.#ending.reportsLateCall = false;
     logCallAfterReturn(this, what);
