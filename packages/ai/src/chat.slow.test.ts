@@ -91,6 +91,21 @@ for (const options of [{}, { replay: "always" }, { replay: "always", rules: "v1"
       assert.deepEqual(runs, ["slow", "fast", "slow"]);
     });
 
+    it("does not pause after concurrent tools have failed", async () => {
+      const decline = () => Promise.reject(new TerminalError("declined"));
+      const model = scriptedModel([toolCall("pay"), toolCall("refund"), toolCall("look")], ["Sorry."]);
+      const tools = { pay: counted([], decline), refund: counted([], decline), look: counted([]) };
+      await using harness = await ChatHarness.open({ model, tools }, options);
+      const tab = await harness.tab();
+      await tab.sendMessage({ text: "Hi" });
+      await keeps(harness, tab, [
+        "Hi",
+        "[pay output-error]|[refund output-error]|[look output-available]|Sorry.",
+      ]);
+      await harness.engine.advance("1m");
+      for await (const { status } of harness.engine.list()) assert.equal(status, "completed");
+    });
+
     it("keeps approvals through a month, crashes and reloads", async () => {
       const runs: string[] = [];
       const calls = [

@@ -168,6 +168,37 @@ describe("correct code neither pauses nor warns:", () => {
     });
 });
 
+describe("a restart from the failed step neither pauses nor warns after", () => {
+  for (const [name, begin] of Object.entries({
+    "a step": (ctx, charge) => ctx.run("charge", charge),
+    "a transaction": (ctx, charge) => transaction(ctx, database, "charge", charge),
+    "parallel failures": (ctx, charge) =>
+      Promise.all([ctx.run("a", charge), ctx.run("b", ignore), ctx.run("c", charge)]),
+    "parallel failures that are awaited in turn": async (ctx, charge) => {
+      for (const step of [ctx.run("a", charge), ctx.run("b", charge)]) await step;
+    },
+    "caught failures and a lost race": async (ctx, charge) => {
+      await ctx.call(bank.charge).catch(ignore);
+      await ctx.race([ctx.run("a", ignore), ctx.run("b", decline)]);
+      await ctx.run("charge", charge);
+    },
+    "an undone step": async (ctx, charge) => {
+      await ctx.run("reserve", ignore, { undo: ignore });
+      await ctx.run("charge", charge);
+    },
+  }))
+    it(name, async (t) => {
+      let charge = decline;
+      const { engine, handle, effects, messages } = await start(t, (ctx) => begin(ctx, charge));
+      await assert.rejects(handle.attach(), /card declined/);
+      charge = ignore;
+      const { newInvocationId } = await handle.act("restart", { fromCommand: "failed" });
+      await engine.advance("1m");
+      assert.equal(statusOf(engine, newInvocationId), "completed");
+      assert.deepEqual([effects, messages("warn")], [["ship"], []]);
+    });
+});
+
 it("warnings do not change the order of microtasks", async (t) => {
   const trace = async (warnings) => {
     const order = [];
