@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/internal/schedulebridge"
 	"holdfast/internal/schema"
 	"holdfast/internal/value"
 )
@@ -100,7 +101,7 @@ type handlerManifest struct {
 	TimeoutMs    int64                      `json:"timeoutMs,omitempty"`
 	OnFailure    Target                     `json:"onFailure,omitzero"`
 	RenamedFrom  []string                   `json:"renamedFrom,omitempty"`
-	Schedules    []scheduleManifest         `json:"schedules,omitempty"`
+	Schedules    []schedulebridge.Settings  `json:"schedules,omitempty"`
 	Tags         map[string]string          `json:"tags,omitzero"`
 	InputSchema  json.RawMessage            `json:"inputSchema,omitempty"`
 	OutputSchema json.RawMessage            `json:"outputSchema,omitempty"`

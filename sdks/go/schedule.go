@@ -1,12 +1,12 @@
 package holdfast
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
+	"holdfast/internal/schedulebridge"
 	"holdfast/internal/value"
 )
 
@@ -24,8 +24,11 @@ const (
 
 // Schedule is a [HandlerOption] that calls the handler periodically. Set either Cron or Every. A handler can have
 // several schedules with different names. The server validates the calendar when the endpoint is registered.
+//
+// Package ingress uses the same type to create schedules at run time.
 type Schedule struct {
-	// Name distinguishes several schedules of one handler.
+	// Name distinguishes several schedules of one handler. A schedule that is created at run time needs a name that
+	// is unique on the server.
 	Name string
 	// Cron holds expressions such as "0 2 * * *". The schedule runs whenever any of them matches.
 	Cron []string
@@ -56,48 +59,40 @@ type Schedule struct {
 
 func (s Schedule) applyHandler(o *handlerOptions) { o.schedules = append(o.schedules, s) }
 
-type scheduleManifest struct {
-	Name           string          `json:"name,omitempty"`
-	Cron           []string        `json:"cron,omitempty"`
-	Every          string          `json:"every,omitempty"`
-	Zone           string          `json:"zone,omitempty"`
-	Start          time.Time       `json:"start,omitzero"`
-	End            time.Time       `json:"end,omitzero"`
-	Jitter         string          `json:"jitter,omitempty"`
-	Overlap        Overlap         `json:"overlap,omitempty"`
-	CatchUp        string          `json:"catchUp,omitempty"`
-	PauseOnFailure bool            `json:"pauseOnFailure,omitempty"`
-	Input          json.RawMessage `json:"input,omitempty"`
-	Key            string          `json:"key,omitempty"`
-	Scope          string          `json:"scope,omitempty"`
-	LimitKey       string          `json:"limitKey,omitempty"`
-	Description    string          `json:"description,omitempty"`
-	RenamedFrom    []string        `json:"renamedFrom,omitempty"`
+func init() {
+	schedulebridge.Encode = func(s any) (schedulebridge.Settings, error) { return s.(Schedule).encode() }
 }
 
-func (s Schedule) manifest(h *handler) (m scheduleManifest, err error) {
+func (s Schedule) manifest(h *handler) (m schedulebridge.Settings, err error) {
 	switch {
 	case (len(s.Cron) == 0) == (s.Every == 0):
 		return m, errors.New("set either Cron or Every")
-	case min(s.Every, s.Jitter, s.CatchUp) < 0:
-		return m, errors.New("a duration is negative; use a positive one")
 	case h.serviceKind == kindObject && s.Key == "":
 		return m, errors.New("set Key, because the handler belongs to an object")
 	}
-	m = scheduleManifest{
-		Name: s.Name, Cron: s.Cron, Zone: s.Zone, Overlap: s.Overlap, PauseOnFailure: s.PauseOnFailure,
+	if m, err = s.encode(); err != nil {
+		return m, err
+	}
+	if _, err := h.decode(m.Input, value.Strict); err != nil {
+		return m, fmt.Errorf("its Input is not a valid %s: %w", h.inputType, err)
+	}
+	return m, nil
+}
+
+func (s Schedule) encode() (m schedulebridge.Settings, err error) {
+	if min(s.Every, s.Jitter, s.CatchUp) < 0 {
+		return m, errors.New("a duration is negative; use a positive one")
+	}
+	m = schedulebridge.Settings{
+		Name: s.Name, Cron: s.Cron, Zone: s.Zone, Overlap: string(s.Overlap), PauseOnFailure: s.PauseOnFailure,
 		Every: durationText(s.Every), Jitter: durationText(s.Jitter), CatchUp: durationText(s.CatchUp),
 		Start: s.Start.UTC().Truncate(time.Millisecond), End: s.End.UTC().Truncate(time.Millisecond),
 		Key: s.Key, Scope: s.Scope, LimitKey: s.LimitKey, Description: s.Description, RenamedFrom: s.RenamedFrom,
 	}
 	if s.Input != nil {
-		m.Input, err = value.Encode(s.Input)
-	}
-	if err == nil {
-		_, err = h.decode(m.Input, value.Strict)
-	}
-	if err != nil {
-		return m, fmt.Errorf("its Input is not a valid %s: %w", h.inputType, err)
+		if m.Input, err = value.Encode(s.Input); err != nil {
+			return m, fmt.Errorf("its input cannot be encoded: %w", err)
+		}
 	}
 	return m, nil
 }

@@ -91,10 +91,7 @@ func (i *Invocation[O]) Output(ctx context.Context) (O, error) {
 
 // Cancel requests the cancellation of the invocation, and does not wait for it to end. The client needs the option [Admin].
 func (i *Invocation[O]) Cancel(ctx context.Context) error {
-	if len(i.client.admin.urls) == 0 {
-		return invalidRequest("Cancel uses the admin API; pass ingress.Admin(url) to ingress.New")
-	}
-	_, err := i.client.do(ctx, i.client.admin, post(value.Void{}, "invocations", i.ID, "cancel"))
+	_, err := i.client.doAdmin(ctx, "Cancel", post(value.Void{}, "invocations", i.ID, "cancel"))
 	return err
 }
 

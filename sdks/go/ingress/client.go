@@ -1,4 +1,4 @@
-// Package ingress calls Holdfast handlers from outside a handler, through the server's HTTP API.
+// Package ingress calls Holdfast handlers from outside a handler and manages schedules, through the server's HTTP API.
 //
 // A handler's failure is a [*holdfast.Error] for [errors.As], and [errors.Is] matches its code and the codes of its
 // causes. Any other failed request returns an [*Error], or the error of the context. Cancelling the context stops
@@ -50,7 +50,7 @@ func Failover(urls ...string) ClientOption {
 	return func(c *Client) { c.ingress.urls = append(c.ingress.urls, urls...) }
 }
 
-// Admin sets the URLs of the admin API, which [Invocation.Cancel] needs.
+// Admin sets the URLs of the admin API, which [Invocation.Cancel] and schedules need.
 func Admin(urls ...string) ClientOption {
 	return func(c *Client) { c.admin.urls = append(c.admin.urls, urls...) }
 }
@@ -100,7 +100,7 @@ func New(baseURL string, options ...ClientOption) (*Client, error) {
 }
 
 // WithScope returns a client whose calls, workflows and promises belong to a scope, such as a tenant. Its requests
-// fail if the scope is empty.
+// fail if the scope is empty. It also creates and lists schedules in that scope, but all scopes share their names.
 func (c *Client) WithScope(scope string) *Client {
 	scoped := *c
 	scoped.scope = []string{"scope", scope}

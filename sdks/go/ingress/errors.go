@@ -26,6 +26,12 @@ const (
 	CodeSignatureInvalid        = "signature-invalid"
 	CodeStreamTrimmed           = "stream-trimmed"
 	CodeOutcomeUnknown          = "outcome-unknown"
+
+	CodeScheduleNotFound          = "schedule-not-found"
+	CodeScheduleExists            = "schedule-exists"
+	CodeScheduleInvalid           = "schedule-invalid"
+	CodeScheduleDeclared          = "schedule-declared"
+	CodeScheduleHistoryIncomplete = "schedule-history-incomplete"
 )
 
 // Error is a request that the server rejected or did not answer. It is never the failure of a handler.

@@ -73,6 +73,14 @@ func fetch[T any](ctx context.Context, c *Client, r *request) (result T, err err
 	return result, nil
 }
 
+// doAdmin is like do, for the admin API. The subject names the caller in an error message.
+func (c *Client) doAdmin(ctx context.Context, subject string, r *request) ([]byte, error) {
+	if len(c.admin.urls) == 0 {
+		return nil, invalidRequest("%s uses the admin API; pass ingress.Admin(url) to ingress.New", subject)
+	}
+	return c.do(ctx, c.admin, r)
+}
+
 // do returns the body of a successful response. It retries after "overloaded", which means that nothing was started.
 func (c *Client) do(ctx context.Context, api *servers, r *request) ([]byte, error) {
 	if r.err != nil {

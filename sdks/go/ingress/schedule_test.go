@@ -1,0 +1,63 @@
+package ingress_test
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	hf "holdfast"
+	"holdfast/ingress"
+)
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func TestScheduleRequestsAfterLostResponse(t *testing.T) {
+	ctx := t.Context()
+	for name, test := range map[string]struct {
+		isRepeated bool
+		send       func(*ingress.Client) error
+	}{
+		"create": {true, func(c *ingress.Client) error {
+			return errorOf(ingress.Object(c, add, "k").CreateSchedule(ctx, 1, hf.Schedule{Name: "s", Every: time.Hour}))
+		}},
+		"update": {true, func(c *ingress.Client) error {
+			return errorOf(ingress.Schedules(c).Update(ctx, "s", ingress.ScheduleChanges{}))
+		}},
+		"backfill": {false, func(c *ingress.Client) error {
+			return errorOf(ingress.Schedules(c).Backfill(ctx, "s", ingress.Backfill{Again: true}))
+		}},
+		"get":    {true, func(c *ingress.Client) error { return errorOf(ingress.Schedules(c).Get(ctx, "s")) }},
+		"pause":  {true, func(c *ingress.Client) error { return errorOf(ingress.Schedules(c).Pause(ctx, "s", "")) }},
+		"resume": {true, func(c *ingress.Client) error { return errorOf(ingress.Schedules(c).Resume(ctx, "s")) }},
+		"run":    {false, func(c *ingress.Client) error { return errorOf(ingress.Schedules(c).Run(ctx, "s", "")) }},
+		"delete": {false, func(c *ingress.Client) error { return errorOf(ingress.Schedules(c).Delete(ctx, "s")) }},
+		"purge":  {false, func(c *ingress.Client) error { return errorOf(ingress.Schedules(c).Purge(ctx, "s")) }},
+	} {
+		first, _ := serve(t, disconnect)
+		second, count := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if got := r.Header.Get("Authorization"); got != "Bearer admin" {
+				t.Errorf("%s: the authorization is %q", name, got)
+			}
+			fmt.Fprint(w, `{"name":"s"}`)
+		})
+		err := test.send(connect(t, first, ingress.Token("ingress"), ingress.Admin(first, second), ingress.AdminToken("admin")))
+		if (err == nil) != test.isRepeated || (count.Load() == 1) != test.isRepeated {
+			t.Errorf("%s: %d repetitions, error %v", name, count.Load(), err)
+		}
+		if err := test.send(connect(t, second)); ingress.ErrorCode(err) != ingress.CodeRequestInvalid {
+			t.Errorf("%s without an admin URL: %v", name, err)
+		}
+	}
+}
+
+func TestHiddenScheduleInput(t *testing.T) {
+	url, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"name":"s","input":{"$hidden":9}}`) })
+	info, err := ingress.Schedules(connect(t, url, ingress.Admin(url))).Get(t.Context(), "s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if input, err := ingress.ScheduleInput[struct{ ID int }](info); ingress.ErrorCode(err) != ingress.CodeRequestInvalid {
+		t.Errorf("got %v, %v", input, err)
+	}
+}
