@@ -8,6 +8,9 @@ import (
 // Defer is the defer statement for durable operations. It passes fn to [Cleanup] when the handler has succeeded,
 // failed with a terminal error or been cancelled, but not if the handler will run again. The functions run newest
 // first, after the handler's own deferred functions and before any [Undo]. An error from fn counts as the handler's.
+//
+// To hold a lock until the undos have run, do not defer its release. Make the release the undo of the operation that
+// acquires it. After a success, call [DiscardUndos], and release it in [Cleanup].
 func Defer(ctx Context, fn func(Context) error) {
 	if c, err := enter(ctx, "Defer"); err == nil {
 		c.session.deferred = append(c.session.deferred, func() error { return Cleanup(ctx, fn) })

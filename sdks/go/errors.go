@@ -25,7 +25,7 @@ const (
 	CancelCaller        CancelReason = "caller"         // the caller failed, was cancelled, or cancelled the call
 	CancelCallee        CancelReason = "callee"         // only an awaited invocation was cancelled
 	CancelCalleeTimeout CancelReason = "callee-timeout" // the deadline of an awaited invocation passed
-	CancelRace          CancelReason = "race"           // the step lost a race
+	CancelRace          CancelReason = "race"           // the handler cancelled the future, or the step lost a race
 	CancelFailure       CancelReason = "failure"        // another part of the handler failed
 )
 

@@ -22,9 +22,11 @@ type operation struct {
 	undo    *callUndo
 	err     error // set if the operation never started
 
-	result    notification // valid once its position is not 0
-	isExempt  bool         // a cancellation does not interrupt it
-	isAwaited bool
+	result      notification // valid once its position is not 0
+	isExempt    bool         // a cancellation does not interrupt it
+	isAwaited   bool
+	isReceived  bool // the handler knows the result
+	isCancelled bool // by Future.Cancel
 }
 
 // resultKey identifies the notification that completes an operation.
@@ -151,7 +153,7 @@ func (op *operation) failure() error {
 	if op.result.Kind != wire.ResultFailure {
 		return nil
 	}
-	if c := op.command; c != nil && (c.Type == wire.TypeCall || c.Type == wire.TypeAttachInvocation) {
+	if c := op.command; c != nil && (c.Type == wire.TypeCall || c.Type == wire.TypeAttachInvocation && !op.isCancelled) {
 		return fromCalleeFailure(*op.result.Failure)
 	}
 	return fromFailure(*op.result.Failure)
@@ -201,62 +203,19 @@ func decodeExternal[T any](c *handlerContext, op *operation) (value T, err error
 	return decoded, nil
 }
 
-// Select waits until one of the futures has a result, and returns the one whose result is first in the journal.
-// That result can be a failure, which its Get returns. Select itself fails only on a cancellation or misuse.
-//
-// The other operations continue, and a wait for a signal consumes one only if it is selected. A future keeps its
-// result, so remove it from the arguments before you select again.
-func Select(ctx Context, futures ...Awaitable) (Awaitable, error) {
-	c, err := enter(ctx, "Select")
-	if err != nil {
-		return nil, err
+func (c *handlerContext) checkOwnership(op *operation) error {
+	if op.session != c.session && op.err == nil {
+		return c.fail(usageErrorf("this Future belongs to another invocation or attempt. Keep futures in local variables"))
 	}
-	if len(futures) == 0 {
-		return nil, c.fail(usageErrorf("Select requires at least one future"))
-	}
-	ops := make([]*operation, len(futures))
-	for i, future := range futures {
-		ops[i] = future.operation()
-	}
-	first, err := c.await(ops...)
-	if err != nil {
-		return nil, err
-	}
-	c.session.mu.Lock()
-	defer c.session.mu.Unlock()
-	c.session.usage.selected(ops[first])
-	return futures[first], nil
-}
-
-// Wait waits until every future has a result, and returns their failures, joined in the order of the arguments.
-// A cancellation ends the wait immediately.
-func Wait[F Awaitable](ctx Context, futures ...F) error {
-	c, err := enter(ctx, "Wait")
-	if err != nil {
-		return err
-	}
-	var failures []error
-	for _, future := range futures {
-		op := future.operation()
-		if _, err := c.await(op); err != nil {
-			return err
-		}
-		if err := op.failure(); err != nil {
-			failures = append(failures, err)
-		}
-	}
-	if len(failures) == 1 {
-		return failures[0]
-	}
-	return errors.Join(failures...)
+	return nil
 }
 
 // await returns the index of the operation whose result is first in the journal.
 func (c *handlerContext) await(ops ...*operation) (int, error) {
 	s := c.session
 	for _, op := range ops {
-		if op.session != s && op.err == nil {
-			return 0, c.fail(usageErrorf("this Future belongs to another invocation or attempt. Keep futures in local variables"))
+		if err := c.checkOwnership(op); err != nil {
+			return 0, err
 		}
 		op.requestEvent()
 	}
@@ -317,6 +276,7 @@ func (s *session) await(ops []*operation) (first int, ok bool) {
 
 // receive records that the handler now knows a result.
 func (s *session) receive(op *operation, n notification) {
+	op.isReceived = true
 	source := op
 	if op.result.position == 0 {
 		if op.event != nil {

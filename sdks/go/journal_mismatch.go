@@ -62,6 +62,7 @@ func compareCommands(recorded, now *wire.Command) (difference string, ok bool) {
 	text("limit key", recorded.Target.LimitKey, now.Target.LimitKey)
 	number("completion ID", recorded.InvocationIDCompletionID, now.InvocationIDCompletionID)
 	number("completion ID", recorded.CompletionID, now.CompletionID)
+	number("cancelled call", recorded.Call, now.Call)
 	return difference, difference == ""
 }
 
@@ -113,6 +114,7 @@ var commandVerbs = map[wire.Type]string{
 	wire.TypeSendSignal: "sendSignal", wire.TypeAttachInvocation: "attach", wire.TypeReschedule: "reschedule",
 	wire.TypeCompleteAwakeable: "resolveAwakeable", wire.TypeEndCalls: "fail", wire.TypeOutput: "return",
 	wire.TypeWriteStream: "stream.write", wire.TypeEmitEvent: "emit", wire.TypeRequestEvent: "waitFor",
+	wire.TypeCancelCalls: "cancel call",
 }
 
 // describeCommand returns a text such as `run "migrate"`.

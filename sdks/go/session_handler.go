@@ -143,6 +143,7 @@ func (s *session) finish(output []byte, fault *fault) {
 	case fault != nil:
 		s.failInvocation(fault.failure, newCancelledError(CancelFailure))
 	default:
+		s.warnOfCancelledEffects()
 		s.complete(wire.ValueResult(output))
 	}
 }

@@ -39,7 +39,7 @@ func Do(ctx Context, name string, fn func(context.Context) error, options ...Ste
 	return err
 }
 
-// Go starts a step like [Run], but does not wait for it. Pass the future to Get, [Select] or [Wait] before the
+// Go starts a step like [Run], but does not wait for it. Wait for the future or cancel it before the
 // handler returns, or the invocation pauses.
 func Go[T any](ctx Context, name string, fn func(context.Context) (T, error), options ...StepOption) *Future[T] {
 	c, err := enter(ctx, "Go")

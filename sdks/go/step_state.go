@@ -175,7 +175,7 @@ func (s *session) startHeldSteps() {
 			continue
 		}
 		// A test server can start an attempt long before a backoff ends.
-		if ms := operationValue(s.start.StepDelays, st.op.key.id); ms > 0 && s.start.TestTime != 0 {
+		if ms := operationValue(s.start.StepDelays, st.op.key.id); ms > 0 && s.start.TestTime != 0 && !st.op.isCancelled {
 			st.backOff(time.Duration(ms)*time.Millisecond, &fault{message: "it failed in an earlier attempt"})
 		} else {
 			st.start()
@@ -208,6 +208,10 @@ func (st *step) start() {
 	s := st.session
 	if s.kept != nil && s.kept.steps[st.op.key.id] != nil {
 		st.propose(s.kept.steps[st.op.key.id].result())
+		return
+	}
+	if st.op.isCancelled {
+		st.proposeCancellation()
 		return
 	}
 	if e := s.runner.adopt(st); e != nil {

@@ -19,7 +19,7 @@ var sortFunctions = []string{
 }
 
 // deferrableFunctions take a Context, but start no operation.
-var deferrableFunctions = []string{"Defer", "Rand", "Random", "Select", "UUID", "Wait", "WithValue"}
+var deferrableFunctions = []string{"All", "Defer", "Rand", "Random", "Select", "SelectIndex", "UUID", "Wait", "WithValue"}
 
 type checker struct {
 	fset     *token.FileSet

@@ -1,0 +1,100 @@
+package holdfast
+
+import (
+	"errors"
+	"slices"
+)
+
+// Select waits until one of the futures has a result, and returns the one whose result is first in the journal.
+// That result can be a failure, which its Get returns. Select itself fails only on a cancellation or misuse.
+//
+// The other operations continue, and a wait for a signal consumes one only if it is selected. A future keeps its
+// result, so remove it from the arguments before you select again.
+func Select(ctx Context, futures ...Awaitable) (Awaitable, error) {
+	c, err := enter(ctx, "Select")
+	if err != nil {
+		return nil, err
+	}
+	first, err := c.selectFirst(operationsOf(futures))
+	if err != nil {
+		return nil, err
+	}
+	return futures[first], nil
+}
+
+// SelectIndex is [Select] for a slice of futures. It returns the index of the selected one, or -1 with an error.
+func SelectIndex[F Awaitable](ctx Context, futures ...F) (int, error) {
+	c, err := enter(ctx, "SelectIndex")
+	if err != nil {
+		return -1, err
+	}
+	return c.selectFirst(operationsOf(futures))
+}
+
+func (c *handlerContext) selectFirst(ops []*operation) (int, error) {
+	if len(ops) == 0 {
+		return -1, c.fail(usageErrorf("Select requires at least one future"))
+	}
+	first, err := c.await(ops...)
+	if err != nil {
+		return -1, err
+	}
+	c.session.mu.Lock()
+	defer c.session.mu.Unlock()
+	c.session.usage.selected(ops[first])
+	return first, nil
+}
+
+// All waits until every future has succeeded, or returns the failure that is first in the journal. The other operations
+// then continue. Return the error to stop and undo them, or use [Future.Cancel].
+//
+// For futures of different types, write All[Awaitable].
+func All[F Awaitable](ctx Context, futures ...F) error {
+	c, err := enter(ctx, "All")
+	if err != nil {
+		return err
+	}
+	// The results are received in journal order, so a replay consumes the same signals before a failure.
+	for ops := operationsOf(futures); len(ops) > 0; {
+		first, err := c.await(ops...)
+		if err != nil {
+			return err
+		}
+		if err := ops[first].failure(); err != nil {
+			return err
+		}
+		ops = slices.Delete(ops, first, first+1)
+	}
+	return nil
+}
+
+// Wait waits until every future has a result, and returns their failures, joined in the order of the arguments.
+// A cancellation ends the wait immediately. To return on the first failure, use [All].
+func Wait[F Awaitable](ctx Context, futures ...F) error {
+	c, err := enter(ctx, "Wait")
+	if err != nil {
+		return err
+	}
+	var failures []error
+	for _, future := range futures {
+		op := future.operation()
+		if _, err := c.await(op); err != nil {
+			return err
+		}
+		if err := op.failure(); err != nil {
+			failures = append(failures, err)
+		}
+	}
+	if len(failures) == 1 {
+		return failures[0]
+	}
+	return errors.Join(failures...)
+}
+
+func operationsOf[F Awaitable](futures []F) []*operation {
+	ops := make([]*operation, len(futures))
+	for i, future := range futures {
+		ops[i] = future.operation()
+	}
+	return ops
+}

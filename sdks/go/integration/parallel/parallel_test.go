@@ -1,0 +1,139 @@
+// Package parallel tests the cancellation of futures and the order of undos with a real server.
+package parallel
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	hf "holdfast"
+	"holdfast/hftest"
+)
+
+var (
+	order       = hf.NewHandler[bool, hf.Void]("order", "place")
+	reserve     = hf.NewHandler[hf.Void, hf.Void]("stock", "reserve")
+	errDeclined = hf.NewError("declined")
+)
+
+type effects struct {
+	mu    sync.Mutex
+	names []string
+}
+
+func (e *effects) step(name string) func(context.Context) error {
+	return func(context.Context) error {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.names = append(e.names, name)
+		return nil
+	}
+}
+
+func (e *effects) undo(name string) hf.StepOption {
+	return hf.Undo(func(ctx context.Context, _ *hf.Void) error { return e.step(name)(ctx) })
+}
+
+// expect checks the effects since its last call.
+func (e *effects) expect(t *testing.T, want string) {
+	t.Helper()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if got := strings.Join(e.names, " "); got != want {
+		t.Errorf("the effects are %q, want %q", got, want)
+	}
+	e.names = nil
+}
+
+func holdfast(t *testing.T, s *hftest.Server, args ...string) {
+	t.Helper()
+	cmd := exec.Command(cmp.Or(os.Getenv("HOLDFAST_BIN"), "holdfast"), args...)
+	cmd.Env = append(os.Environ(), "HOLDFAST_ADMIN_URL="+s.AdminURL, "HOLDFAST_INGRESS_URL="+s.IngressURL)
+	if output, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v\n%s", args, err, output)
+	}
+}
+
+func TestCancelledFuturesSurviveACheckAndARestart(t *testing.T) {
+	var e effects
+	var isRepaired atomic.Bool
+	definitions := []hf.Definition{reserve.Handle(func(ctx hf.Context, _ hf.Void) (hf.Void, error) {
+		return hf.Void{}, errors.Join(hf.Do(ctx, "reserve", e.step("reserve"), e.undo("release")), hf.Sleep(ctx, 24*time.Hour))
+	}), order.Handle(func(ctx hf.Context, _ bool) (hf.Void, error) {
+		futures := []*hf.Future[hf.Void]{
+			hf.After(ctx, time.Minute), hf.After(ctx, 2*time.Minute), reserve.Future(ctx, hf.Void{}),
+			hf.Go(ctx, "quote", func(context.Context) (hf.Void, error) { return hf.Void{}, errors.New("unavailable") },
+				hf.RetryPolicy{InitialInterval: 24 * time.Hour, MaxInterval: 24 * time.Hour}),
+		}
+		_, err := hf.SelectIndex(ctx, futures...)
+		for i, future := range futures {
+			err = errors.Join(err, future.Cancel(ctx))
+			if _, outcome := future.Get(ctx); errors.Is(outcome, context.Canceled) != (i > 0) {
+				t.Errorf("future %d ended with %v", i, outcome)
+			}
+		}
+		return hf.Void{}, errors.Join(err, hf.Sleep(ctx, time.Hour), hf.Do(ctx, "charge", func(ctx context.Context) error {
+			if !isRepaired.Load() {
+				return errDeclined
+			}
+			return e.step("charge")(ctx)
+		}))
+	})}
+	s := hftest.Start(t, definitions...)
+	run := hftest.SendService(s, order, true)
+	s.Advance(10 * time.Minute)
+	e.expect(t, "reserve release")
+	holdfast(t, s, "check", serve(t, definitions), "--strict")
+	s.Advance(time.Hour)
+	if _, err := run.Output(t.Context()); !errors.Is(err, errDeclined) {
+		t.Fatalf("got %v, want %v", err, errDeclined)
+	}
+	isRepaired.Store(true)
+	holdfast(t, s, "invocations", "restart", run.ID, "--from", "failed", "--yes")
+	s.Settle()
+	e.expect(t, "charge")
+}
+
+func serve(t *testing.T, definitions []hf.Definition) (url string) {
+	endpoint, err := hf.NewEndpoint(definitions...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	handler, err := hf.NewHTTPHandler(endpoint, hf.ServeConfig{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(handler)
+	t.Cleanup(func() {
+		handler.Shutdown(context.Background())
+		server.Close()
+	})
+	return server.URL
+}
+
+func TestLockIsReleasedAfterTheUndos(t *testing.T) {
+	var e effects
+	s := hftest.Start(t, order.Handle(func(ctx hf.Context, fails bool) (hf.Void, error) {
+		err := errors.Join(hf.Do(ctx, "lock", e.step("lock"), e.undo("unlock")), hf.Do(ctx, "write", e.step("write"), e.undo("revert")))
+		if err != nil || fails {
+			return hf.Void{}, errDeclined
+		}
+		if err := hf.DiscardUndos(ctx); err != nil {
+			return hf.Void{}, err
+		}
+		return hf.Void{}, hf.Cleanup(ctx, func(ctx hf.Context) error { return hf.Do(ctx, "unlock", e.step("unlock")) })
+	}))
+	for fails, want := range map[bool]string{true: "lock write revert unlock", false: "lock write unlock"} {
+		hftest.SendService(s, order, fails)
+		s.Settle()
+		e.expect(t, want)
+	}
+}
