@@ -285,7 +285,7 @@ export {
   WEBHOOK_VERIFY_SUFFIX,
   type Verification,
 } from "./webhook-verification.ts";
-export { toUntypedValueBytes } from "./value-type-markers.ts";
+export { EXACT_INTEGER_MARK, toUntypedValueBytes } from "./value-type-markers.ts";
 export { VALUE_TYPE_TAGS } from "./value-type-tags.ts";
 export { QUERY_EXAMPLES } from "./query-examples.ts";
 export { toCsv, formatQueryValue, rowsAsObjects } from "./query-result-format.ts";

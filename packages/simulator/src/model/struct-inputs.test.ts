@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { restartCallIdentity, structCallFingerprint } from "@holdfast/engine";
-import { MessageType } from "@holdfast/protocol";
+import { EXACT_INTEGER_MARK, MessageType } from "@holdfast/protocol";
 
 import { bytesOf, endpoint, parseAddress } from "../../../engine/src/testing/manifest-builders.ts";
 import { World } from "../../../engine/src/testing/test-world.ts";
@@ -57,24 +57,35 @@ test("an idempotency key accepts an added zero field after the journal has expir
   assert.deepEqual([UNUSED, USED].map(isAccepted), [true, false]);
 });
 
-test("a restart recognizes a kept call with an added zero field", () => {
-  const world = newWorld({ evolvesStructs: true });
-  const [id, newId] = ["inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k", "inv_1iSeuvPiscwc0mp0CogdZCE2HG1uNV9TsR"];
-  const callee = world.invoke("job/run");
-  world.attempt(world.invoke("job/run", { as: id })).return("old");
-  const command = { type: MessageType.Call, ...parseAddress("job/run"), parameter: bytesOf(OLD) };
-  const fields = structCallFingerprint(schema, command, { id, seedId: id });
-  const kept = {
-    ...restartCallIdentity(command),
-    fields,
-    takesAnyInput: false,
-    isKept: true,
-    callee,
-    inherited: NOTHING,
-  };
-  const carryOver = { dropped: [], callees: [], inherited: { ...NOTHING, calls: [kept] } };
-  world.must({ kind: "restart", id, newId, fromCommand: 0, deployment: undefined, carryOver });
-  const startsCallee = (input) =>
-    world.tables.invocations.get(world.attempt(newId).call("job/run", { input }).id) !== undefined;
-  assert.deepEqual([USED, UNUSED, UNUSED].map(startsCallee), [true, false, true]);
-});
+for (const [change, evolvesStructs, original, same, different] of [
+  ["an added zero field", true, OLD, UNUSED, USED],
+  [
+    "a newly marked integer",
+    false,
+    `[${1e18}]`,
+    `[${1e18}${EXACT_INTEGER_MARK}]`,
+    `[${2e18}${EXACT_INTEGER_MARK}]`,
+  ],
+] as const) {
+  test(`a restart recognizes a kept call with ${change}`, () => {
+    const world = newWorld({ evolvesStructs });
+    const [id, newId] = ["inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k", "inv_1iSeuvPiscwc0mp0CogdZCE2HG1uNV9TsR"];
+    const callee = world.invoke("job/run");
+    world.attempt(world.invoke("job/run", { as: id })).return("old");
+    const command = { type: MessageType.Call, ...parseAddress("job/run"), parameter: bytesOf(original) };
+    const fields = structCallFingerprint(evolvesStructs ? schema : undefined, command, { id, seedId: id });
+    const kept = {
+      ...restartCallIdentity(command),
+      fields,
+      takesAnyInput: false,
+      isKept: true,
+      callee,
+      inherited: NOTHING,
+    };
+    const carryOver = { dropped: [], callees: [], inherited: { ...NOTHING, calls: [kept] } };
+    world.must({ kind: "restart", id, newId, fromCommand: 0, deployment: undefined, carryOver });
+    const startsCallee = (input) =>
+      world.tables.invocations.get(world.attempt(newId).call("job/run", { input }).id) !== undefined;
+    assert.deepEqual([different, same, same].map(startsCallee), [true, false, true]);
+  });
+}

@@ -9,6 +9,7 @@
  */
 import {
   ALL_STEPS_ID,
+  EXACT_INTEGER_MARK,
   FIRST_AWAKEABLE_INDEX,
   formatAwakeableId,
   type CallCommand,
@@ -135,8 +136,18 @@ export function structCallFingerprint(
   { parameter }: CallCommand | OneWayCallCommand,
   caller: Pick<Invocation, "id" | "seedId">,
 ): InheritedCall["fields"] {
-  const text = canonicalStructText(schema, parameter);
+  const text = canonicalStructText(schema, parameter) ?? withoutIntegerMarks(parameter);
   return text === undefined ? undefined : hashText(withoutOwnIds(text, caller));
+}
+
+/** Versions of an SDK can differ in which large integers they mark. Returns undefined unless the input is text with such digits. */
+function withoutIntegerMarks(input: Uint8Array): string | undefined {
+  try {
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(input);
+    return /\d{16}/.test(text) ? text.replaceAll(EXACT_INTEGER_MARK, "") : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Returns the earlier invocation's call that this command repeats, and the callee to join if the input is the same. */

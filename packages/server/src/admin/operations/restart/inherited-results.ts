@@ -216,7 +216,9 @@ function* fingerprintsOf(
   caller: JournalAnalysis["row"],
 ): PausableWork<Pick<InheritedCall, "target" | "input" | "neutral" | "fields">> {
   yield command.parameter.length / BYTES_PER_WORK_UNIT;
-  const fields = structCallFingerprint(currentStructSchema(tables, command), command, caller);
+  const fields = tables.hasBehavior("structInputs")
+    ? structCallFingerprint(currentStructSchema(tables, command), command, caller)
+    : undefined;
   const neutral = stableCallFingerprint(command, caller);
   return {
     ...restartCallIdentity(command),
