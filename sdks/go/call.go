@@ -119,7 +119,7 @@ func startCall[O any](c *handlerContext, kind wire.Type, target Target, key stri
 		}
 	}
 	if err == nil {
-		command.Value, err = encodeValue(input)
+		command.Value, err = encodeValue(c, input)
 		command.ValueType = reflect.TypeOf(input)
 	}
 	if err != nil {

@@ -52,7 +52,7 @@ func define[I, O any](target Target, kind serviceKind, fn func(Context, I) (O, e
 			if err != nil {
 				return nil, err
 			}
-			return encodeValue(output)
+			return encodeValue(ctx, output)
 		}
 		if fn == nil {
 			h.problemf("the function is nil; pass the handler's implementation to Handle")

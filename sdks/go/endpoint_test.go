@@ -180,7 +180,7 @@ func TestFailureHandlerInput(t *testing.T) {
 	if got.InputError == "" || got.Failure.Code != "cancelled" || !errors.Is(got.Failure, context.DeadlineExceeded) {
 		t.Errorf("got %+v", got)
 	}
-	data, _ := encodeValue(got)
+	data, _ := encodeValue(t.Context(), got)
 	if stored, err := value.Decode[FailedInvocation[manifestOrder]](data); err != nil || !reflect.DeepEqual(stored, got) {
 		t.Errorf("got %+v, %v", stored, err)
 	}
@@ -211,15 +211,15 @@ func TestRegisteredCodec(t *testing.T) {
 		func(data []byte, m message) error { m.opaque().json = string(data); return nil },
 	)
 	validEndpoint(t, NewHandler[*opaqueMessage, *opaqueMessage]("s", "h").Handle(returnZero))
-	data, _ := encodeValue(&opaqueMessage{`{"a": 1}`})
+	data, _ := encodeValue(t.Context(), &opaqueMessage{`{"a": 1}`})
 	if got, err := value.Decode[*opaqueMessage](data); err != nil || got.json != `{"a":1}` {
 		t.Errorf("got %v, %v", got, err)
 	}
-	data, _ = encodeValue((*opaqueMessage)(nil))
+	data, _ = encodeValue(t.Context(), (*opaqueMessage)(nil))
 	if got, err := value.Decode[*opaqueMessage](data); err != nil || got != nil {
 		t.Errorf("got %v, %v", got, err)
 	}
-	if _, err := encodeValue(&opaqueMessage{"not JSON"}); err == nil {
+	if _, err := encodeValue(t.Context(), &opaqueMessage{"not JSON"}); err == nil {
 		t.Error("the codec's invalid output was accepted")
 	}
 }

@@ -101,7 +101,7 @@ func (e *Event[T]) Emit(ctx Context, payload T, options ...EmitOption) error {
 	}
 	command, err := e.emitCommand(c.session.start.Scope, payload, options)
 	if err == nil {
-		command.Value, err = encodeValue(payload)
+		command.Value, err = encodeValue(ctx, payload)
 		command.ValueType = reflect.TypeOf(payload)
 	}
 	if len(command.Value) > maxEventBytes {

@@ -55,7 +55,7 @@ func (p *Promise[T]) Peek(ctx Context) (value T, ok bool, err error) {
 // Resolve gives the promise its value. Only the first outcome counts, and first reports whether this is it.
 func (p *Promise[T]) Resolve(ctx Context, value T) (first bool, err error) {
 	return awaitAccepted(p.request(ctx, "Promise.Resolve", func() (*wire.Command, error) {
-		data, err := encodeValue(value)
+		data, err := encodeValue(ctx, value)
 		return &wire.Command{Type: wire.TypeCompletePromise, Result: wire.ValueResult(data), ValueType: reflect.TypeOf(value)}, err
 	}))
 }

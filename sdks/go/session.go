@@ -19,6 +19,7 @@ type runner struct {
 	orphans
 
 	partlyReadTypes sync.Map // has each reflect.Type for which a partial read was logged
+	droppedFields   sync.Map // has the name of each field whose loss was logged
 
 	attemptsMu sync.Mutex
 	attempts   map[invocationKey]*session

@@ -91,7 +91,7 @@ func (sig *Signal[T]) Send(ctx Context, invocationID string, value T) error {
 	if err := checkInvocationID(invocationID); err != nil {
 		return err
 	}
-	data, err := encodeValue(value)
+	data, err := encodeValue(ctx, value)
 	if err != nil {
 		return c.fail(fmt.Errorf("signal %q: %w", sig.name, err))
 	}
@@ -126,7 +126,7 @@ func ResolveAwakeable[T any](ctx Context, id string, value T) error {
 	if err != nil {
 		return err
 	}
-	data, err := encodeValue(value)
+	data, err := encodeValue(ctx, value)
 	if err != nil {
 		return c.fail(fmt.Errorf("the value of the awakeable: %w", err))
 	}

@@ -87,7 +87,7 @@ func (st *State[T]) Set(ctx Context, value T) error {
 	if err != nil {
 		return err
 	}
-	data, err := encodeValue(value)
+	data, err := encodeValue(ctx, value)
 	if err != nil {
 		return c.fail(fmt.Errorf("state %q: %w", st.name, err))
 	}

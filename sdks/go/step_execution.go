@@ -165,7 +165,7 @@ func (e *execution) call(ctx context.Context, s *session, fn func(context.Contex
 		return nil, err
 	}
 	if err = catchPanic(func() (err error) {
-		value, err = encodeValue(result)
+		value, err = encodeValue(ctx, result)
 		return err
 	}); err != nil {
 		// A retry would repeat the effect, and fail again.

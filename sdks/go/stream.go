@@ -92,7 +92,7 @@ func (s *Stream[T]) Write(ctx context.Context, item T) error {
 		if err != nil {
 			return err
 		}
-		target, data, err := s.encode(c.session.start.Scope, item)
+		target, data, err := s.encode(ctx, c.session.start.Scope, item)
 		if err != nil {
 			return c.fail(err)
 		}
@@ -103,7 +103,7 @@ func (s *Stream[T]) Write(ctx context.Context, item T) error {
 	if e == nil {
 		return errNoStep
 	}
-	target, data, err := s.encode(e.scope, item)
+	target, data, err := s.encode(ctx, e.scope, item)
 	if err != nil {
 		return e.openOutput().fail(err)
 	}
@@ -141,11 +141,11 @@ func (c *streamConfig) target(defaultScope string) (streamTarget, error) {
 	return streamTarget{c.name, scope, ceilMs(c.retention.Value), uint64(c.maxBytes.Value), c.keepFailed}, nil
 }
 
-func (c *streamConfig) encode(defaultScope string, item any) (target streamTarget, data []byte, err error) {
+func (c *streamConfig) encode(ctx context.Context, defaultScope string, item any) (target streamTarget, data []byte, err error) {
 	if target, err = c.target(defaultScope); err != nil {
 		return target, nil, err
 	}
-	if data, err = encodeValue(item); err == nil && len(data) > maxStreamItemBytes {
+	if data, err = encodeValue(ctx, item); err == nil && len(data) > maxStreamItemBytes {
 		err = usageErrorf("an item has %d bytes, but the limit is %d. Write it in several items", len(data), maxStreamItemBytes)
 	}
 	if err != nil {

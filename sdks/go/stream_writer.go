@@ -73,6 +73,6 @@ func incompleteLength(text []byte) int {
 
 // encodeText relies on encoding/json to replace invalid bytes.
 func encodeText(text []byte) []byte {
-	data, _ := encodeValue(string(text)) // Every string can be encoded.
+	data, _ := encodeValue(context.Background(), string(text)) // Every string can be encoded.
 	return data
 }

@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -74,7 +75,7 @@ func (c CompensatingCall) newCommand() (*wire.Command, error) {
 		return nil, errors.New("a compensating call cannot start a workflow or have an idempotency key, because it would not run again after a restart")
 	}
 	command := config.newCommand(wire.TypeCall)
-	command.Value, err = encodeValue(c.input)
+	command.Value, err = encodeValue(context.Background(), c.input)
 	command.ValueType = reflect.TypeOf(c.input)
 	return command, err
 }

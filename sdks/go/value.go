@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"context"
 	"fmt"
 	"reflect"
 
@@ -19,9 +20,13 @@ type Void = value.Void
 //		hf.RegisterCodec(protojson.Marshal, protojson.Unmarshal, hf.LenientUnmarshal(protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal))
 //	}
 //
-// A codec applies to whole values, not to the fields of another type. Its types have no schema, so only unmarshal
-// validates them. Register codecs during initialization, in handlers and in their callers. The first codec that
-// matches a type applies. RegisterCodec panics if T is neither an interface nor a pointer.
+// A whole value of such a pointer type is stored as the codec's JSON. It has no schema, so only unmarshal validates it.
+// In a struct, slice or map, at any depth, a value keeps the form of encoding/json if that form preserves it. Otherwise,
+// such as when a oneof is set, it is stored as {"$codec": JSON}. A codec does not apply inside an interface, to an
+// embedded field, or inside a type with its own JSON methods.
+//
+// Register codecs during initialization, in handlers and in their callers. The first codec that matches a type applies.
+// RegisterCodec panics if T is neither an interface nor a pointer.
 func RegisterCodec[T any](marshal func(T) ([]byte, error), unmarshal func([]byte, T) error, options ...CodecOption[T]) {
 	t := reflect.TypeFor[T]()
 	if t.Kind() != reflect.Interface && t.Kind() != reflect.Pointer {
@@ -51,15 +56,27 @@ func LenientUnmarshal[T any](unmarshal func([]byte, T) error) CodecOption[T] {
 }
 
 // encodeValue returns an error that pauses the invocation, because only other code can store the value.
-func encodeValue(v any) ([]byte, error) {
+func encodeValue(ctx context.Context, v any) ([]byte, error) {
 	if data, ok := v.(encodedValue); ok {
 		return data, nil
 	}
-	data, err := value.Encode(v)
+	data, err := value.EncodeReporting(v, func(field string) { warnOfDroppedField(ctx, field) })
 	if err != nil {
 		return nil, usageErrorf("cannot store a value of type %T: %w", v, err)
 	}
 	return data, nil
+}
+
+// warnOfDroppedField logs once for each field, through the endpoint's logger if ctx belongs to an invocation.
+func warnOfDroppedField(ctx context.Context, field string) {
+	s, ok := ctx.Value(sessionKey{}).(*session)
+	if !ok {
+		value.WarnOfDroppedField(field)
+	} else if s.check == nil {
+		if _, isLogged := s.runner.droppedFields.LoadOrStore(field, true); !isLogged {
+			s.warn(value.DescribeDroppedField(field))
+		}
+	}
 }
 
 // decodeValue reads a recorded value. Its error pauses the invocation, which can resume on code with a matching type.

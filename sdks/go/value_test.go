@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -142,6 +143,20 @@ func TestMissingResultIsNotZero(t *testing.T) {
 		if m := next.open().attemptError(); m.Code != wire.CodeIncompatible || m.Behavior != wire.BehaviorPause {
 			t.Errorf("the attempt ended with %+v", m)
 		}
+	}
+}
+
+func TestDroppedFieldIsLoggedOnce(t *testing.T) {
+	type metadata struct{ token string }
+	type output struct{ First, Second metadata }
+	first, both := output{First: metadata{"secret"}}, output{metadata{"secret"}, metadata{"secret"}}
+	e := newFakeEngine(t, handlerOf(buildOp(first), buildOp(first), func(ctx Context) error { return NewState[output]("last").Set(ctx, both) }))
+	lines := make(logLines, 4)
+	e.runner.logger = slog.New(slog.NewTextHandler(lines, nil))
+	e.open().expectOutput("done")
+	text := receiveFrom(t, lines) + receiveFrom(t, lines)
+	if !strings.Contains(text, "output.First") || !strings.Contains(text, "output.Second") || strings.Contains(text, "secret") || len(lines) > 0 {
+		t.Errorf("the log has %s and %d more lines", text, len(lines))
 	}
 }
 

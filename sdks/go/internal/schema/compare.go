@@ -9,7 +9,8 @@ import (
 )
 
 // Same reports whether two versions of the type have encoded the same value. It ignores the order of fields, and a
-// struct field that only one value has, if it is zero or declared as removed. Map entries always count.
+// struct field that only one value has, if it is zero or declared as removed. Map entries always count. a is the
+// recorded value.
 func (s *Schema) Same(a, b []byte) bool {
 	return json.Valid(a) && json.Valid(b) && s.sameValue(parseFirst(a), parseFirst(b))
 }
@@ -26,6 +27,9 @@ func (s *Schema) sameValue(a, b any) bool {
 	switch {
 	case s.ref != nil:
 		return s.ref.sameValue(a, b)
+	case s.isWrapped(a):
+	case s.isWrapped(b):
+		return s.isPlainFormOf(a, b)
 	case typeOf(a) != s.jsonType || typeOf(b) != s.jsonType:
 	case s.jsonType == "array":
 		return slices.EqualFunc(a.([]any), b.([]any), s.elem.sameValue)

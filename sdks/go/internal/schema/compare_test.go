@@ -15,7 +15,7 @@ func TestZeroValueVectors(t *testing.T) {
 	if err != nil || json.Unmarshal(data, &vectors) != nil {
 		t.Fatal("no vectors:", err)
 	}
-	s, _ := For(reflect.TypeFor[[]struct{}]())
+	s, _ := For(reflect.TypeFor[[]struct{}](), nil)
 	for kind, values := range vectors {
 		for _, value := range values {
 			data := []byte(`[{"added":` + string(value) + `},{}]`)
@@ -44,7 +44,7 @@ func TestSameIgnoresOnlyZeroAndRemovedFields(t *testing.T) {
 		ByName  map[string]app
 		Extra   any
 	}
-	s, _ := For(reflect.TypeFor[app]())
+	s, _ := For(reflect.TypeFor[app](), nil)
 	zero, _ := json.Marshal(app{})
 	for pair, want := range map[[2]string]bool{
 		{string(zero), `{}`}:                                  true,
@@ -85,7 +85,8 @@ func TestSchemaStatesTheZeroValuesThatAreWritten(t *testing.T) {
 		Omitted textID    `json:",omitzero"`
 		Level   jsonLevel
 		Name    string
-	}]())
+	}](), nil)
+
 	var rendered struct {
 		Properties map[string]struct{ Default any }
 	}

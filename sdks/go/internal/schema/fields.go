@@ -17,6 +17,8 @@ type field struct {
 	quoted    bool  // the "string" option applies
 	optional  bool  // the encoder may omit the field
 	omitsZero bool  // the encoder omits its zero value
+
+	hasOmitEmpty, hasOmitZero bool
 }
 
 // fieldsOf returns the JSON fields of a struct, in declaration order.
@@ -84,10 +86,9 @@ func collectFields(t reflect.Type, index []int, enclosing []reflect.Type, option
 			found.name = f.Name
 		}
 		found.quoted = slices.Contains(options, "string") && scalarType(base.Kind()) != ""
-		found.optional = optional || slices.Contains(options, "omitzero") ||
-			slices.Contains(options, "omitempty") && f.Type.Kind() != reflect.Struct
-		found.omitsZero = slices.Contains(options, "omitzero") ||
-			slices.Contains(options, "omitempty") && f.Type.Kind() != reflect.Struct && f.Type.Kind() != reflect.Array
+		found.hasOmitEmpty, found.hasOmitZero = slices.Contains(options, "omitempty"), slices.Contains(options, "omitzero")
+		found.optional = optional || found.hasOmitZero || found.hasOmitEmpty && f.Type.Kind() != reflect.Struct
+		found.omitsZero = found.hasOmitZero || found.hasOmitEmpty && f.Type.Kind() != reflect.Struct && f.Type.Kind() != reflect.Array
 		fields = append(fields, found)
 	}
 	return fields, nil
@@ -103,10 +104,7 @@ func collectRemoved(removed map[string]bool, enclosing []reflect.Type) {
 				removed[name] = true
 			}
 		}
-		base := f.Type
-		if base.Kind() == reflect.Pointer {
-			base = base.Elem()
-		}
+		base := indirect(f.Type)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if f.Anonymous && name == "" && base.Kind() == reflect.Struct && !slices.Contains(enclosing, base) {
 			collectRemoved(removed, append(slices.Clip(enclosing), base))

@@ -66,7 +66,20 @@ func (r *renderer) render(s *Schema) object {
 	return object{{"$ref", "#/$defs/" + defName(slices.Index(r.defs, s))}}
 }
 
+// describesWrapped is false for the fingerprint, which must not change when the SDK is upgraded.
+func (r *renderer) describesWrapped(s *Schema) bool {
+	return s.codec != nil && r.purpose != Fingerprint
+}
+
+// inline describes the wrapped form of a struct as one more property, so that the server still recognizes a struct.
 func (r *renderer) inline(s *Schema) object {
+	if !r.describesWrapped(s) || s.AllowsAnything() || s.jsonType == "object" && s.elem == nil {
+		return r.keywords(s)
+	}
+	return object{{"anyOf", []object{r.keywords(s), {{"type", "object"}, {"required", []string{codecKey}}}}}}
+}
+
+func (r *renderer) keywords(s *Schema) object {
 	switch {
 	case s.ref != nil && s.nullable:
 		return object{{"anyOf", []object{r.render(s.ref), {{"type", "null"}}}}}
@@ -113,6 +126,9 @@ func (r *renderer) inline(s *Schema) object {
 			if !p.optional {
 				required = append(required, p.name)
 			}
+		}
+		if r.describesWrapped(s) {
+			properties, required = append(properties, member{codecKey, object{}}), nil
 		}
 		add(true, "properties", append(properties, r.removedFields(s)...))
 		add(r.purpose == Output && required != nil, "required", required)

@@ -11,7 +11,7 @@ func TestValidationOfBytesAndIntegerKeysAgreesWithDecoder(t *testing.T) {
 		Bytes []byte         `json:"bytes"`
 		M     map[int]string `json:"m"`
 	}
-	s, err := For(reflect.TypeFor[input]())
+	s, err := For(reflect.TypeFor[input](), nil)
 	var root any
 	if err != nil || json.Unmarshal(s.Render(Validation), &root) != nil {
 		t.Fatal("no schema:", err)

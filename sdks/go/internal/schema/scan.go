@@ -48,7 +48,7 @@ func (s *Schema) scanValue(data []byte, options scanOptions) (rest []byte, m *Mi
 		return nil, mismatchf("expected %s, but got null; to accept null, use a pointer type", cmp.Or(s.jsonType, "a value"))
 	case s.quoted && !s.nullable && bytes.HasPrefix(data, []byte(`"null"`)):
 		return nil, mismatchf(`expected a value, but got "null"; to accept it, use a pointer type`)
-	case data[0] == 'n':
+	case data[0] == 'n', s.codec != nil && s.unwrap(data) != nil:
 	case s.ref != nil:
 		return s.ref.scanValue(data, options)
 	case options.onInteger != nil && s.jsonType == "integer":

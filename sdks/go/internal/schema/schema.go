@@ -1,11 +1,13 @@
 // Package schema describes the JSON that encoding/json produces for a Go type. It renders the description as JSON
-// Schema, validates values against it, and rejects types that would not survive encoding and decoding.
+// Schema, validates values against it, and rejects types that would not survive encoding and decoding. It also
+// encodes and decodes the parts of a value that encoding/json would lose: URLs, and types with a codec.
 package schema
 
 import (
 	"encoding"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"reflect"
 	"sync"
 	"time"
@@ -29,13 +31,21 @@ type Schema struct {
 	ref *Schema
 	// recursive is set if the schema contains itself, and must therefore be rendered under "$defs".
 	recursive bool
+
+	codec     Codec        // if set, the other fields describe the plain form
+	codecType reflect.Type // the type whose pointers the codec takes
+	isURL     bool         // a url.URL or url.Userinfo
+	isOpaque  bool         // a struct whose data is all unexported
+	unwritten []unwrittenField
+	// These flags are also set on every schema that contains this one, so that other types need no traversal.
+	converts bool // is a URL or has a codec
+	mayDrop  bool // is opaque, is an interface or has unwritten fields
 }
 
 type property struct {
-	name      string
+	field
+	goName    string
 	schema    *Schema
-	optional  bool
-	omitsZero bool
 	isPointer bool
 	zero      func() any // returns the parsed JSON of the zero value
 }
@@ -59,25 +69,81 @@ var (
 
 // For describes t. It returns an error if values of t cannot be encoded and decoded again. It assumes that the
 // outermost value is encoded through a pointer, so that methods with pointer receivers apply.
-func For(t reflect.Type) (*Schema, error) {
-	return builder{}.describe(t, true)
+// findCodec, if set, returns the codec for pointers to a type, or nil.
+func For(t reflect.Type, findCodec func(reflect.Type) Codec) (*Schema, error) {
+	return builder{findCodec: findCodec}.build(t)
 }
 
-// builder holds the types that are being described.
-type builder map[visit]*Schema
+// builder is passed by value, so a change of its flags applies to the current type and its parts.
+type builder struct {
+	enclosing     map[visit]*Schema // the types that are being described
+	findCodec     func(reflect.Type) Codec
+	isPlain       bool // only encoding/json reaches this part, so nothing is converted
+	allowsOpaque  bool
+	allowsAnyType bool // an unsupported type gives the zero Schema instead of an error
+}
+
+func (b builder) build(t reflect.Type) (*Schema, error) {
+	b.enclosing = map[visit]*Schema{}
+	s, err := b.describe(t, true)
+	for isChanged := err == nil; isChanged; {
+		isChanged = s.inheritFlags(map[*Schema]bool{})
+	}
+	return s, err
+}
+
+// inheritFlags copies converts and mayDrop from the parts of s. A cyclic graph can need several passes.
+func (s *Schema) inheritFlags(visited map[*Schema]bool) (isChanged bool) {
+	visited[s] = true
+	parts := []*Schema{s.ref, s.elem}
+	for _, p := range s.properties {
+		parts = append(parts, p.schema)
+	}
+	for _, part := range parts {
+		if part == nil {
+			continue
+		}
+		if !visited[part] && part.inheritFlags(visited) || part.converts && !s.converts || part.mayDrop && !s.mayDrop {
+			isChanged = true
+		}
+		s.converts, s.mayDrop = s.converts || part.converts, s.mayDrop || part.mayDrop
+	}
+	return isChanged
+}
 
 // visit includes addressability, because encoding/json calls pointer methods only on addressable values.
 type visit struct {
 	typ         reflect.Type
 	addressable bool
+	isPlain     bool
 }
 
 func (b builder) describe(t reflect.Type, addressable bool) (*Schema, error) {
-	key := visit{t, addressable}
-	if s := b[key]; s != nil {
+	if s := b.enclosing[visit{t, addressable, b.isPlain}]; s != nil {
 		s.recursive = true
 		return &Schema{ref: s}, nil
 	}
+	if !b.isPlain && (t == reflect.TypeFor[url.URL]() || t == reflect.TypeFor[url.Userinfo]()) {
+		return &Schema{jsonType: "string", isURL: true, converts: true}, nil
+	}
+	var codec Codec
+	if !b.isPlain && b.findCodec != nil {
+		codec = b.findCodec(t)
+	}
+	if codec != nil {
+		b.allowsOpaque, b.allowsAnyType = true, true
+	}
+	s, err := b.describePlainForm(t, addressable)
+	if err != nil && b.allowsAnyType {
+		s, err = &Schema{}, nil
+	}
+	if codec != nil {
+		s.codec, s.codecType, s.converts = codec, t, true
+	}
+	return s, err
+}
+
+func (b builder) describePlainForm(t reflect.Type, addressable bool) (*Schema, error) {
 	switch t {
 	case reflect.TypeFor[time.Time]():
 		return &Schema{jsonType: "string", format: "date-time"}, nil
@@ -92,14 +158,19 @@ func (b builder) describe(t reflect.Type, addressable bool) (*Schema, error) {
 		return nil, fmt.Errorf("encoding/json does not call the marshal method of *%s for a map value; store a pointer in the map", t)
 	}
 	if encodes && decodes {
-		if encodesJSON || decodesJSON {
-			return &Schema{}, nil
+		unwritten := fieldsHiddenByMarshaler(t)
+		s := &Schema{unwritten: unwritten, mayDrop: unwritten != nil}
+		if !encodesJSON && !decodesJSON {
+			s.jsonType = "string"
 		}
-		return &Schema{jsonType: "string"}, nil
+		return s, nil
 	}
-	s := &Schema{}
-	b[key] = s
-	defer delete(b, key)
+	if encodes || decodes {
+		b.isPlain, b.allowsOpaque = true, false
+	}
+	s, key := &Schema{}, visit{t, addressable, b.isPlain}
+	b.enclosing[key] = s
+	defer delete(b.enclosing, key)
 	if err := b.fill(s, t, addressable); err != nil {
 		return nil, err
 	}
@@ -115,8 +186,9 @@ func (b builder) fill(s *Schema, t reflect.Type, addressable bool) (err error) {
 	switch kind := t.Kind(); kind {
 	case reflect.Interface:
 		if t.NumMethod() > 0 {
-			return fmt.Errorf("the interface %s cannot be decoded; use a concrete type", t)
+			return fmt.Errorf("the interface %s cannot be decoded; use a concrete type, or call RegisterCodec for the type that contains it", t)
 		}
+		s.mayDrop = true
 	case reflect.Pointer:
 		inner, err := b.describe(t.Elem(), true)
 		if err != nil {
@@ -171,9 +243,12 @@ func (b builder) fillStruct(s *Schema, t reflect.Type, addressable bool) error {
 	if err != nil {
 		return err
 	}
-	if len(fields) == 0 && holdsUnexportedData(t) {
-		return fmt.Errorf("%s has no exported fields, so its contents would be lost; export them, or implement json.Marshaler and json.Unmarshaler", t)
+	if s.isOpaque = len(fields) == 0 && holdsUnexportedData(t); s.isOpaque && !b.allowsOpaque {
+		return fmt.Errorf("%s has no exported fields, so its contents would be lost; export them, call RegisterCodec, or implement json.Marshaler and json.Unmarshaler", t)
 	}
+	b.allowsOpaque = b.allowsOpaque || !b.isPlain
+	s.unwritten = embeddedOpaqueFields(t)
+	s.mayDrop = s.isOpaque || s.unwritten != nil
 	s.jsonType, s.removed = "object", map[string]bool{}
 	collectRemoved(s.removed, []reflect.Type{t})
 	for _, f := range fields {
@@ -185,8 +260,8 @@ func (b builder) fillStruct(s *Schema, t reflect.Type, addressable bool) error {
 			inner = &Schema{jsonType: "string", nullable: inner.nullable, quoted: true}
 		}
 		s.properties = append(s.properties, property{
-			name: f.name, schema: inner, optional: f.optional, omitsZero: f.omitsZero, isPointer: f.typ.Kind() == reflect.Pointer,
-			zero: sync.OnceValue(func() any { return f.encodeZero(inner.quoted) }),
+			field: f, goName: goName(t, f.index), schema: inner, isPointer: f.typ.Kind() == reflect.Pointer,
+			zero: sync.OnceValue(func() any { return f.encodeZero(inner) }),
 		})
 	}
 	return nil

@@ -69,7 +69,7 @@ func (p *pointerText) UnmarshalText(text []byte) error { p.Text = string(text); 
 
 func describe(t *testing.T, typ reflect.Type) *Schema {
 	t.Helper()
-	s, err := For(typ)
+	s, err := For(typ, nil)
 	if err != nil {
 		t.Fatalf("%s: %v", typ, err)
 	}
@@ -128,14 +128,14 @@ func TestRender(t *testing.T) {
 func TestRejectsTypesThatLoseData(t *testing.T) {
 	for _, value := range []any{
 		make(chan int), func() {}, complex(1, 1), hidden{n: 1}, []*hidden{}, selfOnly(nil),
-		struct{ hidden }{}, struct{ M sync.Mutex }{}, struct{ Err error }{}, struct{ R io.Reader }{}, struct{ *base }{},
+		struct{ hidden }{}, &sync.Mutex{}, struct{ Err error }{}, struct{ R io.Reader }{}, struct{ *base }{},
 		map[bool]int{}, map[string]big.Int{}, map[string]struct{ P pointerText }{},
 	} {
-		if _, err := For(reflect.TypeOf(value)); err == nil {
+		if _, err := For(reflect.TypeOf(value), nil); err == nil {
 			t.Errorf("%T was accepted", value)
 		}
 	}
-	_, err := For(reflect.TypeFor[struct{ Items []struct{ Done chan int } }]())
+	_, err := For(reflect.TypeFor[struct{ Items []struct{ Done chan int } }](), nil)
 	if err == nil || !strings.HasPrefix(err.Error(), "field Items: field Done: chan int") {
 		t.Errorf("the error does not name the field: %v", err)
 	}

@@ -60,7 +60,7 @@ func (s *Schema) ValidateKnownFields(value any) *Mismatch { return s.validate(va
 
 func (s *Schema) validate(value any, skipsUnknown bool) *Mismatch {
 	switch {
-	case s.AllowsAnything() || value == nil && s.nullable:
+	case s.AllowsAnything() || value == nil && s.nullable || s.isWrapped(value):
 		return nil
 	case s.ref != nil:
 		return s.ref.validate(value, skipsUnknown)

@@ -44,6 +44,7 @@ func (p *property) isZero(value any) bool {
 	switch {
 	case p.isPointer:
 		return value == nil
+	case s.isWrapped(value):
 	case isObject && s.jsonType == "object":
 		return s.sameValue(object, map[string]any{})
 	case s.nullable:
@@ -53,13 +54,13 @@ func (p *property) isZero(value any) bool {
 }
 
 // encodeZero returns the parsed JSON of the field's zero value, or nil if its marshal method rejects that value.
-func (f field) encodeZero(isQuoted bool) (zero any) {
+func (f field) encodeZero(s *Schema) (zero any) {
 	defer func() { _ = recover() }()
-	data, err := json.Marshal(reflect.New(f.typ).Interface())
+	data, err := s.Encode(reflect.Zero(f.typ))
 	if err != nil {
 		return nil
 	}
-	if isQuoted {
+	if s.quoted {
 		return string(data)
 	}
 	return parseFirst(data)

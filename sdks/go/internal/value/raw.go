@@ -3,6 +3,8 @@ package value
 import (
 	"encoding/base64"
 	"errors"
+
+	"holdfast/internal/schema"
 )
 
 // Raw is the body of a request. As a whole value, it is stored as tagged bytes, like TypeScript's Uint8Array.
@@ -18,7 +20,7 @@ func decodeRaw(data []byte) (Raw, error) {
 		return Raw{}, nil
 	}
 	var tree any
-	if err := unmarshal(data, &tree); err != nil {
+	if err := schema.Unmarshal(data, &tree); err != nil {
 		return nil, err
 	}
 	switch tree := tree.(type) {

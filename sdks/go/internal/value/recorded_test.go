@@ -97,7 +97,7 @@ func TestRecordedAcceptsWhatTheTypeWrote(t *testing.T) {
 	if _, err := DecodeAs[image](data, Recorded); err != nil {
 		t.Error(err)
 	}
-	s, _ := schema.For(reflect.TypeFor[image]())
+	s, _ := schema.For(reflect.TypeFor[image](), nil)
 	data = []byte(`{"sha":"a","base":{"sha":"b"},"layers":[{"sha":"c"}]}`)
 	if allocations := testing.AllocsPerRun(10, func() { _ = s.FindLoss(data) }); allocations != 0 {
 		t.Errorf("the scan allocates %v times", allocations)

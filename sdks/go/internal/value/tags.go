@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"holdfast/internal/schema"
 )
 
 // The TypeScript SDK writes a value that JSON cannot represent as an object whose only key is a tag, such as
@@ -79,7 +81,7 @@ func rewrite(data []byte, transform func(*rewriter, any) any) ([]byte, error) {
 		return data, nil
 	}
 	var tree any
-	if err := unmarshal(data, &tree); err != nil {
+	if err := schema.Unmarshal(data, &tree); err != nil {
 		return nil, err
 	}
 	var r rewriter
@@ -89,7 +91,7 @@ func rewrite(data []byte, transform func(*rewriter, any) any) ([]byte, error) {
 	if is[undefined](tree) {
 		return nil, nil
 	}
-	return marshal(tree)
+	return schema.Marshal(tree)
 }
 
 // removeTags replaces tagged values with the JSON that encoding/json uses for the corresponding Go types.

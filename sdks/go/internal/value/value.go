@@ -23,27 +23,6 @@ func TypeName(t reflect.Type) string {
 	return t.String()
 }
 
-// Codec replaces encoding/json for the types that are assignable to Type.
-type Codec struct {
-	Type      reflect.Type
-	Marshal   func(any) ([]byte, error)
-	Unmarshal func([]byte, any) error
-	// UnmarshalLenient, if set, is like Unmarshal, but ignores unknown fields.
-	UnmarshalLenient func([]byte, any) error
-}
-
-// decode reads data into a pointer.
-func (c *Codec) decode(data []byte, target any, mode Mode) error {
-	if mode == Lenient && c.UnmarshalLenient != nil {
-		return c.UnmarshalLenient(data, target)
-	}
-	err := c.Unmarshal(data, target)
-	if err != nil && c.UnmarshalLenient != nil && c.UnmarshalLenient(data, reflect.New(reflect.TypeOf(target).Elem()).Interface()) == nil {
-		return &schema.Mismatch{Path: []string{}, Message: err.Error(), IsUnknownField: true}
-	}
-	return err
-}
-
 // typeInfo is immutable once it is cached.
 type typeInfo struct {
 	schema *schema.Schema
@@ -74,13 +53,9 @@ func infoOf(t reflect.Type) *typeInfo {
 	codecsMu.Lock()
 	defer codecsMu.Unlock()
 	info := &typeInfo{schema: &schema.Schema{}, hasInterface: hasInterface(t, map[reflect.Type]bool{})}
-	for _, codec := range codecs {
-		if info.codec == nil && t.Kind() == reflect.Pointer && t.AssignableTo(codec.Type) {
-			info.codec = codec
-		}
-	}
+	info.codec = codecOf(t)
 	if info.codec == nil && t != reflect.TypeFor[Void]() && t != reflect.TypeFor[Raw]() {
-		info.schema, info.err = schema.For(t)
+		info.schema, info.err = schema.For(t, nestedCodecOf)
 	}
 	types.Store(t, info)
 	return info
@@ -110,8 +85,11 @@ func Schema(t reflect.Type) (*schema.Schema, error) {
 	return info.schema, info.err
 }
 
-// Encode returns the JSON of v, or no bytes for Void.
-func Encode(v any) ([]byte, error) {
+// Encode returns the JSON of v, or no bytes for Void. It warns of dropped fields through the default logger.
+func Encode(v any) ([]byte, error) { return EncodeReporting(v, WarnOfDroppedField) }
+
+// EncodeReporting is like [Encode], but passes the name of each dropped field to onDrop.
+func EncodeReporting(v any, onDrop func(field string)) ([]byte, error) {
 	switch v := v.(type) {
 	case Raw:
 		return encodeRaw(v), nil
@@ -130,17 +108,11 @@ func Encode(v any) ([]byte, error) {
 	switch {
 	case err != nil:
 	case info.codec == nil:
-		// Marshal methods with pointer receivers apply only to addressable values.
-		pointer := reflect.New(rv.Type())
-		pointer.Elem().Set(rv)
-		data, err = marshal(pointer.Interface())
+		data, err = info.schema.Encode(rv)
 	case rv.IsNil():
 		data = []byte("null")
 	default:
-		// Compacting also verifies that the codec wrote JSON.
-		if data, err = info.codec.Marshal(v); err == nil {
-			data, err = marshal(json.RawMessage(data))
-		}
+		data, err = info.codec.Encode(v)
 	}
 	if err == nil {
 		data, err = escapeTags(data)
@@ -148,10 +120,14 @@ func Encode(v any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, field := range info.schema.DroppedFields(rv) {
+		onDrop(field)
+	}
 	return markIntegers(data, rv), nil
 }
 
 // Same reports whether two versions of t have encoded the same value. If t is nil, only the order of fields may differ.
+// a is the recorded value.
 func Same(t reflect.Type, a, b []byte) bool {
 	if bytes.Equal(a, b) {
 		return true
@@ -246,7 +222,7 @@ func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 	}
 	if (mode == Strict || mode == Validated) && !info.schema.AllowsAnything() {
 		var tree any
-		if err := unmarshal(data, &tree); err != nil {
+		if err := schema.Unmarshal(data, &tree); err != nil {
 			return zero, err
 		}
 		validate := info.schema.Validate
@@ -258,17 +234,19 @@ func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 		}
 	}
 	switch {
+	case info.schema.Converts():
+		err = info.schema.Decode(data, &result, mode == Lenient)
 	case info.codec == nil && info.hasInterface:
-		err = unmarshal(data, &result)
+		err = schema.Unmarshal(data, &result)
 	case info.codec == nil:
 		err = json.Unmarshal(data, &result)
 	case string(bytes.TrimSpace(data)) != "null":
 		result = reflect.New(t.Elem()).Interface().(T)
-		err = info.codec.decode(data, result, mode)
+		err = info.codec.Decode(data, result, mode == Lenient)
 	}
 	if _, isMismatch := err.(*json.UnmarshalTypeError); isMismatch && info.codec == nil && json.Valid(data) {
 		result = zero
-		err = unmarshal(info.schema.NormalizeIntegers(data), &result)
+		err = schema.Unmarshal(info.schema.NormalizeIntegers(data), &result)
 	}
 	if err != nil {
 		return zero, err
@@ -283,27 +261,4 @@ func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 		return zero, mismatch
 	}
 	return result, nil
-}
-
-func marshal(v any) ([]byte, error) {
-	var buffer bytes.Buffer
-	encoder := json.NewEncoder(&buffer)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(v); err != nil {
-		return nil, err
-	}
-	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n")), nil
-}
-
-// unmarshal is json.Unmarshal, except that a number in an interface becomes a json.Number and keeps every digit.
-func unmarshal(data []byte, target any) error {
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber()
-	if err := decoder.Decode(target); err != nil {
-		return err
-	}
-	if len(bytes.TrimLeft(data[decoder.InputOffset():], " \t\r\n")) > 0 {
-		return errors.New("unexpected data after the JSON value")
-	}
-	return nil
 }

@@ -98,12 +98,21 @@ type cyclic struct {
 
 func (c cyclic) MarshalJSON() ([]byte, error) { return json.Marshal(c.ID) }
 
+type optionalFloat struct{ value float64 }
+
+func (o optionalFloat) MarshalJSON() ([]byte, error) { return json.Marshal(o.value) }
+
 func TestMarksOnlyLargeIntegers(t *testing.T) {
 	expectEncoded(t, []int64{1<<53 - 1, 1 << 53, -1 << 53}, "[9007199254740991,9007199254740992\t \t  \t,-9007199254740992\t \t  \t]")
 	// These digits are also the shortest form of the float 2^60.
 	expectEncoded(t, map[string]any{"id": &[]uint64{1152921504606847000}}, "{\"id\":[1152921504606847000\t \t  \t]}")
-	expectEncoded(t, []any{float64(1 << 60), 1e20, json.Number("100000000000000000000"), 1e21, true},
-		`[1152921504606847000,100000000000000000000,100000000000000000000,1e+21,true]`)
+	expectEncoded(t, []any{float64(1 << 60), 1e20, optionalFloat{2e20}, float32(3e19), 1e21, true},
+		`[1152921504606847000,100000000000000000000,200000000000000000000,30000000000000000000,1e+21,true]`)
+	const id = "1234567890123456800" // Also the shortest form of a float.
+	for _, v := range []any{json.RawMessage(id), json.Number(id), big.NewInt(1234567890123456800)} {
+		expectEncoded(t, []any{v, 1e20}, "["+id+exactIntegerMark+",100000000000000000000]")
+	}
+	expectEncoded(t, []any{json.RawMessage(id), 1234567890123456800.0}, "["+id+exactIntegerMark+","+id+exactIntegerMark+"]")
 	expectEncoded(t, json.RawMessage(`["\"9007199254740993\\",0.12345678901234567890,9007199254740993]`),
 		`["\"9007199254740993\\",0.12345678901234567890,9007199254740993`+"\t \t  \t]")
 	loop := &cyclic{ID: 1e18}
