@@ -239,7 +239,8 @@ function toState(rows: readonly unknown[]): CommitTicketState {
   if (text === GONE) return { kind: "gone" };
   if (text === null) return { kind: "open" };
   if (typeof text === "string" && text.startsWith(TAKEN)) return { kind: "taken", mark: text };
-  const result = typeof text === "string" ? decodeBase64(text.slice(RESULT.length)) : undefined;
+  const result =
+    typeof text === "string" && text.startsWith(RESULT) ? decodeBase64(text.slice(RESULT.length)) : undefined;
   if (result !== undefined) return { kind: "committed", result };
   throw new UsageError(`A row in ${TX_TICKET_TABLE} has an invalid value in its "result" column.`);
 }

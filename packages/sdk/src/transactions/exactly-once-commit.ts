@@ -214,7 +214,7 @@ function timeoutError({ name, attempts }: TicketedTransaction): StepExhaustedErr
   );
 }
 
-function partialCommitError(name: string): UsageError {
+export function partialCommitError(name: string): UsageError {
   return new UsageError(
     `part of transaction ${JSON.stringify(name)} was committed without its result. Its function must not COMMIT, and in MySQL ` +
       "it must not change a table's definition. Check the data, then set the step's result with `holdfast invocations complete-step`.",

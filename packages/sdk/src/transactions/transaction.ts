@@ -48,6 +48,7 @@ import {
   isTicketUsedError,
   decodeTransactionResult,
   commitWithTicket,
+  partialCommitError,
   type TicketedTransaction,
 } from "./exactly-once-commit.ts";
 import { runTransactionBody, type TransactionSpec } from "./transaction-body.ts";
@@ -313,6 +314,9 @@ function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["
   const { ticket } = one;
   const prepare = async (tx: unknown, earlier: TxCommitState | undefined): Promise<Plan["work"]> => {
     const state = await tickets.revoke(ticket, tx);
+    // A partial commit has no result to undo, and skipping it would report its changes as undone.
+    if (state.kind === "taken" && one.recorded === undefined && (earlier?.kind ?? "absent") === "absent")
+      throw partialCommitError(name);
     return async (handle, execution) => {
       const step = execution as UndoContext;
       if (earlier?.kind === "undone") return;
