@@ -81,6 +81,8 @@ func (p *programRun) start(ctx Context, op programOp) (result string, future Awa
 	switch op.Op {
 	case "run":
 		future = p.step(ctx, op)
+	case "transaction":
+		result, err = p.transaction(ctx, op)
 	case "sleep":
 		future = After(ctx, time.Duration(*op.Ms)*time.Millisecond)
 	case "call":

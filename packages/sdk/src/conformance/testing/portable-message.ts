@@ -10,6 +10,8 @@ const COMPARED_METADATA: ReadonlySet<string> = new Set([
   "holdfast.outcome",
 ]);
 const COMPARED_NAMES: ReadonlySet<string> = new Set(["CancelledError", "StepExhausted"]);
+const TICKET = /^"[0-9a-f-]{36}(?:@.+)?"$/;
+const NIL_TICKET = Buffer.from('"00000000-0000-0000-0000-000000000000"');
 
 export function toPortableMessage(sent: SdkMessage): SdkMessage {
   const { callSite: _, ...rest } = sent as SdkMessage & { readonly callSite?: string };
@@ -25,6 +27,11 @@ export function toPortableMessage(sent: SdkMessage): SdkMessage {
     ...("result" in message &&
       message.result.kind === "failure" && {
         result: { kind: "failure", failure: toPortableFailure(message.result.failure) },
+      }),
+    ...(message.type === MessageType.ProposeRunCompletion &&
+      message.result.kind === "value" &&
+      TICKET.test(Buffer.from(message.result.value).toString()) && {
+        result: { kind: "value", value: NIL_TICKET },
       }),
     ...(message.type === MessageType.Error && { message: "", stacktrace: "" }),
     ...("completions" in message && {

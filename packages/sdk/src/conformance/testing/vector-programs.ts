@@ -1,4 +1,6 @@
 /** Interprets the programs of vectors/journals.json. sdks/protocol/README.md defines their operations. */
+import { DatabaseSync } from "node:sqlite";
+
 import type { HandlerEndpoint } from "@holdfast/protocol";
 
 import type { Context, NamedPromise, OpenState, RunOptions, StepContext } from "../../context.ts";
@@ -8,6 +10,8 @@ import { PauseError, TerminalError } from "../../errors.ts";
 import { OrphanedExecutions } from "../../replay/step-executions.ts";
 import { service } from "../../services/service.ts";
 import { workflow } from "../../services/workflow.ts";
+import type { Database } from "../../transactions/database.ts";
+import { transaction } from "../../transactions/transaction.ts";
 
 type Behavior = "ok" | "error" | "terminal" | "pause" | "block";
 
@@ -42,12 +46,13 @@ const callee = service("callee", { echo: (_context: Context, input: string) => i
 export function serveProgram(
   program: readonly Operation[],
   onExecution: (execution: string) => void,
+  database: Database = emptyDatabase(),
 ): HandlerEndpoint {
   const definition = workflow(
     "program",
     { cancellation: "strict", undoIfUnknown: true, promises: { upload: ANY_VALUE } },
     async (context) => {
-      const interpreter = new Interpreter(onExecution);
+      const interpreter = new Interpreter(onExecution, database);
       await interpreter.run(context as unknown as ProgramContext, program);
       return interpreter.results;
     },
@@ -55,12 +60,20 @@ export function serveProgram(
   return inProcessEndpoint([definition], { log: () => {} }, { left: new OrphanedExecutions() });
 }
 
+function emptyDatabase(): Database {
+  const database = new DatabaseSync(":memory:");
+  database.exec("CREATE TABLE holdfast_transactions (id text PRIMARY KEY, created_ms integer, result text)");
+  return database;
+}
+
 class Interpreter {
   readonly results: string[] = [];
   readonly #started = new Map<string, Promise<unknown>>();
   readonly #onExecution: (execution: string) => void;
+  readonly #database: Database;
 
-  constructor(onExecution: (execution: string) => void) {
+  constructor(onExecution: (execution: string) => void, database: Database) {
+    this.#database = database;
     this.#onExecution = onExecution;
   }
 
@@ -83,6 +96,8 @@ class Interpreter {
     switch (op) {
       case "run":
         return this.#step(context, operation);
+      case "transaction":
+        return this.#transaction(context, operation);
       case "sleep":
         return context.sleep(`${ms ?? 0}ms`);
       case "call":
@@ -124,13 +139,28 @@ class Interpreter {
         return context.race(started);
       case "cleanup":
         return context.cleanup((cleanup) =>
-          new Interpreter(this.#onExecution).run(cleanup as ProgramContext, program),
+          new Interpreter(this.#onExecution, this.#database).run(cleanup as ProgramContext, program),
         );
       case "fail":
         throw toError(behavior);
       default:
         throw new PauseError(`The operation ${op} is unknown`);
     }
+  }
+
+  #transaction(context: Context, { name = "", behavior = "ok", undo }: Operation): Promise<string> {
+    const work = async (_tx: unknown, step: StepContext): Promise<string> => {
+      this.#onExecution(name);
+      await execute(behavior, step);
+      return `${name} done`;
+    };
+    if (undo === undefined) return transaction(context, this.#database, name, work);
+    return transaction(context, this.#database, name, work, {
+      undo: (_tx, result, step) => {
+        this.#onExecution(`undo ${name} of ${result}`);
+        return execute(undo, step);
+      },
+    });
   }
 
   #step(
