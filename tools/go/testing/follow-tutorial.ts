@@ -14,7 +14,8 @@ const blocks = (language: string) =>
   Array.from(page.matchAll(new RegExp(`^\`\`\`${language}\n([^]*?)\n\`\`\``, "gm")), ([, lines]) =>
     lines.split("\n"),
   );
-const [[init, , goGet], build, [program, serve], first, second, [attach, list], third, mysql] = blocks("sh");
+const [[init, , goGet], build, [program, serve], first, second, [attach, list], third, failing, mysql] =
+  blocks("sh");
 const [, driverVersion] = /go-sql-driver\/mysql (v\S+)/.exec(
   readFileSync(join(ROOT, "sdks/go/integration/go.mod"), "utf8"),
 );
@@ -94,6 +95,13 @@ export async function followGoTutorial(t, modulePath, variables) {
   await run(third[2]);
   handlers.signal("SIGCONT");
   await handlers.says(/deleted.* image=shop-v3/);
+
+  await run(failing[0]);
+  await run(failing[1]);
+  const failure = await start(failing[2]).ended;
+  assert.match(failure.stdout + failure.stderr, /shop-bad crashes in ap/);
+  await handlers.says(/stopped.* image=shop-bad region=ap/);
+  await handlers.says(/deleted.* image=shop-bad/);
 
   await using database = await MariadbServer.start(temporaryDirectory(t));
   await database.query("CREATE DATABASE shop");

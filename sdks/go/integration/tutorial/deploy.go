@@ -42,8 +42,13 @@ func (a *App) deploy(ctx hf.Context, release Release) (string, error) {
 		return "", err
 	}
 
-	if _, err := Switch.Call(ctx, release.App, image); err != nil {
+	if err := rollOut(ctx, image); err != nil {
 		return "", err
 	}
-	return image + " is live", nil
+	return image + " is live", hf.Cleanup(ctx, func(ctx hf.Context) error {
+		if _, err := Switch.Call(ctx, release.App, image); err != nil {
+			return err
+		}
+		return hf.DiscardUndos(ctx)
+	})
 }

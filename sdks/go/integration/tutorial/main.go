@@ -21,6 +21,8 @@ type App struct{ Platform Platform }
 func (a *App) Definitions() []hf.Definition {
 	return []hf.Definition{
 		Deploy.Handle(a.deploy, hf.Promises(Upload)),
+		Start.Handle(a.start, hf.Private()),
+		Stop.Handle(a.stop, hf.Private()),
 		Switch.Handle(a.switchTo),
 		Delete.Handle(a.delete, hf.Private()),
 	}

@@ -5,12 +5,19 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"time"
+
+	hf "holdfast"
 )
 
-// Each method must be safe to repeat. Delete must accept a missing image, and reject one that has traffic.
+// Each method must be safe to repeat. Stop must accept a missing instance, and Delete a missing image.
+// Delete also removes the instances of the image, and must reject one that has traffic.
 type Platform interface {
 	Build(ctx context.Context, source, image string, output io.Writer) error
+	Start(ctx context.Context, instance Instance) error
+	CheckHealth(ctx context.Context, instance Instance) error
+	Stop(ctx context.Context, instance Instance) error
 	Route(ctx context.Context, app, image string) error
 	Delete(ctx context.Context, image string) error
 }
@@ -26,6 +33,24 @@ func (p demoPlatform) Build(ctx context.Context, source, image string, output io
 		time.Sleep(p.pause)
 	}
 	slog.InfoContext(ctx, "built", "image", image)
+	return nil
+}
+
+func (demoPlatform) Start(ctx context.Context, instance Instance) error {
+	slog.InfoContext(ctx, "started", "image", instance.Image, "region", instance.Region)
+	return nil
+}
+
+func (p demoPlatform) CheckHealth(_ context.Context, instance Instance) error {
+	if instance.Region == "ap" && strings.HasSuffix(instance.Image, "-bad") {
+		time.Sleep(p.pause)
+		return hf.Terminal(fmt.Errorf("%s crashes in %s", instance.Image, instance.Region))
+	}
+	return nil
+}
+
+func (demoPlatform) Stop(ctx context.Context, instance Instance) error {
+	slog.InfoContext(ctx, "stopped", "image", instance.Image, "region", instance.Region)
 	return nil
 }
 
