@@ -19,6 +19,9 @@ import (
 type goroutineOwner struct {
 	mark  atomic.Uint32 // 0 while there is no owner
 	depth atomic.Int32  // the most frames that a check has needed to read the mark
+
+	usesID bool         // see areMarksReliable
+	id     atomic.Int64 // replaces mark if usesID is set
 }
 
 // stackMarks hands out the smallest numbers that it can, because each digit costs one frame.
@@ -30,6 +33,12 @@ var stackMarks struct {
 
 // run calls fn, and makes the current goroutine the owner until fn ends.
 func (o *goroutineOwner) run(fn func()) {
+	if o.usesID {
+		o.id.Store(goroutineID())
+		defer o.id.Store(0)
+		fn()
+		return
+	}
 	defer o.release()
 	spell(o.acquire(), fn)
 }
@@ -127,8 +136,15 @@ type callerInfo struct {
 	isPanicking bool   // a panic or runtime.Goexit is running the deferred functions
 }
 
+func (c callerInfo) calledBy(outer callerInfo) callerInfo {
+	return callerInfo{cmp.Or(c.site, outer.site), c.isPanicking || outer.isPanicking}
+}
+
 // check reports whether the owner is the caller and, if so, describes the call.
 func (o *goroutineOwner) check() (caller callerInfo, ok bool) {
+	if o.usesID {
+		return o.checkByID()
+	}
 	var buf [stackDepth]uintptr
 	var stack []uintptr
 	depth := int(o.depth.Load())
@@ -147,8 +163,7 @@ func (o *goroutineOwner) check() (caller callerInfo, ok bool) {
 		o.depth.Store(int32(end))
 	}
 	for _, pc := range stack[:start] {
-		frame := callerAt(pc)
-		caller = callerInfo{cmp.Or(caller.site, frame.site), caller.isPanicking || frame.isPanicking}
+		caller = caller.calledBy(callerAt(pc))
 	}
 	return caller, true
 }
@@ -161,17 +176,22 @@ var packageDir = func() string {
 	return path.Dir(file)
 }()
 
-// callerAt describes one frame. A frame of this package, hfsql or the runtime has no site.
-func callerAt(pc uintptr) (info callerInfo) {
+func callerAt(pc uintptr) callerInfo {
 	if cached, ok := callerInfos.Load(pc); ok {
 		return cached.(callerInfo)
 	}
 	frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
+	info := describeFrame(frame)
+	callerInfos.Store(pc, info)
+	return info
+}
+
+// describeFrame gives no site to a frame of this package, hfsql or the runtime.
+func describeFrame(frame runtime.Frame) (info callerInfo) {
 	if strings.HasPrefix(frame.Function, "runtime.") {
-		info.isPanicking = frame.Function == "runtime.gopanic" || frame.Function == "runtime.Goexit"
+		info.isPanicking = frame.Function == panicFunction || frame.Function == "runtime.Goexit"
 	} else if dir := path.Dir(frame.File); dir != packageDir && dir != packageDir+"/hfsql" || strings.HasSuffix(frame.File, "_test.go") {
 		info.site = path.Base(frame.File) + ":" + strconv.Itoa(frame.Line)
 	}
-	callerInfos.Store(pc, info)
 	return info
 }

@@ -1,18 +1,33 @@
 package holdfast
 
 import (
+	"fmt"
 	"iter"
 	"runtime"
 	"sync"
 	"testing"
 )
 
-func TestEachOwnerRecognizesOnlyItsGoroutine(t *testing.T) {
+func TestOwnerWithBothMethods(t *testing.T) {
+	for name, test := range map[string]func(*testing.T, bool){
+		"other goroutines": testEachOwnerRecognizesOnlyItsGoroutine,
+		"former owner":     testOwnerRejectsAReusedMark,
+		"iterators":        testOwnerFollowsIterators,
+		"panics":           testOwnerDetectsAPanic,
+		"call site":        testOwnerNamesTheCallSite,
+	} {
+		t.Run(name+" with marks", func(t *testing.T) { test(t, false) })
+		t.Run(name+" with IDs", func(t *testing.T) { test(t, true) })
+	}
+}
+
+func testEachOwnerRecognizesOnlyItsGoroutine(t *testing.T, usesID bool) {
 	owners := make([]goroutineOwner, 70) // enough for marks of three digits
 	var started, checked sync.WaitGroup
 	started.Add(len(owners))
 	checked.Add(len(owners))
 	for i := range owners {
+		owners[i].usesID = usesID
 		go owners[i].run(func() {
 			started.Done()
 			started.Wait()
@@ -30,8 +45,8 @@ func TestEachOwnerRecognizesOnlyItsGoroutine(t *testing.T) {
 	checked.Wait()
 }
 
-func TestOwnerRejectsAReusedMark(t *testing.T) {
-	var former, current goroutineOwner
+func testOwnerRejectsAReusedMark(t *testing.T, usesID bool) {
+	former, current := goroutineOwner{usesID: usesID}, goroutineOwner{usesID: usesID}
 	former.run(func() {})
 	if _, ok := former.check(); ok {
 		t.Error("a goroutine without a mark was accepted")
@@ -89,8 +104,8 @@ func BenchmarkGoroutineCheck(b *testing.B) {
 	measure("runtime.Stack", func() { runtime.Stack(buf, false) })
 }
 
-func TestOwnerFollowsIterators(t *testing.T) {
-	var owner goroutineOwner
+func testOwnerFollowsIterators(t *testing.T, usesID bool) {
+	owner := goroutineOwner{usesID: usesID}
 	isOwner := func() bool { _, ok := owner.check(); return ok }
 	checks := func(yield func(bool) bool) { yield(isOwner()) }
 	owner.run(func() {
@@ -107,17 +122,47 @@ func TestOwnerFollowsIterators(t *testing.T) {
 	})
 }
 
-func TestOwnerDetectsAPanic(t *testing.T) {
-	var owner goroutineOwner
-	var during, after callerInfo
-	check := func(caller *callerInfo) { *caller, _ = owner.check() }
+func testOwnerDetectsAPanic(t *testing.T, usesID bool) {
+	var missing *callerInfo
+	for name, fail := range map[string]func(){
+		"panic": func() { panic("boom") }, "nil pointer": func() { missing.site = "" }, "Goexit": runtime.Goexit,
+	} {
+		owner := goroutineOwner{usesID: usesID}
+		var during, after callerInfo
+		check := func(caller *callerInfo) { *caller, _ = owner.check() }
+		done := make(chan struct{})
+		go owner.run(func() {
+			defer close(done)
+			defer check(&after)
+			defer func() { _ = recover() }()
+			defer check(&during)
+			fail()
+		})
+		if <-done; !during.isPanicking || after.isPanicking != (name == "Goexit") {
+			t.Errorf("during %s: %+v, after recover: %+v", name, during, after)
+		}
+	}
+}
+
+func testOwnerNamesTheCallSite(t *testing.T, usesID bool) {
+	owner := goroutineOwner{usesID: usesID}
+	site := func() string { caller, _ := owner.check(); return caller.site }
 	owner.run(func() {
-		defer check(&after)
-		defer func() { _ = recover() }()
-		defer check(&during)
-		panic("boom")
+		_, _, line, _ := runtime.Caller(0)
+		expectEqual(t, site(), fmt.Sprint("goroutine_test.go:", line+1))
 	})
-	if !during.isPanicking || after.isPanicking {
-		t.Errorf("during the panic: %+v, after its recovery: %+v", during, after)
+}
+
+func TestOwnerVerifiesMarks(t *testing.T) {
+	if !areMarksReliable {
+		t.Error("this toolchain needs the slower method")
+	}
+	for name, broken := range map[string]func(uint32, func()){
+		"merged cases":   func(mark uint32, fn func()) { spell(mark&^1, fn) },
+		"omitted frames": func(_ uint32, fn func()) { fn() },
+	} {
+		if verifyMarks(broken) {
+			t.Errorf("marks with %s passed the verification", name)
+		}
 	}
 }
