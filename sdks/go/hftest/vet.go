@@ -17,9 +17,12 @@ import (
 //   - select statements
 //   - a defer statement that starts an operation, directly or in a function literal
 //   - the clock and the timers of package time, and the global functions of math/rand
+//   - a step that writes to a variable of its handler, if the value can be read outside that step
+//   - an undo function whose type does not match the result of its step, call or transaction
 //
-// It does not examine test files, or follow calls into functions that have no Context. To accept a finding, end its
-// line with the comment "//holdfast:ignore" and a reason.
+// A write that may be harmless only logs a warning. Vet does not examine test files, and follows calls into functions
+// that have no Context only to find writes. To accept a finding, end its line with the comment
+// "//holdfast:ignore" and a reason.
 func Vet(t testing.TB, patterns ...string) {
 	t.Helper()
 	if len(patterns) == 0 {
@@ -30,6 +33,10 @@ func Vet(t testing.TB, patterns ...string) {
 		t.Fatalf("hftest: cannot vet the handlers: %v", err)
 	}
 	for _, finding := range findings {
-		t.Errorf("%s: %s", finding.Position, finding.Message)
+		if finding.IsWarning {
+			t.Logf("%s: warning: %s", finding.Position, finding.Message)
+		} else {
+			t.Errorf("%s: %s", finding.Position, finding.Message)
+		}
 	}
 }

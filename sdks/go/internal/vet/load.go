@@ -29,9 +29,10 @@ var ErrNoHandlers = errors.New("no matching package depends on holdfast. Pass th
 
 // A Finding is one nondeterministic construct.
 type Finding struct {
-	Position token.Position
-	Code     string
-	Message  string
+	Position  token.Position
+	Code      string
+	Message   string
+	IsWarning bool // the code may be correct
 }
 
 type listedPackage struct {
@@ -70,21 +71,26 @@ func Check(ctx context.Context, patterns ...string) ([]Finding, error) {
 	config := types.Config{Importer: importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(exports[path])
 	})}
-	var findings []Finding
+	sdk, err := config.Importer.Import(sdkPath)
+	if err != nil {
+		return nil, err
+	}
+	info := &types.Info{
+		Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{},
+		Selections: map[*ast.SelectorExpr]*types.Selection{}, Instances: map[*ast.Ident]types.Instance{},
+	}
+	var all []*ast.File
 	for _, p := range targets {
 		files, err := p.parse(fset)
 		if err != nil {
 			return nil, err
 		}
-		info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{}}
 		if _, err := config.Check(p.ImportPath, fset, files, info); err != nil {
 			return nil, err
 		}
-		for _, file := range files {
-			findings = append(findings, checkFile(fset, info, file)...)
-		}
+		all = append(all, files...)
 	}
-	return findings, nil
+	return checkFiles(fset, info, sdk, all), nil
 }
 
 func (p listedPackage) parse(fset *token.FileSet) (files []*ast.File, err error) {

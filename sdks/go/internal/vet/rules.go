@@ -1,6 +1,7 @@
 package vet
 
 import (
+	"cmp"
 	"go/ast"
 	"go/token"
 	"go/types"
@@ -22,24 +23,26 @@ var sortFunctions = []string{
 var deferrableFunctions = []string{"All", "Defer", "Rand", "Random", "Select", "SelectIndex", "UUID", "Wait", "WithValue"}
 
 type checker struct {
+	program
 	fset     *token.FileSet
 	info     *types.Info
-	ignored  map[int]bool          // by line
+	sdk      *types.Package
 	closures map[types.Object]bool // variables whose function uses the Context
 	unsorted map[types.Object]bool // variables that hold an iterator in map order
 	findings []Finding
 }
 
-func checkFile(fset *token.FileSet, info *types.Info, file *ast.File) []Finding {
-	c := &checker{fset: fset, info: info, ignored: map[int]bool{}, closures: map[types.Object]bool{}, unsorted: map[types.Object]bool{}}
-	for _, group := range file.Comments {
-		for _, comment := range group.List {
-			if strings.Fields(comment.Text)[0] == "//holdfast:ignore" {
-				c.ignored[fset.Position(comment.Pos()).Line] = true
-			}
-		}
+func checkFiles(fset *token.FileSet, info *types.Info, sdk *types.Package, files []*ast.File) []Finding {
+	c := &checker{fset: fset, info: info, sdk: sdk, closures: map[types.Object]bool{}, unsorted: map[types.Object]bool{}}
+	c.index(files)
+	for _, file := range files {
+		clear(c.closures)
+		clear(c.unsorted)
+		c.visit(file, nil)
 	}
-	c.visit(file, nil)
+	slices.SortStableFunc(c.findings, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(a.Position.Filename, b.Position.Filename), a.Position.Line-b.Position.Line)
+	})
 	return c.findings
 }
 
@@ -55,6 +58,7 @@ func (c *checker) visit(root, handler ast.Node) {
 				return false
 			case handler == nil && c.receivesContext(node):
 				c.visit(node, node)
+				c.checkStepWrites(node)
 				return false
 			}
 		}
@@ -83,6 +87,7 @@ func (c *checker) check(node, handler ast.Node) {
 			c.checkLoop(n, n.Body, handler)
 		}
 	case *ast.CallExpr:
+		c.checkUndoTypes(n)
 		if c.function(n.Fun) == "(*sync.Map).Range" {
 			c.checkLoop(n, n.Args[len(n.Args)-1], handler)
 		}
@@ -116,7 +121,7 @@ func (c *checker) checkDeferred(deferred *ast.CallExpr) {
 
 func (c *checker) startsOperation(call *ast.CallExpr) bool {
 	f, ok := c.object(call.Fun).(*types.Func)
-	if !ok || f.Pkg() == nil || f.Pkg().Path() != sdkPath && f.Pkg().Path() != sdkPath+"/hfsql" {
+	if !ok || !c.isSDK(call.Fun) {
 		return false
 	}
 	if params := f.Signature().Params(); params.Len() == 0 || !isNamed(params.At(0).Type(), sdkPath, "Context") {
@@ -246,9 +251,17 @@ func (c *checker) function(e ast.Expr) string {
 }
 
 func (c *checker) report(node ast.Node, code, message string) {
-	finding := Finding{c.fset.Position(node.Pos()), code, message}
-	if !c.ignored[finding.Position.Line] && !slices.Contains(c.findings, finding) {
+	c.add(Finding{Position: c.fset.Position(node.Pos()), Code: code, Message: message})
+}
+
+// add keeps one finding for each position and code, and prefers an error to a warning.
+func (c *checker) add(finding Finding) {
+	switch i := slices.IndexFunc(c.findings, func(f Finding) bool { return f.Position == finding.Position && f.Code == finding.Code }); {
+	case c.ignored[sourceLine{finding.Position.Filename, finding.Position.Line}]:
+	case i < 0:
 		c.findings = append(c.findings, finding)
+	case c.findings[i].IsWarning && !finding.IsWarning:
+		c.findings[i] = finding
 	}
 }
 

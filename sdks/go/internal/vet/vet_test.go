@@ -10,7 +10,13 @@ import (
 )
 
 func TestFindings(t *testing.T) {
-	source, err := os.ReadFile("testdata/handlers/handlers.go")
+	for _, name := range []string{"handlers", "writes", "undos"} {
+		t.Run(name, func(t *testing.T) { expectFindings(t, name) })
+	}
+}
+
+func expectFindings(t *testing.T, name string) {
+	source, err := os.ReadFile("testdata/" + name + "/" + name + ".go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,11 +26,14 @@ func TestFindings(t *testing.T) {
 			want = append(want, fmt.Sprint(i+1, ":", strings.TrimSpace(code)))
 		}
 	}
-	findings, err := Check(t.Context(), "./testdata/handlers")
+	findings, err := Check(t.Context(), "./testdata/"+name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, finding := range findings {
+		if finding.IsWarning {
+			finding.Code = "warning"
+		}
 		got = append(got, fmt.Sprint(finding.Position.Line, ":", finding.Code))
 	}
 	if !slices.Equal(got, want) {

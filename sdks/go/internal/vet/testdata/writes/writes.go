@@ -1,0 +1,182 @@
+// Package writes marks each expected finding with "want" and its code, or with "want warning".
+package writes
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"sync"
+	"sync/atomic"
+
+	hf "holdfast"
+	"holdfast/hfsql"
+)
+
+type release struct {
+	sync.Mutex
+	Name, Digest string
+	Labels       map[string]string
+	app          *app
+}
+
+type app struct {
+	calls int
+	seen  map[string]int
+}
+
+var (
+	use   func(...any) error
+	total int
+)
+
+func kinds(c hf.Context, db *hfsql.DB) {
+	var text, scanned, guessed string
+	var list []string
+	var decoded release
+	var printed, output bytes.Buffer
+	var count atomic.Int32
+	r, items, byName, n, pointer := &release{}, make([]int, 1), map[string]int{}, 0, new(release)
+	hfsql.Do(c, db, "", func(ctx context.Context, tx hfsql.Tx) error {
+		text = "a"                                        // want step-write
+		list = append(list, "a")                          // want step-write
+		r.Digest = "a"                                    // want step-write
+		items[0] = 1                                      // want step-write
+		byName["a"] = 1                                   // want step-write
+		delete(byName, "b")                               // want step-write
+		n++                                               // want step-write
+		count.Add(1)                                      // want step-write
+		json.Unmarshal(nil, &decoded)                     // want step-write
+		json.NewDecoder(nil).Decode(pointer)              // want step-write
+		fmt.Fprint(&printed, 1)                           // want step-write
+		exec.Command("make").Stdout = &output             // want step-write
+		use(&guessed)                                     // want warning
+		return tx.QueryRowContext(ctx, "").Scan(&scanned) // want step-write
+	})
+	use(text, len(list), r, items[0], len(byName), n, count.Load(), decoded.Name, pointer.Name, printed.String(), output.Len(), guessed, scanned)
+}
+
+func readers(c hf.Context) (named string, err error) {
+	var forStep, forUndo, forDefer string
+	hf.Defer(c, func(hf.Context) error { return use(forDefer) })
+	for isReady := false; !isReady; {
+		hf.Do(c, "", func(context.Context) error {
+			isReady = true // want step-write
+			forStep = "a"  // want step-write
+			forUndo = "a"  // want step-write
+			forDefer = "a" // want step-write
+			named = "a"    // want step-write
+			return nil
+		}, hf.Undo(func(context.Context, *hf.Void) error { return use(forUndo) }))
+	}
+	err = hf.Do(c, "", func(context.Context) error { return use(forStep) })
+	return
+}
+
+func wrapped(c hf.Context, fn func() error) error {
+	return hf.Do(c, "", func(context.Context) error { return fn() })
+}
+
+func (r *release) build(context.Context) error { r.Digest = "a"; return nil } // want step-write
+func (r *release) name() string                { return r.Name }
+
+func fill(out *string) func(context.Context) error {
+	return func(context.Context) error { *out = "a"; return nil } // want step-write
+}
+
+var _ = hf.NewHandler[*release, string]("app", "indirect").Handle(func(c hf.Context, input *release) (string, error) {
+	var r release
+	var text string
+	label := func() error { input.Labels["a"] = "b"; return nil } // want step-write
+	wrapped(c, label)
+	hf.Do(c, "", r.build)
+	hf.Do(c, "", fill(&text))
+	return r.Digest + text, use(input)
+})
+
+func reassigned(c hf.Context) (err error) {
+	var text string
+	step := func(context.Context) (string, error) { text, err = "a", use(); return text, err }
+	for range 3 {
+		if text, err = hf.Run(c, "", step); err != nil {
+			return
+		}
+	}
+	future := hf.Go(c, "", step)
+	if text, err = future.Get(c); err != nil {
+		return use(text)
+	}
+	return wrapped(c, func() error { err = use(); return err })
+}
+
+func (a *app) dependencies(outer int) any {
+	return func(c hf.Context, other *app) {
+		alias, seen, r, fromContext := a, a.seen, &release{app: a}, c.Value(a).(*app)
+		hf.Do(c, "", func(context.Context) error {
+			total++
+			outer++
+			a.calls++
+			other.calls++
+			alias.calls++
+			fromContext.calls++
+			seen["a"]++
+			r.app.calls++
+			return nil
+		})
+		use(total, outer, a, other, alias, seen, r, fromContext)
+	}
+}
+
+func unread(c hf.Context, name string, items []string) {
+	r, attempts, scratch, ignored := &release{}, 0, "", ""
+	use(scratch)
+	hf.Do(c, "", func(context.Context) error {
+		r.Lock()
+		defer r.Unlock()
+		attempts++
+		r.Digest, scratch = "a", "a"
+		ignored = "a" //holdfast:ignore The value is optional.
+		return use(&name, attempts)
+	})
+	r.Lock()
+	_ = attempts
+	use(r.name(), r == nil, name, ignored)
+	for _, item := range items {
+		hf.Do(c, item, func(context.Context) error { item += "a"; scratch = item; return use(scratch) })
+	}
+	notStep := func(context.Context) { name = "a" }
+	notStep(c)
+	switch {
+	case name == "":
+		hf.Do(c, "", func(context.Context) error { name = "b"; return nil })
+		return
+	}
+	use(name)
+}
+
+func harmless(c hf.Context) {
+	var file *os.File
+	var size int
+	defer func() { file.Close() }()
+	for range 2 {
+		hf.Do(c, "", func(context.Context) (err error) {
+			if file == nil {
+				file, err = os.Open("a") // want warning
+			}
+			size = 1 // want warning
+			return err
+		})
+	}
+	slog.Info("done", "size", size)
+}
+
+func shadowed(c hf.Context, scanner interface{ Scan(any) error }) (err error) {
+	source := []byte{1}
+	if err := hf.Do(c, "", func(context.Context) error { err = scanner.Scan(source); return err }); err != nil { // want warning
+		return use(source)
+	}
+	return
+}
