@@ -256,6 +256,7 @@ func (s *session) await(ops []*operation) (first int, ok bool) {
 		switch {
 		case isInterrupted && (earliest.position == 0 || earliest.position > s.cancelPosition):
 			return -1, true
+		case earliest.position > s.start.KnownEntries && s.forceReplay():
 		case earliest.position != 0:
 			s.receive(ops[first], earliest)
 			return first, true

@@ -16,6 +16,7 @@ import (
 type runner struct {
 	endpoint *Endpoint
 	logger   *slog.Logger
+	replays  *forcedReplays // nil outside tests
 	orphans
 
 	partlyReadTypes sync.Map // has each reflect.Type for which a partial read was logged
@@ -80,6 +81,7 @@ type session struct {
 func (r *runner) newSession(start *wire.Start, out transport.Sender) *session {
 	s := &session{runner: r, start: start, out: out, handler: r.endpoint.lookup(start.Service, start.Handler)}
 	s.wake.L = &s.mu
+	s.owner.usesID = !areMarksReliable
 	s.ctx, s.cancelCtx = context.WithCancelCause(context.Background())
 	s.fence = start.Fence.Value
 	return s
@@ -96,6 +98,9 @@ func (r *runner) Open(start *wire.Start, entries []wire.Message, out transport.S
 	s := r.newSession(start, out)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if r.replays != nil {
+		r.replays.resume(s)
+	}
 	s.load(entries)
 	switch {
 	case s.isOver:

@@ -110,6 +110,9 @@ func (s *session) endWithError(message *wire.Error, disposal stepDisposal) {
 		message.Message += "\nThe invocation was cancelled, but cannot finish its cleanup. Fix the handler, or skip the cleanup: " +
 			"holdfast invocations kill " + s.start.InvocationID
 	}
+	if replays := s.runner.replays; replays != nil && s.check == nil {
+		replays.onError(s.start, message)
+	}
 	s.log(slog.LevelError, "attempt failed", message.Message, message.Stacktrace)
 	s.end(AttemptOutcome{Status: AttemptErrored, Err: errors.New(message.Message)}, disposal, message)
 }

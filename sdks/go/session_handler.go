@@ -140,6 +140,7 @@ func (s *session) finish(output []byte, fault *fault) {
 			cancelled.cause = errors.New(fault.message)
 		}
 		s.failInvocation(toFailure(&cancelled), s.stopErr)
+	case s.hasAddedEntries && s.forceReplay():
 	case fault != nil:
 		s.failInvocation(fault.failure, newCancelledError(CancelFailure))
 	default:

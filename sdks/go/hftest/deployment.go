@@ -15,6 +15,7 @@ import (
 	"time"
 
 	hf "holdfast"
+	"holdfast/internal/testbridge"
 )
 
 // stopTimeout is how long a test waits for steps that are still running when their handlers stop.
@@ -48,11 +49,14 @@ func (d *deployment) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// release serves and registers the endpoint in place of the previous one.
-func (d *deployment) release(ctx context.Context, endpoint *hf.Endpoint, adminURL string) error {
+// release serves and registers the endpoint in place of the previous one. A monitor enables forced replays.
+func (d *deployment) release(ctx context.Context, endpoint *hf.Endpoint, adminURL string, monitor *monitor) error {
 	handler, err := hf.NewHTTPHandler(endpoint, hf.ServeConfig{Logger: slog.New(slog.NewTextHandler(d.log, nil))})
 	if err != nil {
 		return err
+	}
+	if monitor != nil {
+		testbridge.AlwaysReplay(handler, monitor.attemptFailed)
 	}
 	defer shutDown(d.handler.Swap(handler))
 	body, err := json.Marshal(map[string]any{

@@ -12,6 +12,7 @@ package hftest
 
 import (
 	"cmp"
+	"net/http"
 	"sync"
 	"testing"
 	"time"
@@ -26,11 +27,17 @@ type Config struct {
 	StartTime time.Time
 	// Timeout limits the real time for which an advance waits for running steps. The default is 30 seconds.
 	Timeout time.Duration
+	// AlwaysReplay replays each handler from its start whenever an operation has a result, and before it completes, as
+	// after a crash. No step runs twice because of that.
+	//
+	// A journal mismatch, a pause or a panic outside a step then fails the test with its cause, and ends the requests of
+	// [Server.Client] and [Run]. So does a pending retry, once a request has waited for Timeout without an advance.
+	AlwaysReplay bool
 }
 
 // Server is a test server with registered handlers.
 type Server struct {
-	// Client calls handlers, and completes promises, signals and awakeables.
+	// Client calls handlers, and completes promises and awakeables.
 	Client *ingress.Client
 	// IngressURL and AdminURL are the addresses of the HTTP API and the admin API.
 	IngressURL, AdminURL string
@@ -39,6 +46,7 @@ type Server struct {
 	timeout    time.Duration
 	process    *process
 	deployment *deployment
+	monitor    *monitor // nil without AlwaysReplay
 
 	advancing sync.Mutex // held during an advance, because the server handles one at a time
 	mu        sync.Mutex // guards the fields below
@@ -73,9 +81,14 @@ func (c Config) Start(t testing.TB, definitions ...hf.Definition) *Server {
 	})
 
 	s.IngressURL, s.AdminURL, s.now = ready.IngressURL, ready.AdminURL, time.UnixMilli(ready.Now).UTC()
-	s.Client, err = ingress.New(s.IngressURL, ingress.Admin(s.AdminURL))
+	options := []ingress.ClientOption{ingress.Admin(s.AdminURL)}
+	if c.AlwaysReplay {
+		s.monitor = startMonitor(s)
+		options = append(options, ingress.HTTPClient(&http.Client{Transport: s.monitor}))
+	}
+	s.Client, err = ingress.New(s.IngressURL, options...)
 	s.check(err)
-	s.check(s.deployment.release(t.Context(), endpoint, s.AdminURL))
+	s.check(s.deployment.release(t.Context(), endpoint, s.AdminURL, s.monitor))
 	return s
 }
 
@@ -112,6 +125,9 @@ func (s *Server) Advance(d time.Duration) {
 		s.mu.Lock()
 		s.now = time.UnixMilli(response.Now).UTC()
 		s.mu.Unlock()
+		if s.monitor != nil && s.monitor.hasFailed() {
+			s.t.FailNow()
+		}
 		if response.Error != "" {
 			s.t.Fatalf("hftest: %s (%s)", response.Message, response.Error)
 		}
@@ -133,7 +149,7 @@ func (s *Server) Replace(definitions ...hf.Definition) {
 	endpoint, err := hf.NewEndpoint(definitions...)
 	s.check(err)
 	s.Settle()
-	s.check(s.deployment.release(s.t.Context(), endpoint, s.AdminURL))
+	s.check(s.deployment.release(s.t.Context(), endpoint, s.AdminURL, s.monitor))
 }
 
 func (s *Server) check(err error) {

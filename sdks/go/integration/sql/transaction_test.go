@@ -30,6 +30,7 @@ var transactionTests = map[string]func(*testing.T, *fixture){
 	"timeout during the commit":  testTimeoutDuringCommit,
 	"cancellation after commit":  func(t *testing.T, f *fixture) { testCancellation(t, f, true) },
 	"cancellation before commit": func(t *testing.T, f *fixture) { testCancellation(t, f, false) },
+	"forced replays":             testForcedReplays,
 	"restart":                    testRestart,
 	"sweep":                      testSweep,
 	"options":                    testOptions,
