@@ -25,8 +25,8 @@ var errTicketUsed = &hf.Error{
 // process, and at most one of them commits.
 func (t *transaction) execute(ctx context.Context, e sqlbridge.Execution) (result []byte, err error) {
 	if t.mode.ReadOnly {
-		err = t.inTransaction(ctx, func(tx *sql.Tx) (bool, error) {
-			result, err = (&gate{transaction: t, tx: tx}).call(ctx, e, nil)
+		err = t.inTransaction(ctx, func(conn *sql.Conn, tx *sql.Tx) (bool, error) {
+			result, err = (&gate{transaction: t, stepContext: ctx, conn: conn, tx: tx}).call(ctx, e, nil)
 			return false, err
 		})
 		return result, err
@@ -65,7 +65,7 @@ func (t *transaction) execute(ctx context.Context, e sqlbridge.Execution) (resul
 }
 
 func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result []byte, err error) {
-	err = t.inTransaction(ctx, func(tx *sql.Tx) (bool, error) {
+	err = t.inTransaction(ctx, func(conn *sql.Conn, tx *sql.Tx) (bool, error) {
 		ticket, mark := t.db.ticket(e.Ticket), takenPrefix+newUUID()
 		state, err := ticket.take(ctx, tx, ticketState(mark))
 		switch {
@@ -77,7 +77,7 @@ func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result
 			result, err = t.committedResult(state)
 			return false, err
 		}
-		g := &gate{transaction: t, tx: tx, ticket: ticket, mark: state}
+		g := &gate{transaction: t, stepContext: ctx, conn: conn, tx: tx, ticket: ticket, mark: state}
 		if result, err = t.callUnlessSkipped(ctx, e, g); err != nil {
 			return false, err
 		}
@@ -127,7 +127,7 @@ func (t *transaction) partialCommitError() error {
 // MySQL ends a transaction after a deadlock, and would commit each later statement individually. database/sql hides
 // many such errors, such as those of Rows, Row.Scan and Stmt. The connection therefore has autocommit turned off, which
 // puts later statements into a new transaction. That one lacks the ticket's mark, so it is rolled back too.
-func (t *transaction) inTransaction(ctx context.Context, fn func(*sql.Tx) (commits bool, err error)) error {
+func (t *transaction) inTransaction(ctx context.Context, fn func(*sql.Conn, *sql.Tx) (commits bool, err error)) error {
 	conn, err := t.db.pool.Conn(ctx)
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (t *transaction) inTransaction(ctx context.Context, fn func(*sql.Tx) (commi
 		return err
 	}
 	defer tx.Rollback() // for a panic
-	commits, err := fn(tx)
+	commits, err := fn(conn, tx)
 	var notEnded error
 	if commits {
 		notEnded = tx.Commit()

@@ -27,7 +27,8 @@ const (
 	Postgres Dialect = "postgres"
 )
 
-// Tx is the part of [sql.Tx] that sends statements. It is the DBTX interface of sqlc's generated code.
+// Tx is the part of [sql.Tx] that sends statements. It is the DBTX interface that sqlc generates for
+// database/sql. For its pgx output, see [WithDriverConn].
 type Tx interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 	PrepareContext(ctx context.Context, query string) (*sql.Stmt, error)

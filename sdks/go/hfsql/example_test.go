@@ -32,7 +32,7 @@ func ExampleRun() {
 
 	fulfil := Fulfil.Handle(func(ctx hf.Context, order Order) (int64, error) {
 		debit := func(ctx context.Context, tx hfsql.Tx) (balance int64, err error) {
-			// With sqlc, pass tx to the generated function New.
+			// With sqlc's database/sql output, pass tx to the generated function New.
 			if _, err := tx.ExecContext(ctx, add, -order.Cents, order.Account); err != nil {
 				return 0, err
 			}

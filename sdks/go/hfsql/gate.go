@@ -21,14 +21,18 @@ var ErrTxClosed = errors.New("the transaction is closed")
 // Errors that it cannot see are covered by inTransaction.
 type gate struct {
 	*transaction
-	tx     *sql.Tx
-	ticket ticket
-	mark   ticketState // empty if the transaction is read-only
+	stepContext context.Context // tx is rolled back when it ends
+	conn        *sql.Conn
+	tx          *sql.Tx
+	ticket      ticket
+	mark        ticketState // empty if the transaction is read-only
 
 	mu      sync.Mutex
 	closed  error        // why statements are rejected
 	lastErr error        // of the latest statement that is known to have failed
 	finish  func() error // closes the latest result set, which would block the connection, and returns its error
+
+	hasDriverAccess bool // WithDriverConn is running
 }
 
 const leadingComments = `(?i)^(?:\s|(?:--|#)[^\n]*\n|/\*(?:[^*]|\*+[^*/])*\*+/)*`
@@ -54,6 +58,7 @@ func (g *gate) call(ctx context.Context, e sqlbridge.Execution, undone []byte) (
 	result, err := e.Call(ctx, func(ctx context.Context) (any, error) { return g.fn(ctx, g, undone) })
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.closeDuringDriverAccess()
 	if g.finish != nil {
 		g.check(ctx, g.finish())
 	}
@@ -78,6 +83,7 @@ func (g *gate) call(ctx context.Context, e sqlbridge.Execution, undone []byte) (
 func (g *gate) send(ctx context.Context, query string, fn func() error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.closeDuringDriverAccess()
 	match := transactionControl.FindStringSubmatch(query)
 	if match == nil && g.db.dialect == MySQL {
 		match = implicitCommit.FindStringSubmatch(query)
@@ -87,11 +93,15 @@ func (g *gate) send(ctx context.Context, query string, fn func() error) error {
 			"committed. Remove the statement, or use a savepoint", g.name, strings.ToUpper(match[1])))
 	}
 	if g.closed != nil {
-		return fmt.Errorf("a statement of transaction %q was not sent: %w: %v", g.name, ErrTxClosed, g.closed)
+		return g.notSentError(g.closed)
 	}
 	err := fn()
 	g.check(ctx, err)
 	return err
+}
+
+func (g *gate) notSentError(cause error) error {
+	return fmt.Errorf("a statement of transaction %q was not sent: %w: %v", g.name, ErrTxClosed, cause)
 }
 
 // inFailedTransaction is PostgreSQL's SQLSTATE for a statement that follows a failed one.

@@ -13,19 +13,41 @@ import (
 	"holdfast/internal/value"
 )
 
+const outboxTable = "holdfast_outbox"
+
 // An Outbox writes rows in one transaction. The server reads them if its setting outbox.url names the database.
 //
 // The server validates a row after the commit. A row that it rejects, for example because the handler is not
 // registered, stays in the table with the reason in its error column.
 type Outbox struct {
 	dialect Dialect
-	tx      Tx
+	tx      executor
 	table   string
+}
+
+type executor interface {
+	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
+}
+
+type executorFunc[R any] func(ctx context.Context, query string, args ...any) (R, error)
+
+// ExecContext has a pointer receiver, so that an Outbox is comparable. The outbox does not read the result.
+func (f *executorFunc[R]) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
+	_, err := (*f)(ctx, query, args...)
+	return nil, err
+}
+
+// NewOutbox is [DB.Outbox] for a transaction of another library. exec sends a statement in that transaction, like the
+// method Exec of a pgx.Tx. NewOutbox panics if the dialect is unknown.
+func NewOutbox[R any](dialect Dialect, exec func(ctx context.Context, query string, args ...any) (R, error)) Outbox {
+	dialect.mustBeValid()
+	tx := executorFunc[R](exec)
+	return Outbox{dialect, &tx, outboxTable}
 }
 
 // Outbox returns an outbox that writes to the table holdfast_outbox in tx, which can be a [sql.Tx] or the argument of
 // a transaction's function.
-func (db *DB) Outbox(tx Tx) Outbox { return Outbox{db.dialect, tx, "holdfast_outbox"} }
+func (db *DB) Outbox(tx Tx) Outbox { return Outbox{db.dialect, tx, outboxTable} }
 
 // WithTable returns an outbox that writes to another table, such as "jobs" or "app.jobs". The name must match the
 // server's setting outbox.table.
