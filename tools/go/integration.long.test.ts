@@ -1,13 +1,13 @@
 /** Runs the Go tests that need a server or a database. The tests of a database that is not installed skip themselves. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { test, type TestContext } from "node:test";
+import { test } from "node:test";
 
-import { HOLDFAST, postgresPrograms, PostgresServer, runBuild, temporaryDirectory } from "@holdfast/testkit";
-import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
+import { runBuild } from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
 import { lacksGo, reportGoTests, testStaticChecks } from "./testing/go-checks.ts";
+import { serverVariables } from "./testing/server-variables.ts";
 
 const MODULE = "sdks/go/integration";
 
@@ -19,35 +19,5 @@ test(`the dependencies of ${MODULE} can be downloaded`, { skip: lacksGo }, () =>
 testStaticChecks(MODULE);
 
 test(MODULE, { skip: lacksGo }, async (t) => {
-  await reportGoTests(t, MODULE, {
-    HOLDFAST_BIN: HOLDFAST,
-    HOLDFAST_TEST_MYSQL_DSN: await startMysql(t),
-    HOLDFAST_TEST_POSTGRES_DSN: await startPostgres(t),
-  });
+  await reportGoTests(t, MODULE, await serverVariables(t));
 });
-
-/** Returns the address in the format of go-sql-driver/mysql. The user has all privileges. */
-async function startMysql(t: TestContext): Promise<string | undefined> {
-  const program = process.env["HOLDFAST_TEST_MYSQLD"] ?? "mariadbd";
-  const skip = lacksMariadb(program);
-  if (skip !== undefined) {
-    await t.test("with MySQL", { skip });
-    return undefined;
-  }
-  const server = await MariadbServer.start(temporaryDirectory(t), [], { program });
-  t.after(() => server.kill());
-  await server.query("CREATE DATABASE holdfast CHARACTER SET utf8mb4");
-  await server.query("CREATE USER holdfast@'127.0.0.1' IDENTIFIED BY 'holdfast'");
-  await server.query("GRANT ALL ON *.* TO holdfast@'127.0.0.1'");
-  return `holdfast:holdfast@tcp(${server.host}:${server.port})/holdfast`;
-}
-
-async function startPostgres(t: TestContext): Promise<string | undefined> {
-  if (postgresPrograms() === undefined) {
-    await t.test("with PostgreSQL", { skip: "needs PostgreSQL: apt-get install postgresql" });
-    return undefined;
-  }
-  const server = await PostgresServer.start();
-  t.after(() => server.stop());
-  return `${server.url()}?sslmode=disable`;
-}

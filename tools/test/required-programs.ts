@@ -63,7 +63,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   "nats-server": { areas: [...EVERY_LOG_BACKEND, "partition-faults"] },
   nginx: { paths: ["packages/cli/src/proxies."] },
   pgbouncer: { areas: ["shared-log", "server"], paths: [`${STANDALONE}shared-log-backend.`] },
-  podman: { areas: ["slipway-containers"], paths: [CONNECTORS] },
+  podman: { areas: ["slipway-containers"], paths: [CONNECTORS, "tools/go/dockerfile."] },
   postgresql: {
     areas: [
       ...EVERY_LOG_BACKEND,
@@ -84,6 +84,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   registry: IMAGES,
   "release-tools": { areas: ["release"] },
   skopeo: { areas: ["release"], paths: [`${SLIPWAY}platform/images.long.`] },
+  sqlc: { paths: ["tools/go/recipes."] },
   staticcheck: { areas: ["go-sdk"] },
   strace: { areas: ["fault-tests"] },
   "systemd-nspawn": { paths: ["tools/package/operations."] },

@@ -1,0 +1,2 @@
+// Package recipes contains the code of docs/guides/go-recipes.md. Run "sqlc generate" after you change a query.
+package recipes

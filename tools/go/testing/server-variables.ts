@@ -1,0 +1,40 @@
+/** Provides the server and the databases of Go tests. The tests of a database that is not installed skip themselves. */
+import type { TestContext } from "node:test";
+
+import { HOLDFAST, postgresPrograms, PostgresServer, temporaryDirectory } from "@holdfast/testkit";
+import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
+
+/** Starts the databases, which stop when `t` ends. */
+export async function serverVariables(t: TestContext): Promise<Record<string, string | undefined>> {
+  return {
+    HOLDFAST_BIN: HOLDFAST,
+    HOLDFAST_TEST_MYSQL_DSN: await startMysql(t),
+    HOLDFAST_TEST_POSTGRES_DSN: await startPostgres(t),
+  };
+}
+
+/** Returns the address in the format of go-sql-driver/mysql. The user has all privileges. */
+async function startMysql(t: TestContext): Promise<string | undefined> {
+  const program = process.env["HOLDFAST_TEST_MYSQLD"] ?? "mariadbd";
+  const skip = lacksMariadb(program);
+  if (skip !== undefined) {
+    await t.test("with MySQL", { skip });
+    return undefined;
+  }
+  const server = await MariadbServer.start(temporaryDirectory(t), [], { program });
+  t.after(() => server.kill());
+  await server.query("CREATE DATABASE holdfast CHARACTER SET utf8mb4");
+  await server.query("CREATE USER holdfast@'127.0.0.1' IDENTIFIED BY 'holdfast'");
+  await server.query("GRANT ALL ON *.* TO holdfast@'127.0.0.1'");
+  return `holdfast:holdfast@tcp(${server.host}:${server.port})/holdfast`;
+}
+
+async function startPostgres(t: TestContext): Promise<string | undefined> {
+  if (postgresPrograms() === undefined) {
+    await t.test("with PostgreSQL", { skip: "needs PostgreSQL: apt-get install postgresql" });
+    return undefined;
+  }
+  const server = await PostgresServer.start();
+  t.after(() => server.stop());
+  return `${server.url()}?sslmode=disable`;
+}
