@@ -6,9 +6,14 @@ import { test } from "node:test";
 import { runProgram } from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
-import { lacksGo, reportGoTests, testStaticChecks } from "./testing/go-checks.ts";
+import { lacksGo, reportGoTests, testStaticChecks, vetPackages } from "./testing/go-checks.ts";
 
 testStaticChecks("sdks/go");
+
+// These packages import no third-party module. integration.long.test.ts runs them.
+test("the Go examples of the guides and the tutorial compile", { skip: lacksGo }, () =>
+  vetPackages("sdks/go/integration", ["./manual/...", "./tutorial/..."]),
+);
 
 test("sdks/go", { skip: lacksGo }, (t) => reportGoTests(t, "sdks/go"));
 

@@ -36,7 +36,7 @@ async function migrated(kind) {
   return { ...pool, url, [Symbol.asyncDispose]: () => pool.end().then(server.stop) };
 }
 
-it("the code in the guides matches the example programs", () => {
+it("the TypeScript code in the guides matches the example programs", () => {
   const words = (text: string) => text.replaceAll(/\s+/g, " ");
   const programs = words(
     [
@@ -45,12 +45,11 @@ it("the code in the guides matches the example programs", () => {
       "testing/query-builders/drizzle.ts",
       "testing/query-builders/prisma.ts",
       "orders.ts",
-      "../../go-outbox/main.go",
     ]
       .map(read)
       .join(),
   );
-  for (const text of [...blocks("ts"), ...blocks("go")]) assert.ok(programs.includes(words(text)), text);
+  for (const text of blocks("ts")) assert.ok(programs.includes(words(text)), text);
 });
 
 it("the TypeScript examples debit an account and start a workflow", { skip: POSTGRES.skip }, async () => {

@@ -39,6 +39,11 @@ async function assertNoFindings(command: string, args: readonly string[], direct
   assert.ok(code === 0 && stdout === "", `${[command, ...args].join(" ")} reports:\n${stdout}${stderr}`);
 }
 
+/** Type-checks and vets some packages of a module, including their tests. */
+export function vetPackages(module: string, patterns: readonly string[]): Promise<void> {
+  return assertNoFindings("go", ["vet", ...patterns], join(ROOT, module));
+}
+
 /** Declares a test for each static check. `module` is relative to the repository's root. */
 export function testStaticChecks(module: string): void {
   const directory = join(ROOT, module);
@@ -46,9 +51,7 @@ export function testStaticChecks(module: string): void {
     const goRoot = (await runProgram("go", ["env", "GOROOT"])).trim();
     await assertNoFindings(join(goRoot, "bin", "gofmt"), ["-l", "."], directory);
   });
-  test(`${module} passes go vet`, { skip: lacksGo }, () =>
-    assertNoFindings("go", ["vet", "./..."], directory),
-  );
+  test(`${module} passes go vet`, { skip: lacksGo }, () => vetPackages(module, ["./..."]));
   test(`${module} passes staticcheck`, { skip: lacksGo ?? lacksStaticcheck }, () =>
     assertNoFindings(STATICCHECK, ["./..."], directory),
   );

@@ -1,0 +1,71 @@
+package guides
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// These fakes stand for the reader's own clients.
+var (
+	bank    = new(fakeBank)
+	smtp    fakeSMTP
+	stock   fakeStock
+	mirrors fakeMirrors
+	ledger  fakeLedger
+)
+
+type (
+	fakeBank    struct{ charges atomic.Int32 }
+	fakeSMTP    struct{}
+	fakeStock   struct{}
+	fakeMirrors struct{}
+	fakeLedger  struct{}
+)
+
+var effects struct {
+	sync.Mutex
+	list []string
+}
+
+func record(effect string) error {
+	effects.Lock()
+	defer effects.Unlock()
+	effects.list = append(effects.list, effect)
+	return nil
+}
+
+// takeEffects returns the effects since its previous call, in order.
+func takeEffects() string {
+	effects.Lock()
+	defer effects.Unlock()
+	text := strings.Join(effects.list, "; ")
+	effects.list = nil
+	return text
+}
+
+func (b *fakeBank) Charge(_ context.Context, order Order, _ string) (string, error) {
+	b.charges.Add(1)
+	return order.ID + "-receipt", record("charge")
+}
+
+func (*fakeBank) CancelCharge(context.Context, string) error    { return record("cancel charge") }
+func (fakeSMTP) Send(_ context.Context, to, text string) error  { return record(to + ": " + text) }
+func (fakeStock) Reserve(context.Context, string, string) error { return record("reserve") }
+func (fakeStock) Release(context.Context, string) error         { return record("release") }
+func (fakeStock) Ship(context.Context, string) error            { return record("ship") }
+
+func (fakeMirrors) Read(_ context.Context, mirror, name string) (string, error) {
+	return mirror + "/" + name, nil
+}
+
+func (fakeLedger) Insert(_ context.Context, payments []Payment) error {
+	return record(fmt.Sprint("insert ", len(payments)))
+}
+
+func buildReport(_ context.Context, due time.Time, scope string) error {
+	return record(fmt.Sprintf("report %q at %s", scope, due.UTC().Format(time.DateTime)))
+}
