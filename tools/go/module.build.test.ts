@@ -11,8 +11,8 @@ import { lacksGo, reportGoTests, testStaticChecks, vetPackages } from "./testing
 testStaticChecks("sdks/go");
 
 // These packages import no third-party module. integration.long.test.ts runs them.
-test("the Go examples of the guides and the tutorial compile", { skip: lacksGo }, () =>
-  vetPackages("sdks/go/integration", ["./manual/...", "./tutorial/..."]),
+test("the Go examples of the guides compile", { skip: lacksGo }, () =>
+  vetPackages("sdks/go/integration", ["./manual/..."]),
 );
 
 test("sdks/go", { skip: lacksGo }, (t) => reportGoTests(t, "sdks/go"));
