@@ -8,7 +8,14 @@ import {
   type ReplayFinding,
 } from "@holdfast/protocol";
 
-import { isError, isPauseError, toSafelyReadableError, asTerminalError, safeString } from "../errors.ts";
+import {
+  isError,
+  isPauseError,
+  toSafelyReadableError,
+  asTerminalError,
+  safeString,
+  UsageError,
+} from "../errors.ts";
 import { errorString, errorStack, firstUserFrame } from "../replay/error-conversion.ts";
 import type { SchemaMismatch } from "../replay/schema-notes.ts";
 import type { LookAheadThrownError } from "./look-ahead.ts";
@@ -39,10 +46,7 @@ export function replayFailureOfThrown(thrown: unknown): ReplayFailure {
     isThrown: true,
   };
   const reason = `the new code throws ${name}`;
-  const edit =
-    terminal === undefined
-      ? "Change the code to accept inputs, results and state in the format in which they were stored"
-      : VERSION_GUARD_HINT;
+  const edit = terminal === undefined ? adviceForThrown(error) : VERSION_GUARD_HINT;
   const certain: ReplayFinding = { kind: "stops", cause: "throws", ...place, reason, edit, detail: message };
   if (MISTAKES.has(name) || isPauseError(error)) return { ...described, certain, alone: certain };
   const alone: ReplayFinding = {
@@ -53,6 +57,12 @@ export function replayFailureOfThrown(thrown: unknown): ReplayFailure {
     edit: NO_BASELINE_HINT,
   };
   return { ...described, certain, alone };
+}
+
+function adviceForThrown(error: unknown): string {
+  return error instanceof UsageError
+    ? "Follow the advice in the error's message"
+    : "Change the code to accept inputs, results and state in the format in which they were stored";
 }
 
 /** Describes an error from the handler, or from the SDK when it rejects the input. */

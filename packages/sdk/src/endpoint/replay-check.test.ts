@@ -246,6 +246,12 @@ it("reports an error that the new code no longer catches, rather than the missin
   );
 });
 
+it("a missing await is not blamed on the format of stored data", async () => {
+  const found = await verdict(async (ctx) => void ctx.signal("go"), []);
+  assert.equal(found.edit, "Follow the advice in the error's message");
+  assert.match(found.detail, /add `await`/);
+});
+
 it("a TerminalError is compatible if the journal shows that its undo steps have started", async () => {
   const go = async (ctx) => {
     await ctx.run("a", never, { undo: never });

@@ -66,7 +66,7 @@ export class AttemptFailureLog implements AttemptFailureSink {
     if (row.status !== "paused") return;
     const text = hasUnstoredResult(row)
       ? `paused; to continue without repeating the step, call \`await engine.handle("${row.id}").act("complete-step", { value })\``
-      : `paused; to resume, call \`await engine.handle("${row.id}").resume()\``;
+      : `paused; to resume, unless the error advises otherwise, call \`await engine.handle("${row.id}").resume()\``;
     logInvocationEntry(this.#options.log, row, { level: "error", attempt, message: text });
   }
 
