@@ -1,18 +1,17 @@
 /** Tests the recipes for sqlc, pgx and OpenTelemetry with the real libraries and databases. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 
 import { runBuild, runProgram } from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
-import { lacksGo, reportGoTests, testStaticChecks } from "./testing/go-checks.ts";
+import { lacksGo, reportGoTests, testStaticChecks, GO_PROGRAMS } from "./testing/go-checks.ts";
 import { serverVariables } from "./testing/server-variables.ts";
 
 const MODULE = "sdks/go/integration/recipes";
-const SQLC = join(homedir(), ".cache/holdfast/sqlc/bin/sqlc");
+const SQLC = join(GO_PROGRAMS, "sqlc");
 const lacksSqlc = !existsSync(SQLC) && "needs sqlc: .ci/install sqlc";
 
 test("the generated code is the output of sqlc", { skip: lacksSqlc }, async () => {

@@ -19,8 +19,9 @@ export const lacksGo = goPath === undefined ? "needs Go: https://go.dev/dl/" : u
 
 /** The Node that runs this test comes first, because the CLI of a checkout starts with `#!/usr/bin/env node`. */
 const PATH = [dirname(process.execPath), process.env["PATH"]].join(delimiter);
-/** `.ci/run` installs the pinned version here. */
-const installedStaticcheck = join(goPath ?? "", "bin", "staticcheck");
+/** `.ci/install` puts the pinned versions of Go programs here. */
+export const GO_PROGRAMS: string = join(goPath ?? "", "bin");
+const installedStaticcheck = join(GO_PROGRAMS, "staticcheck");
 const STATICCHECK = existsSync(installedStaticcheck) ? installedStaticcheck : "staticcheck";
 const lacksStaticcheck =
   spawnSync(STATICCHECK, ["-version"]).status === 0 ? undefined : "needs staticcheck, which .ci/run installs";
