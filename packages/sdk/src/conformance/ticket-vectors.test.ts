@@ -92,10 +92,8 @@ class VectorDatabase implements DatabaseAdapter<unknown> {
   }
 }
 
-/** Replays a journal that has the ticket, and returns the outcome of the transaction's step or of its undo. */
-async function execute(database: VectorDatabase, vector: Execution, calls: string[]): Promise<string> {
-  const { behavior = "ok", isUndo = false } = vector;
-  const journal: JournalMessage[] = [
+function journalWithTicket(isCancelled: boolean): JournalMessage[] {
+  return [
     INPUT,
     { type: MessageType.Run, name: "transaction ticket: a", completionId: 1, cancellation: "strict" },
     {
@@ -104,8 +102,14 @@ async function execute(database: VectorDatabase, vector: Execution, calls: strin
       result: { kind: "value", value: encodeValue(vectors.ticket) },
     },
     { type: MessageType.Run, name: "a", completionId: 2 },
-    ...(isUndo ? [CANCEL] : []),
+    ...(isCancelled ? [CANCEL] : []),
   ];
+}
+
+/** Replays a journal that has the ticket, and returns the outcome of the transaction's step or of its undo. */
+async function execute(database: VectorDatabase, vector: Execution, calls: string[]): Promise<string> {
+  const { behavior = "ok", isUndo = false } = vector;
+  const journal = journalWithTicket(isUndo);
   const { promise, resolve } = Promise.withResolvers<string>();
   const receive = (message: SdkMessage): void => {
     if (message.type === MessageType.Error)
@@ -129,6 +133,31 @@ async function execute(database: VectorDatabase, vector: Execution, calls: strin
 test("recorded tickets are validated", () => {
   for (const ticket of vectors.validTickets) assert.equal(requireValidTicket(ticket), ticket);
   for (const ticket of vectors.invalidTickets) assert.throws(() => requireValidTicket(ticket), /UUID/);
+});
+
+test("an undo that loses every ticket pauses before it reuses a completion ID", async () => {
+  const database = new VectorDatabase("postgres");
+  const ids: number[] = [];
+  const { promise, resolve } = Promise.withResolvers<string>();
+  const receive = (message: SdkMessage): void => {
+    if (message.type === MessageType.Run) ids.push(message.completionId);
+    if (message.type === MessageType.Error)
+      resolve(message.behavior === ErrorBehavior.Pause ? message.message : "retry");
+    if (message.type !== MessageType.ProposeRunCompletion) return;
+    database.rows?.clear();
+    setImmediate(() => session.receive({ type: MessageType.RunAck, completionId: message.completionId }));
+  };
+  const program = [{ op: "transaction", name: "a", behavior: "ok", undo: "ok" }];
+  const journal = journalWithTicket(true);
+  const start = startMessage({ service: "program", key: "k", knownEntries: journal.length });
+  const session = serveProgram(program, assert.fail, database).open(start, { receive, closed: resolve });
+  for (const entry of journal) session.receive(entry);
+  const outcome = await promise;
+  assert.deepEqual(
+    ids,
+    Array.from({ length: 10 }, (_, index) => 1_000_000_021 + index),
+  );
+  assert.match(outcome, /"undo a" inserted 5 rows/);
 });
 
 for (const dialect of ["postgres", "mysql"] as const) {

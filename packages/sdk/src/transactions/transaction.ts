@@ -25,7 +25,7 @@ import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import { DurablePromise, type DurableOp } from "../replay/durable-operations.ts";
 import { checkCtxOptions } from "../replay/option-checks.ts";
 import type { HandlerSession } from "../replay/session.ts";
-import { MULTI_STEP_UNDO_KEY, type UndoStepRunner, type StepUndo } from "../replay/undo.ts";
+import { IDS_PER_UNDO, MULTI_STEP_UNDO_KEY, type UndoStepRunner, type StepUndo } from "../replay/undo.ts";
 import { CommitDedupRow, type TxCommitState, type TransactionDedupOptions } from "./commit-deduplication.ts";
 import { ignoreDeleteError, requireValidTicket, CommitTicketTable } from "./commit-ticket-table.ts";
 import {
@@ -86,6 +86,8 @@ export interface TransactionOptions<Tx, Output> extends Limits {
  * crash while it is failing. Reaching this limit therefore means that ticket rows are being lost.
  */
 const TICKETS_MAX = 100;
+/** Each ticket takes two of the completion ids that are reserved for an undo. */
+const UNDO_TICKETS_MAX = IDS_PER_UNDO / 2;
 /** How long a completing invocation waits for its rows to be deleted, in milliseconds. */
 const CLEAN_UP_MS_MAX = 1_000;
 
@@ -245,7 +247,8 @@ type StepRunner = {
 async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Promise<unknown> {
   const { session, tickets } = plan;
   const attempts = retry === undefined ? Infinity : stepRetryPolicy(retry).attempts;
-  for (let count = 0; count < TICKETS_MAX; count++) {
+  const ticketsMax = plan.isUndo === true ? UNDO_TICKETS_MAX : TICKETS_MAX;
+  for (let count = 0; count < ticketsMax; count++) {
     const ticket = requireValidTicket(await steps.issue(() => tickets.issue()));
     const one: TicketAttempt = { ticket };
     let isReplayed = true;
@@ -268,7 +271,7 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
     }
   }
   throw new UsageError(
-    `transaction ${JSON.stringify(plan.name)} inserted ${TICKETS_MAX} rows into holdfast_transactions and could not read any of them back. All its statements must reach the same database.`,
+    `transaction ${JSON.stringify(plan.name)} inserted ${ticketsMax} rows into holdfast_transactions and could not read any of them back. All its statements must reach the same database.`,
   );
 }
 
