@@ -25,7 +25,8 @@ func (s *ScheduleClient) Get(ctx context.Context, name string) (*ScheduleInfo, e
 
 // ScheduleChanges describes an update. Settings that it does not mention stay unchanged.
 type ScheduleChanges struct {
-	// Set holds the new values in its nonzero fields. Cron replaces Every, and vice versa.
+	// Set holds the new values in its nonzero fields. Cron replaces Every, and vice versa. An Input that holds no
+	// value, such as a nil slice, is an error.
 	Set holdfast.Schedule
 	// Unset lists settings that return to their declared or default value, by JSON name, such as "jitter" or "catchUp".
 	Unset []string
@@ -49,6 +50,10 @@ func (c ScheduleChanges) patch() (patch map[string]json.RawMessage, err error) {
 	settings, err := encodeSchedule(c.Set)
 	if err != nil {
 		return nil, err
+	}
+	// The server reads null as "unset", which would restore the input of a declared schedule.
+	if c.Set.Input != nil && (len(settings.Input) == 0 || string(settings.Input) == "null") {
+		return nil, invalidRequest(`the new Input, a %T, holds no value; pass one, such as an empty slice, or add "input" to Unset`, c.Set.Input)
 	}
 	data, err := json.Marshal(settings)
 	if err == nil {

@@ -94,6 +94,7 @@ type scheduleResponse struct {
 	ScheduleInfo
 	Cron                   cronExpressions
 	Every, Jitter, CatchUp string
+	Start, End             scheduleBound
 	Input                  json.RawMessage
 	Times                  []Occurrence
 }
@@ -102,6 +103,7 @@ func (r scheduleResponse) info() *ScheduleInfo {
 	info := r.ScheduleInfo
 	info.Cron, info.input, info.History = r.Cron, r.Input, r.Times
 	info.Every, info.Jitter, info.CatchUp = parseDuration(r.Every), parseDuration(r.Jitter), parseDuration(r.CatchUp)
+	info.Start, info.End = time.Time(r.Start), time.Time(r.End)
 	return &info
 }
 
@@ -114,6 +116,22 @@ func (c *cronExpressions) UnmarshalJSON(data []byte) error {
 	}
 	*c = make([]string, 1)
 	return json.Unmarshal(data, &(*c)[0])
+}
+
+// scheduleBound is a date in UTC, or a time with an offset. A declared schedule keeps its author's spelling.
+type scheduleBound time.Time
+
+var timeSeparators = strings.NewReplacer("T", "", " ", "", ":", "")
+
+func (b *scheduleBound) UnmarshalText(text []byte) error {
+	compact := timeSeparators.Replace(strings.ToUpper(string(text)))
+	for _, clock := range []string{"150405Z0700", "1504Z0700", ""} {
+		if bound, err := time.Parse(time.DateOnly+clock, compact); err == nil {
+			*b = scheduleBound(bound.UTC())
+			return nil
+		}
+	}
+	return fmt.Errorf("%q is not a date, or a time with a UTC offset", text)
 }
 
 var (

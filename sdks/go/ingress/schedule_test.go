@@ -61,3 +61,37 @@ func TestHiddenScheduleInput(t *testing.T) {
 		t.Errorf("got %v, %v", input, err)
 	}
 }
+
+func TestScheduleUpdateRejectsInputWithoutValue(t *testing.T) {
+	url, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"name":"s"}`) })
+	schedules := ingress.Schedules(connect(t, url, ingress.Admin(url)))
+	for want, inputs := range map[string][]any{
+		ingress.CodeRequestInvalid: {[]string(nil), map[string]int(nil), (*int)(nil), hf.Void{}},
+		"":                         {nil, []string{}, 0, "", "null"},
+	} {
+		for _, input := range inputs {
+			_, err := schedules.Update(t.Context(), "s", ingress.ScheduleChanges{Set: hf.Schedule{Input: input}})
+			if ingress.ErrorCode(err) != want {
+				t.Errorf("%#v: got %v, want the code %q", input, err, want)
+			}
+		}
+	}
+}
+
+// The server returns the bounds of a declared schedule as its author has written them.
+func TestScheduleBoundsInOtherSpellings(t *testing.T) {
+	want := time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)
+	for _, text := range []string{
+		"2030-01-31", "2030-01-31T00:00:00.000Z", "2030-01-31t00:00z", "2030-01-31 02:00 +0200", "2030-01-30 18:30:00.0-05:30",
+	} {
+		url, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"items":[{"name":"s","start":%q,"end":%[1]q}]}`, text)
+		})
+		page, _, err := ingress.Schedules(connect(t, url, ingress.Admin(url))).List(t.Context(), ingress.ScheduleFilter{})
+		if err != nil {
+			t.Errorf("%s: %v", text, err)
+		} else if !page[0].Start.Equal(want) || !page[0].End.Equal(want) {
+			t.Errorf("%s: got %v to %v", text, page[0].Start, page[0].End)
+		}
+	}
+}
