@@ -22,7 +22,7 @@ type Void = value.Void
 //
 // A whole value of such a pointer type is stored as the codec's JSON. It has no schema, so only unmarshal validates it.
 // In a struct, slice or map, at any depth, a value keeps the form of encoding/json if that form preserves it. Otherwise,
-// such as when a oneof is set, it is stored as {"$codec": JSON}. A codec does not apply inside an interface, to an
+// such as when a oneof is set, it is stored as ["$codec", JSON]. A codec does not apply inside an interface, to an
 // embedded field, or inside a type with its own JSON methods.
 //
 // Register codecs during initialization, in handlers and in their callers. The first codec that matches a type applies.

@@ -86,7 +86,7 @@ func TestNestedMessagesFollowTheRulesForUnknownFields(t *testing.T) {
 	if n, err := untyped.Call(t.Context(), []byte(`[{"key":"a","value":{"Value":null}}]`)); n != 1 || err != nil {
 		t.Errorf("the plain form gives %d, %v", n, err)
 	}
-	for _, text := range []string{`[{"key":"a","added":1}]`, `[{"$codec":{"key":"a","added":1}}]`} {
+	for _, text := range []string{`[{"key":"a","added":1}]`, `[["$codec",{"key":"a","added":1}]]`} {
 		if _, err := untyped.Call(t.Context(), []byte(text)); !errors.Is(err, hf.ErrInputInvalid) {
 			t.Errorf("%s at the ingress: %v", text, err)
 		}
@@ -96,6 +96,12 @@ func TestNestedMessagesFollowTheRulesForUnknownFields(t *testing.T) {
 		if got, err := value.Decode[[]*otlp.KeyValue]([]byte(text)); err != nil || got[0].Key != "a" {
 			t.Errorf("%s as a result: %v, %v", text, got, err)
 		}
+	}
+}
+
+func TestNestedMessageWithInvalidUTF8KeepsItsEncoding(t *testing.T) {
+	if data, err := value.Encode([]*wrapperspb.StringValue{{Value: "a\xff"}}); string(data) != `[{"value":"a\ufffd"}]` {
+		t.Errorf("got %s, %v", data, err)
 	}
 }
 

@@ -8,9 +8,10 @@ import (
 )
 
 // A nested value whose type has a codec has two forms. The plain form is that of encoding/json, and is written whenever
-// it preserves the value. Otherwise, the codec's JSON is wrapped as {"$codec": JSON}. The form depends on the value and
+// it preserves the value. Otherwise, the codec's JSON is wrapped as ["$codec", JSON]. The form depends on the value and
 // not on its type, so stored data stays readable when the type gains a field that only the codec can write.
-const codecKey = "$codec"
+// The wrapper is an array so that a reader without the codec fails. It would decode an unknown object as a zero struct.
+const codecTag = "$codec"
 
 // A Codec converts between a pointer and JSON.
 type Codec interface {
@@ -27,7 +28,7 @@ func (s *Schema) encodeWithCodec(pointer any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fmt.Appendf(nil, `{%q:%s}`, codecKey, encoded), nil
+	return fmt.Appendf(nil, `[%q,%s]`, codecTag, encoded), nil
 }
 
 // preserves reports whether the plain form decodes to the original, for which the codec wrote encoded. The codec defines
@@ -40,6 +41,10 @@ func (s *Schema) preserves(plain []byte, original any, encoded []byte) bool {
 	decoded := reflect.New(s.codecType).Interface()
 	if s.unwrap(plain) != nil || s.Decode(plain, decoded, true) != nil {
 		return false
+	}
+	// A codec can reject invalid UTF-8, which encoding/json replaces, as it does in every other value.
+	if encoded == nil && bytes.Contains(plain, []byte(`\ufffd`)) {
+		return true
 	}
 	// If the codec rejects both values, the plain form is the only one.
 	again, _ := recovering(s.codec.Encode, decoded)
@@ -57,14 +62,14 @@ func recovering(encode func(any) ([]byte, error), v any) (data []byte, err error
 
 // unwrap returns the codec's JSON if the valid JSON at the start of data has the wrapped form, and otherwise nil.
 func (s *Schema) unwrap(data []byte) []byte {
-	if s.codec == nil || data[0] != '{' {
+	if s.codec == nil || data[0] != '[' {
 		return nil
 	}
-	if data = skipSeparators(data[1:]); data[0] == '}' {
+	if data = skipSeparators(data[1:]); data[0] != '"' {
 		return nil
 	}
-	if name, data := readName(data); string(name) == codecKey {
-		if content, rest := cutValue(data); rest[0] == '}' {
+	if tag, data := readName(data); string(tag) == codecTag && data[0] != ']' {
+		if content, rest := cutValue(data); rest[0] == ']' {
 			return content
 		}
 	}
@@ -73,12 +78,8 @@ func (s *Schema) unwrap(data []byte) []byte {
 
 // isWrapped is the counterpart of [Schema.unwrap] for a parsed value.
 func (s *Schema) isWrapped(value any) bool {
-	if s.codec == nil {
-		return false
-	}
-	object, _ := value.(map[string]any)
-	_, hasKey := object[codecKey]
-	return hasKey && len(object) == 1
+	pair, _ := value.([]any)
+	return s.codec != nil && len(pair) == 2 && pair[0] == codecTag
 }
 
 // isPlainFormOf reports whether code without the nested codec would have recorded the wrapped value as plain.

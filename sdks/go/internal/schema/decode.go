@@ -22,7 +22,7 @@ func Unmarshal(data []byte, target any) error {
 	return nil
 }
 
-// Converts reports whether the type contains a URL or a type with a codec, and therefore needs [Schema.Decode].
+// Converts reports whether the type contains a part that encoding/json would lose, and therefore needs [Schema.Decode].
 func (s *Schema) Converts() bool { return s.converts }
 
 // Decode is like [Unmarshal], but also reads URLs and wrapped values. It passes isLenient to the codecs.

@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
 )
 
 // depthMax is the nesting that encoding/json can decode.
 const depthMax = 10_000
+
+var errInterfaceSet = errors.New("an interface with methods can be stored only if it is nil; " +
+	"copy its data to a concrete type, or call RegisterCodec for the type that contains it")
 
 // Marshal is json.Marshal without HTML escaping.
 func Marshal(v any) ([]byte, error) {
@@ -48,6 +52,8 @@ func (s *Schema) encode(v reflect.Value, depth int) ([]byte, error) {
 		return s.encodeStruct(v, depth+1)
 	case kind != reflect.Array && v.IsNil():
 		return []byte("null"), nil
+	case kind == reflect.Interface:
+		return nil, errInterfaceSet
 	case kind == reflect.Map:
 		return s.encodeMap(v, depth+1)
 	}
@@ -89,6 +95,9 @@ func (s *Schema) encodeStruct(v reflect.Value, depth int) ([]byte, error) {
 			data, err = encodeQuoted(value)
 		} else {
 			data, err = p.schema.encode(value, depth)
+		}
+		if err == errInterfaceSet { // Only the innermost field is named.
+			return nil, fmt.Errorf("%s is set: %w", p.goName, err)
 		}
 		if err != nil {
 			return nil, err

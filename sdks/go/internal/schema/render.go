@@ -71,12 +71,26 @@ func (r *renderer) describesWrapped(s *Schema) bool {
 	return s.codec != nil && r.purpose != Fingerprint
 }
 
-// inline describes the wrapped form of a struct as one more property, so that the server still recognizes a struct.
 func (r *renderer) inline(s *Schema) object {
-	if !r.describesWrapped(s) || s.AllowsAnything() || s.jsonType == "object" && s.elem == nil {
-		return r.keywords(s)
+	if r.describesWrapped(s) && s.jsonType == "array" {
+		return object{{"anyOf", []object{r.keywords(s), {{"type", "array"}}}}}
 	}
-	return object{{"anyOf", []object{r.keywords(s), {{"type", "object"}, {"required", []string{codecKey}}}}}}
+	return r.keywords(s)
+}
+
+// typeKeyword lists the wrapped form as one more type, so that the server still recognizes a struct.
+func (r *renderer) typeKeyword(s *Schema) any {
+	types := []string{s.jsonType}
+	if r.describesWrapped(s) && s.jsonType != "array" {
+		types = append(types, "array")
+	}
+	if s.nullable {
+		types = append(types, "null")
+	}
+	if len(types) == 1 {
+		return s.jsonType
+	}
+	return types
 }
 
 func (r *renderer) keywords(s *Schema) object {
@@ -88,10 +102,7 @@ func (r *renderer) keywords(s *Schema) object {
 	case s.jsonType == "":
 		return object{}
 	}
-	out := object{{"type", s.jsonType}}
-	if s.nullable {
-		out[0].value = []string{s.jsonType, "null"}
-	}
+	out := object{{"type", r.typeKeyword(s)}}
 	add := func(condition bool, name string, value any) {
 		if condition {
 			out = append(out, member{name, value})
@@ -126,9 +137,6 @@ func (r *renderer) keywords(s *Schema) object {
 			if !p.optional {
 				required = append(required, p.name)
 			}
-		}
-		if r.describesWrapped(s) {
-			properties, required = append(properties, member{codecKey, object{}}), nil
 		}
 		add(true, "properties", append(properties, r.removedFields(s)...))
 		add(r.purpose == Output && required != nil, "required", required)

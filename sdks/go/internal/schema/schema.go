@@ -38,7 +38,7 @@ type Schema struct {
 	isOpaque  bool         // a struct whose data is all unexported
 	unwritten []unwrittenField
 	// These flags are also set on every schema that contains this one, so that other types need no traversal.
-	converts bool // is a URL or has a codec
+	converts bool // is a URL, has a codec, or is an interface that must be nil
 	mayDrop  bool // is opaque, is an interface or has unwritten fields
 }
 
@@ -185,6 +185,12 @@ func (b builder) describePlainForm(t reflect.Type, addressable bool) (*Schema, e
 func (b builder) fill(s *Schema, t reflect.Type, addressable bool) (err error) {
 	switch kind := t.Kind(); kind {
 	case reflect.Interface:
+		// Library structs have optional unions, which can be stored while they are nil. An error field is rejected at
+		// once, because it would otherwise pass every test without a failure.
+		if t.NumMethod() > 0 && b.allowsOpaque && !b.allowsAnyType && t != reflect.TypeFor[error]() {
+			s.converts = true
+			return nil
+		}
 		if t.NumMethod() > 0 {
 			return fmt.Errorf("the interface %s cannot be decoded; use a concrete type, or call RegisterCodec for the type that contains it", t)
 		}

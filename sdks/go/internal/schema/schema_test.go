@@ -128,7 +128,7 @@ func TestRender(t *testing.T) {
 func TestRejectsTypesThatLoseData(t *testing.T) {
 	for _, value := range []any{
 		make(chan int), func() {}, complex(1, 1), hidden{n: 1}, []*hidden{}, selfOnly(nil),
-		struct{ hidden }{}, &sync.Mutex{}, struct{ Err error }{}, struct{ R io.Reader }{}, struct{ *base }{},
+		struct{ hidden }{}, &sync.Mutex{}, struct{ Err error }{}, []io.Reader{}, struct{ *base }{},
 		map[bool]int{}, map[string]big.Int{}, map[string]struct{ P pointerText }{},
 	} {
 		if _, err := For(reflect.TypeOf(value), nil); err == nil {

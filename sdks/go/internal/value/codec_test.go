@@ -40,18 +40,41 @@ func TestNestedCodecAppliesOnlyIfThePlainFormLosesData(t *testing.T) {
 		Prices map[int]*price `json:",omitempty"`
 	}
 	expectStoredAs(t, &price{"EUR", 5}, `["EUR",5]`)
-	expectStoredAs(t, []price{{"EUR", 0}, {"EUR", 5}}, `[{"Currency":"EUR"},{"$codec":["EUR",5]}]`)
-	expectStoredAs(t, cart{Next: &cart{Prices: map[int]*price{1: {"EUR", 5}, 2: nil}}}, `{"Next":{"Prices":{"1":{"$codec":["EUR",5]},"2":null}}}`)
+	expectStoredAs(t, []price{{"EUR", 0}, {"EUR", 5}}, `[{"Currency":"EUR"},["$codec",["EUR",5]]]`)
+	expectStoredAs(t, cart{Next: &cart{Prices: map[int]*price{1: {"EUR", 5}, 2: nil}}}, `{"Next":{"Prices":{"1":["$codec",["EUR",5]],"2":null}}}`)
 	expectStoredAs(t, map[string]price{"$codec": {"EUR", 0}}, `{"$codec":{"Currency":"EUR"}}`)
-	expectDecoded(t, ` [ { "\u0024codec" : ["EUR",{"$bigint":"5"}] } ] `, []price{{"EUR", 5}})
-	expectRejected[[]price](t, `[["EUR",5]]`, `[{"$codec":1}]`, `[null]`, `[{"$codec":`)
-	if _, err := DecodeAs[[]price]([]byte(`[{"$codec":["EUR",5],"Currency":"USD"}]`), Recorded); err == nil {
-		t.Error("a mixture of both forms was accepted")
+	expectStoredAs(t, []any{"$codec", "text"}, `["$codec","text"]`)
+	expectDecoded(t, ` [ [ "\u0024codec" , ["EUR",{"$bigint":"5"}] ] ] `, []price{{"EUR", 5}})
+	expectRejected[[]price](t, `[["EUR",5]]`, `[["$codec",1]]`, `[["$codec"]]`, `[[]]`, `[null]`, `[["$codec",`)
+	if _, err := DecodeAs[[]price]([]byte(`[["$codec",["EUR",5],"USD"]]`), Recorded); err == nil {
+		t.Error("a wrapper with a third item was accepted")
 	}
 	loop := &cart{}
 	loop.Next = loop
 	if _, err := Encode(loop); err == nil {
 		t.Error("a cycle was encoded")
+	}
+}
+
+func TestReaderWithoutTheCodecRejectsAWrappedValue(t *testing.T) {
+	data, _ := Encode([]price{{"EUR", 5}})
+	if got, err := Decode[[]struct{ Currency string }](data); err == nil {
+		t.Errorf("%s was read as %+v", data, got)
+	}
+}
+
+func TestInterfaceFieldIsStoredOnlyIfNil(t *testing.T) {
+	type output struct {
+		Name     string
+		Document fmt.Stringer
+		Item     map[string]fmt.Stringer `json:",omitempty"`
+	}
+	expectStoredAs(t, []*output{{Name: "a"}}, `[{"Name":"a","Document":null}]`)
+	expectRejected[output](t, `{"Document":{}}`, `{"Item":{"a":1}}`)
+	for field, v := range map[string]output{"Document": {Document: time.Second}, "Item": {Item: map[string]fmt.Stringer{"a": time.Second}}} {
+		if _, err := Encode(v); !strings.Contains(fmt.Sprint(err), "value.output."+field+" is set") {
+			t.Errorf("%s: got %v", field, err)
+		}
 	}
 }
 
@@ -61,13 +84,13 @@ func TestReplayComparesConvertedValues(t *testing.T) {
 		Link  url.URL
 		Raw   json.RawMessage
 	}
-	const plain, wrapped = `{"Total":{"Currency":"EUR"}}`, `{"Total":{"$codec":["EUR",5]}}`
+	const plain, wrapped = `{"Total":{"Currency":"EUR"}}`, `{"Total":["$codec",["EUR",5]]}`
 	for pair, want := range map[[2]string]bool{
 		{plain, wrapped}: true, // Release 0.5 recorded only the plain form.
 		{wrapped, plain}: false,
-		{plain, `{"Total":{"$codec":["USD",5]}}`}:             false,
-		{wrapped, `{"Total":{"$codec":["EUR",6]}}`}:           false,
-		{wrapped, `{"Link":"","Total":{"$codec":["EUR",5]}}`}: true,
+		{plain, `{"Total":["$codec",["USD",5]]}`}:             false,
+		{wrapped, `{"Total":["$codec",["EUR",6]]}`}:           false,
+		{wrapped, `{"Link":"","Total":["$codec",["EUR",5]]}`}: true,
 		{`{}`, wrapped}:         false,
 		{`{}`, `{"Link":"/a"}`}: false,
 		{`{"Raw":1234567890123456800}`, `{"Raw":1234567890123456800` + exactIntegerMark + `}`}: true,
