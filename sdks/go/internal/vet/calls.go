@@ -40,7 +40,8 @@ func (t *tracer) call(call *ast.CallExpr) {
 		t.children(call)
 		t.flow = unreachable
 	default:
-		t.callUnexamined(call, builtin+t.function(call.Fun))
+		name := builtin + t.function(call.Fun)
+		t.tolerateIf(loggers.MatchString(name), func() { t.callUnexamined(call, name) })
 	}
 }
 
@@ -73,8 +74,6 @@ func (t *tracer) callSDK(call *ast.CallExpr) {
 }
 
 func (t *tracer) callUnexamined(call *ast.CallExpr, name string) {
-	defer func(wasHarmless bool) { t.isHarmless = wasHarmless }(t.isHarmless)
-	t.isHarmless = t.isHarmless || loggers.MatchString(name)
 	subject, _ := ast.Unparen(call.Fun).(*ast.SelectorExpr)
 	var target ast.Expr
 	var changed place
@@ -190,12 +189,9 @@ func (t *tracer) enter(function ast.Node, method *ast.SelectorExpr, arguments []
 	t.frames = append(t.frames, f)
 	t.children(body)
 	t.join(f.returned)
-	wasHarmless := t.isHarmless
-	t.isHarmless = true
 	for _, call := range slices.Backward(f.deferred) {
-		t.call(call)
+		t.tolerateIf(true, func() { t.call(call) }) // It usually releases a resource of the attempt.
 	}
-	t.isHarmless = wasHarmless
 	for _, result := range f.results {
 		t.readResult(result)
 	}

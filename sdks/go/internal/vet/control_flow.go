@@ -55,6 +55,8 @@ func (t *tracer) trace(node ast.Node, label string) {
 	case nil:
 	case ast.Expr:
 		t.read(n, false)
+	case *ast.ExprStmt:
+		t.tolerateIf(t.onlyObserves(n), func() { t.read(n.X, false) })
 	case *ast.AssignStmt:
 		t.assignment(n)
 	case *ast.IncDecStmt:
@@ -65,9 +67,9 @@ func (t *tracer) trace(node ast.Node, label string) {
 		t.trace(n.Stmt, n.Label.Name)
 	case *ast.IfStmt:
 		t.trace(n.Init, "")
-		t.trace(n.Cond, "")
+		t.tolerateIf(t.onlyObserves(n), func() { t.read(n.Cond, false) })
 		other := t.flow
-		t.children(n.Body)
+		t.tolerateIf(t.returnsFailure(n), func() { t.children(n.Body) })
 		t.flow, other = other, t.flow
 		t.trace(n.Else, "")
 		t.join(other)

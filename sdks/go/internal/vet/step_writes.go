@@ -17,7 +17,7 @@ type tracer struct {
 	step       *tracedStep // nil outside steps
 	frames     []*frame
 	late       []ast.Expr // the functions of Undo and Defer, which run after the handler
-	isHarmless bool       // the current code only logs, or releases a resource of the attempt
+	isHarmless bool       // see tolerateIf
 	calls      int
 }
 
@@ -107,17 +107,6 @@ func (t *tracer) read(e ast.Expr, isShallow bool) {
 			t.reportRead(read)
 		}
 	}
-}
-
-// readResult tolerates an error that its step has also returned. After a success, that is nil with or without a replay.
-func (t *tracer) readResult(e ast.Expr) {
-	v, wasHarmless := t.variable(e), t.isHarmless
-	if t.step != nil && v != nil && v.Type() == types.Universe.Lookup("error").Type() {
-		t.step.errors = append(t.step.errors, v)
-	}
-	t.isHarmless = wasHarmless || slices.ContainsFunc(t.writes, func(w *stepWrite) bool { return slices.Contains(w.step.errors, v) })
-	t.read(e, false)
-	t.isHarmless = wasHarmless
 }
 
 // operands evaluates what is needed to compute or locate e.

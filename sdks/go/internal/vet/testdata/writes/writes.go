@@ -180,3 +180,60 @@ func shadowed(c hf.Context, scanner interface{ Scan(any) error }) (err error) {
 	}
 	return
 }
+
+type histogram interface {
+	With(label string) histogram
+	Observe(value int)
+}
+
+func logSize(size int) { slog.Info("done", "size", size) }
+
+func observed(c hf.Context, sizes histogram, push func(int), notify func(hf.Context, int)) {
+	var size, pushed, notified, stored, branch int
+	var hasRun bool
+	var latest atomic.Value
+	hf.Do(c, "", func(context.Context) error {
+		size = 1      // want warning
+		hasRun = true // want warning
+		pushed = 1    // want step-write
+		notified = 1  // want step-write
+		stored = 1    // want step-write
+		branch = 1    // want step-write
+		return nil
+	})
+	sizes.With(fmt.Sprint(size)).Observe(size)
+	logSize(size)
+	if hasRun {
+		sizes.Observe(1)
+	}
+	hf.Do(c, "", func(context.Context) error { push(pushed); return nil })
+	notify(c, notified)
+	latest.Store(stored)
+	if branch > 0 {
+		notify(c, 1)
+	}
+}
+
+func returnedWithError[T any](c hf.Context) (T, error) {
+	var decoded T
+	result, err := hf.Run(c, "", func(context.Context) (T, error) {
+		err := json.Unmarshal(nil, &decoded) // want warning
+		return decoded, err
+	})
+	if err != nil {
+		return decoded, fmt.Errorf("decoding: %w", err)
+	}
+	return result, nil
+}
+
+func wrappedError(c hf.Context) (err error) {
+	if err := hf.Do(c, "", func(context.Context) error {
+		if err = use(); err != nil { // want warning
+			return fmt.Errorf("using: %w", err)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	return
+}

@@ -1,0 +1,66 @@
+package vet
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"slices"
+)
+
+// tolerateIf runs trace, whose reads are only warnings if the condition holds.
+func (t *tracer) tolerateIf(condition bool, trace func()) {
+	wasHarmless := t.isHarmless
+	t.isHarmless = wasHarmless || condition
+	trace()
+	t.isHarmless = wasHarmless
+}
+
+// onlyObserves recognizes the form of logging, metrics and tracing: calls outside a step that have no result and no
+// Context, and conditions that guard nothing else.
+func (t *tracer) onlyObserves(statement ast.Stmt) bool {
+	switch n := statement.(type) {
+	case nil:
+		return true
+	case *ast.BlockStmt:
+		return !slices.ContainsFunc(n.List, func(s ast.Stmt) bool { return !t.onlyObserves(s) })
+	case *ast.IfStmt:
+		return t.onlyObserves(n.Body) && t.onlyObserves(n.Else) && !t.usesContext(n.Cond)
+	case *ast.ExprStmt:
+		if call, ok := n.X.(*ast.CallExpr); ok && t.step == nil && t.builtin(call) == "" {
+			name := t.function(call.Fun)
+			return loggers.MatchString(name) || t.info.Types[call].IsVoid() && !mutators.MatchString(name) && !t.usesContext(call)
+		}
+	}
+	return false
+}
+
+// returnsFailure recognizes "if err != nil { return value, err }", whose caller conventionally ignores the value.
+func (t *tracer) returnsFailure(n *ast.IfStmt) bool {
+	check, ok := n.Cond.(*ast.BinaryExpr)
+	if !ok || check.Op != token.NEQ || !isError(t.variable(check.X)) || !t.info.Types[check.Y].IsNil() || len(n.Body.List) != 1 {
+		return false
+	}
+	last, ok := n.Body.List[0].(*ast.ReturnStmt)
+	return ok && !t.usesContext(last) && slices.Contains(t.errorsIn(last), t.variable(check.X))
+}
+
+// readResult tolerates an error that its step has also returned or wrapped. After a success, that is nil with or
+// without a replay.
+func (t *tracer) readResult(e ast.Expr) {
+	if t.step != nil {
+		t.step.errors = append(t.step.errors, t.errorsIn(e)...)
+	}
+	wasReturned := slices.ContainsFunc(t.writes, func(w *stepWrite) bool { return slices.Contains(w.step.errors, t.variable(e)) })
+	t.tolerateIf(wasReturned, func() { t.read(e, false) })
+}
+
+func (t *tracer) errorsIn(root ast.Node) (variables []*types.Var) {
+	for node := range ast.Preorder(root) {
+		if name, ok := node.(*ast.Ident); ok && isError(t.variable(name)) {
+			variables = append(variables, t.variable(name))
+		}
+	}
+	return variables
+}
+
+func isError(v *types.Var) bool { return v != nil && v.Type() == types.Universe.Lookup("error").Type() }
