@@ -69,6 +69,7 @@ func TestAlwaysReplay(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *hftest.Server){
 		"variables": testVariablesAreLost, "steps": testStepsRunOnce, "cancellation": testCancellationCleansUpOnce,
 		"retries": testRetriesKeepTheirDelay, "since": testSinceKeepsItsAnswer, "output": testLargeOutputIsWrittenOnce,
+		"parallel steps": testParallelStepsRunOnce, "cancelled future": testCancelledFutureIsUndoneOnce,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server) })
 	}
@@ -112,6 +113,39 @@ func testStepsRunOnce(t *testing.T, server *hftest.Server) {
 	server.Advance(time.Minute)
 	expectOutcome(t, run, errExpired)
 	e.expect(t, "aborted", "call", "call", "fast", "slow", "undo aborted", "undo fast", "undo slow", "unlock")
+}
+
+func testParallelStepsRunOnce(t *testing.T, server *hftest.Server) {
+	const rounds, width = 30, 5
+	var e effects
+	released := make(chan struct{})
+	close(released)
+	server.Replace(handleDeploy(func(ctx hf.Context) error {
+		for range rounds {
+			var futures []*hf.Future[hf.Void]
+			for range width {
+				futures = append(futures, e.start(ctx, "push", released, hf.AtMostOnce()))
+			}
+			if err := hf.All(ctx, futures...); err != nil {
+				return err
+			}
+		}
+		return nil
+	}))
+	expectOutcome(t, hftest.Send(server, deploy, t.Name(), ""), nil)
+	e.expect(t, slices.Repeat([]string{"push"}, rounds*width)...)
+}
+
+func testCancelledFutureIsUndoneOnce(t *testing.T, server *hftest.Server) {
+	var e effects
+	server.Replace(handleDeploy(func(ctx hf.Context) error {
+		slow := e.start(ctx, "slow", nil, e.undo("slow"))
+		hf.Do(ctx, "first", nothing)
+		slow.Cancel(ctx)
+		return hf.Do(ctx, "rejected", func(context.Context) error { return errExpired }, e.undo("rejected"))
+	}))
+	expectOutcome(t, hftest.Send(server, deploy, t.Name(), ""), errExpired)
+	e.expect(t, "slow", "undo slow")
 }
 
 func testCancellationCleansUpOnce(t *testing.T, server *hftest.Server) {
