@@ -128,7 +128,8 @@ func (c *checker) startsOperation(call *ast.CallExpr) bool {
 		return false
 	}
 	if receiver := f.Signature().Recv(); receiver != nil {
-		return !holdsContext(receiver.Type(), map[types.Type]bool{}) // The operation of a Future has already started.
+		// The operation of a Future has already started, but its cancellation is recorded too.
+		return f.Name() == "Cancel" || !holdsContext(receiver.Type(), map[types.Type]bool{})
 	}
 	return !slices.Contains(deferrableFunctions, f.Name())
 }

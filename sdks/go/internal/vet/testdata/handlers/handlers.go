@@ -96,6 +96,7 @@ func deferred(c hf.Context, mu *sync.Mutex, state *hf.State[int], logExit func(h
 	defer mu.Unlock()
 	defer logExit(c)
 	defer hf.After(c, 1).Get(c)
+	defer hf.After(c, 1).Cancel(c) // want defer
 	defer slog.Info("done", "error", hf.Do(c, "lock", step))
 	defer func() {
 		slog.InfoContext(hf.WithValue(c, mu, 1), c.Invocation().ID)
