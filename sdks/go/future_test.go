@@ -44,6 +44,32 @@ func TestAllReturnsTheFirstFailureInTheJournal(t *testing.T) {
 	e.expectReplays("us second 1 <nil>")
 }
 
+func TestAllReceivesOnlyTheResultsBeforeAFailure(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		var calls []*Future[string]
+		for i := range 5 {
+			calls = append(calls, startRegion.Future(ctx, fmt.Sprint(i), Void{}))
+		}
+		failure := All(ctx, calls...)
+		for _, call := range calls {
+			if err := call.Cancel(ctx); err != nil {
+				return "", err
+			}
+		}
+		return fmt.Sprint(failure), nil
+	})
+	calls := []wire.Message{e.open().until(wire.TypeCall)}
+	for range 4 {
+		calls = append(calls, e.until(wire.TypeCall))
+	}
+	up := wire.ValueResult([]byte(`"up"`))
+	for i, result := range []wire.Result{up, up, failedWith("first"), up, failedWith("second")} {
+		e.completeCall(calls[4-i], result)
+	}
+	e.expectReplays("first")
+	expectEqual(t, strings.Join(e.commands()[5:], ", "), "cancel call, cancel call, return")
+}
+
 func TestCancelledCallReturnsTheOutcomeOfItsCallee(t *testing.T) {
 	for _, order := range []string{"completed before", "completed after", "cancelled"} {
 		e := newFakeEngine(t, func(ctx Context) (string, error) {

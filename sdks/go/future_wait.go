@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 )
@@ -63,9 +64,39 @@ func All[F Awaitable](ctx Context, futures ...F) error {
 		if err := ops[first].failure(); err != nil {
 			return err
 		}
-		ops = slices.Delete(ops, first, first+1)
+		var arrived []*operation
+		arrived, ops = c.session.splitArrived(slices.Delete(ops, first, first+1))
+		for _, op := range arrived {
+			if _, err := c.await(op); err != nil {
+				return err
+			}
+			if err := op.failure(); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
+}
+
+// splitArrived removes the operations that repeated waits for all of ops would select next, and returns them in that
+// order. This saves a scan of ops for each result. It takes the lock.
+func (s *session) splitArrived(ops []*operation) (arrived, remaining []*operation) {
+	// The position of a wait for a signal or event depends on what the other waits consume.
+	if slices.ContainsFunc(ops, func(op *operation) bool { return op.signal != nil }) {
+		return nil, ops
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	remaining = ops[:0]
+	for _, op := range ops {
+		if position := op.result.position; position != 0 && (s.cancelPosition == 0 || position < s.cancelPosition) {
+			arrived = append(arrived, op)
+		} else {
+			remaining = append(remaining, op)
+		}
+	}
+	slices.SortFunc(arrived, func(a, b *operation) int { return cmp.Compare(a.result.position, b.result.position) })
+	return arrived, remaining
 }
 
 // Wait waits until every future has a result, and returns their failures, joined in the order of the arguments.
