@@ -8,7 +8,7 @@ import "holdfast/internal/wire"
 //   - A step is aborted and not retried. Unless it has completed first, it fails with the reason [CancelRace], and may
 //     have taken effect. Get does not wait for its function to return.
 //   - A call cancels its callee, which undoes its own steps. Get waits for that, and returns the callee's result if the
-//     cancellation came too late.
+//     cancellation came too late. A callee continues if it has another caller, or a send or a client started it.
 //   - A sleep or a wait fails immediately with the reason [CancelRace], even if its result has arrived. It consumes no
 //     signal or event, and an attached invocation continues.
 //

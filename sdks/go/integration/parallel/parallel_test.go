@@ -102,6 +102,46 @@ func TestCancelledFuturesSurviveACheckAndARestart(t *testing.T) {
 	e.expect(t, "charge")
 }
 
+func TestCancellationStopsOnlyACalleeThatTheCallStarted(t *testing.T) {
+	var e effects
+	cancel := hf.NewHandler[string, hf.Void]("order", "cancel")
+	s := hftest.Config{AlwaysReplay: true}.Start(t, reserve.Handle(func(ctx hf.Context, _ hf.Void) (hf.Void, error) {
+		return hf.Void{}, errors.Join(hf.Do(ctx, "reserve", e.step("reserve"), e.undo("release")),
+			hf.Sleep(ctx, time.Hour), hf.Do(ctx, "confirm", e.step("confirm")))
+	}), cancel.Handle(func(ctx hf.Context, kind string) (hf.Void, error) {
+		key := hf.WithIdempotencyKey(kind)
+		var future *hf.Future[hf.Void]
+		if kind == "attach" || kind == "shared call" {
+			sent, err := reserve.Send(ctx, hf.Void{}, key)
+			if err != nil {
+				return hf.Void{}, err
+			}
+			if kind == "attach" {
+				future = sent.Attach(ctx)
+			}
+		}
+		if future == nil {
+			future = reserve.Future(ctx, hf.Void{}, key)
+		}
+		if err := errors.Join(hf.Sleep(ctx, time.Minute), future.Cancel(ctx)); err != nil || kind == "unawaited call" {
+			return hf.Void{}, err
+		}
+		if _, err := future.Get(ctx); !errors.Is(err, context.Canceled) {
+			t.Errorf("the %s ended with %v", kind, err)
+		}
+		return hf.Void{}, nil
+	}))
+	for kind, want := range map[string]string{"call": "release", "unawaited call": "release", "shared call": "confirm", "attach": "confirm"} {
+		run := hftest.SendService(s, cancel, kind)
+		s.Advance(2 * time.Minute)
+		if _, err := run.Output(t.Context()); err != nil {
+			t.Errorf("%s: %v", kind, err)
+		}
+		s.Advance(time.Hour)
+		e.expect(t, "reserve "+want)
+	}
+}
+
 func serve(t *testing.T, definitions []hf.Definition) (url string) {
 	endpoint, err := hf.NewEndpoint(definitions...)
 	if err != nil {
