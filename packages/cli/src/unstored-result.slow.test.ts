@@ -45,7 +45,7 @@ for (const [entryPoint, define, expected] of [
     const outcomes = new Set<string>();
     const order = define("order", { warnings: false, promises: { paid: anyValue } }, async (ctx) => {
       const receipt = new Receipt();
-      for (const use of [
+      const uses: Array<() => unknown> = [
         () => ctx.send(archive.add, receipt),
         () => ctx.call(archive.add, { receipt }),
         () => ctx.state.set("receipt", receipt),
@@ -54,7 +54,8 @@ for (const [entryPoint, define, expected] of [
         () => ctx.promise("paid").resolve(receipt),
         () => ctx.sendSignal(ctx.invocationId, "paid", receipt),
         () => ctx.resolveAwakeable(ctx.awakeable("paid").id, receipt),
-      ]) {
+      ];
+      for (const use of uses) {
         try {
           await use();
           outcomes.add("stored");
