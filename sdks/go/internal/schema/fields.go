@@ -136,3 +136,18 @@ func holdsUnexportedData(t reflect.Type) bool {
 	}
 	return false
 }
+
+// hasForeignFields reports whether a struct, or one that it embeds, has unexported fields of another package. Such a
+// type, as in "type Expiry time.Time", has the data of the original type without its methods.
+func hasForeignFields(t reflect.Type) bool {
+	for i := range t.NumField() {
+		f := t.Field(i)
+		if !f.IsExported() && t.Name() != "" && f.PkgPath != t.PkgPath() {
+			return true
+		}
+		if f.Anonymous && f.Type.Kind() == reflect.Struct && f.Tag.Get("json") != "-" && hasForeignFields(f.Type) {
+			return true
+		}
+	}
+	return false
+}

@@ -249,7 +249,12 @@ func (b builder) fillStruct(s *Schema, t reflect.Type, addressable bool) error {
 	if err != nil {
 		return err
 	}
-	if s.isOpaque = len(fields) == 0 && holdsUnexportedData(t); s.isOpaque && !b.allowsOpaque {
+	s.isOpaque = len(fields) == 0 && holdsUnexportedData(t)
+	if s.isOpaque && !b.allowsAnyType && hasForeignFields(t) {
+		return fmt.Errorf("%s has no exported fields and lacks the methods of the type that it is defined from, so its contents would be lost; "+
+			"use that type or an alias, call RegisterCodec, or implement json.Marshaler and json.Unmarshaler", t)
+	}
+	if s.isOpaque && !b.allowsOpaque {
 		return fmt.Errorf("%s has no exported fields, so its contents would be lost; export them, call RegisterCodec, or implement json.Marshaler and json.Unmarshaler", t)
 	}
 	b.allowsOpaque = b.allowsOpaque || !b.isPlain

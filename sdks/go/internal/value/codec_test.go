@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -137,6 +138,46 @@ type (
 func (s storedLabel) MarshalJSON() ([]byte, error)     { return json.Marshal(s.Label) }
 func (s *storedLabel) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &s.Label) }
 
+type (
+	Expiry time.Time
+	lease  struct {
+		Expiry
+		Owner string
+	}
+)
+
+func TestRejectsFieldWhoseTypeHasLostItsMethods(t *testing.T) {
+	for _, v := range []any{
+		struct{ At Expiry }{}, struct{ At *Expiry }{}, struct{ At []Expiry }{},
+		struct{ At map[string][1]*Expiry }{}, struct{ At struct{ Expiry } }{},
+	} {
+		if _, err := Encode(v); !strings.Contains(fmt.Sprint(err), "lacks the methods") {
+			t.Errorf("%T: got %v", v, err)
+		}
+	}
+}
+
+func TestCodecRestoresTypeThatHasLostItsMethods(t *testing.T) {
+	type deadline time.Time
+	Register(Codec{
+		Type:      reflect.TypeFor[*deadline](),
+		Marshal:   func(v any) ([]byte, error) { return (*time.Time)(v.(*deadline)).MarshalJSON() },
+		Unmarshal: func(data []byte, v any) error { return (*time.Time)(v.(*deadline)).UnmarshalJSON(data) },
+	})
+	expectStoredAs(t, struct{ At deadline }{deadline(time.Unix(1, 0).UTC())}, `{"At":["$codec","1970-01-01T00:00:01Z"]}`)
+}
+
+func TestWrappedValueFollowsTheTagRules(t *testing.T) {
+	type update struct{ operators map[string][]int64 }
+	Register(Codec{
+		Type:      reflect.TypeFor[*update](),
+		Marshal:   func(v any) ([]byte, error) { return json.Marshal(v.(*update).operators) },
+		Unmarshal: func(data []byte, v any) error { return json.Unmarshal(data, &v.(*update).operators) },
+	})
+	expectStoredAs(t, []update{{map[string][]int64{"$set": {1<<53 + 1}}}},
+		`[["$codec",{"$object":[["$set",[9007199254740993`+exactIntegerMark+`]]]}]]`)
+}
+
 func TestReportsDroppedFieldsThatAreSet(t *testing.T) {
 	locked := &upload{Skipped: Metadata{1}, Parts: map[string][]*Metadata{"a": {nil, {}}}}
 	locked.Lock()
@@ -148,6 +189,10 @@ func TestReportsDroppedFieldsThatAreSet(t *testing.T) {
 		{&upload{Metadata: Metadata{1}, Parts: map[string][]*Metadata{"a": {{1}, {id: 2}}}}, "value.upload.Metadata value.upload.Parts"},
 		{&upload{Extra: map[string]any{"a": []any{Metadata{1}}}}, "value.upload.Extra"},
 		{[]any{&url.URL{User: url.User("ada")}}, "url.URL.User"},
+		{[]any{Expiry(time.Unix(1, 0))}, "value.Expiry"},
+		{lease{Expiry: Expiry(time.Unix(1, 0))}, "value.lease.Expiry"}, // Release 0.5 accepted this type.
+		{&struct{ Generic atomic.Pointer[price] }{}, ""},
+		{struct{ Unnamed struct{ id int } }{}, ""},
 		{[]price{{"EUR", 5}}, ""},
 		{labeledTime{Time: time.Unix(1, 0)}, ""},
 		{[]labeledTime{{Label: "due"}}, "value.labeledTime.Label"},

@@ -17,5 +17,5 @@ func WarnOfDroppedField(field string) {
 // DescribeDroppedField returns the warning for a field whose contents are not stored.
 func DescribeDroppedField(field string) string {
 	return field + " is set, but its contents are not stored, because encoding/json does not write them. " +
-		"If you need them, copy them to a struct with exported, named fields, or call RegisterCodec"
+		"If you need them, implement json.Marshaler and json.Unmarshaler, call RegisterCodec, or copy them to exported, named fields"
 }
