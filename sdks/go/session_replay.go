@@ -14,7 +14,7 @@ func init() {
 	}
 }
 
-// forcedReplays implements the option AlwaysReplay of package hftest. An attempt ends before the handler receives a new
+// forcedReplays implements StartWithReplays of package hftest. An attempt ends before the handler receives a new
 // result, and before the outcome follows new commands.
 type forcedReplays struct {
 	onError testbridge.ErrorListener

@@ -27,12 +27,6 @@ type Config struct {
 	StartTime time.Time
 	// Timeout limits the real time for which an advance waits for running steps. The default is 30 seconds.
 	Timeout time.Duration
-	// AlwaysReplay replays each handler from its start whenever an operation has a result, and before it completes, as
-	// after a crash. No step runs twice because of that.
-	//
-	// A journal mismatch, a pause or a panic outside a step then fails the test with its cause, and ends the requests of
-	// [Server.Client] and [Run]. So does a pending retry, once a request has waited for Timeout without an advance.
-	AlwaysReplay bool
 }
 
 // Server is a test server with registered handlers.
@@ -46,7 +40,7 @@ type Server struct {
 	timeout    time.Duration
 	process    *process
 	deployment *deployment
-	monitor    *monitor // nil without AlwaysReplay
+	monitor    *monitor // nil without forced replays
 
 	advancing sync.Mutex // held during an advance, because the server handles one at a time
 	mu        sync.Mutex // guards the fields below
@@ -62,6 +56,27 @@ func Start(t testing.TB, definitions ...hf.Definition) *Server {
 
 // Start is like the function [Start], but uses the configuration.
 func (c Config) Start(t testing.TB, definitions ...hf.Definition) *Server {
+	t.Helper()
+	return c.start(t, false, definitions)
+}
+
+// StartWithReplays is like [Start], but replays each handler from its start whenever an operation has a result, and
+// before it completes, as after a crash. No step runs twice because of that.
+//
+// A journal mismatch, a pause or a panic outside a step fails the test with its cause, and ends the requests of
+// [Server.Client] and [Run]. So does a pending retry, once a request has waited for [Config.Timeout] without an advance.
+func StartWithReplays(t testing.TB, definitions ...hf.Definition) *Server {
+	t.Helper()
+	return Config{}.StartWithReplays(t, definitions...)
+}
+
+// StartWithReplays is like the function [StartWithReplays], but uses the configuration.
+func (c Config) StartWithReplays(t testing.TB, definitions ...hf.Definition) *Server {
+	t.Helper()
+	return c.start(t, true, definitions)
+}
+
+func (c Config) start(t testing.TB, forcesReplays bool, definitions []hf.Definition) *Server {
 	t.Helper()
 	s := &Server{t: t, timeout: cmp.Or(c.Timeout, 30*time.Second), unread: map[string]func(){}}
 	endpoint, err := hf.NewEndpoint(definitions...)
@@ -82,7 +97,7 @@ func (c Config) Start(t testing.TB, definitions ...hf.Definition) *Server {
 
 	s.IngressURL, s.AdminURL, s.now = ready.IngressURL, ready.AdminURL, time.UnixMilli(ready.Now).UTC()
 	options := []ingress.ClientOption{ingress.Admin(s.AdminURL)}
-	if c.AlwaysReplay {
+	if forcesReplays {
 		s.monitor = startMonitor(s)
 		options = append(options, ingress.HTTPClient(&http.Client{Transport: s.monitor}))
 	}

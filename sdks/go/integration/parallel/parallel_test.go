@@ -105,7 +105,7 @@ func TestCancelledFuturesSurviveACheckAndARestart(t *testing.T) {
 func TestCancellationStopsOnlyACalleeThatTheCallStarted(t *testing.T) {
 	var e effects
 	cancel := hf.NewHandler[string, hf.Void]("order", "cancel")
-	s := hftest.Config{AlwaysReplay: true}.Start(t, reserve.Handle(func(ctx hf.Context, _ hf.Void) (hf.Void, error) {
+	s := hftest.StartWithReplays(t, reserve.Handle(func(ctx hf.Context, _ hf.Void) (hf.Void, error) {
 		return hf.Void{}, errors.Join(hf.Do(ctx, "reserve", e.step("reserve"), e.undo("release")),
 			hf.Sleep(ctx, time.Hour), hf.Do(ctx, "confirm", e.step("confirm")))
 	}), cancel.Handle(func(ctx hf.Context, kind string) (hf.Void, error) {

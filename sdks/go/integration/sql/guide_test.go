@@ -19,7 +19,7 @@ func TestGuideExample(t *testing.T) {
 	f.createDatabase(t, dsn)
 	must(f.pool.Exec("CREATE TABLE accounts AS SELECT 'ada'::text AS id, 100::bigint AS cents"))
 	debitTwice := hf.NewHandler[int64, int64]("accounts", "debitTwice")
-	server := hftest.Config{AlwaysReplay: true}.Start(t, debitTwice.Handle(func(ctx hf.Context, cents int64) (int64, error) {
+	server := hftest.StartWithReplays(t, debitTwice.Handle(func(ctx hf.Context, cents int64) (int64, error) {
 		if _, err := guides.Debit(ctx, f.db, "ada", cents); err != nil {
 			return 0, err
 		}

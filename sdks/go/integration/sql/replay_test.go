@@ -13,7 +13,7 @@ import (
 
 func testForcedReplays(t *testing.T, f *fixture) {
 	var executions atomic.Int64
-	server := hftest.Config{AlwaysReplay: true}.Start(t, runTest.Handle(func(ctx hf.Context, test string) (int64, error) {
+	server := hftest.StartWithReplays(t, runTest.Handle(func(ctx hf.Context, test string) (int64, error) {
 		_, err := hfsql.Run(ctx, f.db, "charge", func(ctx context.Context, tx hfsql.Tx) (int64, error) {
 			return write(test, "charge", executions.Add(1))(ctx, tx)
 		}, undo(test))

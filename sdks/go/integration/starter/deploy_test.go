@@ -16,13 +16,11 @@ import (
 // Keep this test. It reports code that behaves differently after a crash, such as steps in a loop over a map.
 func TestHandlersAreDeterministic(t *testing.T) { hftest.Vet(t) }
 
-// AlwaysReplay replays the handlers after every operation, as after a crash.
-var withReplays = hftest.Config{AlwaysReplay: true}
-
 func TestApprovedReleaseStarts(t *testing.T) {
 	platform := new(fakePlatform)
 	app := &App{Platform: platform}
-	server := withReplays.Start(t, app.Definitions()...)
+	// The server replays the handlers after every operation, as after a crash.
+	server := hftest.StartWithReplays(t, app.Definitions()...)
 
 	run := hftest.Send(server, Deploy, "shop-1", Release{App: "shop", Revision: "v1"})
 	if err := ingress.Promise(server.Client, Deploy, "shop-1", Approval).Resolve(t.Context(), true); err != nil {
@@ -38,7 +36,7 @@ func TestApprovedReleaseStarts(t *testing.T) {
 func TestExpiredApprovalUndoesBuild(t *testing.T) {
 	platform := new(fakePlatform)
 	app := &App{Platform: platform}
-	server := withReplays.Start(t, app.Definitions()...)
+	server := hftest.StartWithReplays(t, app.Definitions()...)
 
 	run := hftest.Send(server, Deploy, "shop-1", Release{App: "shop", Revision: "v1"})
 	server.Advance(25 * time.Hour)

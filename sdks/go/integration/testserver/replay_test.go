@@ -63,9 +63,9 @@ func handleDeploy(fn func(hf.Context) error) hf.Definition {
 	return deploy.Handle(func(ctx hf.Context, _ string) (string, error) { return "", fn(ctx) })
 }
 
-func TestAlwaysReplay(t *testing.T) {
+func TestStartWithReplays(t *testing.T) {
 	t.Parallel()
-	server := hftest.Config{AlwaysReplay: true}.Start(t, deployWhenApproved("v1"))
+	server := hftest.StartWithReplays(t, deployWhenApproved("v1"))
 	for name, test := range map[string]func(*testing.T, *hftest.Server){
 		"variables": testVariablesAreLost, "steps": testStepsRunOnce, "cancellation": testCancellationCleansUpOnce,
 		"retries": testRetriesKeepTheirDelay, "since": testSinceKeepsItsAnswer, "output": testLargeOutputIsWrittenOnce,
@@ -228,7 +228,7 @@ func (r reportedErrors) Errorf(format string, args ...any) {
 }
 func (r reportedErrors) FailNow() { runtime.Goexit() }
 
-func TestAlwaysReplayReportsTheCause(t *testing.T) {
+func TestStartWithReplaysReportsTheCause(t *testing.T) {
 	t.Parallel()
 	var attempts atomic.Int64
 	for cause, handler := range map[string]func(hf.Context) error{
@@ -245,7 +245,7 @@ func TestAlwaysReplayReportsTheCause(t *testing.T) {
 	} {
 		t.Run(cause, func(t *testing.T) {
 			reported := reportedErrors{t, make(chan string, 1)}
-			server := hftest.Config{AlwaysReplay: true, Timeout: 50 * time.Millisecond}.Start(reported, handleDeploy(handler))
+			server := hftest.Config{Timeout: 50 * time.Millisecond}.StartWithReplays(reported, handleDeploy(handler))
 			if _, err := ingress.Workflow(server.Client, deploy, "shop").Call(t.Context(), ""); !strings.Contains(fmt.Sprint(err), cause) {
 				t.Errorf("the call returned %v", err)
 			}

@@ -24,7 +24,7 @@ func TestHandlersAreDeterministic(t *testing.T) { hftest.Vet(t) }
 func TestRollbackCancelsDeletion(t *testing.T) {
 	deleted := make(chan string, 10)
 	app := &App{Platform: testPlatform{deleted: deleted}}
-	server := hftest.Config{AlwaysReplay: true}.Start(t, app.Definitions()...)
+	server := hftest.StartWithReplays(t, app.Definitions()...)
 	for _, key := range []string{"shop-v1", "shop-v2"} {
 		hftest.Send(server, Deploy, key, Release{App: "shop"})
 		if err := ingress.Promise(server.Client, Deploy, key, Upload).Resolve(t.Context(), "app.tar"); err != nil {

@@ -32,7 +32,7 @@ func (brokenPlatform) Build(_ context.Context, _, _ string, output io.Writer) er
 
 func TestFailedBuildKeepsLog(t *testing.T) {
 	app := &App{Platform: brokenPlatform{}}
-	server := hftest.Config{AlwaysReplay: true}.Start(t, app.Definitions()...)
+	server := hftest.StartWithReplays(t, app.Definitions()...)
 	run := hftest.Send(server, Deploy, "shop-v1", Release{App: "shop"})
 	if err := ingress.Promise(server.Client, Deploy, "shop-v1", Upload).Resolve(t.Context(), "app.tar"); err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func TestFailedBuildKeepsLog(t *testing.T) {
 func TestFailedDeployments(t *testing.T) {
 	deleted := make(chan string, 10)
 	app := &App{Platform: unroutablePlatform{testPlatform{deleted: deleted}}}
-	server := hftest.Config{AlwaysReplay: true}.Start(t, app.Definitions()...)
+	server := hftest.StartWithReplays(t, app.Definitions()...)
 	expired := hftest.Send(server, Deploy, "shop-v1", Release{App: "shop"})
 	unrouted := hftest.Send(server, Deploy, "shop-v2", Release{App: "shop"})
 	if err := ingress.Promise(server.Client, Deploy, "shop-v2", Upload).Resolve(t.Context(), "app.tar"); err != nil {

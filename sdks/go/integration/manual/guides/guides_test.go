@@ -32,7 +32,7 @@ var (
 )
 
 func TestExamples(t *testing.T) {
-	server := hftest.Config{AlwaysReplay: true}.Start(t, append(counter,
+	server := hftest.StartWithReplays(t, append(counter,
 		Charge.Handle(charge), readAllRef.Handle(readAll), buyRef.Handle(buy), remindRef.Handle(remind), greetRef.Handle(greet),
 		SendMail.Handle(sendMail), trialRef.Handle(startTrial), playRef.Handle(play), askRef.Handle(ask), rentRef.Handle(rent),
 		ChargeCard.Handle(chargeCard), Refund.Handle(refund), placeRef.Handle(place),
@@ -121,7 +121,7 @@ func testEvents(t *testing.T, server *hftest.Server) {
 
 func TestSchedules(t *testing.T) {
 	takeEffects()
-	server := hftest.Config{AlwaysReplay: true, StartTime: time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)}.Start(t, reports)
+	server := hftest.Config{StartTime: time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)}.StartWithReplays(t, reports)
 	if err := scheduleReport(t.Context(), server.Client, "acme"); err != nil {
 		t.Fatal(err)
 	}

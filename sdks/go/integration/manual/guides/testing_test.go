@@ -12,7 +12,7 @@ import (
 var order = Order{ID: "o1", Item: "lamp", Cents: 4200}
 
 func TestCheckoutCompletesAfterThreeDays(t *testing.T) {
-	server := hftest.Config{AlwaysReplay: true}.Start(t, Checkout.Handle(checkout))
+	server := hftest.StartWithReplays(t, Checkout.Handle(checkout))
 	run := hftest.SendService(server, Checkout, order)
 	server.Advance(48 * time.Hour)
 	if _, err := run.Output(t.Context()); ingress.ErrorCode(err) != ingress.CodeOutputNotReady {
