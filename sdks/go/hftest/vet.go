@@ -20,9 +20,10 @@ import (
 //   - a step that writes to a variable of its handler, if the value can be read outside that step
 //   - an undo function whose type does not match the result of its step, call or transaction
 //
-// A write that may be harmless only logs a warning. Vet does not examine test files, and follows calls into functions
-// that have no Context only to find writes. To accept a finding, end its line with the comment
-// "//holdfast:ignore" and a reason.
+// A write that may be harmless only logs a warning, as do crypto/rand and the ID generators of github.com/google/uuid.
+//
+// Vet does not examine test files, and follows calls into functions that have no Context only to find writes. To
+// accept a finding, end its line with the comment "//holdfast:ignore" and a reason.
 func Vet(t testing.TB, patterns ...string) {
 	t.Helper()
 	if len(patterns) == 0 {

@@ -67,7 +67,7 @@ func (t *tracer) trace(node ast.Node, label string) {
 		t.trace(n.Stmt, n.Label.Name)
 	case *ast.IfStmt:
 		t.trace(n.Init, "")
-		t.tolerateIf(t.onlyObserves(n), func() { t.read(n.Cond, false) })
+		t.tolerateIf(t.guardsOnlyObservers(n), func() { t.read(n.Cond, false) })
 		other := t.flow
 		t.tolerateIf(t.returnsFailure(n), func() { t.children(n.Body) })
 		t.flow, other = other, t.flow

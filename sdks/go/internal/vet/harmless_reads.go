@@ -24,7 +24,7 @@ func (t *tracer) onlyObserves(statement ast.Stmt) bool {
 	case *ast.BlockStmt:
 		return !slices.ContainsFunc(n.List, func(s ast.Stmt) bool { return !t.onlyObserves(s) })
 	case *ast.IfStmt:
-		return t.onlyObserves(n.Body) && t.onlyObserves(n.Else) && !t.usesContext(n.Cond)
+		return (n.Init == nil || !t.usesContext(n.Init)) && t.guardsOnlyObservers(n)
 	case *ast.ExprStmt:
 		if call, ok := n.X.(*ast.CallExpr); ok && t.step == nil && t.builtin(call) == "" {
 			name := t.function(call.Fun)
@@ -32,6 +32,10 @@ func (t *tracer) onlyObserves(statement ast.Stmt) bool {
 		}
 	}
 	return false
+}
+
+func (t *tracer) guardsOnlyObservers(n *ast.IfStmt) bool {
+	return t.onlyObserves(n.Body) && t.onlyObserves(n.Else) && !t.usesContext(n.Cond)
 }
 
 // returnsFailure recognizes "if err != nil { return value, err }", whose caller conventionally ignores the value.

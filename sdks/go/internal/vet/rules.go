@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -13,6 +14,9 @@ var timeReplacements = map[string]string{
 	"time.Now": "hf.Now", "time.Since": "hf.Now", "time.Until": "hf.Now", "time.Sleep": "hf.Sleep", "time.After": "hf.After",
 	"time.AfterFunc": "hf.After", "time.NewTimer": "hf.After", "time.NewTicker": "hf.Sleep", "time.Tick": "hf.Sleep",
 }
+
+// randomSources cause only a warning, because correct handlers also use them, for example to label their logs.
+var randomSources = regexp.MustCompile(`^(crypto/rand\.\w+|github\.com/google/uuid\.New(String|Random|UUID|V6|V7)?)$`)
 
 var sortFunctions = []string{
 	"slices.Sort", "slices.SortFunc", "slices.SortStableFunc", "slices.Sorted", "slices.SortedFunc", "slices.SortedStableFunc",
@@ -81,6 +85,9 @@ func (c *checker) check(node, handler ast.Node) {
 			c.report(n, "time", name+" is not recorded, so it differs on replay. Use "+replacement+", or move it into a step")
 		} else if path, function, _ := strings.Cut(name, "."); (path == "math/rand" || path == "math/rand/v2") && !strings.HasPrefix(function, "New") {
 			c.report(n, "random", name+" returns another value on replay. Use hf.Rand, or move it into a step")
+		} else if randomSources.MatchString(name) {
+			message := name + " returns another value on replay. Move it into a step, or use hf.UUID for an ID that is not secret"
+			c.add(Finding{Position: c.fset.Position(n.Pos()), Code: "random", Message: message, IsWarning: true})
 		}
 	case *ast.RangeStmt:
 		if c.inMapOrder(n.X) {

@@ -3,6 +3,7 @@ package handlers
 
 import (
 	"context"
+	secure "crypto/rand"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -102,4 +103,9 @@ func deferred(c hf.Context, mu *sync.Mutex, state *hf.State[int], logExit func(h
 		slog.InfoContext(hf.WithValue(c, mu, 1), c.Invocation().ID)
 		hf.Defer(c, func(c hf.Context) error { return hf.Do(c, "unlock", step) })
 	}()
+}
+
+func tokens(c hf.Context) {
+	_ = secure.Text() // want warning
+	hf.Run(c, "token", func(context.Context) (string, error) { return secure.Text(), nil })
 }

@@ -237,3 +237,20 @@ func wrappedError(c hf.Context) (err error) {
 	}
 	return
 }
+
+func guardsLoggedOperation(c hf.Context) {
+	var isNew, isSlow bool
+	hf.Do(c, "", func(context.Context) error {
+		isNew = true  // want step-write
+		isSlow = true // want warning
+		return nil
+	})
+	if isNew {
+		if err := hf.Sleep(c, 1); err != nil {
+			slog.Error("failed", "error", err)
+		}
+	}
+	if err := hf.Sleep(c, 1); isSlow {
+		slog.Info("slow", "error", err)
+	}
+}
