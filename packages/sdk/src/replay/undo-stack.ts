@@ -67,7 +67,7 @@ export class UndoStack {
       else if ("call" in entry && entry.call.isCancelledLoser)
         logWarning(
           this.#host,
-          `the call to ${entry.call.name} ${problem} Await the call, and reverse it if it succeeds.`,
+          `the call to ${entry.call.name} ${problem} Await the call at the end of the handler. If it succeeds, call ctx.discardUndos(), and then reverse it in ctx.cleanup.`,
         );
     }
   }

@@ -142,6 +142,50 @@ func TestCancellationStopsOnlyACalleeThatTheCallStarted(t *testing.T) {
 	}
 }
 
+func TestCallThatIsCancelledTooLateIsReversedOnce(t *testing.T) {
+	var e effects
+	release := hf.NewHandler[hf.Void, hf.Void]("stock", "release")
+	cancel := hf.NewHandler[string, hf.Void]("order", "cancel")
+	s := hftest.StartWithReplays(t, reserve.Handle(func(ctx hf.Context, _ hf.Void) (hf.Void, error) {
+		return hf.Void{}, hf.Do(ctx, "reserve", e.step("reserve"))
+	}), release.Handle(func(ctx hf.Context, _ hf.Void) (hf.Void, error) {
+		return hf.Void{}, errors.Join(hf.Sleep(ctx, time.Hour), hf.Do(ctx, "release", e.step("release")))
+	}), cancel.Handle(func(ctx hf.Context, ending string) (hf.Void, error) {
+		call := reserve.Future(ctx, hf.Void{}, hf.UndoCall(func(hf.Void) hf.CompensatingCall { return release.Compensation(hf.Void{}) }))
+		if err := errors.Join(hf.Sleep(ctx, time.Minute), call.Cancel(ctx)); err != nil || ending == "early failure" {
+			return hf.Void{}, errDeclined
+		}
+		if _, err := call.Get(ctx); err != nil {
+			return hf.Void{}, err
+		}
+		if err := hf.DiscardUndos(ctx); err != nil {
+			return hf.Void{}, err
+		}
+		err := hf.Cleanup(ctx, func(ctx hf.Context) error {
+			_, err := release.Call(ctx, hf.Void{})
+			return err
+		})
+		if ending == "late failure" {
+			err = errDeclined
+		}
+		return hf.Void{}, err
+	}))
+	for ending, want := range map[string]error{
+		"success": nil, "early failure": errDeclined, "late failure": errDeclined, "cancellation": context.Canceled,
+	} {
+		run := hftest.SendService(s, cancel, ending)
+		s.Advance(2 * time.Minute)
+		if ending == "cancellation" {
+			holdfast(t, s, "invocations", "cancel", run.ID, "--yes")
+		}
+		s.Advance(3 * time.Hour)
+		if _, err := run.Output(t.Context()); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", ending, err, want)
+		}
+		e.expect(t, "reserve release")
+	}
+}
+
 func serve(t *testing.T, definitions []hf.Definition) (url string) {
 	endpoint, err := hf.NewEndpoint(definitions...)
 	if err != nil {
