@@ -65,7 +65,9 @@ async function buildGoImage(podman: Podman, context: string): Promise<void> {
   const certificates = "/etc/ssl/certs/ca-certificates.crt";
   cpSync(certificates, join(context, certificates), { dereference: true });
   copyProgram("sh", context);
-  const variables = "PATH=/usr/local/go/bin:/bin GOPATH=/go GOCACHE=/cache GOPROXY=file:///proxy";
+  // The shared build cache would index a module by its version, but each run publishes other files under the same version.
+  const variables =
+    "PATH=/usr/local/go/bin:/bin GOPATH=/go GOCACHE=/cache GODEBUG=goindex=0 GOPROXY=file:///proxy";
   writeFileSync(
     join(context, "Dockerfile"),
     `FROM scratch\nCOPY . /\nCOPY Dockerfile /tmp/\nENV ${variables}\n`,
