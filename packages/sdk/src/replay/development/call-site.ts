@@ -52,7 +52,11 @@ export function captureCallSite(entry: object, framesMax = 4): CallSite {
 /** Returns the application's innermost frame as "src/order.ts:14", or undefined if the stack has none. */
 export function describeCallSite(site: CallSite | undefined): string | undefined {
   const frame = site === undefined ? undefined : stackFrames(site).find(isApplicationFrame);
-  return frame === undefined ? undefined : describeFrame(frame);
+  try {
+    return frame === undefined ? undefined : describeFrame(frame);
+  } catch {
+    return undefined; // The working directory is unreadable, and a warning must not fail the attempt.
+  }
 }
 
 /** Returns the frames that have a location, innermost first. */

@@ -132,10 +132,16 @@ it("does not call a test's mock to read the source", async (t) => {
 });
 
 it("does not throw the detector's errors into the handler", async (t) => {
-  t.mock.method(process, "cwd", () => assert.fail("the directory was deleted"));
+  const cwd = t.mock.method(process, "cwd", () => assert.fail("the directory was deleted"));
   let result: unknown;
-  await collectWarnings(async () => (result = await Promise.try(() => Math.random()).catch(String)));
+  const go = async (ctx: Context) => {
+    ctx.awakeable("unused");
+    result = await Promise.try(() => Math.random()).catch(String);
+  };
+  // The test runner's hooks need the real function.
+  const warnings = await collectWarnings(go).finally(() => cwd.mock.restore());
   assert.equal(typeof result, "number");
+  assert.match(warnings.join(), /ctx\.awakeable\("unused"\) was never awaited/);
 });
 
 it("notifies overlapping listeners from two copies of the package, and removes all wrappers", async () => {
