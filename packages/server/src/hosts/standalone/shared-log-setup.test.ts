@@ -5,7 +5,8 @@ import { SharedLog } from "@holdfast/storage/shared";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
-import { joinUnpartitionedLog, sharedLogMetadata } from "./shared-log-setup.ts";
+import { LogUnreachableError } from "./shared-log-backend.ts";
+import { joinUnpartitionedLog, openLogWithRetries, sharedLogMetadata } from "./shared-log-setup.ts";
 
 test("a log whose values were repaired is not mistaken for a new log if it later loses its entries", async () => {
   const store = new MemoryEntryStore(new EntryMemory());
@@ -31,4 +32,19 @@ test("a repaired log still belongs to its embedded replicas", async () => {
     await repaired.agree(name, value);
   await assert.rejects(joinUnpartitionedLog(repaired, path, "standalone"), { code: "config-invalid" });
   await joinUnpartitionedLog(repaired, path, "embedded");
+});
+
+test("startup retries for ten seconds after the first failure, however long that attempt took", async (t) => {
+  let now = performance.now();
+  t.mock.method(performance, "now", () => now);
+  const openAfter = (failures) => {
+    const open = async () => {
+      now += 30_000;
+      if (failures-- > 0) throw new LogUnreachableError("The login timed out");
+      return new MemoryEntryStore(new EntryMemory());
+    };
+    return openLogWithRetries({ url: "", log: { warn() {} }, open }, async () => "checked");
+  };
+  assert.equal((await openAfter(1))[1], "checked");
+  await assert.rejects(openAfter(2), LogUnreachableError);
 });

@@ -28,7 +28,7 @@ import {
 } from "./shared-log-backend.ts";
 
 const FILE_MODE = 0o600;
-/** How long startup waits for the shared log's backend, and the retry interval. */
+/** How long startup retries after the first failure of the shared log's backend, and the retry interval. */
 const RETRY_TIMEOUT_MS = 10_000;
 const RETRY_MS = 500;
 /** The name of the agreed value that `log copy` sets when all partitions have arrived. */
@@ -54,25 +54,27 @@ export async function openLogWithRetries<Result>(
     partition,
     password,
     log,
-  }: {
-    readonly url: string;
+    open = openSharedLog,
+  }: LogAddress & {
     readonly password?: DatabasePasswordProvider | undefined;
     readonly partition?: number | "members" | undefined;
     readonly log: ServerLog;
   },
   check: (entries: SharedLogStore) => Promise<Result>,
 ): Promise<readonly [SharedLogStore, Result]> {
-  const until = performance.now() + RETRY_TIMEOUT_MS;
-  for (let isReported = false; ;) {
+  // The first attempt does not count, because a long login timeout or many partitions could use up the whole time.
+  for (let until: number | undefined; ;) {
     let entries: SharedLogStore | undefined;
     try {
-      entries = await openSharedLog(url, partition, { password });
+      entries = await open(url, partition, { password });
       return [entries, await check(wrapBackendErrors(entries))];
     } catch (error) {
       await entries?.close();
-      if (!(error instanceof LogUnreachableError) || performance.now() > until) throw error;
-      if (!isReported) log.warn(`${error.message}. Retrying for up to ${RETRY_TIMEOUT_MS / 1_000} seconds`);
-      isReported = true;
+      if (!(error instanceof LogUnreachableError) || performance.now() > (until ?? Infinity)) throw error;
+      if (until === undefined) {
+        log.warn(`${error.message}. Retrying for up to ${RETRY_TIMEOUT_MS / 1_000} seconds`);
+        until = performance.now() + RETRY_TIMEOUT_MS;
+      }
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }
