@@ -37,10 +37,15 @@ export function readEventsForAlerts(read: DbReader, after: number, limit: number
 
 export function alertOfEvent(event: EventRow, dashboardUrl: string): AlertMessage | undefined {
   const { seq, at, kind, project, environment } = event;
-  if (project === null || environment === null) return undefined;
+  if (project === null) return undefined;
   // The time distinguishes the events of different installations, and numbers that a restore has reused.
   const id = `slipway-${at}-${seq}`;
   const common = { id, incident: id, service: project, since: new Date(at).toISOString() };
+  if (kind === "git") {
+    const alert = rejectionAlert(event);
+    return alert && { ...common, ...alert, url: `${dashboardUrl}/#/projects/${project}` };
+  }
+  if (environment === null) return undefined;
   if (kind === "schedule") {
     const alert = scheduleAlert(event, dashboardUrl);
     return alert && { ...common, ...alert };
@@ -65,6 +70,18 @@ function deploymentAlert(event: EventRow): Pick<AlertMessage, "kind" | "severity
         severity: "page",
         lines: [`${subject} was rolled back automatically`, ...details, rollback],
       };
+}
+
+/** The reason is the public text of the commit's status, so it quotes no logs or variables. */
+function rejectionAlert(event: EventRow): Pick<AlertMessage, "kind" | "severity" | "lines"> | undefined {
+  const { state, commit, branch, reason } = asRecord(JSON.parse(event.detail));
+  if (state !== "rejected") return undefined;
+  const subject = `Commit ${String(commit).slice(0, 7)} on ${String(branch)}`;
+  return {
+    kind: "commit-rejected",
+    severity: "ticket",
+    lines: [`${subject} was not deployed to ${event.project}`, String(reason)],
+  };
 }
 
 function commitLines(json: string | null): string[] {

@@ -6,6 +6,7 @@ import { TerminalError } from "@holdfast/sdk/v1";
 import { until } from "@holdfast/testkit";
 import { MockReceiver, ROUTING_KEY, RULES } from "@holdfast/testkit/alert-receiver";
 
+import { SyncHarness } from "../connections/sync/testing/sync-harness.ts";
 import { addProjectEvent } from "../database/event-log.ts";
 import { listRecords } from "../database/named-records.ts";
 import { alertReceiverText } from "../model/alert-status.ts";
@@ -17,8 +18,8 @@ import { CanaryHarness } from "../testing/canary-harness.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { reconcileAlertCursors } from "./alert-cursors.ts";
 
-async function openFixture(t: TestContext) {
-  const world = await TestSlipway.open();
+async function openFixture(t: TestContext, existing?: TestSlipway) {
+  const world = existing ?? (await TestSlipway.open());
   t.after(() => world[Symbol.asyncDispose]());
   const { machine } = world;
   const chat = await MockReceiver.start(t);
@@ -60,6 +61,33 @@ it("alerts on a failed production deployment, but not on a success, a cancellati
   assert.equal(
     chat.accepted[0].body.text,
     `Deployment ${id} of shop failed\nThe application's build failed.\nhttps://slipway.example/#/deployments/${id}`,
+  );
+});
+
+it("alerts once on each rejected production commit, even without an environment", async (t) => {
+  const site = await SyncHarness.open({ folder: "shpo" });
+  const { world, chat, headlines } = await openFixture(t, site.world);
+  const { provider } = site;
+  provider.open("preview");
+  const commit = provider.push("trunk");
+  await world.machine.database.change((change) => change.deleteFrom("environment").execute());
+  await site.poll();
+  assert.deepEqual([await site.problem(), (await headlines()).length], ["path_missing", 1]);
+  assert.equal(
+    chat.accepted[0].body.text,
+    `Commit ${commit} on trunk was not deployed to shop\nThe folder "shpo" is not a directory in this commit.\nhttps://slipway.example/#/projects/shop`,
+  );
+  await site.restart();
+  await site.connect({ folder: "shpo", watch: ["lib"] });
+  await site.poll();
+  const next = provider.push("trunk");
+  await site.poll();
+  await site.connect({ folder: "shop", watch: ["lbi"] });
+  await site.poll();
+  assert.equal(await site.live(), next);
+  assert.deepEqual(
+    await headlines(),
+    [commit, next].map((each) => `Commit ${each} on trunk was not deployed to shop`),
   );
 });
 

@@ -1,14 +1,15 @@
 /**
  * Deploys, skips or rejects a new head.
  *
- * Crash argument: one transaction writes the head's record, the request for its commit status, and the deployment. Before it,
- * nothing has happened. After it, the task is outdated, and the deployment resumes like any other.
+ * Crash argument: one transaction writes the head's record, the request for its commit status, and the deployment or the
+ * rejection's event. Before it, nothing has happened. After it, the task is outdated, and the deployment resumes like any other.
  */
 
 import { TerminalError } from "@holdfast/sdk/v1";
 
 import { requestCommitStatus, type CommitStatusRequest } from "../../database/commit-statuses.ts";
 import type { DbReader, DbTransaction } from "../../database/database.ts";
+import { addProjectEvent } from "../../database/event-log.ts";
 import { saveGitHead } from "../../database/git-heads.ts";
 import { deploymentsOf, findDbRow, updateRow } from "../../database/queries.ts";
 import type { GitHead, GitHeadProblem, PathIds, RequestedCommit } from "../../model/git-head.ts";
@@ -22,6 +23,8 @@ import { hasWatchedChanges, missingPathProblem, watchedPaths } from "./watched-p
 interface Decision extends Pick<GitHead, "environmentId" | "requested" | "problem"> {
   /** If absent, the commit keeps its status. */
   readonly outcome?: CommitStatusRequest["outcome"];
+  /** True if `problem` is the reason why the commit gets no deployment. */
+  readonly isRejected?: true;
 }
 
 export async function updateHead(
@@ -76,6 +79,7 @@ async function deploy(
       commit,
       ...summary,
       ...(folder !== undefined && { commitFolder: folder }),
+      ...(pull !== undefined && { isPullRequest: true }),
       ...(pull !== undefined && link.previews === "isolated" && { needsIsolatedBuild: true }),
     },
     trigger: pull === undefined ? "push" : "pull-request",
@@ -143,7 +147,7 @@ async function restoredStatus(read: DbReader, { head }: UpdateTask): Promise<Dec
 }
 
 function rejection(problem: GitHeadProblem): Decision {
-  return { problem, outcome: { rejected: problem.message } };
+  return { problem, outcome: { rejected: problem.message }, isRejected: true };
 }
 
 function decide({ database, clock }: SyncDeps, task: UpdateTask, decision: Decision): Promise<void> {
@@ -155,7 +159,7 @@ function decide({ database, clock }: SyncDeps, task: UpdateTask, decision: Decis
 async function record(
   change: DbTransaction,
   task: UpdateTask,
-  { outcome, problem, ...changed }: Decision,
+  { outcome, problem, isRejected, ...changed }: Decision,
   at: number,
 ): Promise<void> {
   const {
@@ -170,4 +174,10 @@ async function record(
   const target = pull === undefined ? "production" : "preview";
   if (outcome !== undefined)
     await requestCommitStatus(change, { connection, projectId, commit, branch, target, outcome }, at);
+  // A changed setting causes a new decision about the same commit, which must not repeat the alert.
+  const isRepeated = head.handled?.commit === commit && head.problem?.message === problem?.message;
+  if (isRejected === true && target === "production" && !isRepeated) {
+    const detail = { state: "rejected", commit, branch, reason: problem?.message };
+    await addProjectEvent(change, { at, projectId, kind: "git", detail });
+  }
 }
