@@ -7,14 +7,18 @@ import type { DbReader, DbTransaction } from "../database/database.ts";
 import { latestEventNumber } from "../database/event-log.ts";
 import { deleteRecord, getRecord, listRecords, putRecord } from "../database/named-records.ts";
 import type { AlertProblem, AlertReceiverStatus } from "../model/alert-status.ts";
+import { REJECTION_VISIBLE_MS } from "./delivery-policy.ts";
 import type { NotificationDeps } from "./dependencies.ts";
 
 const PREFIX = "alert-cursor/";
 
-interface AlertCursor {
+export interface AlertCursor {
   /** The number of the last event that needs no further attempt. The event itself may have been deleted. */
   readonly after: number;
-  readonly problem?: AlertProblem | undefined;
+  /** Set while the next alert waits for a retry. */
+  readonly failure?: AlertProblem | undefined;
+  /** The latest loss of an alert. It expires when it is read, because no further delivery may follow. */
+  readonly rejection?: AlertProblem | undefined;
 }
 
 export function readAlertCursor(read: DbReader, receiver: string): Promise<AlertCursor | undefined> {
@@ -40,7 +44,9 @@ export async function reconcileAlertCursors({ database, alerts }: NotificationDe
 export function readAlertReceiverStatuses(deps: NotificationDeps): Promise<readonly AlertReceiverStatus[]> {
   return Promise.all(
     (deps.alerts?.receivers ?? []).map(async ({ name }) => {
-      const problem = (await readAlertCursor(deps.database.read, name))?.problem;
+      const { failure, rejection } = (await readAlertCursor(deps.database.read, name)) ?? {};
+      const isRecent = rejection !== undefined && deps.clock.now() < rejection.since + REJECTION_VISIBLE_MS;
+      const problem = failure ?? (isRecent ? rejection : undefined);
       return { name, isPaused: deps.isAutomationPaused === true, ...(problem && { problem }) };
     }),
   );

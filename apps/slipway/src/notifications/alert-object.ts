@@ -7,15 +7,9 @@
 import { object } from "@holdfast/sdk/v1";
 import type { AlertDestination, AlertMessage } from "@holdfast/server";
 
-import type { AlertProblem } from "../model/alert-status.ts";
-import { readAlertCursor, saveAlertCursor } from "./alert-cursors.ts";
+import { readAlertCursor, saveAlertCursor, type AlertCursor } from "./alert-cursors.ts";
 import { alertOfEvent, readEventsForAlerts } from "./alert-messages.ts";
-import {
-  DELIVERY_BATCH_SIZE,
-  DELIVERY_OPTIONS,
-  DELIVERY_RETRY_MS,
-  REJECTION_VISIBLE_MS,
-} from "./delivery-policy.ts";
+import { DELIVERY_BATCH_SIZE, DELIVERY_OPTIONS, DELIVERY_RETRY_MS } from "./delivery-policy.ts";
 import type { NotificationDeps } from "./dependencies.ts";
 
 const EVENT_PAGE_SIZE = 200;
@@ -33,20 +27,23 @@ export function defineAlertObject(deps: NotificationDeps) {
   });
 }
 
-/** Returns the next event with an alert, or the end of a full page without one. Other events therefore cause few writes. */
+/**
+ * Returns the next event with an alert, or the end of a full page without one. Other events therefore cause few writes.
+ * If the event of a failed alert has been deleted, the cursor's own position is due, which clears the failure.
+ */
 export async function findDueAlert(
   { database, clock, alerts, isAutomationPaused }: NotificationDeps,
   receiver: string,
 ): Promise<{ readonly seq: number; readonly message?: AlertMessage } | undefined> {
   if (alerts === undefined || isAutomationPaused === true) return undefined;
   const cursor = await readAlertCursor(database.read, receiver);
-  if (cursor === undefined || clock.now() < (cursor.problem?.retryAt ?? 0)) return undefined;
+  if (cursor === undefined || clock.now() < (cursor.failure?.retryAt ?? 0)) return undefined;
   const events = await readEventsForAlerts(database.read, cursor.after, EVENT_PAGE_SIZE);
   for (const event of events) {
     const message = alertOfEvent(event, alerts.dashboardUrl);
     if (message !== undefined) return { seq: event.seq, message };
   }
-  return events[EVENT_PAGE_SIZE - 1];
+  return events[EVENT_PAGE_SIZE - 1] ?? (cursor.failure && { seq: cursor.after });
 }
 
 /** Returns false if nothing is due. */
@@ -59,24 +56,20 @@ async function deliverNext(deps: NotificationDeps, name: string, signal: AbortSi
   await deps.database.change(async (change) => {
     const cursor = await readAlertCursor(change, name);
     if (cursor === undefined) return;
-    await saveAlertCursor(change, name, {
-      after: result?.outcome === "failed" ? cursor.after : due.seq,
-      problem: result === undefined ? cursor.problem : problemAfter(result, cursor.problem, deps.clock.now()),
-    });
+    await saveAlertCursor(change, name, cursorAfter(cursor, due.seq, result, deps.clock.now()));
   });
   return true;
 }
 
-function problemAfter(
-  { outcome, error: message = "", retryAfterMs = 0 }: Awaited<ReturnType<AlertDestination["send"]>>,
-  before: AlertProblem | undefined,
+function cursorAfter(
+  before: AlertCursor,
+  seq: number,
+  result: Awaited<ReturnType<AlertDestination["send"]>> | undefined,
   now: number,
-): AlertProblem | undefined {
-  if (outcome === "filtered") return before;
-  if (outcome === "rejected") return { message, since: now };
-  if (outcome === "failed")
-    return { message, since: before?.since ?? now, retryAt: now + Math.max(DELIVERY_RETRY_MS, retryAfterMs) };
-  const isRecentLoss =
-    before !== undefined && before.retryAt === undefined && now < before.since + REJECTION_VISIBLE_MS;
-  return isRecentLoss ? before : undefined;
+): AlertCursor {
+  const { outcome, error: message = "", retryAfterMs = 0 } = result ?? {};
+  if (outcome !== "failed")
+    return { after: seq, rejection: outcome === "rejected" ? { message, since: now } : before.rejection };
+  const retryAt = now + Math.max(DELIVERY_RETRY_MS, retryAfterMs);
+  return { ...before, failure: { message, since: before.failure?.since ?? now, retryAt } };
 }

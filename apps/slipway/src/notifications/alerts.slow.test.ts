@@ -168,13 +168,41 @@ it("shows a failing receiver, serves the others, and delivers to a corrected URL
   assert.equal((await listRecords(world.machine.database.read, "alert-cursor/")).length, 1);
 });
 
-it("continues after a rejected alert, and reports the loss", async (t) => {
-  const { chat, fail, headlines, status } = await openFixture(t);
+it("continues after a rejected alert, and reports the loss for an hour", async (t) => {
+  const { world, chat, fail, headlines, status } = await openFixture(t);
   chat.reply = () => (chat.requests.length === 1 ? { status: 400 } : undefined);
   await fail();
   const id = await fail();
   assert.deepEqual(await headlines(), [`Deployment ${id} of shop failed`]);
+  await world.advance("59m");
   assert.match(await status(), /an alert was lost/);
+  await world.advance("1m");
+  assert.equal(await status(), "chat: no failed deliveries.");
+});
+
+it("still reports a lost alert after a later outage has ended", async (t) => {
+  const { world, chat, fail, status } = await openFixture(t);
+  chat.reply = () => [{ status: 400 }, { status: 503 }][chat.requests.length - 1];
+  await fail();
+  await fail();
+  await world.notify();
+  assert.match(await status(), /alerts are waiting/);
+  await world.advance("15s");
+  await world.notify();
+  assert.equal(chat.accepted.length, 1);
+  assert.match(await status(), /an alert was lost/);
+});
+
+it("stops reporting a failing receiver when the waiting alert expires", async (t) => {
+  const { world, chat, fail, status } = await openFixture(t);
+  chat.reply = () => ({ status: 503 });
+  await fail();
+  await world.notify();
+  assert.match(await status(), /alerts are waiting/);
+  await world.advance("31d");
+  await world.look();
+  await world.notify();
+  assert.equal(await status(), "chat: no failed deliveries.");
 });
 
 it("starts a new receiver at the newest event, and continues after deleted events", async (t) => {
