@@ -25,6 +25,8 @@ type SourceLocation =
       readonly repository: string;
       /** The connection that the commit is fetched from. Absent if the commit was pushed to Slipway. */
       readonly connection?: string;
+      /** Set if the connection deployed the head of a pull request, which anyone who can push a branch controls. */
+      readonly isPullRequest?: true;
       /** If set, only a build Job may build this source, even in a redeployment. */
       readonly needsIsolatedBuild?: true;
       readonly branch: string;
@@ -60,3 +62,9 @@ type SourceLocation =
       readonly original?: DeploymentSource;
       readonly folder?: string;
     };
+
+/** Returns true if the files came from a pull request, directly or through earlier deployments. */
+export function isPullRequestSource(source: DeploymentSource): boolean {
+  const original = source.kind === "deployment" ? source.original : source;
+  return original?.kind === "git" && original.isPullRequest === true;
+}

@@ -29,6 +29,8 @@ export interface RunPlan extends Omit<
    * Plans from earlier Slipway releases do not have this field.
    */
   readonly patchWarnings?: readonly string[];
+  /** Set if the source or an inherited patch came from a pull request. Deployments that reuse the artifact copy it, in any environment. */
+  readonly isPullRequest?: true;
   readonly regions: readonly string[];
   /** Set if one of the regions had edge replicas when the deployment was planned. */
   readonly discovery?: K8sServiceLinks;
@@ -88,15 +90,17 @@ export function imageRequiredError(region: string): TerminalError {
 
 /** Returns the part of an instance spec that only clusters need. */
 export function k8sInstanceSpec(
-  { image, imageConfig, patchWarnings, discovery, defaultRequests, settings: { kubernetes: patch } }: RunPlan,
+  { image, imageConfig, patchWarnings, discovery, defaultRequests, isPullRequest, settings }: RunPlan,
   { project, environment }: { readonly project: string; readonly environment: string },
 ): Pick<InstanceSpec, "cluster"> {
   if (image === undefined) return {};
+  const patch = settings.kubernetes;
   const patched = patch && { patch, ...(patchWarnings === undefined && { hasLegacyPatch: true }) };
   return {
     cluster: {
       ...imageConfig,
       place: `${project}/${environment}`,
+      ...(isPullRequest && { isPullRequest }),
       ...patched,
       ...(discovery && { discovery }),
       ...(defaultRequests && { defaultRequests }),

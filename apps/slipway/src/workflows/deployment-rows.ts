@@ -7,6 +7,7 @@ import { dispatchEnvEvent } from "../database/environment-state.ts";
 import { findDbRow, requireRowById, updateRow } from "../database/queries.ts";
 import { moveDeployStatus } from "../database/status-transition.ts";
 import { readLinkedServiceNames } from "../database/variables.ts";
+import { isPullRequestSource, type DeploymentSource } from "../model/deployment-source.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { describeDeployFailure, isDeployFailureCode } from "../model/failure-codes.ts";
@@ -22,7 +23,11 @@ export async function storeAppRunPlan(
   deps: WorkflowDeps,
   deployment: string,
   built: BuildResult,
-  { build, ...beside }: Pick<RunPlan, "build"> & { readonly sourceDigest?: string } = {},
+  {
+    build,
+    isPullRequest: inherited,
+    ...beside
+  }: Pick<RunPlan, "build" | "isPullRequest"> & { readonly sourceDigest?: string } = {},
 ): Promise<void> {
   const { database, regions } = deps;
   requireValidTimings(built.settings.schedules);
@@ -30,12 +35,13 @@ export async function storeAppRunPlan(
     deps,
     await withDiscovery(database.read, regions, deployment, createRunPlan(built, regions)),
   );
-  const row = await findDbRow(database.read, "deployment", deployment, ["scope"]);
+  const row = await findDbRow(database.read, "deployment", deployment, ["scope", "source"]);
+  const isPullRequest = inherited ?? (row && isPullRequestSource(JSON.parse(row.source) as DeploymentSource));
   await requireSidecarAccess(deps, parseTokenScope(row?.scope ?? null), plan);
   await database.change((change) =>
     updateRow(change, "deployment", deployment, {
       ...beside,
-      plan: JSON.stringify({ ...plan, build }),
+      plan: JSON.stringify({ ...plan, build, ...(isPullRequest && { isPullRequest }) }),
       instances: countPlannedInstances(plan),
     }),
   );

@@ -48,7 +48,9 @@ export function resolveImage(ctx: Context, deps: WorkflowDeps, deployment: strin
         if (!(error instanceof RegistryUnavailableError)) throw error;
         throw new TerminalError(error.message, { code: "registry_unavailable", status: 503 });
       });
+      const inheritsPatch = built.externalSettings?.["kubernetes"] !== undefined;
       await storeAppRunPlan(deps, deployment, built, {
+        ...(inheritsPatch && predecessor?.plan.isPullRequest && { isPullRequest: true }),
         sourceDigest: parseStoredImageName(built.image ?? "").reference,
       });
       if (predecessor === undefined) return built;

@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { listRecords } from "../../database/named-records.ts";
+import { requireRowById } from "../../database/queries.ts";
+import { DEFAULT_APP_SETTINGS } from "../../model/app-settings.ts";
 import { GitHostError } from "../../model/interfaces/git-host.ts";
+import { k8sInstanceSpec, parseRunPlan } from "../../model/run-plan.ts";
+import { ArtifactOperations } from "../../operations/artifact-reuse.ts";
 import { EnvVarOperations } from "../../operations/variables.ts";
 import { GitFetchError } from "../../sources/remote-git.ts";
 import { SyncHarness } from "./testing/sync-harness.ts";
@@ -30,6 +34,46 @@ it("gives a pull request from any branch a preview without production's variable
     ],
   );
   assert.ok(!provider.requests.includes(`fetch ${fork}`));
+});
+
+it("tells clusters which versions derive from a pull request, whatever their environment is called", async (t) => {
+  await using site = await SyncHarness.open();
+  const { provider, world } = site;
+  const isPullRequest = async (id: string): Promise<boolean> => {
+    await world.advance("10s");
+    const row = await requireRowById(site.deps.database.read, "deployment", id, ["plan"]);
+    const plan = parseRunPlan(row.plan);
+    assert.ok(plan);
+    const spec = k8sInstanceSpec({ ...plan, image: "shop:1" }, { project: "shop", environment: "any" });
+    return spec.cluster?.isPullRequest === true;
+  };
+  provider.open("fix");
+  await site.poll();
+  const [[production], [preview]] = [await site.deployments(), await site.deployments("pr-1")];
+  assert.ok(production && preview);
+  assert.equal(await isPullRequest(production.id), false);
+  assert.equal(await isPullRequest(await world.begin({ project: "shop", environment: "pr-2" })), false);
+  assert.equal(await isPullRequest(preview.id), true);
+
+  const artifacts = new ArtifactOperations(world.core, world.deployments);
+  const options = { actor: "ada", requireHostExec: (): void => undefined, allowBuildDifferences: true };
+  const applied = await artifacts.applyVariables(preview.environmentId, options);
+  assert.equal(await isPullRequest(applied.id), true);
+  assert.equal(await isPullRequest((await world.deployments.redeploy(applied.id, "ada")).id), true);
+  assert.equal(await isPullRequest((await artifacts.deploy(preview.id, options)).id), true);
+
+  const built = { artifact: { digest: "sha256:image", files: 1, bytes: 1 }, start: "serve", isCached: false };
+  const image = `registry.invalid/shop@sha256:${"1".repeat(64)}`;
+  const adopt = t.mock.method(world.machine.images, "adopt");
+  Object.assign(world.machine.images, { canRun: true });
+  for (const inheritsPatch of [true, false]) {
+    const externalSettings = inheritsPatch ? { kubernetes: [] } : {};
+    adopt.mock.mockImplementation(() =>
+      Promise.resolve({ ...built, image, settings: DEFAULT_APP_SETTINGS, externalSettings }),
+    );
+    const source = { kind: "image", image, settingsFrom: preview.id } as const;
+    assert.equal(await isPullRequest(await world.begin({ project: "shop", source })), inheritsPatch);
+  }
 });
 
 it("deletes a preview only when its pull request is closed, and deploys it again when reopened", async (t) => {

@@ -53,6 +53,8 @@ export interface InstanceSpec {
   readonly cluster?: ImageConfig & {
     /** The project and environment names, such as "shop/production". */
     readonly place: string;
+    /** Set if the patch came from a pull request. Only grants that explicitly include it then apply. */
+    readonly isPullRequest?: true;
     readonly patch?: readonly K8sPatch[];
     /**
      * True if an earlier Slipway release deployed this version. The patch is then merged using that release's rules, so that

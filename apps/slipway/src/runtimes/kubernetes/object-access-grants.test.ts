@@ -40,3 +40,29 @@ it("an optional object needs a grant only if it exists, and references to an abs
   );
   assert.deepEqual(maskMissingK8sRefs(patch, absent), patchWith("slipway-absent-optional-object"));
 });
+
+it("a pull request gets only the grants that name its environment or its project's pull requests", async () => {
+  const patch = [inApp({ envFrom: [{ secretRef: { name: "payments" } }] })];
+  const rejection = async (grant: string, isPullRequest?: true): Promise<string | undefined> => {
+    const call = () => Promise.resolve({ metadata: { annotations: { "slipway/for": grant } } });
+    const namespace = { name: "apps", pathOf: () => "", api: { call } };
+    const cluster = { patch, place: "shop/pr-7", isPullRequest };
+    return (await checkPatchRefGrants(namespace, { cluster })).missing[0]?.reason;
+  };
+  for (const [grant, coversPullRequest, coversOwnPreview] of [
+    ["shop", false, true],
+    ["*", false, true],
+    ["shop/pr-7", true, true],
+    ["blog,shop:pull-requests", true, false],
+    ["blog:pull-requests,shop/pull-requests,shop/production", false, false],
+  ] as const)
+    assert.deepEqual(
+      [(await rejection(grant, true)) === undefined, (await rejection(grant)) === undefined],
+      [coversPullRequest, coversOwnPreview],
+      grant,
+    );
+  assert.match(
+    (await rejection("shop", true)) ?? "",
+    /to shop:pull-requests\. .* secret payments '?slipway\/for=shop,shop\/pr-7'?$/,
+  );
+});

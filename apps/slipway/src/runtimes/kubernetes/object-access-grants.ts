@@ -1,6 +1,6 @@
 /**
  * Checks grants. A patch may use an object in the namespace only if the cluster administrator has granted that object to the
- * project.
+ * project. Anyone who can push a branch can write a pull request's patch, so such a patch needs a grant that includes it explicitly.
  */
 
 import { shellQuote } from "@holdfast/ui/text";
@@ -29,14 +29,31 @@ export interface K8sGrantCheckResult {
   readonly absent: readonly K8sObjectReference[];
 }
 
-/** Parses an object's grant annotation: a comma-separated list of projects, environments ("shop/production") or "*". */
+/**
+ * Parses an object's grant annotation: a comma-separated list of projects, environments ("shop/production"), a project's pull
+ * requests ("shop:pull-requests") or "*".
+ */
 function parseGrantees(grant: string | undefined): readonly string[] {
   return grant?.match(/[^\s,]+/g) ?? [];
 }
 
-export function grantListCoversEnvironment(grant: string | undefined, target: string): boolean {
+/** No project or environment has a colon in its name, so this grantee cannot mean anything else. */
+function pullRequestGrantee(target: string): string {
+  return `${target.split("/")[0]}:pull-requests`;
+}
+
+export function grantListCoversEnvironment(
+  grant: string | undefined,
+  target: string,
+  isPullRequest = false,
+): boolean {
   const [project] = target.split("/");
-  return parseGrantees(grant).some((each) => [target, project, "*"].includes(each));
+  const accepted = isPullRequest ? [target, pullRequestGrantee(target)] : [target, project, "*"];
+  return parseGrantees(grant).some((each) => accepted.includes(each));
+}
+
+function pullRequestAdvice(target: string): string {
+  return ` Grants to a whole project or to "*" exclude code from pull requests. To include all pull requests, and thereby anyone who can push a branch, grant the object to ${pullRequestGrantee(target)}.`;
 }
 
 export async function checkPatchRefGrants(
@@ -44,7 +61,7 @@ export async function checkPatchRefGrants(
   { cluster }: InstanceSpec,
   signal?: AbortSignal,
 ): Promise<K8sGrantCheckResult> {
-  const { patch = [], place = "" } = cluster ?? {};
+  const { patch = [], place = "", isPullRequest = false } = cluster ?? {};
   const missing: MissingK8sObjectGrant[] = [];
   const absent: K8sObjectReference[] = [];
   for (const { kind, name, isOptional } of k8sPatchRefs(patch)) {
@@ -61,7 +78,7 @@ export async function checkPatchRefGrants(
       continue;
     }
     const grant = object && k8sAnnotation(object, "grant");
-    if (grantListCoversEnvironment(grant, place)) continue;
+    if (grantListCoversEnvironment(grant, place, isPullRequest)) continue;
     // Suggest a value that keeps the existing grantees and adds only this environment, so that the project's previews do not
     // get access.
     const wider = `${K8S_ANNOTATIONS.grant}=${[...parseGrantees(grant), place].join(",")}`;
@@ -75,7 +92,7 @@ export async function checkPatchRefGrants(
       name,
       wider,
     ];
-    const reason = `${K8S_PATCH_FILE} names the ${kind} ${name}, which does not exist or is not granted to ${place}. Remove it from the patch, or ask the cluster's administrator to create it if necessary and to run: ${words.map(shellQuote).join(" ")}`;
+    const reason = `${K8S_PATCH_FILE} names the ${kind} ${name}, which does not exist or is not granted to ${place}.${isPullRequest ? pullRequestAdvice(place) : ""} Remove it from the patch, or ask the cluster's administrator to create it if necessary and to run: ${words.map(shellQuote).join(" ")}`;
     missing.push({ kind, name, reason });
   }
   return { missing, absent };
