@@ -16,6 +16,13 @@ export interface RequestedCommit {
   readonly number: number;
 }
 
+interface HandledCommit {
+  readonly commit: string;
+  readonly conditions: string;
+  /** The expired deployment that the decision replaced. Each one causes only one decision. */
+  readonly lostDeployment?: string | undefined;
+}
+
 export interface GitHead {
   readonly projectId: string;
   /** "production" or "pr-NUMBER". */
@@ -28,7 +35,7 @@ export interface GitHead {
   /** For a pull request, the preview that was created for it. No other preview may be updated or deleted. */
   readonly environmentId?: string | undefined;
   /** The last commit that was deployed, skipped or rejected, and a fingerprint of the conditions behind that decision. */
-  readonly handled?: { readonly commit: string; readonly conditions: string } | undefined;
+  readonly handled?: HandledCommit | undefined;
   readonly requested?: RequestedCommit | undefined;
   /** A problem of the handled commit. */
   readonly problem?: GitHeadProblem | undefined;

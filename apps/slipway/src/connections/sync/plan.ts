@@ -1,6 +1,7 @@
 /**
  * Decides which heads need work. It compares the provider's heads with those that were last handled, and never with what is live.
- * A rollback, a manual deployment, a stop and a failed build therefore all last until the next commit.
+ * A rollback, a manual deployment, a stop and a failed build therefore all last until the next commit. Only a deployment whose
+ * commit could never be downloaded is requested again.
  */
 
 import { PRODUCTION } from "../../model/environment-names.ts";
@@ -18,6 +19,7 @@ export interface LinkedProject {
   readonly link: GitLink;
   readonly builds: BuildLocation;
   readonly heads: readonly GitHead[];
+  readonly lostDeployments: ReadonlySet<string>;
   readonly environments: readonly {
     readonly id: string;
     readonly name: string;
@@ -31,6 +33,8 @@ export interface TaskBase {
   readonly stored: GitHead | undefined;
   /** The record to build on. */
   readonly head: GitHead;
+  /** The expired deployment that the task replaces. The task applies only while that deployment is still wanted. */
+  readonly lostDeployment?: string | undefined;
 }
 
 export interface UpdateTask extends TaskBase {
@@ -106,10 +110,17 @@ function planHead(
   const obstacle = findObstacle(project, head, existing?.id);
   const conditions = JSON.stringify([link.folder, link.watch, obstacle?.message]);
   const base = { link, stored, head };
-  if (head.handled?.commit === commit && head.handled.conditions === conditions)
-    return isSameJson(head, stored) ? [] : [{ ...base, kind: "save" }];
+  const { handled, requested } = head;
+  const isLost = requested !== undefined && project.lostDeployments.has(requested.deployment);
+  const lostDeployment = isLost ? requested.deployment : undefined;
+  const isHandled =
+    handled?.commit === commit &&
+    handled.conditions === conditions &&
+    (!isLost || handled.lostDeployment === lostDeployment);
+  if (isHandled) return isSameJson(head, stored) ? [] : [{ ...base, kind: "save" }];
   const branch = pull?.branch ?? link.branch;
-  return [{ ...base, kind: "update", project: project.name, branch, commit, pull, conditions, obstacle }];
+  const update = { project: project.name, branch, commit, pull, conditions, obstacle, lostDeployment };
+  return [{ ...base, kind: "update", ...update }];
 }
 
 function planRemovals(project: LinkedProject, open: ReadonlySet<number>): readonly SyncTask[] {

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { it } from "node:test";
+import { it, type TestContext } from "node:test";
 
 import { TerminalError } from "@holdfast/sdk/v1";
 
 import { listRecords } from "../../database/named-records.ts";
 import { GitHostError } from "../../model/interfaces/git-host.ts";
+import { ArtifactOperations } from "../../operations/artifact-reuse.ts";
 import { readDeployedBranches } from "../../operations/branches.ts";
 import { GitFetchError } from "../../sources/remote-git.ts";
 import { SYNC_HINT_OPTIONS, syncRepositoryHandlerRef } from "../../workflows/handler-references.ts";
@@ -235,19 +236,84 @@ it("catches up once when the records are older than the repository, as after a r
   assert.equal((await site.world.engine.schedules.list()).items.length, 1);
 });
 
-it("deploys any new commit if the previous source never arrived", async (t) => {
-  await using site = await SyncHarness.open({ watch: ["shop"] });
+/** Lets c1 go live, and the deployment of c2 expire without its source. The provider stays unreachable until `onRequest` is reset. */
+async function loseDeployment(t: TestContext, site: SyncHarness): Promise<void> {
   const { provider, world } = site;
+  provider.push("trunk");
+  await site.poll();
   const outage = t.mock.method(world.machine.uploads, "find", () => Promise.resolve(null));
   provider.push("trunk");
   await site.polling(3_600_000).start();
+  await world.advance("5s");
+  provider.onRequest = () => Promise.reject(new GitHostError("unreachable", "No response."));
   await world.advance("62m");
   outage.mock.restore();
-  await site.polling().start();
+  await site.restart();
   await site.poll();
   const expired = await world.views.deployment((await site.deployments()).at(-1)?.id ?? "");
-  assert.equal(expired?.failure?.code, "upload_expired");
-  const head = provider.push("trunk", "blog");
+  assert.deepEqual([expired?.failure?.code, await site.commits()], ["upload_expired", ["c0", "c1", "c2"]]);
+}
+
+it("deploys the head after an outage has expired its deployment, even if variables were applied meanwhile", async (t) => {
+  await using site = await SyncHarness.open({ watch: ["shop"] });
+  const { provider, world } = site;
+  await loseDeployment(t, site);
+  const options = { actor: "ada", requireHostExec: (): void => undefined };
+  await new ArtifactOperations(world.core, world.deployments).applyVariables(
+    (await world.production()).id,
+    options,
+  );
+  provider.onRequest = (request) => request === "fetch c2" && Promise.reject(new GitFetchError("reset"));
   await site.poll();
-  assert.equal(await site.live(), head);
+  provider.onRequest = () => undefined;
+  await site.poll();
+  await site.poll();
+  assert.deepEqual([await site.live(), await site.commits()], ["c2", ["c0", "c1", "c2", "manual", "c2"]]);
+  assert.deepEqual(await site.outcome("c2"), { deployment: (await site.deployments()).at(-1)?.id });
 });
+
+it("repeats neither a failed build nor a rejection of the head that an outage had delayed", async (t) => {
+  for (const code of ["build_command_failed", "upload_too_large"]) {
+    await using site = await SyncHarness.open();
+    const { provider, world } = site;
+    await loseDeployment(t, site);
+    const failure = new TerminalError("broken", { code });
+    world.machine.builder.failure = failure;
+    provider.onRequest = (request) =>
+      code === "upload_too_large" && request === "fetch c2" && Promise.reject(failure);
+    provider.requests.length = 0;
+    for (let poll = 0; poll < 3; poll++) await site.poll();
+    assert.deepEqual(
+      [await site.live(), provider.requests.filter((each) => each === "fetch c2").length],
+      ["c1", 1],
+    );
+  }
+});
+
+for (const choice of ["rollback", "stop", "manual deployment"] as const)
+  it(`keeps a ${choice} that arrives while the delayed head downloads, until any new commit`, async (t) => {
+    await using site = await SyncHarness.open({ watch: ["shop"] });
+    const { provider, world } = site;
+    await loseDeployment(t, site);
+    const { id } = await world.production();
+    const download = Promise.withResolvers<void>();
+    provider.onRequest = (request) => request === "fetch c2" && download.promise;
+    await site.poll();
+    assert.equal(provider.requests.at(-1), "fetch c2");
+    const choices = {
+      rollback: () => world.environments.rollBack(id, { actor: "ada" }),
+      stop: () => world.environments.stop(id, "ada"),
+      "manual deployment": () => world.begin({ project: "shop" }),
+    };
+    await Promise.all([choices[choice](), world.advance("20s")]);
+    download.resolve();
+    await site.poll();
+    await site.poll();
+    assert.deepEqual(
+      (await site.commits()).filter((commit) => commit === "c2"),
+      ["c2"],
+    );
+    const head = provider.push("trunk", "blog");
+    await site.poll();
+    assert.equal(await site.live(), head);
+  });

@@ -7,6 +7,7 @@ import { findDbRow } from "../../database/queries.ts";
 import type { GitLink } from "../../model/git-connection.ts";
 import type { GitHead } from "../../model/git-head.ts";
 import type { SyncDeps } from "./dependencies.ts";
+import { isStillWanted, listLostDeployments } from "./lost-deployments.ts";
 import { isSameJson, type LinkedProject, type TaskBase } from "./plan.ts";
 
 /** The task has been carried out, or what it was planned from has changed. */
@@ -39,6 +40,7 @@ export async function readLinkedProjects(
       .where("projectId", "=", link.projectId)
       .execute();
     const environments = rows.map(({ id, name }) => ({ id, name, isRemoving: removing.has(id) }));
+    const heads = await listGitHeads(read, link.projectId);
     projects.push({
       name: project.name,
       url,
@@ -46,7 +48,8 @@ export async function readLinkedProjects(
       link,
       builds: buildLocation(deps, link),
       environments,
-      heads: await listGitHeads(read, link.projectId),
+      heads,
+      lostDeployments: await listLostDeployments(read, heads),
     });
   }
   return projects;
@@ -60,11 +63,15 @@ function buildLocation({ builder, policy }: SyncDeps, { scope }: GitLink): Linke
 }
 
 /** Every transaction of a task calls this, so a repeated or delayed task has no effect. */
-export async function isCurrent(read: DbReader, { link, stored, head }: TaskBase): Promise<boolean> {
+export async function isCurrent(
+  read: DbReader,
+  { link, stored, head, lostDeployment }: TaskBase,
+): Promise<boolean> {
   return (
     (await findDbRow(read, "project", link.projectId, ["deletionId"]))?.deletionId === null &&
     isSameJson(await readGitLink(read, link.projectId), link) &&
-    isSameJson(await readGitHead(read, head), stored)
+    isSameJson(await readGitHead(read, head), stored) &&
+    (lostDeployment === undefined || (await isStillWanted(read, lostDeployment)))
   );
 }
 

@@ -35,7 +35,10 @@ export async function updateHead(
 ): Promise<void> {
   const { link, head, commit, obstacle } = task;
   const { read } = deps.database;
-  const isRequested = head.requested?.commit === commit && head.requested.folder === link.folder;
+  const isRequested =
+    task.lostDeployment === undefined &&
+    head.requested?.commit === commit &&
+    head.requested.folder === link.folder;
   if (obstacle !== undefined) return decide(deps, task, isRequested ? {} : rejection(obstacle));
   try {
     await deps.commits.use(link.connection, commit, async (fetched) => {
@@ -170,7 +173,12 @@ async function record(
     conditions,
     pull,
   } = task;
-  await saveGitHead(change, { ...head, ...changed, problem, handled: { commit, conditions } });
+  await saveGitHead(change, {
+    ...head,
+    ...changed,
+    problem,
+    handled: { commit, conditions, lostDeployment: task.lostDeployment },
+  });
   const target = pull === undefined ? "production" : "preview";
   if (outcome !== undefined)
     await requestCommitStatus(change, { connection, projectId, commit, branch, target, outcome }, at);
