@@ -15,6 +15,12 @@ import { SlipwayClient } from "../web/api/client.ts";
 
 const RELEASES = 20;
 const PATIENCE = { msMax: 600_000, pauseMs: 100 };
+/**
+ * The application's latency. The default limit tolerates half as much again, which must exceed the scheduling delays of a busy
+ * machine, because a canary that is short of CPU time really is slower.
+ */
+const LATENCY_MS = 1_000;
+const CLIENTS = 800;
 const STEPS = [
   { percent: 5, duration: "1s" },
   { percent: 50, duration: "1s" },
@@ -81,8 +87,7 @@ it("rolls back 10% failures and tripled latency during the first step", async ()
   await using data = new TestData();
   const { folder, write, client, ended, port } = await open(data);
   const [live] = data.deployments();
-  // The latency is long enough to dominate the scheduling delays of a busy machine.
-  await using load = startLoad(port, 100, 400);
+  await using load = startLoad(port, CLIENTS, LATENCY_MS);
   const assertRolledBack = async (reason) => {
     const { status, failure, canary } = await ended(data.deployments().at(-1));
     assert.deepEqual([status, failure?.code], ["failed", "canary_failed"]);
@@ -152,7 +157,7 @@ it(`completes ${RELEASES} healthy releases, although Slipway is killed during tw
   await using data = new TestData();
   const { folder, client, when, ended, port, ...first } = await open(data);
   let { slipway } = first;
-  await using load = startLoad(port, 200, 100);
+  await using load = startLoad(port, CLIENTS, LATENCY_MS);
   for (let release = 0; release < RELEASES; release++) {
     const { id } = await client().deploy({ directory: folder.path });
     if (release < STEPS.length) {
