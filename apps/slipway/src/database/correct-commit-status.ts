@@ -7,8 +7,9 @@ import { readGitHead } from "./git-heads.ts";
 import { deploymentQuery } from "./queries.ts";
 
 /**
- * Reports the newest commit of a branch again if a redeployment or a promotion makes it live, or if it goes live after a
- * reconnect, because its status may have failed. Call this in the transaction of the switch, before `liveAt` is set.
+ * Reports the newest commit of a branch again if a redeployment or a promotion makes it live, because its status may have failed.
+ * It also reports a commit that goes live under a new connection, whose repository may have no status for it. Call this in the
+ * transaction of the switch, before `liveAt` is set.
  */
 export async function correctCommitStatus(
   change: DbTransaction,
@@ -30,20 +31,22 @@ export async function correctCommitStatus(
   if (source?.kind !== "git" || source.connection === undefined) return;
   const { branch } = source;
   const { projectId } = row;
-  const connection = (await readGitLink(change, projectId))?.connection;
+  const link = await readGitLink(change, projectId);
+  const connection = link && (await readGitConnection(change, link.connection));
   if (connection === undefined) return;
   // The original request still has its record, unless a newer request has replaced it.
-  if (stored.kind === "git" && kind === "deploy" && source.connection === connection) return;
+  if (stored.kind === "git" && kind === "deploy" && source.connection === connection.id) return;
   const head = await readGitHead(change, row);
   if (head?.requested?.commit !== source.commit) return;
-  if (head.url !== (await readGitConnection(change, connection))?.url) return;
+  if (head.url !== connection.url) return;
   const target = head.pullRequest === undefined ? "production" : "preview";
   // A later commit that changed no watched path shares the result.
   const skipped = head.problem === undefined ? head.handled?.commit : undefined;
   for (const commit of new Set([source.commit, skipped ?? source.commit]))
     await requestCommitStatus(
       change,
-      { connection, projectId, commit, branch, target, outcome: { deployment } },
+      connection,
+      { projectId, commit, branch, target, outcome: { deployment } },
       at,
     );
 }

@@ -1,7 +1,7 @@
 /** Stores the connections to Git hosts, their links to projects, and their problems. A connection has at least one link. */
 
 import type { GitConnection, GitLink, GitProblem, GitProblemOrigin } from "../model/git-connection.ts";
-import { detachCommitStatuses } from "./commit-statuses.ts";
+import { renewCommitStatusQueue } from "./commit-statuses.ts";
 import type { DbReader, DbTransaction } from "./database.ts";
 import { addProjectEvent } from "./event-log.ts";
 import { deleteRecord, getRecord, listRecords, putRecord } from "./named-records.ts";
@@ -19,8 +19,9 @@ export async function listGitConnections(read: DbReader): Promise<readonly GitCo
   return (await listRecords<GitConnection>(read, CONNECTIONS)).map(({ value }) => value);
 }
 
-export function saveGitConnection(change: DbTransaction, connection: GitConnection): Promise<void> {
-  return putRecord(change, CONNECTIONS + connection.id, connection);
+export async function saveGitConnection(change: DbTransaction, connection: GitConnection): Promise<void> {
+  await putRecord(change, CONNECTIONS + connection.id, connection);
+  await renewCommitStatusQueue(change, connection);
 }
 
 export function readGitLink(read: DbReader, projectId: string): Promise<GitLink | undefined> {
@@ -41,8 +42,6 @@ export function saveGitLink(change: DbTransaction, link: GitLink): Promise<void>
 export async function deleteGitLink(change: DbTransaction, projectId: string): Promise<void> {
   const link = await readGitLink(change, projectId);
   if (link === undefined) return;
-  const connection = await readGitConnection(change, link.connection);
-  if (connection !== undefined) await detachCommitStatuses(change, projectId, connection);
   await deleteRecord(change, LINKS + projectId);
   await deleteRecord(change, problemName(link.connection, `project/${projectId}`));
   if ((await listGitLinks(change, link.connection)).length > 0) return;

@@ -35,17 +35,18 @@ export async function deleteRecord(change: DbTransaction, name: string): Promise
   await change.deleteFrom("namedRecord").where("name", "=", name).execute();
 }
 
-/** Returns the records whose names start with `prefix`, in name order. */
+/** Returns the records whose names start with `prefix`, in name order. `page.after` is a complete name. */
 export async function listRecords<Value>(
   read: DbReader,
   prefix: string,
+  page?: { readonly limit: number; readonly after?: string },
 ): Promise<readonly NamedRecord<Value>[]> {
-  const rows = await read
+  const query = read
     .selectFrom("namedRecord")
     .selectAll()
-    .where("name", ">=", prefix)
+    .where("name", page?.after === undefined ? ">=" : ">", page?.after ?? prefix)
     .where("name", "<", prefix + LAST_CHARACTER)
-    .orderBy("name")
-    .execute();
+    .orderBy("name");
+  const rows = await (page === undefined ? query : query.limit(page.limit)).execute();
   return rows.map(({ name, value }) => ({ name, value: JSON.parse(value) as Value }));
 }

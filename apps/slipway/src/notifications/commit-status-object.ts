@@ -1,5 +1,5 @@
 /**
- * Posts commit statuses. The object's key is the connection, so its posts never overtake each other.
+ * Posts commit statuses. The object's key identifies the repository, so its posts never overtake each other.
  *
  * Crash argument: a record changes only after its post, and a repeated step posts the state that is current then.
  */
@@ -12,7 +12,11 @@ import {
   deleteCommitStatus,
   listCommitStatuses,
   readCommitStatus,
+  readCommitStatusQueue,
+  repositoryKey,
   saveCommitStatus,
+  saveCommitStatusQueue,
+  type CommitStatusFailure,
   type CommitStatusKey,
   type CommitStatusRecord,
 } from "../database/commit-statuses.ts";
@@ -24,26 +28,23 @@ import { gitSecretContext, type GitConnection, type GitProblem } from "../model/
 import { GitHostError, type CommitStatus } from "../model/interfaces/git-host.ts";
 import { environmentHosts } from "../model/public-hosts.ts";
 import { readCommitState, type CommitState } from "./commit-status-state.ts";
-import {
-  DELIVERY_BATCH_SIZE,
-  DELIVERY_OPTIONS,
-  DELIVERY_RETRY_MS,
-  REJECTION_VISIBLE_MS,
-} from "./delivery-policy.ts";
+import { DELIVERY_OPTIONS } from "./delivery-policy.ts";
 import type { NotificationDeps } from "./dependencies.ts";
 
-/** How long a failing status keeps the token of a disconnected repository. */
+/** How long the statuses of a disconnected repository are retried, and therefore keep its token. */
 const DISCONNECTED_RETENTION_MS = 3_600_000;
 
 type Problem = Omit<GitProblem, "since">;
 
+export interface CommitStatusBatch {
+  readonly due: readonly CommitStatusKey[];
+  /** An environment's address is this URL with the environment's host name. */
+  readonly edgeUrl: string;
+}
+
 export function defineCommitStatusObject(deps: NotificationDeps) {
   return object("commitStatuses", DELIVERY_OPTIONS, {
-    /** An environment's address is `edgeUrl` with the environment's host name. */
-    post: async (ctx, edgeUrl: string): Promise<void> => {
-      const due = await ctx.run("find due statuses", async () =>
-        findDueStatuses(deps, ctx.key, await listCommitStatuses(deps.database.read, ctx.key)),
-      );
+    post: async (ctx, { due, edgeUrl }: CommitStatusBatch): Promise<void> => {
       for (const key of due) {
         const canContinue = await ctx.run(`post ${key.context} ${key.commit}`, ({ signal }) =>
           postCurrentState(deps, ctx.key, key, edgeUrl, signal),
@@ -54,32 +55,10 @@ export function defineCommitStatusObject(deps: NotificationDeps) {
   });
 }
 
-/**
- * Returns the next batch. Statuses that have failed come last and take turns, so they block no others. They share one delay,
- * so a backlog does not multiply the requests to a failing host.
- */
-export async function findDueStatuses(
-  { database: { read }, clock }: NotificationDeps,
-  connection: string,
-  statuses: readonly CommitStatusRecord[],
-): Promise<CommitStatusKey[]> {
-  const now = clock.now();
-  if (now < ((await readGitProblem(read, connection, "status"))?.retryAt ?? 0)) return [];
-  const records = statuses.toSorted((a, b) => (a.failedAt ?? 0) - (b.failedAt ?? 0));
-  const mayRetry = now >= (records.at(-1)?.failedAt ?? 0) + DELIVERY_RETRY_MS;
-  const due: CommitStatusKey[] = [];
-  for (const record of records) {
-    if (due.length === DELIVERY_BATCH_SIZE || (record.failedAt !== undefined && !mayRetry)) break;
-    if (record.isPendingPosted !== true || (await readCommitState(read, record)).state !== "pending")
-      due.push({ commit: record.commit, context: record.context });
-  }
-  return due;
-}
-
 /** Returns false if the rest of the batch should wait. */
 async function postCurrentState(
   deps: NotificationDeps,
-  connectionId: string,
+  repository: string,
   key: CommitStatusKey,
   edgeUrl: string,
   signal: AbortSignal,
@@ -87,29 +66,27 @@ async function postCurrentState(
   const { database, clock } = deps;
   // A staging copy resumes the invocations that were in flight during the backup.
   if (deps.isAutomationPaused === true) return false;
-  const record = await readCommitStatus(database.read, key);
-  if (record?.connection !== connectionId) return true;
-  const connection = (await readGitConnection(database.read, connectionId)) ?? record.formerConnection;
-  if (connection === undefined) {
-    await database.change((change) => replaceIfUnchanged(change, record, undefined));
+  // After a restart, a batch can wait behind an earlier one, so it may be outdated.
+  const queue = await readCommitStatusQueue(database.read, repository);
+  if (queue === undefined || clock.now() < (queue.failure?.retryAt ?? 0)) return false;
+  const record = await readCommitStatus(database.read, repository, key);
+  if (record === undefined) return true;
+  if (record.list === "failed" && isExpired(record, queue.failure)) {
+    await database.change((change) => recordResult(change, record, undefined, undefined, clock.now()));
     return true;
   }
   const current = await readCommitState(database.read, record);
   const { state, description } = current;
+  if (state === "pending" && record.list === "active" && record.isPendingPosted === true) return true;
+  const { connection } = queue;
   const url = await linkOf(deps, current, connection.slipwayUrl, edgeUrl);
   const problem = await postToBranches(deps, connection, record, { ...key, state, description, url }, signal);
   signal.throwIfAborted();
   const isSettled = problem === undefined || problem.kind === "rejected";
-  await database.change(async (change) => {
-    const now = clock.now();
-    await replaceIfUnchanged(
-      change,
-      record,
-      isSettled ? afterPost(record, state) : afterFailure(record, now),
-    );
-    if (problem !== undefined || (await isProblemOver(change, connection.id, now)))
-      await setGitProblem(change, connection.id, "status", problem, now);
-  });
+  const next: CommitStatusRecord | undefined = isSettled
+    ? afterPost(record, state)
+    : { ...record, list: "failed" };
+  await database.change((change) => recordResult(change, record, next, problem, clock.now()));
   return isSettled;
 }
 
@@ -169,28 +146,55 @@ async function tryPost(
 }
 
 function afterPost(record: CommitStatusRecord, state: CommitStatus["state"]): CommitStatusRecord | undefined {
-  return state === "pending" ? { ...record, isPendingPosted: true, failedAt: undefined } : undefined;
+  return state === "pending" ? { ...record, list: "active", isPendingPosted: true } : undefined;
 }
 
-function afterFailure(record: CommitStatusRecord, now: number): CommitStatusRecord | undefined {
-  if (now >= record.expiresAt) return undefined;
-  const limit = record.formerConnection === undefined ? Infinity : now + DISCONNECTED_RETENTION_MS;
-  return { ...record, failedAt: now, expiresAt: Math.min(record.expiresAt, limit) };
+function isExpired({ expiresAt }: CommitStatusRecord, failure: CommitStatusFailure | undefined): boolean {
+  return failure !== undefined && failure.at >= Math.min(expiresAt, failure.expiresAt ?? Infinity);
 }
 
-/** A request that arrived during the post keeps its record, and is posted next. */
-async function replaceIfUnchanged(
+/** Replaces `record` with `next`, and updates the queue and the connection's problem. */
+async function recordResult(
   change: DbTransaction,
-  before: CommitStatusRecord,
-  after: CommitStatusRecord | undefined,
+  record: CommitStatusRecord,
+  next: CommitStatusRecord | undefined,
+  problem: Problem | undefined,
+  now: number,
 ): Promise<void> {
-  if (!isDeepStrictEqual(await readCommitStatus(change, before), before)) return;
-  await (after === undefined ? deleteCommitStatus(change, before) : saveCommitStatus(change, after));
+  const { repository, commit, context } = record;
+  const queue = await readCommitStatusQueue(change, repository);
+  if (queue === undefined) return;
+  const { connection } = queue;
+  const stored = await readGitConnection(change, connection.id);
+  const isConnected = stored !== undefined && repositoryKey(stored) === repository;
+  const expiresAt = isConnected ? undefined : (queue.failure?.expiresAt ?? now + DISCONNECTED_RETENTION_MS);
+  const hasFailed = next?.list === "failed";
+  const failure = hasFailed
+    ? { at: now, key: { commit, context }, retryAt: problem?.retryAt, expiresAt }
+    : queue.failure;
+  // A request that arrived during the post keeps its record, and is posted next.
+  if (isDeepStrictEqual(await readCommitStatus(change, repository, record), record)) {
+    await deleteCommitStatus(change, record);
+    if (next !== undefined && !(hasFailed && isExpired(next, failure))) await saveCommitStatus(change, next);
+  }
+  const isFailing = (await listCommitStatuses(change, { repository, list: "failed" }, 1)).length > 0;
+  await saveCommitStatusQueue(change, { connection, failure: isFailing ? failure : undefined });
+  if (isConnected) await reportProblem(change, connection.id, problem, isFailing, now);
 }
 
-async function isProblemOver(change: DbTransaction, connection: string, now: number): Promise<boolean> {
-  const problem = await readGitProblem(change, connection, "status");
-  if (problem === undefined) return false;
-  if (problem.kind === "rejected") return now >= problem.since + REJECTION_VISIBLE_MS;
-  return (await listCommitStatuses(change, connection)).every(({ failedAt }) => failedAt === undefined);
+/** A failure is reported until no failed status remains. A rejection expires when it is read, like that of an alert. */
+async function reportProblem(
+  change: DbTransaction,
+  connection: string,
+  problem: Problem | undefined,
+  isFailing: boolean,
+  now: number,
+): Promise<void> {
+  const isRejection = problem?.kind === "rejected";
+  const wasRejection = (await readGitProblem(change, connection, "status"))?.kind === "rejected";
+  // Clearing an earlier rejection gives the new one its own `since`.
+  if (wasRejection ? isRejection : !isFailing)
+    await setGitProblem(change, connection, "status", undefined, now);
+  if (problem !== undefined && (isRejection || isFailing))
+    await setGitProblem(change, connection, "status", problem, now);
 }

@@ -43,7 +43,5 @@ export async function readCommitState(read: DbReader, record: CommitStatusRecord
       ? DEPLOY_FAILURES[failureCode].meaning
       : ENDINGS[status];
   if (ending !== undefined) return { state: "failure", description: ending, deployment };
-  return record.formerConnection === undefined
-    ? { state: "pending", description: "The deployment is in progress.", deployment }
-    : { state: "failure", description: "The repository was disconnected during the deployment.", deployment };
+  return { state: "pending", description: "The deployment is in progress.", deployment };
 }

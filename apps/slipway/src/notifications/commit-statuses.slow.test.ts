@@ -1,28 +1,27 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { StatementSync } from "node:sqlite";
 import { json } from "node:stream/consumers";
 import { it, type TestContext } from "node:test";
 
 import { TerminalError } from "@holdfast/sdk/v1";
 import { until } from "@holdfast/testkit";
 
-import {
-  listCommitStatuses,
-  requestCommitStatus,
-  type CommitStatusRequest,
-} from "../database/commit-statuses.ts";
+import { repositoryKey, requestCommitStatus, type CommitStatusRequest } from "../database/commit-statuses.ts";
 import {
   deleteGitLink,
   readGitConnection,
   readGitLink,
-  readGitProblem,
   saveGitConnection,
   saveGitLink,
 } from "../database/git-connections.ts";
 import { saveGitHead } from "../database/git-heads.ts";
+import { listRecords } from "../database/named-records.ts";
 import { findProject } from "../database/queries.ts";
 import { startMockGitLab } from "../git-hosts/testing/mock-gitlab.ts";
+import { readGitConnectionViews } from "../operations/git/connection-view.ts";
+import { NotificationDispatcher } from "../operations/notification-dispatcher.ts";
 import { CanaryHarness } from "../testing/canary-harness.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 
@@ -30,14 +29,19 @@ const CREATED = { status: 201 };
 const SKIPPED = { skipped: "No watched path changed." };
 const [A, B] = ["a".repeat(40), "b".repeat(40)];
 
-type Post = { readonly url: string; readonly body: Record<string, string> };
+type Post = { readonly url: string; readonly authorization: string; readonly body: Record<string, string> };
 type Reply = { readonly status: number; readonly headers?: Record<string, string> } | "hang";
+
+/** The commits sort before A. */
+function numberedCommits(count: number): string[] {
+  return Array.from({ length: count }, (_, index) => String(index).padStart(40, "0"));
+}
 
 async function startStatusServer(t: TestContext) {
   const host = { url: "", requests: [] as Post[], reply: (_post: Post): Reply => CREATED };
   const server = createServer((request, response) => {
     void json(request).then((body) => {
-      const post = { url: request.url, body } as Post;
+      const post = { url: request.url, authorization: request.headers.authorization, body } as Post;
       host.requests.push(post);
       const reply = host.reply(post);
       return reply === "hang" || response.writeHead(reply.status, reply.headers).end("{}");
@@ -57,49 +61,52 @@ async function openFixture(t: TestContext) {
   const { database, clock } = world.machine;
   await world.deploy();
   const { id: projectId } = await findProject(database.read, "shop");
-  await database.change(async (change) => {
-    await saveGitConnection(change, {
-      id: "c",
-      provider: "github",
-      url: `${host.url}/team/shop`,
-      apiUrl: host.url,
-      sealedToken: "the-token",
-      sealedSecret: "",
-      slipwayUrl: "https://slipway.example",
-      createdAt: 0,
+  const connect = (id: string, repositoryId: string, name = repositoryId) =>
+    database.change(async (change) => {
+      await saveGitConnection(change, {
+        id,
+        repositoryId,
+        provider: "github",
+        url: `${host.url}/team/${name}`,
+        apiUrl: host.url,
+        sealedToken: `token-${id}`,
+        sealedSecret: "",
+        slipwayUrl: "https://slipway.example",
+        createdAt: 0,
+      });
+      const link = { projectId, connection: id, branch: "main", watch: [], actor: "ada" };
+      await saveGitLink(change, { ...link, previews: "off" });
     });
-    await saveGitLink(change, {
-      projectId,
-      connection: "c",
-      branch: "main",
-      watch: [],
-      previews: "off",
-      actor: "ada",
-    });
-  });
+  await connect("c", "shop");
   const request = (
     commit: string,
     outcome: CommitStatusRequest["outcome"],
     target: CommitStatusRequest["target"] = "production",
   ) =>
-    database.change((change) =>
-      requestCommitStatus(
+    database.change(async (change) => {
+      const connection = await readGitConnection(change, (await readGitLink(change, projectId)).connection);
+      await requestCommitStatus(
         change,
-        { connection: "c", projectId, commit, branch: "main", target, outcome },
+        connection,
+        { projectId, commit, branch: "main", target, outcome },
         clock.now(),
-      ),
-    );
-  const posts = (commit: string) =>
-    host.requests.filter(({ url }) => url.endsWith(commit)).map(({ body }) => body);
+      );
+    });
+  const posts = (commit: string, repository = "shop") =>
+    host.requests
+      .filter(({ url }) => url.endsWith(`${repository}/statuses/${commit}`))
+      .map(({ body }) => body);
   return {
     world,
     projectId,
     host,
+    connect,
     request,
     posts,
-    states: (commit: string) => posts(commit).map(({ state }) => state),
-    records: () => listCommitStatuses(database.read),
-    problem: async () => (await readGitProblem(database.read, "c", "status"))?.kind,
+    states: (commit: string, repository?: string) => posts(commit, repository).map(({ state }) => state),
+    /** Returns the statuses and their queues. */
+    records: () => listRecords(database.read, "commit-status"),
+    problem: async () => (await readGitConnectionViews(world.core)).get(projectId)?.problems[0]?.kind,
     disconnect: () => database.change((change) => deleteGitLink(change, projectId)),
     /** Starts a deployment of the commit A that waits for its source, and posts its first status. */
     begin: async (environment = "production") => {
@@ -170,7 +177,6 @@ const ENDINGS: readonly [string, RegExp, (fixture: Fixture, id: string) => Promi
   ],
   ["a deleted row", /deleted/, ({ request }) => request(A, { deployment: "shop-gone" })],
   ["a rejection", /^Forks do not build\.$/, ({ request }) => request(A, { rejected: "Forks do not build." })],
-  ["a disconnect", /disconnected/, ({ disconnect }) => disconnect()],
   ["the deletion of the project", /deletion|cancelled/, ({ world }) => world.deletions.delete("shop", "ada")],
 ];
 for (const [name, description, end] of ENDINGS)
@@ -210,15 +216,35 @@ it("corrects a failed status after a redeployment, but only to the same environm
   assert.deepEqual([states(A), states(B)], [["failure", "success"], ["success"]]);
 });
 
+it("follows a deployment to its end after a disconnect, and then erases the token", async (t) => {
+  const { begin, disconnect, build, after, states, records } = await openFixture(t);
+  const id = await begin();
+  await disconnect();
+  await after("1s");
+  await build(id);
+  await after("10s");
+  assert.deepEqual([states(A), await records()], [["pending", "success"], []]);
+});
+
+for (const name of ["shop", "renamed"])
+  it(`ends a status with the new token if its repository is reconnected as team/${name}`, async (t) => {
+    const { host, begin, disconnect, connect, build, after, states } = await openFixture(t);
+    const id = await begin();
+    await disconnect();
+    await connect("d", "shop", name);
+    await build(id);
+    await after("10s");
+    assert.deepEqual([host.requests.length, states(A, name).at(-1)], [2, "success"]);
+    assert.match(host.requests[1].authorization, /token-d/);
+  });
+
 for (const [repository, expected] of [
-  ["shop", ["failure", "success"]],
-  ["other", ["failure"]],
+  ["mirror", ["success"]],
+  ["other", []],
 ] as const)
-  it(`ends with ${expected.at(-1)} if team/${repository} is connected after a disconnect during a build`, async (t) => {
-    const { world, host, projectId, request, disconnect, build, after, states } = await openFixture(t);
-    const { database } = world.machine;
-    const connection = await readGitConnection(database.read, "c");
-    const link = await readGitLink(database.read, projectId);
+  it(`ends a status in its own repository after a switch to team/${repository}`, async (t) => {
+    const { world, host, projectId, request, disconnect, connect, build, after, states } =
+      await openFixture(t);
     const source = { kind: "git", repository: "shop", connection: "c", branch: "main", commit: A } as const;
     const deployment = await world.begin({
       project: "shop",
@@ -227,17 +253,19 @@ for (const [repository, expected] of [
       tree: undefined,
     });
     await request(A, { deployment });
-    await disconnect();
     await world.notify();
-    await database.change(async (change) => {
-      const requested = { commit: A, pathIds: [], deployment, number: 2 };
-      await saveGitHead(change, { projectId, environment: "production", url: connection.url, requested });
-      await saveGitConnection(change, { ...connection, id: "d", url: `${host.url}/team/${repository}` });
-      await saveGitLink(change, { ...link, connection: "d" });
-    });
+    await disconnect();
+    await connect("d", repository);
+    // A sync moves the head to the new repository if that has the same commit.
+    const url = `${host.url}/team/${repository === "mirror" ? "mirror" : "shop"}`;
+    const requested = { commit: A, pathIds: [], deployment, number: 2 };
+    await world.machine.database.change((change) =>
+      saveGitHead(change, { projectId, environment: "production", url, requested }),
+    );
     await build(deployment);
     await after("10s");
-    assert.deepEqual([await world.statusOf(deployment), states(A)], ["ready", expected]);
+    assert.deepEqual([states(A), states(A, repository)], [["pending", "success"], expected]);
+    assert.match(host.requests.findLast((post) => post.url.includes("/shop/")).authorization, /token-c/);
   });
 
 it("ends with the newer result if the commit is requested again during a post", async (t) => {
@@ -292,8 +320,82 @@ for (const [kind, status] of [
     await world.notify();
     assert.deepEqual([states(B), await problem()], [["success"], kind]);
     await after("14d");
-    assert.deepEqual(await records(), []);
+    assert.deepEqual([await records(), await problem()], [[], undefined]);
   });
+
+it("reports each rejected status for an hour", async (t) => {
+  const { host, request, after, problem } = await openFixture(t);
+  host.reply = () => ({ status: 422 });
+  for (const commit of [A, B]) {
+    await request(commit, SKIPPED);
+    await after("1s");
+    await after("59m");
+    assert.equal(await problem(), "rejected");
+    await after("1m");
+    assert.equal(await problem(), undefined);
+  }
+});
+
+it("lets failed statuses take turns, with one retry per delay", async (t) => {
+  const { world, host, request, after, states, problem } = await openFixture(t);
+  host.reply = () => ({ status: 500 });
+  for (const commit of [A, B]) await request(commit, SKIPPED);
+  await world.notify();
+  host.reply = ({ url }) => (url.endsWith(A) ? { status: 500 } : CREATED);
+  await after("15s");
+  assert.equal(host.requests.length, 3);
+  await after("15s");
+  assert.deepEqual([states(B).length, await problem()], [2, "unreachable"]);
+});
+
+it("reads no more rows for a larger backlog, and posts a new status first", async (t) => {
+  const { world, host, request, disconnect, connect, states, records, after, problem } = await openFixture(t);
+  const all = t.mock.method(StatementSync.prototype, "all");
+  const countRows = async (work: () => Promise<unknown>): Promise<number> => {
+    all.mock.resetCalls();
+    await work();
+    return all.mock.calls.reduce((sum, { result }) => sum + result.length, 0);
+  };
+  const tick = async (): Promise<void> => {
+    const dispatcher = new NotificationDispatcher(world.core, "http://localhost", assert.fail);
+    await dispatcher.check();
+    await dispatcher.drain();
+  };
+  const measure = async (commits: readonly string[], fresh: string): Promise<number[]> => {
+    host.reply = () => ({ status: 503 });
+    for (const commit of commits) await request(commit, SKIPPED);
+    await world.notify();
+    await world.advance("15s");
+    const retry = await countRows(tick);
+    host.reply = () => CREATED;
+    await request(fresh, SKIPPED);
+    const post = await countRows(tick);
+    assert.deepEqual([states(fresh), await problem()], [["success"], "unreachable"]);
+    const leave = await countRows(disconnect);
+    await connect("c", "shop");
+    return [retry, post, leave];
+  };
+  const commits = numberedCommits(90);
+  const small = await measure(commits.slice(0, 30), A);
+  assert.ok(small.every((rows) => rows > 0));
+  assert.deepEqual(await measure(commits.slice(30), B), small);
+  await after("15s");
+  assert.deepEqual([await records(), await problem()], [[], undefined]);
+});
+
+it("finds a finished deployment behind pages of pending ones, one page per check", async (t) => {
+  const { world, request, states } = await openFixture(t);
+  const deployment = await world.begin({ tree: undefined });
+  for (const commit of numberedCommits(120)) await request(commit, { deployment });
+  const dispatcher = new NotificationDispatcher(world.core, "http://localhost", assert.fail);
+  await world.notify();
+  await request(A, SKIPPED);
+  await dispatcher.check();
+  assert.equal(await dispatcher.drain(), false);
+  await dispatcher.check();
+  await dispatcher.drain();
+  assert.deepEqual(states(A), ["success"]);
+});
 
 it("omits a link that the host rejects", async (t) => {
   const { host, begin, posts, problem } = await openFixture(t);
@@ -303,13 +405,16 @@ it("omits a link that the host rejects", async (t) => {
 });
 
 it("erases the token of a disconnected repository after an hour of failures", async (t) => {
-  const { host, begin, disconnect, after, records } = await openFixture(t);
-  await begin();
+  const { host, begin, build, request, disconnect, after, records } = await openFixture(t);
+  const id = await begin();
   host.reply = () => ({ status: 401 });
+  for (const commit of numberedCommits(50)) await request(commit, SKIPPED);
   await disconnect();
-  await after("1s");
-  assert.equal((await records()).length, 1);
+  await build(id);
+  await after("10s");
+  assert.match(JSON.stringify(await records()), /token-c/);
   await after("1h");
+  await after("15s");
   assert.deepEqual(await records(), []);
 });
 
@@ -320,8 +425,8 @@ for (const isAutomationPaused of [false, true])
     await request(A, SKIPPED);
     const { invocationId } = await world.engine.send(
       world.core.services.commitStatuses.post,
-      "c",
-      "http://localhost",
+      repositoryKey(await readGitConnection(world.machine.database.read, "c")),
+      { due: [{ commit: A, context: "slipway/shop/production" }], edgeUrl: "http://localhost" },
     );
     await until(() => host.requests.length === 1);
     host.reply = () => CREATED;
@@ -345,8 +450,8 @@ it("ends the GitLab status of each branch that shares a commit", async (t) => {
   await database.change((change) => saveGitConnection(change, connection));
   const commit = await gitlab.commit("one", { file: "1" });
   const statesAfter = async (branch: string, outcome: CommitStatusRequest["outcome"]) => {
-    const request = { connection: "c", projectId, commit, branch, target: "preview", outcome } as const;
-    await database.change((change) => requestCommitStatus(change, request, clock.now()));
+    const request = { projectId, commit, branch, target: "preview", outcome } as const;
+    await database.change((change) => requestCommitStatus(change, connection, request, clock.now()));
     await world.notify();
     return (await gitlab.statuses(commit)).map(({ state }) => state);
   };

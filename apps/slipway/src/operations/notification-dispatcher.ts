@@ -1,8 +1,8 @@
-import { listCommitStatuses } from "../database/commit-statuses.ts";
+import { listCommitStatusQueues, repositoryKey, type CommitStatusKey } from "../database/commit-statuses.ts";
 import { errorSummary } from "../model/error-messages.ts";
 import { readAlertReceiverStatuses } from "../notifications/alert-cursors.ts";
 import { findDueAlert } from "../notifications/alert-object.ts";
-import { findDueStatuses } from "../notifications/commit-status-object.ts";
+import { findDueStatuses } from "../notifications/due-commit-statuses.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
 const INTERVAL_MS = 1_000;
@@ -16,6 +16,8 @@ export class NotificationDispatcher {
   readonly #edgeUrl: string;
   readonly #onWarning: (message: string) => void;
   readonly #running = new Map<string, Promise<void>>();
+  /** Where the search for due statuses continues, by repository. Losing a cursor only restarts its search. */
+  #cursors = new Map<string, CommitStatusKey | undefined>();
   /** True while only a transaction can make something due. */
   #isIdle = false;
 
@@ -42,15 +44,10 @@ export class NotificationDispatcher {
   /** Starts the deliveries that are due, without waiting for them. */
   async check(): Promise<void> {
     const deps = this.#deps;
-    const { database, engine, services } = deps;
+    const { engine, services } = deps;
     this.#isIdle = true;
     if (deps.isAutomationPaused === true) return;
-    const statuses = await listCommitStatuses(database.read);
-    for (const [key, own] of Map.groupBy(statuses, ({ connection }) => connection)) {
-      this.#isIdle = false;
-      if ((await findDueStatuses(deps, key, own)).length > 0)
-        this.#runOnce(`statuses/${key}`, () => engine.call(services.commitStatuses.post, key, this.#edgeUrl));
-    }
+    await this.#checkStatuses();
     for (const { name: key, problem } of await readAlertReceiverStatuses(deps)) {
       const isDue = (await findDueAlert(deps, key)) !== undefined;
       if (isDue || problem?.retryAt !== undefined) this.#isIdle = false;
@@ -61,6 +58,26 @@ export class NotificationDispatcher {
   /** Waits for the deliveries in flight. Returns false if there were none. */
   async drain(): Promise<boolean> {
     return (await Promise.all(this.#running.values())).length > 0;
+  }
+
+  async #checkStatuses(): Promise<void> {
+    const { database, engine, services } = this.#deps;
+    const cursors = new Map<string, CommitStatusKey | undefined>();
+    for (const queue of await listCommitStatusQueues(database.read)) {
+      this.#isIdle = false;
+      const key = repositoryKey(queue.connection);
+      const name = `statuses/${key}`;
+      const after = this.#cursors.get(key);
+      const { due, cursor } = this.#running.has(name)
+        ? { due: [], cursor: after }
+        : await findDueStatuses(this.#deps, queue, after);
+      cursors.set(key, cursor);
+      if (due.length > 0)
+        this.#runOnce(name, () =>
+          engine.call(services.commitStatuses.post, key, { due, edgeUrl: this.#edgeUrl }),
+        );
+    }
+    this.#cursors = cursors;
   }
 
   /** Does nothing while the same work is running, so calls do not accumulate behind a slow destination. */

@@ -10,6 +10,7 @@ import { TerminalError } from "@holdfast/sdk/v1";
 import { requestCommitStatus, type CommitStatusRequest } from "../../database/commit-statuses.ts";
 import type { DbReader, DbTransaction } from "../../database/database.ts";
 import { addProjectEvent } from "../../database/event-log.ts";
+import { readGitConnection } from "../../database/git-connections.ts";
 import { saveGitHead } from "../../database/git-heads.ts";
 import { deploymentsOf, findDbRow, updateRow } from "../../database/queries.ts";
 import type { GitHead, GitHeadProblem, PathIds, RequestedCommit } from "../../model/git-head.ts";
@@ -165,14 +166,8 @@ async function record(
   { outcome, problem, isRejected, ...changed }: Decision,
   at: number,
 ): Promise<void> {
-  const {
-    link: { connection, projectId },
-    head,
-    branch,
-    commit,
-    conditions,
-    pull,
-  } = task;
+  const { link, head, branch, commit, conditions, pull } = task;
+  const { projectId } = link;
   await saveGitHead(change, {
     ...head,
     ...changed,
@@ -180,8 +175,9 @@ async function record(
     handled: { commit, conditions, lostDeployment: task.lostDeployment },
   });
   const target = pull === undefined ? "production" : "preview";
-  if (outcome !== undefined)
-    await requestCommitStatus(change, { connection, projectId, commit, branch, target, outcome }, at);
+  const connection = await readGitConnection(change, link.connection);
+  if (outcome !== undefined && connection !== undefined)
+    await requestCommitStatus(change, connection, { projectId, commit, branch, target, outcome }, at);
   // A changed setting causes a new decision about the same commit, which must not repeat the alert.
   const isRepeated = head.handled?.commit === commit && head.problem?.message === problem?.message;
   if (isRejected === true && target === "production" && !isRepeated) {

@@ -16,6 +16,7 @@ import type {
   GitProblemView,
   PullRequestView,
 } from "../../model/git-connection.ts";
+import { REJECTION_VISIBLE_MS } from "../../notifications/delivery-policy.ts";
 import type { OperationDeps } from "../dependencies.ts";
 
 /** Both the CLI and the dashboard show these texts. */
@@ -60,15 +61,19 @@ export async function readGitConnectionViews(
 
 export async function readGitConnectionView(
   read: DbReader,
-  { isAutomationPaused }: OperationDeps,
+  { clock, isAutomationPaused }: OperationDeps,
   connection: GitConnection,
   { projectId, branch, folder, watch, previews }: GitLink,
 ): Promise<GitConnectionView> {
   const problems: GitProblemView[] = [];
   for (const origin of gitProblemOrigins(projectId)) {
     const problem = await readGitProblem(read, connection.id, origin);
+    if (problem === undefined) continue;
+    // No later post may follow that could clear a rejected status.
+    const isLoss = origin === "status" && problem.kind === "rejected";
+    if (isLoss && clock.now() >= problem.since + REJECTION_VISIBLE_MS) continue;
     // Polling and commit statuses both notice an expired token.
-    if (problem !== undefined && !problems.some(({ kind }) => kind === problem.kind))
+    if (!problems.some(({ kind }) => kind === problem.kind))
       problems.push({ ...problem, action: ACTIONS[problem.kind] });
   }
   const { provider, url, apiUrl } = connection;
