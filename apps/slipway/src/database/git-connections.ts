@@ -9,7 +9,7 @@ import { deleteRecord, getRecord, listRecords, putRecord } from "./named-records
 const CONNECTIONS = "git-connection/";
 const LINKS = "git-link/";
 const PROBLEMS = "git-problem/";
-const SHARED_ORIGINS = ["sync", "status", "webhook"] as const;
+const SHARED_ORIGINS = ["polling", "sync", "status", "webhook"] as const;
 
 export function readGitConnection(read: DbReader, id: string): Promise<GitConnection | undefined> {
   return getRecord(read, CONNECTIONS + id);

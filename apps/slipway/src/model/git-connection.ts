@@ -43,6 +43,8 @@ export interface GitProblem {
     | "previews_not_isolated"
     | "path_missing"
     | "fetch_failed"
+    | "polling_failed"
+    | "removal_failed"
     | "deploy_rejected"
     | "internal";
   readonly message: string;
@@ -51,7 +53,7 @@ export interface GitProblem {
 }
 
 /** The activity that found a problem. Each origin has at most one problem, and clears only its own. */
-export type GitProblemOrigin = "sync" | "status" | "webhook" | `project/${string}`;
+export type GitProblemOrigin = "polling" | "sync" | "status" | "webhook" | `project/${string}`;
 
 export interface GitProblemView extends GitProblem {
   /** What the user should do next. */

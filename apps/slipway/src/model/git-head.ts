@@ -23,6 +23,14 @@ interface HandledCommit {
   readonly lostDeployment?: string | undefined;
 }
 
+interface HeadRetry {
+  /** In epoch milliseconds. */
+  readonly at: number;
+  readonly problem?: GitHeadProblem | undefined;
+  /** Set if the attempt was to remove the preview. */
+  readonly isRemoval?: true;
+}
+
 export interface GitHead {
   readonly projectId: string;
   /** "production" or "pr-NUMBER". */
@@ -39,6 +47,8 @@ export interface GitHead {
   readonly requested?: RequestedCommit | undefined;
   /** A problem of the handled commit. */
   readonly problem?: GitHeadProblem | undefined;
-  /** Set if the last attempt reached no decision. `at` is in epoch milliseconds. */
-  readonly retry?: { readonly at: number; readonly problem?: GitHeadProblem | undefined } | undefined;
+  /** Set if the last attempt reached no decision. */
+  readonly retry?: HeadRetry | undefined;
+  /** When the removal of a closed pull request's preview was first requested, in epoch milliseconds. */
+  readonly removalRequestedAt?: number | undefined;
 }

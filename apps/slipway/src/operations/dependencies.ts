@@ -15,7 +15,7 @@ export interface OperationDeps extends WorkflowDeps {
   >;
   readonly services: SlipwayServices;
   /** Call `refresh` after a connection or one of its links has changed. */
-  readonly gitPolling?: { refresh(connection: string): Promise<void> };
+  readonly gitPolling?: { refresh(connection: string): Promise<void>; retryFailed(): Promise<void> };
 }
 
 /** Thrown when a request is rejected. The message gives the reason and the next action. */

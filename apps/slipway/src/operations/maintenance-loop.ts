@@ -63,6 +63,7 @@ export class MaintenanceLoop {
 
   async look(): Promise<void> {
     await restartIncompatible(this.#deps);
+    await this.#deps.gitPolling?.retryFailed();
     await this.#startOrphaned();
     await reconcileAbandonedDeploys(this.#deps);
     await recoverEnvRequests(this.#deps);

@@ -106,6 +106,7 @@ function planHead(
     repositoryId,
     pullRequest,
     retry: undefined,
+    removalRequestedAt: undefined,
   };
   const obstacle = findObstacle(project, head, existing?.id);
   const conditions = JSON.stringify([link.folder, link.watch, obstacle?.message]);

@@ -8,7 +8,12 @@
 
 import { HoldfastError, type Holdfast } from "@holdfast/server";
 
-import { listGitConnections, readGitConnection } from "../../database/git-connections.ts";
+import {
+  listGitConnections,
+  readGitConnection,
+  readGitProblem,
+  setGitProblem,
+} from "../../database/git-connections.ts";
 import { errorSummary } from "../../model/error-messages.ts";
 import type { WorkflowDeps } from "../../workflows/dependencies.ts";
 import { withEngineRetry } from "../../workflows/engine-retry.ts";
@@ -22,6 +27,8 @@ export class GitPolling {
   readonly #deps: PollingDeps;
   readonly #intervalMs: number;
   readonly #onWarning: (message: string) => void;
+  /** The connections whose schedule could not be updated. */
+  readonly #failed = new Set<string>();
 
   constructor(deps: PollingDeps, intervalMs: number, onWarning: (message: string) => void) {
     this.#deps = deps;
@@ -35,9 +42,34 @@ export class GitPolling {
 
   /** Updates a connection's schedule, and requests a sync. It does not wait for the provider. */
   async refresh(connection: string): Promise<void> {
-    await withEngineRetry(this.#deps.clock, () => this.#apply(connection)).catch((error: unknown) =>
-      this.#onWarning(`Could not schedule the polling of ${connection}: ${errorSummary(error)}`),
-    );
+    await this.#attempt(connection, () => withEngineRetry(this.#deps.clock, () => this.#apply(connection)));
+  }
+
+  /** Repeats each failed update once. Call this periodically. */
+  async retryFailed(): Promise<void> {
+    for (const connection of Array.from(this.#failed))
+      await this.#attempt(connection, () => this.#apply(connection));
+  }
+
+  async #attempt(connection: string, update: () => Promise<void>): Promise<void> {
+    const isRetry = this.#failed.delete(connection);
+    try {
+      await update();
+      await this.#report(connection, undefined);
+    } catch (error) {
+      this.#failed.add(connection);
+      const cause = errorSummary(error);
+      if (!isRetry) this.#onWarning(`Could not schedule the polling of ${connection}: ${cause}`);
+      // If the database is unavailable too, the next attempt records the problem.
+      await this.#report(connection, `Could not schedule the polling: ${cause}`).catch(() => undefined);
+    }
+  }
+
+  async #report(connection: string, message: string | undefined): Promise<void> {
+    const { database, clock } = this.#deps;
+    if ((await readGitProblem(database.read, connection, "polling"))?.message === message) return;
+    const problem = message === undefined ? undefined : ({ kind: "polling_failed", message } as const);
+    await database.change((change) => setGitProblem(change, connection, "polling", problem, clock.now()));
   }
 
   async #apply(connection: string): Promise<void> {

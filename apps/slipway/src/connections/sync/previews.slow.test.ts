@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { TerminalError } from "@holdfast/sdk/v1";
+
 import { listRecords } from "../../database/named-records.ts";
 import { requireRowById } from "../../database/queries.ts";
 import { DEFAULT_APP_SETTINGS } from "../../model/app-settings.ts";
@@ -98,6 +100,27 @@ it("deletes a preview only when its pull request is closed, and deploys it again
   await site.poll();
   assert.equal(await site.live("pr-1"), "c1");
 });
+
+for (const failure of [new Error("The disk is busy."), new TerminalError("The disk is broken.")])
+  it(`reports a removal that keeps failing with ${failure.name}, even with previews off`, async (t) => {
+    await using site = await SyncHarness.open();
+    const { provider, world } = site;
+    provider.open("fix");
+    await site.poll();
+    await site.connect({ previews: "off" });
+    provider.states.delete(1);
+    await site.poll();
+    assert.equal(await site.problem(), "not_found");
+    const remove = t.mock.method(world.machine.workspace, "remove", () => Promise.reject(failure));
+    provider.states.set(1, "closed");
+    await site.poll();
+    assert.equal(await site.problem(), undefined);
+    await world.advance("7m");
+    assert.deepEqual([await site.problem(), await site.previews()], ["removal_failed", ["shop-pr-1"]]);
+    remove.mock.restore();
+    await world.advance("7m");
+    assert.deepEqual([await site.problem(), await site.previews()], [undefined, []]);
+  });
 
 it("neither takes over nor deletes a user's environment, and keeps a deleted preview deleted", async () => {
   await using site = await SyncHarness.open();

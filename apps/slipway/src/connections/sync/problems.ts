@@ -3,12 +3,16 @@
 import { readGitProblem, setGitProblem } from "../../database/git-connections.ts";
 import { errorSummary } from "../../model/error-messages.ts";
 import type { GitProblemOrigin } from "../../model/git-connection.ts";
-import type { GitHeadProblem } from "../../model/git-head.ts";
+import type { GitHead, GitHeadProblem } from "../../model/git-head.ts";
 import { GitHostError } from "../../model/interfaces/git-host.ts";
 import { GitFetchError } from "../../sources/remote-git.ts";
 import type { SyncDeps } from "./dependencies.ts";
 import type { LinkedProject } from "./plan.ts";
 import { readLinkedProjects } from "./records.ts";
+
+/** A removal retries its own steps, and is requested again if it fails. Its failures therefore show only in its duration. */
+const REMOVAL_MINUTES_MAX = 5;
+const MINUTE_MS = 60_000;
 
 export interface ReadProblems {
   /** The reason why the provider's heads could not be read. */
@@ -41,20 +45,37 @@ export async function reportProblems(
   };
   await report("sync", production.problem ?? previews.problem);
   for (const project of await readLinkedProjects(deps, connection))
-    await report(`project/${project.link.projectId}`, projectProblem(project, production));
+    await report(`project/${project.link.projectId}`, projectProblem(project, production, clock.now()));
 }
 
 /** Returns production's problem, or else that of the first pull request that has one. */
 function projectProblem(
-  { link, heads }: LinkedProject,
+  project: LinkedProject,
   { missingBranches = [] }: ReadProblems,
+  now: number,
 ): GitHeadProblem | undefined {
+  const { link, heads } = project;
   if (missingBranches.includes(link.branch))
     return { kind: "branch_missing", message: `The repository has no branch "${link.branch}".` };
   for (const head of heads.toSorted((a, b) => (a.pullRequest?.number ?? 0) - (b.pullRequest?.number ?? 0))) {
-    if (head.pullRequest !== undefined && link.previews === "off") break;
-    const problem = head.retry?.problem ?? head.problem;
+    const problem = headProblem(project, head, now);
     if (problem !== undefined) return { ...problem, message: `${head.environment}: ${problem.message}` };
   }
   return undefined;
+}
+
+function headProblem(
+  { link, environments }: LinkedProject,
+  head: GitHead,
+  now: number,
+): GitHeadProblem | undefined {
+  const { pullRequest, environmentId, retry, problem, removalRequestedAt = now } = head;
+  const isOverdue = now - removalRequestedAt > REMOVAL_MINUTES_MAX * MINUTE_MS;
+  if (isOverdue && environments.some(({ id }) => id === environmentId)) {
+    const message = `The pull request was closed more than ${REMOVAL_MINUTES_MAX} minutes ago, but its preview could not be deleted yet.`;
+    return { kind: "removal_failed", message };
+  }
+  // With previews off, only removals are still attempted.
+  if (pullRequest !== undefined && link.previews === "off") return retry?.isRemoval && retry.problem;
+  return retry?.problem ?? problem;
 }

@@ -7,8 +7,10 @@ import { listRecords } from "../../database/named-records.ts";
 import { GitHostError } from "../../model/interfaces/git-host.ts";
 import { ArtifactOperations } from "../../operations/artifact-reuse.ts";
 import { readDeployedBranches } from "../../operations/branches.ts";
+import { MaintenanceLoop } from "../../operations/maintenance-loop.ts";
 import { GitFetchError } from "../../sources/remote-git.ts";
 import { SYNC_HINT_OPTIONS, syncRepositoryHandlerRef } from "../../workflows/handler-references.ts";
+import { GitPolling } from "./polling.ts";
 import { readBranches } from "./read-heads.ts";
 import { runTask } from "./run-task.ts";
 import { CONNECTION, SyncHarness } from "./testing/sync-harness.ts";
@@ -176,6 +178,30 @@ it("writes nothing while idle, and follows the server's current settings", async
   await site.restart();
   await site.poll();
   assert.deepEqual([await site.problem(), await site.commits()], ["deploy_rejected", ["c0"]]);
+});
+
+it("reports a polling schedule that cannot be created, and retries it", async (t) => {
+  await using site = await SyncHarness.open();
+  const { world, provider } = site;
+  const problems = async (): Promise<unknown> =>
+    (await world.views.projects())[0]?.git?.problems.map(({ kind }) => kind);
+  const { schedules } = world.engine;
+  await schedules.purge(`git-poll.${CONNECTION}`);
+  const create = t.mock.method(schedules, "create", () => Promise.reject(new Error("The disk is full.")));
+  const warnings: string[] = [];
+  const engine = { schedules, send: world.engine.send.bind(world.engine) };
+  const gitPolling = new GitPolling({ ...site.deps, engine }, 60_000, (message) => warnings.push(message));
+  const maintenance = new MaintenanceLoop({ ...world.core, gitPolling }, assert.fail);
+  await maintenance.close(); // The test runs each check itself.
+  await gitPolling.start();
+  await maintenance.look();
+  assert.deepEqual([await problems(), warnings.length], [["polling_failed"], 1]);
+  create.mock.restore();
+  await maintenance.look();
+  await world.advance("5s");
+  const head = provider.push("trunk");
+  await site.poll();
+  assert.deepEqual([await problems(), await site.live()], [[], head]);
 });
 
 it("leaves the branches of git push alone", async () => {

@@ -31,7 +31,10 @@ export async function runTask(
       error instanceof OutdatedTaskError
         ? { at: clock.now() }
         : { at: clock.now() + RETRY_DELAY_FACTOR * (clock.now() - startedAt), problem: toProblem(error) };
-    await saveIfCurrent(deps, task, { ...task.head, retry });
+    await saveIfCurrent(deps, task, {
+      ...task.head,
+      retry: { ...retry, ...(task.kind === "close" && { isRemoval: true }) },
+    });
   }
   return true;
 }
@@ -92,9 +95,15 @@ async function closePreview(
       "The pull request no longer exists. Its preview is kept until you delete it.",
     );
   const { operations } = await deps.started();
-  if (
-    await saveIfCurrent(deps, task, { ...head, handled: undefined, requested: undefined, problem: undefined })
-  )
+  const removalRequestedAt = head.removalRequestedAt ?? deps.clock.now();
+  const closed = {
+    ...head,
+    handled: undefined,
+    requested: undefined,
+    problem: undefined,
+    removalRequestedAt,
+  };
+  if (await saveIfCurrent(deps, task, closed))
     await operations.environments.removePreview(head.environmentId, link.actor, {
       reason: `Pull request #${number} was closed.`,
     });

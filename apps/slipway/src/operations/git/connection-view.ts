@@ -37,6 +37,8 @@ const ACTIONS: Readonly<Record<GitProblem["kind"], string>> = {
   path_missing: "Connect again with the correct folder and watched paths.",
   fetch_failed:
     "Check that Git is installed on Slipway's machine, and that the token can clone the repository. Slipway retries automatically.",
+  polling_failed: "Resolve the cause in the message. Slipway retries automatically.",
+  removal_failed: "Check Slipway's log, and that the preview's regions and the artifact store are reachable.",
   deploy_rejected: "Resolve the cause in the message. If the cause is in the source, push a fix.",
   internal: "Check Slipway's log. If the token cannot be decrypted, connect again with a new one.",
 };
