@@ -43,6 +43,7 @@ export interface GitProblem {
     | "previews_not_isolated"
     | "path_missing"
     | "fetch_failed"
+    | "git_unsupported"
     | "polling_failed"
     | "removal_failed"
     | "deploy_rejected"

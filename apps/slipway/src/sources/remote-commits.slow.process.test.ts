@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -9,11 +9,13 @@ import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 import { setDefaultCACertificates } from "node:tls";
 
-import { makeCertificate, TemporaryDirectory, until } from "@holdfast/testkit";
+import { makeCertificate, needsPosix, TemporaryDirectory, until } from "@holdfast/testkit";
 
+import { toProblem } from "../connections/sync/problems.ts";
 import { openGitHost } from "../git-hosts/open-git-host.ts";
 import { startMockGitHub } from "../git-hosts/testing/mock-github.ts";
 import type { GitHost } from "../model/interfaces/git-host.ts";
+import { GitConnectionOperations } from "../operations/git/connections.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { openTestTreeStore } from "../testing/tree-store.ts";
 import { AppSourceProvider } from "./app-source-provider.ts";
@@ -147,3 +149,49 @@ it("ends Git and its helper at shutdown, and after the timeout", async (t) => {
     /timed out/,
   );
 });
+
+it("ends a stalled transfer before the timeout", async (t) => {
+  const url = await serve(t, (_, response) => response.flushHeaders());
+  const { commits } = open({ url, authorization }, { limits: { stallSeconds: 1 } });
+  await assert.rejects(commits.use("c", COMMIT, ignore), { name: "GitFetchError", message: /too slow/ });
+});
+
+it(
+  "reports a missing or outdated Git when connecting and downloading",
+  { skip: needsPosix("shell scripts") },
+  async (t) => {
+    await using host = await startMockGitHub();
+    await using world = await TestSlipway.open();
+    const { commits } = open(openGitHost(host.address, host.token).remote);
+    const connect = (): Promise<unknown> =>
+      new GitConnectionOperations(world.core).connect(
+        "shop",
+        { ...host.address, token: host.token },
+        { actor: "ada", slipwayUrl: "https://slipway.example" },
+      );
+    const { path } = new TemporaryDirectory();
+    const original = process.env["PATH"];
+    t.after(() => void (process.env["PATH"] = original));
+    process.env["PATH"] = path;
+    const install = (version: string): void =>
+      writeFileSync(join(path, "git"), `#!/bin/sh\necho "git version ${version}"\n`, { mode: 0o755 });
+    for (const [version, message] of [
+      [undefined, /Git is not installed/],
+      ["2.30.9", /Git 2\.30, which is too old/],
+      ["2.9.5 (Apple Git-75.1)", /Git 2\.9, which is too old/],
+    ] as const) {
+      if (version !== undefined) install(version);
+      await assert.rejects(connect(), { code: "conflict", message });
+      for (const read of [() => commits.branchHead("c", "main"), () => commits.use("c", COMMIT, ignore)])
+        await assert.rejects(
+          read,
+          (error) => toProblem(error).kind === "git_unsupported" && message.test(String(error)),
+        );
+    }
+    assert.deepEqual(await world.views.projects(), []);
+    for (const version of ["2.31.0", "3.0.0"]) {
+      install(version);
+      assert.equal(await commits.branchHead("c", "main"), undefined);
+    }
+  },
+);

@@ -14,11 +14,12 @@ import type { GitHost } from "../model/interfaces/git-host.ts";
 import type { ProxyEnv } from "../network/proxy-choice.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 import { GitRepositories } from "./git-repositories.ts";
+import { findGitVersionProblem, UnsupportedGitError } from "./git-version.ts";
 import { GitFetchError, runRemoteGit } from "./remote-git.ts";
 import { runGit } from "./run-git.ts";
 
 const BYTES_PER_MB = 1024 * 1024;
-const LIMITS = { downloadMb: 512, fetchMs: 300_000, listMs: 30_000 };
+const LIMITS = { downloadMb: 512, fetchMs: 300_000, listMs: 30_000, stallSeconds: 60 };
 const SIZE_CHECK_MS = 250;
 /** Enough for the projects of a monorepo to share one download of a head and of its merge base. */
 const IDLE_COMMITS_MAX = 2;
@@ -67,7 +68,8 @@ export class RemoteCommits {
     const ref = `refs/heads/${branch}`;
     await mkdir(directory, { recursive: true, mode: 0o700 });
     try {
-      const limits = { timeoutMs: this.#limits.listMs, signal: this.#closing.signal };
+      const { listMs: timeoutMs, stallSeconds } = this.#limits;
+      const limits = { timeoutMs, stallSeconds, signal: this.#closing.signal };
       const args = ["ls-remote", "--heads", "--", remote.url, ref];
       const text = await runRemoteGit(args, { ...this.#options, ...limits, remote, directory });
       return text
@@ -127,6 +129,8 @@ export class RemoteCommits {
   }
 
   async #remote(connection: string): Promise<GitHost["remote"]> {
+    const problem = await findGitVersionProblem();
+    if (problem !== undefined) throw new UnsupportedGitError(problem);
     const host = await this.#options.hosts.get(connection);
     if (host !== undefined) return host.remote;
     const message = "The repository was disconnected before its commit was fetched.";
@@ -155,7 +159,7 @@ export class RemoteCommits {
 
   /** `git fetch` has no size limit, so this method monitors the download. */
   async #fetch(remote: GitHost["remote"], commit: string, directory: string): Promise<void> {
-    const { downloadMb, fetchMs: timeoutMs } = this.#limits;
+    const { downloadMb, fetchMs: timeoutMs, stallSeconds } = this.#limits;
     const exceeded = new AbortController();
     const signal = AbortSignal.any([this.#closing.signal, exceeded.signal]);
     const timer = setInterval(() => {
@@ -168,6 +172,7 @@ export class RemoteCommits {
         remote,
         directory,
         timeoutMs,
+        stallSeconds,
         signal,
       });
       await requireSizeLimit(directory, downloadMb);

@@ -24,6 +24,8 @@ interface RemoteGitOptions {
   readonly dataDirectory: string;
   readonly environment: ProxyEnv;
   readonly timeoutMs: number;
+  /** How long a transfer may receive nothing. A provider that is still preparing the pack also sends next to nothing. */
+  readonly stallSeconds: number;
   readonly signal: AbortSignal;
 }
 
@@ -57,6 +59,7 @@ async function remoteSettings({
   remote,
   directory,
   environment,
+  stallSeconds,
 }: RemoteGitOptions): Promise<Record<string, string>> {
   const url = new URL(remote.url);
   const proxy = selectProxy(url, environment);
@@ -64,6 +67,8 @@ async function remoteSettings({
     "http.extraHeader": `Authorization: ${remote.authorization}`,
     "http.followRedirects": "false",
     "http.proxy": proxy?.href ?? "",
+    "http.lowSpeedLimit": "1", // Bytes per second.
+    "http.lowSpeedTime": String(stallSeconds),
     "credential.helper": "",
     "fetch.unpackLimit": "1", // Keeps the download in one file, whose size can be monitored.
   };

@@ -5,6 +5,7 @@ import { errorSummary } from "../../model/error-messages.ts";
 import type { GitProblemOrigin } from "../../model/git-connection.ts";
 import type { GitHead, GitHeadProblem } from "../../model/git-head.ts";
 import { GitHostError } from "../../model/interfaces/git-host.ts";
+import { UnsupportedGitError } from "../../sources/git-version.ts";
 import { GitFetchError } from "../../sources/remote-git.ts";
 import type { SyncDeps } from "./dependencies.ts";
 import type { LinkedProject } from "./plan.ts";
@@ -21,6 +22,7 @@ export interface ReadProblems {
 }
 
 export function toProblem(error: unknown): GitHeadProblem {
+  if (error instanceof UnsupportedGitError) return { kind: "git_unsupported", message: error.message };
   if (!(error instanceof GitHostError))
     return {
       kind: error instanceof GitFetchError ? "fetch_failed" : "internal",

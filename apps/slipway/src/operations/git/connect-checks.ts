@@ -16,6 +16,7 @@ import { GitHostError, type GitHost, type GitHostAddress } from "../../model/int
 import type { SecretCipher } from "../../model/interfaces/secret-cipher.ts";
 import { normalizeRelativePath, parentSegmentCount } from "../../model/relative-paths.ts";
 import type { ProjectScope } from "../../model/token-scope.ts";
+import { findGitVersionProblem, GIT_INSTALL_ACTION } from "../../sources/git-version.ts";
 import { RefusedError, type OperationDeps } from "../dependencies.ts";
 
 /** The time limit of all requests to the provider. */
@@ -55,6 +56,8 @@ export async function checkGitConnect(
   request: GitConnectRequest,
   { scope, hasBuildJobs = false }: GitConnectCaller,
 ): Promise<CheckedGitConnect> {
+  const gitProblem = await findGitVersionProblem();
+  if (gitProblem !== undefined) throw new RefusedError("conflict", gitProblem, GIT_INSTALL_ACTION);
   const projectId = (await findProject(read, project))?.id;
   const earlier = projectId === undefined ? undefined : await readGitLink(read, projectId);
   const earlierFolder = earlier === undefined ? await readPushFolder(read, project) : earlier.folder;

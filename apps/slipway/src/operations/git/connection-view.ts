@@ -17,6 +17,7 @@ import type {
   PullRequestView,
 } from "../../model/git-connection.ts";
 import { REJECTION_VISIBLE_MS } from "../../notifications/delivery-policy.ts";
+import { GIT_INSTALL_ACTION } from "../../sources/git-version.ts";
 import type { OperationDeps } from "../dependencies.ts";
 
 /** Both the CLI and the dashboard show these texts. */
@@ -35,8 +36,8 @@ const ACTIONS: Readonly<Record<GitProblem["kind"], string>> = {
   previews_not_isolated:
     "Configure build Jobs, or connect again and either allow unisolated previews or turn previews off.",
   path_missing: "Connect again with the correct folder and watched paths.",
-  fetch_failed:
-    "Check that Git is installed on Slipway's machine, and that the token can clone the repository. Slipway retries automatically.",
+  fetch_failed: "Check that the token can clone the repository. Slipway retries automatically.",
+  git_unsupported: `${GIT_INSTALL_ACTION} Slipway retries automatically.`,
   polling_failed: "Resolve the cause in the message. Slipway retries automatically.",
   removal_failed: "Check Slipway's log, and that the preview's regions and the artifact store are reachable.",
   deploy_rejected: "Resolve the cause in the message. If the cause is in the source, push a fix.",
