@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
@@ -78,6 +78,33 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     assert.equal(await get(await goLive(3, "shop-1"), "/?read=orders"), "x");
     assert.equal((await result).outcome, "interrupted");
   });
+
+  for (const path of ["$DATA_DIR/orders", "orders"])
+    it(`interrupts a replaced version's scheduled command after it writes the first file, ${path}`, async (t) => {
+      const { root, region, specOf, logOf } = await open(t);
+      const first = { ...(await specOf("shop-1", STEP_APP)), start: "node server.cjs serve", files: "shop" };
+      const gate = join(root, "gate");
+      const run = scheduledRun(
+        `echo started; until [ -e "${gate}" ]; do sleep 0.1; done; node server.cjs 'append=${path}' idle`,
+      );
+      region.apply({ ...desiredWithRun(1, run, first), live: { shop: "shop-1" } });
+      await region.whenHealthy("shop-1", signal);
+      let result;
+      void region.runScheduled(first, run, signal).then((ended) => (result = ended));
+      await untilLogged(logOf("shop-1"), "started");
+      const second = { ...first, deployment: "shop-2" };
+      region.apply({ ...desiredWithRun(2, run, second), live: { shop: "shop-2" } });
+      const address = await region.whenHealthy("shop-2", signal);
+      assert.equal(result, undefined);
+      writeFileSync(gate, "");
+      await until(() => result !== undefined, "the end of the run");
+      assert.partialDeepStrictEqual(result, {
+        outcome: "interrupted",
+        reason: "another version took over its persistent files",
+      });
+      await region.whenStopped("shop-1");
+      assert.equal(await get(address, `/?read=${path}`), "x");
+    });
 
   it("forgets failed starts as soon as a start succeeds", async (t) => {
     const { region, specOf } = await open(t);

@@ -46,7 +46,7 @@ export function openLocalRegions(options: LocalRegionsOptions): {
     folders,
     containers: rest.containers,
     departures: new StoppingProcesses(),
-    fileGuard: new ScheduledFileGuard(folders),
+    fileGuard: new ScheduledFileGuard(folders, rest.clock),
     restartQueue: new InstanceRestartQueue(rest.clock),
     lingerMs: rest.lingerMs ?? DETACHED_LINGER_MS,
     graceMs: rest.graceMs ?? STOP_GRACE_MS,

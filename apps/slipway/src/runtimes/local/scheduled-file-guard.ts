@@ -1,13 +1,18 @@
+import type { SlipwayClock } from "../../model/interfaces/clock.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import type { AppDirManager } from "../files/app-folders.ts";
 import { isVersionReplaced, SCHEDULED_RUN_ENDS, type TrackedScheduledRun } from "./scheduled-runs.ts";
 
+/** The pause between the checks of a run. Nothing announces an environment's first file, so the guard must look for it. */
+const RECHECK_MS = 5_000;
+
 /**
- * Stops the scheduled runs of a replaced version if its environment has persistent files. All regions on this machine share
+ * Stops the scheduled runs of a replaced version as soon as its environment has persistent files. All regions on this machine share
  * the guard, because they share files.
  */
 export class ScheduledFileGuard {
   readonly #folders: AppDirManager;
+  readonly #clock: SlipwayClock;
   readonly #sources: (() => readonly InstanceSpec[])[] = [];
   readonly #runs = new Set<TrackedScheduledRun>();
   /**
@@ -16,7 +21,8 @@ export class ScheduledFileGuard {
    */
   readonly #replaced = new WeakSet<TrackedScheduledRun>();
 
-  constructor(folders: AppDirManager) {
+  constructor(folders: AppDirManager, clock: SlipwayClock) {
+    this.#clock = clock;
     this.#folders = folders;
   }
 
@@ -28,7 +34,12 @@ export class ScheduledFileGuard {
   /** Guards a run until it ends. Resolves after the first check. */
   add(tracked: TrackedScheduledRun): Promise<void> {
     this.#runs.add(tracked);
-    void tracked.ended.then(() => this.#runs.delete(tracked));
+    const ended = new AbortController();
+    void tracked.ended.then(() => {
+      this.#runs.delete(tracked);
+      ended.abort();
+    });
+    this.#recheck(tracked, AbortSignal.any([ended.signal, tracked.signal])).catch(() => undefined); // The run is over.
     return this.#check(tracked);
   }
 
@@ -46,6 +57,14 @@ export class ScheduledFileGuard {
         if (tracked.signal.aborted && this.#replaced.has(tracked)) await tracked.ended;
       }),
     );
+  }
+
+  /** Continues until the signal aborts. A check reads the disk only after the run's version has been replaced. */
+  async #recheck(tracked: TrackedScheduledRun, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.#clock.sleep(RECHECK_MS, signal);
+      await this.#check(tracked);
+    }
   }
 
   /** Never rejects. Files that cannot be listed are assumed to exist. */
