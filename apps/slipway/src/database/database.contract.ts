@@ -17,7 +17,7 @@ import { replaceDbRows, findDifferingTable } from "./copy-rows.ts";
 import { SlipwayDb, openSqliteDialect } from "./database.ts";
 import { readEnvState } from "./environment-state.ts";
 import { deleteRecord, getRecord, listRecords, putRecord } from "./named-records.ts";
-import { readLiveSchedules, readOfflineReason, readSwitchPhase } from "./schedules/live-schedules.ts";
+import { readLiveSchedules, readOfflineReason, readPendingSwitches } from "./schedules/live-schedules.ts";
 
 /**
  * Defines the contract tests for a database. Each test gets an empty database. All databases use the same queries and
@@ -198,7 +198,11 @@ function testState(open: () => Promise<Dialect>): void {
     assert.partialDeepStrictEqual(await readLiveSchedules(read, { environmentId }), [
       { environmentId, deployment, project: "shop", name: "report", pausedReason: undefined },
     ]);
-    assert.equal(await readSwitchPhase(read, environmentId), "none");
+    assert.deepEqual(await readPendingSwitches(read, environmentId), {
+      live: deployment,
+      isHandingOver: false,
+      successors: [],
+    });
     await world.environments.stop(environmentId, "ada");
     assert.equal(await readOfflineReason(read, environmentId), "The environment has been stopped.");
   });

@@ -2,7 +2,7 @@ import { handler, service } from "@holdfast/sdk/v1";
 
 import { lockEnvironment } from "../database/environment-state.ts";
 import { deploymentsWithProject } from "../database/queries.ts";
-import { readLiveSchedules, readSwitchPhase } from "../database/schedules/live-schedules.ts";
+import { readLiveSchedules, readPendingSwitches } from "../database/schedules/live-schedules.ts";
 import { claimRunStart, closeRun, findOwnRun, openRun } from "../database/schedules/scheduled-runs.ts";
 import { errorSummary } from "../model/error-messages.ts";
 import type { InstanceSpec, ScheduledRun, ScheduledRunResult } from "../model/interfaces/region.ts";
@@ -15,9 +15,11 @@ import {
 } from "../model/schedules/schedule-state.ts";
 import type { WorkflowDeps } from "./dependencies.ts";
 import { buildWebInstanceSpec } from "./desired-state.ts";
+import { readStoredRunPlan } from "./drain-requests.ts";
+import { mustStopLiveFirst } from "./regions.ts";
 import { waitUntilDb } from "./request-precedence.ts";
 
-/** How long an occurrence waits for a traffic switch. A wait without a limit would suppress all later occurrences. */
+/** How long an occurrence waits for a handover of files. A wait without a limit would suppress all later occurrences. */
 const SWITCH_WAIT_MS = 3_600_000;
 
 /** A paused invocation would suppress later occurrences too. `ScheduleReconciler` ends the run of a killed one. */
@@ -51,7 +53,7 @@ export function defineScheduledCommandService(deps: WorkflowDeps) {
   });
 }
 
-/** Waits for a traffic switch to finish, and records a run of the version that is then live. Returns false if there is no run. */
+/** Waits for a handover of files to finish, and records a run of the version that is then live. Returns false if there is no run. */
 async function beginRun(
   deps: WorkflowDeps,
   occurrence: ScheduleOccurrence,
@@ -61,26 +63,44 @@ async function beginRun(
   const { environmentId, name } = occurrence;
   const recheckAt = clock.now() + SWITCH_WAIT_MS;
   for (;;) {
+    // A handover waits for a recorded run, so a repeated step that has recorded its run must not wait for the handover.
+    await waitUntilDb(deps, signal, async () => ({
+      isMet:
+        clock.now() >= recheckAt ||
+        (await findOwnRun(database.read, occurrence)) !== undefined ||
+        !(await isHandoverPending(deps, environmentId)),
+      recheckAt,
+    }));
     const outcome = await database.change(async (change) => {
       signal.throwIfAborted();
       await lockEnvironment(change, environmentId);
       if ((await findOwnRun(change, occurrence)) !== undefined) return true;
-      const phase = await readSwitchPhase(change, environmentId);
-      if (phase !== "none" && clock.now() < recheckAt) return "wait";
+      const isHandingOver = (await readPendingSwitches(change, environmentId))?.isHandingOver === true;
+      if (isHandingOver && clock.now() < recheckAt) return "wait";
       const schedules = await readLiveSchedules(change, { environmentId, isAutomationPaused });
       const live = schedules.find((each) => each.name === name);
       if (live === undefined || !(await openRun(change, occurrence, live, clock.now()))) return false;
-      if (phase !== "handover") return true;
+      if (!isHandingOver) return true;
       const result = interruptedRun("the handover of the persistent files took over an hour");
       await closeRun(change, occurrence, result, clock.now());
       return false;
     });
     if (outcome !== "wait") return outcome;
-    await waitUntilDb(deps, signal, async () => ({
-      isMet: clock.now() >= recheckAt || (await readSwitchPhase(database.read, environmentId)) === "none",
-      recheckAt,
-    }));
   }
+}
+
+/** Returns whether a switch would interrupt a new run. It may read the disk, so it must not run in a transaction. */
+async function isHandoverPending(deps: WorkflowDeps, environment: string): Promise<boolean> {
+  const pending = await readPendingSwitches(deps.database.read, environment);
+  if (pending === undefined) return false;
+  const { live, isHandingOver, successors } = pending;
+  if (isHandingOver || successors.length === 0) return isHandingOver;
+  // The successor's settings decide whether the switch stops the live version, and the run's own whether its region stops it.
+  for (const deployment of [live, ...successors]) {
+    const plan = await readStoredRunPlan(deps, deployment);
+    if (await mustStopLiveFirst(deps.regions, { live, environment }, plan)) return true;
+  }
+  return false;
 }
 
 /** Uses only the version's first region. A region that does not respond may have started the command, so there is no fallback. */

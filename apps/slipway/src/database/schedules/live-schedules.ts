@@ -58,23 +58,29 @@ export async function readOfflineReason(read: DbReader, environmentId: string): 
   return row === undefined ? "The environment has been deleted." : offlineReason(row);
 }
 
-/**
- * "handover" means that the live version is giving up its files. "imminent" means that a request may begin a handover at any
- * moment, which would interrupt a new run.
- */
-export async function readSwitchPhase(
+interface PendingSwitches {
+  readonly live: string;
+  /** True while the live version is giving up its files. */
+  readonly isHandingOver: boolean;
+  /** The deployments that may replace the live version at any moment. */
+  readonly successors: readonly string[];
+}
+
+/** Returns undefined if no command may run in the environment. */
+export async function readPendingSwitches(
   read: DbReader,
   environmentId: string,
-): Promise<"none" | "imminent" | "handover"> {
+): Promise<PendingSwitches | undefined> {
   const row = await liveEnvironments(read)
-    .select(["environment.replacingId", "environment.isHandingOver", "deployment.status"])
+    .select(["environment.replacingId", "environment.isHandingOver", "deployment.id", "deployment.status"])
     .where("environment.id", "=", environmentId)
     .executeTakeFirst();
-  if (row === undefined || offlineReason(row) !== undefined) return "none";
-  if (row.replacingId !== null || row.isHandingOver === 1) return "handover";
-  const requests = await openEnvRequests(read, environmentId);
-  // The successor of a stopped version takes the files without entering the environment's exclusive handler.
-  return requests.some(({ isQueued }) => isQueued === 1 || row.status === "stopped") ? "imminent" : "none";
+  if (row === undefined || offlineReason(row) !== undefined) return undefined;
+  const successors = (await openEnvRequests(read, environmentId))
+    // The successor of a stopped version takes the files without entering the environment's exclusive handler.
+    .filter(({ isQueued }) => isQueued === 1 || row.status === "stopped")
+    .flatMap(({ deploymentId }) => (deploymentId === null || deploymentId === row.id ? [] : [deploymentId]));
+  return { live: row.id, isHandingOver: row.replacingId !== null || row.isHandingOver === 1, successors };
 }
 
 function liveEnvironments(read: DbReader) {

@@ -141,6 +141,36 @@ describe("scheduled commands across releases", () => {
       },
     );
 
+  it("does not wait for a switch that hands over no files", async () => {
+    await using site = await ScheduleHarness.open();
+    const [region] = site.world.machine.regions;
+    const first = await site.deploy();
+    await site.deploy();
+    await site.advanceTo(0.99);
+    const { id, live } = await site.world.production();
+    region.slow.add(first);
+    const rollback = site.world.environments.rollBack(id, ADA);
+    await site.advanceTo(1.01);
+    assert.deepEqual([site.starts, region.waiting], [[[1, live]], 1]);
+    region.slow.clear();
+    region.changed();
+    await site.finish(rollback);
+  });
+
+  it("waits for a queued switch that has not begun its handover yet", async (t) => {
+    await using site = await ScheduleHarness.open();
+    const [region] = site.world.machine.regions;
+    region.keeping.add(await site.deploy());
+    await site.advanceTo(0.99);
+    const drained = Promise.withResolvers<void>();
+    t.mock.method(site.world.machine.edge, "whenDrained", () => drained.promise);
+    const second = await site.world.deploy();
+    await site.advanceTo(1.01);
+    assert.deepEqual(site.starts, []);
+    await site.finish(Promise.resolve(drained.resolve()));
+    assert.deepEqual(site.starts, [[1, second]]);
+  });
+
   it("hands over the files when a running command outlasts the drain timeout", async (t) => {
     await using site = await ScheduleHarness.open();
     const [region] = site.world.machine.regions;
