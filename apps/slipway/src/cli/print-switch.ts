@@ -8,14 +8,17 @@ import { CliExitCode, type SlipwayCli } from "./command-context.ts";
 
 /**
  * If the traffic switch had to start the deployment, prints the result of the first request sent to that deployment,
- * including any warnings.
+ * including any warnings. Then prints the warnings of its scheduled commands.
  */
 async function printStart({ client, caller }: SlipwayCli, deployment: string): Promise<void> {
-  const { steps } = await client.deployment(deployment);
+  const { steps, project, environment } = await client.deployment(deployment);
   const smokeTest = steps.findLast(({ name }) => name === "visit");
   const previousSwitch = steps.filter(({ name }) => name === "switch").at(-2);
-  if (smokeTest?.note === undefined || smokeTest.begunAt <= (previousSwitch?.begunAt ?? 0)) return;
-  for (const line of smokeTest.note.split("\n")) caller.printError(escapeLine(line));
+  if (smokeTest?.note !== undefined && smokeTest.begunAt > (previousSwitch?.begunAt ?? 0))
+    for (const line of smokeTest.note.split("\n")) caller.printError(escapeLine(line));
+  const environments = (await client.projects()).find(({ name }) => name === project)?.environments;
+  for (const { warning } of environments?.find(({ name }) => name === environment)?.schedules ?? [])
+    if (warning !== undefined) caller.printError(escapeLine(`Warning: ${warning}`));
 }
 
 export async function printSwitch(

@@ -96,9 +96,9 @@ function scheduleAlert(
   event: EventRow,
   dashboardUrl: string,
 ): Pick<AlertMessage, "incident" | "url" | "kind" | "severity" | "lines"> | undefined {
-  const { name, dueAt, outcome, exitCode } = asRecord(JSON.parse(event.detail));
+  const { name, dueAt, outcome, exitCode, failures, isAlertSuppressed } = asRecord(JSON.parse(event.detail));
   const failure = SCHEDULE_FAILURES.get(outcome);
-  if (failure === undefined) return undefined;
+  if (failure === undefined || isAlertSuppressed === true) return undefined;
   return {
     // PagerDuty groups the failures of one schedule until a responder resolves them.
     incident: `slipway-${event.environmentId}-${String(name)}`,
@@ -109,6 +109,9 @@ function scheduleAlert(
       `Scheduled command ${String(name)} of ${event.project} (${event.environment}) ${failure}`,
       `It was due at ${new Date(Number(dueAt)).toISOString()}.`,
       ...(typeof exitCode === "number" ? [`It exited with code ${exitCode}.`] : []),
+      ...(Number(failures) > 1
+        ? [`${Number(failures)} runs have not succeeded since the previous alert.`]
+        : []),
     ],
   };
 }

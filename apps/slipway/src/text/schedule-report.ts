@@ -29,7 +29,7 @@ export function scheduleSection(
 }
 
 function detailLines(
-  { nextAt, pausedReason, running, last, skipped }: ScheduledCommandView,
+  { nextAt, pausedReason, running, last, skipped, warning }: ScheduledCommandView,
   now: number,
   logCommand: string,
 ): readonly string[] {
@@ -43,6 +43,7 @@ function detailLines(
   }
   if (skipped !== undefined)
     lines.push(`Skipped: due ${formatRelative(skipped.dueAt, now)}. ${skipped.reason}`);
+  if (warning !== undefined) lines.push(`Warning: ${warning}`);
   if (nextAt === null) return [...lines, `Paused: ${pausedReason}`];
   return [...lines, `Next run: ${nextAt < now ? "waiting, due " : ""}${formatRelative(nextAt, now)}`];
 }

@@ -9,6 +9,7 @@ import {
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { inFlightActivations, dispatchEnvEvent } from "../database/environment-state.ts";
 import { findDbRow, requireRowById, updateEnvRoute, deploymentsOf } from "../database/queries.ts";
+import { readTimingWarnings } from "../database/schedules/timing-warnings.ts";
 import { rearmWakeOnTraffic, moveDeployStatus } from "../database/status-transition.ts";
 import { MUST_RUN_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import { earlierActivations } from "../model/environment-request-order.ts";
@@ -194,7 +195,10 @@ function switchTraffic(
   let lagging: readonly string[] = [];
   const describe = (activation: ActivationResult): string =>
     describeSwitch(activation) + (lagging.length === 0 ? "" : `; not yet confirmed in ${lagging.join(", ")}`);
-  return runDeployStep(ctx, deps, { deployment, name: "switch", describe }, async (step) => {
+  const target = { environmentId: ctx.key, deployment, isAutomationPaused: deps.isAutomationPaused };
+  const warn = (): Promise<readonly string[]> =>
+    readTimingWarnings(deps.database.read, target, deps.clock.now());
+  return runDeployStep(ctx, deps, { deployment, name: "switch", describe, warn }, async (step) => {
     // A cancellation ends the waits. It fails the step only before the transaction.
     const signal = AbortSignal.any([step.signal, cancelSignal]);
     // Check again, because the result of "look" may have been recorded before a crash.

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { until } from "@holdfast/testkit";
+
 import { SlipwayDbStepRecorder } from "../../database/step-recorder.ts";
 import { ScheduleHarness } from "../../operations/schedules/testing/schedule-harness.ts";
 import { CommandHarness } from "../testing/command-harness.ts";
@@ -41,4 +43,43 @@ it("status and logs show the last run of a scheduled command, which follows a re
   assert.match(output, /^two/);
   assert.ok(!output.includes("\u001B"));
   assert.match((await cli.run("logs", "--schedule", "other")).errors, /Available schedules: report/);
+});
+
+it("a deployment, a rollback and status warn before a changed timing runs a command twice in a day", async (t) => {
+  await using cli = await CommandHarness.open();
+  const { world } = cli.api;
+  Object.assign(world.machine, { recorder: new SlipwayDbStepRecorder(world.machine) });
+  const site = new ScheduleHarness(world);
+  t.after(() => site.stopReconciling());
+  const dailyAt = (hour: number) => ({ cron: `0 ${new Date(site.timeOf(hour)).getUTCHours()} * * *` });
+  const iso = (hour: number): string => new Date(site.timeOf(hour)).toISOString();
+  const warning = new RegExp(`Warning: .*"report" runs next at ${iso(3)}, .* not due again until ${iso(26)}`);
+  const run = async (...words: string[]): Promise<string> => {
+    const result = cli.run(...words);
+    let isDone = false;
+    void result.finally(() => (isDone = true));
+    await until(() => world.advance("100ms").then(() => isDone), words.join(" "));
+    const { code, output, errors } = await result;
+    assert.equal(code, 0, errors);
+    return output + errors;
+  };
+  cli.isTerminal = true;
+  await site.deploy(dailyAt(3));
+  const early = await site.deploy(dailyAt(2));
+  assert.doesNotMatch(await run("status"), /Warning/);
+  await site.advanceTo(2.1);
+
+  assert.match(await run("rollback", "shop"), warning);
+  assert.match(await run("status"), warning);
+  assert.doesNotMatch(await run("promote", early), /Warning/);
+  assert.doesNotMatch(await run("status"), /Warning/);
+
+  const moved = await site.deploy(dailyAt(3));
+  assert.match(await run("status", moved), warning);
+  await site.advanceTo(3.1);
+  assert.deepEqual(site.starts, [
+    [2, early],
+    [3, moved],
+  ]);
+  assert.doesNotMatch(await run("status"), /Warning/);
 });

@@ -1,6 +1,7 @@
 /** The transactions that record what happens to each occurrence of a scheduled command. All are safe to repeat. */
 
 import type { DesiredInstances, ScheduledRunResult } from "../../model/interfaces/region.ts";
+import { decideScheduleAlert } from "../../model/schedules/schedule-alerts.ts";
 import {
   findSkippedOccurrence,
   firstUnhandledDueAt,
@@ -58,7 +59,8 @@ export async function openRun(
   const { skipped } = before;
   const isShown =
     skipped !== undefined && skipped.dueAt !== dueAt && at < skipped.recordedAt + SKIP_NOTICE_MS;
-  const state = { ...before, handledUpTo: dueAt, skipped: isShown ? skipped : undefined };
+  const coveredUntil = nextDueAt(live.entry, dueAt);
+  const state = { ...before, handledUpTo: dueAt, coveredUntil, skipped: isShown ? skipped : undefined };
   const skip = isRunning ? { dueAt, reason: OVERLAP_REASON } : findSkippedOccurrence(before, dueAt, false);
   await saveState(change, state, skip, at);
   if (isRunning) return false;
@@ -101,10 +103,12 @@ export async function closeRun(
     ...(isStopped && { reason: "the environment was stopped or deleted" }),
   };
   const state = (await scheduleStates.get(change, run)) ?? { environmentId, name, handledUpTo: dueAt };
-  await scheduleStates.put(change, { ...state, last: { ...ended, startedAt, endedAt: at, deployment } });
+  const last = { ...ended, startedAt, endedAt: at, deployment };
+  const alert = outcome === "succeeded" ? undefined : decideScheduleAlert(state, dueAt);
+  await scheduleStates.put(change, { ...state, last, ...(alert && { alerted: alert.alerted }) });
   await scheduleLogs.put(change, { environmentId, name, lines });
   await openScheduledRuns.delete(change, run);
-  await announce(change, run, ended, at);
+  await announce(change, run, { ...ended, ...alert?.detail }, at);
 }
 
 /** Records a new timing, or a pause if it is undefined. A schedule that begins or resumes runs no earlier occurrence. */

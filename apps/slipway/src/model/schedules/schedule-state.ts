@@ -14,8 +14,12 @@ export interface ScheduleState extends ScheduleKey {
   readonly timing?: (CronTiming & { readonly since: number }) | undefined;
   /** No occurrence up to this time may begin. It never decreases, so no occurrence begins twice. */
   readonly handledUpTo: number;
+  /** The occurrence after the latest run, according to that run's timing. */
+  readonly coveredUntil?: number | undefined;
   readonly last?: EndedScheduledRunView;
   readonly skipped?: (SkippedOccurrenceView & { readonly recordedAt: number }) | undefined;
+  /** The due time of the last run that caused an alert, and the number of failures since. A success resets neither. */
+  readonly alerted?: { readonly dueAt: number; readonly laterFailures: number };
 }
 
 /** One invocation of a schedule's handler. */
@@ -43,6 +47,23 @@ export function scheduledRunId(run: ScheduleOccurrence): string {
 /** Returns the first occurrence that has not reached the handler. */
 export function firstUnhandledDueAt({ timing, handledUpTo }: ScheduleState): number | undefined {
   return timing && nextDueAt(timing, Math.max(timing.since, handledUpTo));
+}
+
+/**
+ * Warns if a changed timing is due before the timing of the latest run would have been. Holdfast warns by the same rule, but
+ * only after it has received the timing, and it advises a pause, which Slipway does not offer.
+ */
+export function additionalRunWarning(
+  state: ScheduleState | undefined,
+  nextAt: number | undefined,
+): string | undefined {
+  if (state?.coveredUntil === undefined || nextAt === undefined || nextAt >= state.coveredUntil)
+    return undefined;
+  const [next, until] = [nextAt, state.coveredUntil].map((time) => new Date(time).toISOString());
+  return (
+    `The scheduled command "${state.name}" runs next at ${next}, although its previous timing was not due again until ${until}. ` +
+    "To avoid the additional run, restore the previous timing until that run's time has passed."
+  );
 }
 
 /** The engine does not call the handler for an overlapping or missed occurrence, so these are found as gaps in the timing. */

@@ -32,6 +32,8 @@ export interface ScheduledCommandView {
   readonly nextAt: number | null;
   /** A complete sentence. */
   readonly pausedReason?: string;
+  /** Complete sentences. Set until the next run if a changed timing has brought that run forward. */
+  readonly warning?: string;
   readonly running?: ScheduledRunView;
   readonly last?: EndedScheduledRunView;
   /** The first occurrence of the latest series that was skipped or missed, if that was recent. */

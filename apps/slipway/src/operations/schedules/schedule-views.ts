@@ -5,6 +5,7 @@ import {
   scheduleStates,
 } from "../../database/schedules/schedule-records.ts";
 import {
+  additionalRunWarning,
   findSkippedOccurrence,
   firstUnhandledDueAt,
   scheduleId,
@@ -60,6 +61,7 @@ function toView(
       : overlap === undefined
         ? firstUnhandledDueAt(state)
         : nextDueAt(entry, busyUntil);
+  const warning = pausedReason === undefined ? additionalRunWarning(state, nextAt) : undefined;
   return {
     name,
     cron,
@@ -71,6 +73,7 @@ function toView(
           nextAt: null,
           pausedReason: pausedReason ?? "The cron expression and zone have no further occurrence.",
         }),
+    ...(warning !== undefined && { warning }),
     ...(run && { running: { dueAt: run.dueAt, startedAt: run.startedAt, deployment: run.deployment } }),
     ...(state?.last && { last: state.last }),
     ...(skipped && { skipped: { dueAt: skipped.dueAt, reason: skipped.reason } }),

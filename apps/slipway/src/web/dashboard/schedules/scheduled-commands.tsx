@@ -79,7 +79,7 @@ type ScheduleProps = EnvironmentKey & { readonly schedule: ScheduledCommandView 
 
 function Row({ isLogShown, ...props }: ScheduleProps & { readonly isLogShown: boolean }): JSX.Element {
   const { project, environment, schedule } = props;
-  const { name, running, pausedReason, last, skipped } = schedule;
+  const { name, running, pausedReason, last, skipped, warning } = schedule;
   return (
     <li aria-label={name}>
       <div class="with-action">
@@ -97,6 +97,11 @@ function Row({ isLogShown, ...props }: ScheduleProps & { readonly isLogShown: bo
         )}
       </div>
       <DetailList class="versions" rows={listDetails(schedule)} />
+      {warning !== undefined && (
+        <p class="notice retry">
+          <SafeText>{warning}</SafeText>
+        </p>
+      )}
       {skipped && (
         <p class="notice retry">
           Skipped the run of <DateTimeLabel time={skipped.dueAt} />. <SafeText>{skipped.reason}</SafeText>
