@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFile, execFileSync, spawnSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -13,6 +13,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { podmanMissing, startPodman } from "../../test-servers/podman.ts";
 import { registryMissing, startRegistry } from "../testing/docker-registry.ts";
 import { apiUrl, fetchPage, TestData } from "../testing/slipway-process.ts";
+import { SlipwayClient } from "../web/api/client.ts";
 import { attempt, command } from "./backup/testing/backup-harness.ts";
 
 const absent = ["buildah --version", "skopeo --version", "go version"]
@@ -152,6 +153,27 @@ describe("images", { skip }, () => {
     assert.match(missing.output, /There is no image .*stablex/);
     await serves("api", "one");
     assert.equal(slipway.output.includes("hunter2"), false);
+    await slipway.terminate();
+  });
+
+  it("run the scheduled command of their label without a shell, with the image's variables", async () => {
+    await using data = new TestData();
+    const folder = folderOf("scheduled");
+    const schedules = {
+      tick: { cron: "*/2 * * * * *", command: "/app 'say=$VERSION $SLIPWAY_SCHEDULE' exit=3" },
+    };
+    const label = JSON.stringify(JSON.stringify({ schedules })).replaceAll("$", "\\$");
+    appendFileSync(join(folder, "Dockerfile"), `LABEL slipway.json=${label}\n`);
+    await run("buildah", "build", "--quiet", "--isolation=chroot", "--tag", "scheduled", folder);
+    const { slipway, host } = await serve(data);
+    await run("podman", "push", PLAIN, "scheduled", `${host}/shop`);
+    const client = new SlipwayClient({ url: apiUrl(data) });
+    const last = await until(
+      async () => (await client.projects())[0]?.environments[0]?.schedules?.[0]?.last,
+      () => `a run. Slipway said:\n${slipway.output}`,
+    );
+    assert.partialDeepStrictEqual(last, { outcome: "failed", exitCode: 3 });
+    assert.deepEqual((await client.scheduleLog({ project: "shop" }, "tick")).lines, ["scheduled tick"]);
     await slipway.terminate();
   });
 

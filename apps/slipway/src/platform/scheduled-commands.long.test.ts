@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
@@ -88,4 +88,29 @@ it("a local command starts once per occurrence across a deployment, a rollback a
   const dueTimes = app.read("started").map((line) => line.split(" ")[0]);
   assert.deepEqual(dueTimes, [...new Set(dueTimes)]);
   assert.ok(!app.read("ended").includes(interrupted));
+});
+
+it("a static site keeps the dependencies of its scheduled command", async () => {
+  await using data = new TestData();
+  const folder = new TemporaryDirectory();
+  const schedules = { tick: { cron: "*/2 * * * * *", command: "node tick.cjs" } };
+  const files = {
+    "slipway.json": JSON.stringify({ name: "shop", static: "public", build: "sh install.sh", schedules }),
+    "install.sh": `mkdir node_modules && echo 'module.exports = "hello"' > node_modules/greeting.js`,
+    "public/index.html": "home",
+    "tick.cjs": `console.log(require("greeting"), process.env.SLIPWAY_SCHEDULE);`,
+  };
+  mkdirSync(folder.file("public"));
+  for (const [name, text] of Object.entries(files)) writeFileSync(folder.file(name), text);
+  const { slipway, port } = await startLive(data, folder.path);
+  const client = new SlipwayClient({ url: apiUrl(data) });
+  const last = await until(
+    async () => (await client.projects())[0]?.environments[0]?.schedules?.[0]?.last,
+    "a completed run",
+  );
+  const { lines } = await client.scheduleLog({ project: "shop" }, "tick");
+  assert.deepEqual([last.outcome, lines], ["succeeded", ["hello tick"]]);
+  assert.equal((await fetchPage(port, "shop.localhost")).body, "home");
+  await slipway.terminate();
+  await untilNothingRuns(data);
 });
