@@ -120,8 +120,8 @@ export interface ScheduledRun {
 }
 
 export interface ScheduledRunResult {
-  /** "interrupted" means that the command may have done any part of its work. */
-  readonly outcome: "succeeded" | "failed" | "timed_out" | "interrupted";
+  /** An "interrupted" command may have done any part of its work, and one that is "not_started" has done none. */
+  readonly outcome: "succeeded" | "failed" | "timed_out" | "interrupted" | "not_started";
   /** Set if the command exited by itself. */
   readonly exitCode?: number;
   /** Why the run did not succeed, as a lower-case clause without a final period. */

@@ -14,6 +14,7 @@ import { registryMissing } from "../../testing/docker-registry.ts";
 import { openTestImages } from "../containers/testing/test-images.ts";
 import { regionContract } from "../local/region.contract.ts";
 import { get } from "../local/testing/region-harness.ts";
+import { desiredWithRun, scheduledRun } from "../local/testing/scheduled-run.ts";
 import { checkCluster } from "./check-cluster.ts";
 import { openClusterHarness, startCluster } from "./testing/cluster-harness.ts";
 
@@ -177,6 +178,23 @@ describe("a region in a cluster", { skip }, () => {
           code: "cluster_refused",
           message: /nodeAfinity/,
         }),
+      ]);
+    });
+
+    it("reports a scheduled command whose pod gets no node or no image as not started", async (t) => {
+      const check = async (change, reason) => {
+        const { region, appOf, untilNothingRuns } = openClusterHarness(t, site, { rolloutTimeout: 25 });
+        const run = scheduledRun("/app say=started");
+        region.apply(desiredWithRun(1, run));
+        const result = await region.runScheduled({ ...(await appOf("shop-1", "")), ...change }, run, signal);
+        assert.equal(result.outcome, "not_started");
+        assert.match(result.reason, reason);
+        region.apply({ generation: 2, instances: [] });
+        await untilNothingRuns();
+      };
+      await Promise.all([
+        check({ cpus: 999 }, /cannot be scheduled on any node/),
+        check({ image: site.image.replace(/.{8}$/, "00000000") }, /cannot be pulled/),
       ]);
     });
 

@@ -1,9 +1,15 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { setImmediate } from "node:timers/promises";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { toStoredK8sPatch } from "../../../model/patch/parse-kubernetes-patch.ts";
-import { scheduledRun } from "../../local/testing/scheduled-run.ts";
+import { desiredWithRun, scheduledRun } from "../../local/testing/scheduled-run.ts";
 import { buildK8sManifests, toK8sWorkload, toScheduledWorkload } from "../desired-objects.ts";
+import { K8S_LABELS } from "../resource-kinds.ts";
+import { FakeNamespace } from "../testing/fake-namespace.ts";
+import { K8sScheduledJobs } from "./scheduled-jobs.ts";
 
 it("gives a scheduled command the release command's pod, with its own command and deadline", () => {
   const site = { region: "fra", identity: "secret", graceMs: 30_000 };
@@ -42,3 +48,46 @@ it("gives a scheduled command the release command's pod, with its own command an
   assert.deepEqual([job.spec.backoffLimit, job.spec.activeDeadlineSeconds], [0, 63]);
   assert.equal(job.metadata.annotations["slipway/files"], "shop");
 });
+
+for (const [outcome, state] of [
+  ["not_started", { terminated: { exitCode: 137, reason: "ContainerStatusUnknown", startedAt: null } }],
+  ["interrupted", { running: { startedAt: "2030-01-01T00:00:00Z" } }],
+] as const)
+  it(`reports a run as ${outcome} if its abandoned pod is then ${Object.keys(state)[0]}`, async () => {
+    using folder = new TemporaryDirectory();
+    const site = { region: "fra", identity: "secret", graceMs: 30_000 };
+    const [spec, run] = [{ deployment: "shop-1", start: "/app" }, scheduledRun("/app invoices")];
+    const { name } = toScheduledWorkload(site, spec, run, 0);
+    const metadata = { name, labels: { [K8S_LABELS.program]: name } };
+    const podIn = (current) => ({
+      metadata,
+      spec: { containers: [{ name: "app" }] },
+      status: { phase: "Pending", containerStatuses: [{ name: "app", state: current }] },
+    });
+    const namespace = new FakeNamespace();
+    namespace.objects = { Job: [{ metadata }], Pod: [podIn({ waiting: { reason: "ImagePullBackOff" } })] };
+    const jobs = new K8sScheduledJobs({
+      site,
+      namespace,
+      reconciler: { hasLost: () => false, rejections: new Map() },
+      outcomes: { outcomeOf: () => undefined },
+      logs: { copy: () => undefined },
+      newWaitTimer: () => ({ check: (wait) => wait?.reason }),
+      logPath: () => folder.file("log"),
+      programs: () => [],
+      // The pod reports its last state after the run has been stopped, and then disappears.
+      onChange: () => {
+        if (!jobs.runs.wasStopped(run.id)) return;
+        namespace.objects = { Pod: [podIn(state)] };
+        void setImmediate().then(() => (namespace.objects = {}));
+      },
+      until: async (query, signal) => {
+        for (let answer = query(); ; answer = query()) {
+          if (answer !== undefined) return answer;
+          await setImmediate(undefined, { signal });
+        }
+      },
+    });
+    jobs.apply(desiredWithRun(1, run));
+    assert.equal((await jobs.runs.run(spec, run, new AbortController().signal)).outcome, outcome);
+  });

@@ -39,6 +39,10 @@ import { DELETED_JOB_REASON } from "./job-outcomes.ts";
 /** How long a run that must end waits for an unavailable cluster, in milliseconds. The Job's own deadline then stops it. */
 const OUTAGE_MS = 60_000;
 const LOST: ScheduledRunEnd = { outcome: "interrupted", reason: DELETED_JOB_REASON };
+const STARTED_LATE: ScheduledRunEnd = {
+  outcome: "interrupted",
+  reason: "its pod started just as Slipway stopped waiting for it",
+};
 
 interface ScheduledJobsOptions extends CommandJobContext {
   readonly site: K8sRegionConfig;
@@ -116,7 +120,7 @@ export class K8sScheduledJobs {
     onChange();
     const watched = this.#watch(tracked, program, log, signal);
     const claimed = this.#claim(tracked, program, signal);
-    const end = await Promise.race([
+    let end = await Promise.race([
       this.#awaitEnd(tracked, program, signal),
       watched,
       claimed.then(() => watched),
@@ -125,7 +129,8 @@ export class K8sScheduledJobs {
       .finally(() => over.abort());
     // The pod of a deleted Job may still be running.
     if (end.outcome === "interrupted") tracked.stop(end);
-    if (tracked.signal.aborted) await this.#whenStopped(program);
+    const hasStarted = tracked.signal.aborted && (await this.#whenStopped(program));
+    if (end.outcome === "not_started" && hasStarted) end = STARTED_LATE;
     await logArchive?.position(log, run.id); // Downloads the output that earlier leaders have copied.
     const result = endScheduledRunLog(log, run.id, end, logArchive);
     await logArchive?.flush(log);
@@ -184,7 +189,7 @@ export class K8sScheduledJobs {
     return SCHEDULED_RUN_ENDS[cause];
   }
 
-  /** Stops a run whose pod cannot start or cannot be observed. It has failed only if its command is known not to have started. */
+  /** Stops a run whose pod cannot start or cannot be observed. */
   async #giveUp(
     tracked: TrackedScheduledRun,
     { name }: K8sWorkload,
@@ -195,23 +200,32 @@ export class K8sScheduledJobs {
     const mayHaveStarted =
       job === undefined
         ? !(await tracked.run.claimStart(randomUUID()))
-        : appContainerStatus(namespace.listPods(name)[0])?.state?.running !== undefined;
+        : namespace.listPods(name).some(hasCommandStarted);
     const end: ScheduledRunEnd = mayHaveStarted
       ? { outcome: "interrupted", reason: `its result is unknown: ${reason}` }
-      : { outcome: "failed", reason: `it could not start: ${reason}` };
+      : { outcome: "not_started", reason };
     tracked.stop(end);
     return end;
   }
 
-  /** Waits for the command to exit, so that the next run cannot overlap it. */
-  async #whenStopped({ name }: K8sWorkload): Promise<void> {
+  /** Waits for the command to exit, so that the next run cannot overlap it. Returns whether a pod showed that it had started. */
+  async #whenStopped({ name }: K8sWorkload): Promise<boolean> {
     const { namespace, reconciler, until, onChange } = this.#options;
     const latest = Date.now() + OUTAGE_MS;
+    let hasStarted = false;
     onChange();
     await until(() => {
+      hasStarted ||= namespace.listPods(name).some(hasCommandStarted);
       const isGone = !this.#unfinished().some((object) => labelValue(object, "program") === name);
       const isUnavailable = !namespace.isCurrent || reconciler.failure !== undefined;
       return isGone || (isUnavailable && Date.now() > latest) || undefined;
     });
+    return hasStarted;
   }
+}
+
+/** When the kubelet deletes a pod, it also reports a container that never ran as terminated, but without a start time. */
+function hasCommandStarted(pod: K8sObject): boolean {
+  const { running, terminated } = appContainerStatus(pod)?.state ?? {};
+  return running !== undefined || typeof terminated?.startedAt === "string";
 }
