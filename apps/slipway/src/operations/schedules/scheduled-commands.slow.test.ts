@@ -105,6 +105,26 @@ describe("scheduled commands across releases", () => {
     assert.deepEqual(await pruneDeployments(world.core), [first]);
   });
 
+  it("runs each occurrence under one name across a rename and its rollback", async () => {
+    await using site = await ScheduleHarness.open();
+    const { world } = site;
+    await site.deploy();
+    await site.advanceTo(1.001);
+    await site.deploy({}, { schedules: { summary: { cron: "0 * * * *", command: "report" } } });
+    await site.advanceTo(2.001);
+    await site.finish(world.environments.rollBack((await world.production()).id, ADA));
+    await site.advanceTo(3.1);
+    assert.deepEqual(
+      site.starts.map(([hour], index) => [hour, site.runs.starts[index]?.run.name]),
+      [
+        [1, "report"],
+        [2, "summary"],
+        [3, "report"],
+      ],
+    );
+    assert.deepEqual(await site.stored(), { records: 2, schedules: 1 });
+  });
+
   it("runs nothing for a canary", async () => {
     await using site = await ScheduleHarness.open();
     const first = await site.deploy();
@@ -305,6 +325,28 @@ describe("scheduled commands after failures", () => {
       outcome: "not_started",
       reason: 'the region "iad" is no longer configured',
     });
+  });
+
+  it("reports variables that cannot be decrypted, and runs again once they can", async (t) => {
+    await using site = await ScheduleHarness.open();
+    await site.deploy();
+    await new EnvVarOperations(site.world.core).set(
+      { project: "shop", environment: "production" },
+      [{ name: "PASSWORD", value: "x", isSecret: true }],
+      "ada",
+    );
+    const live = await site.deploy();
+    await site.advanceTo(0.99);
+    t.mock.method(site.world.machine.secrets, "open").mock.mockImplementationOnce(() => {
+      throw new Error("the key is wrong");
+    });
+    await site.advanceTo(1.1);
+    assert.partialDeepStrictEqual((await site.view()).last, {
+      outcome: "not_started",
+      reason: "the key is wrong",
+    });
+    await site.advanceTo(2.1);
+    assert.deepEqual(site.starts, [[2, live]]);
   });
 
   it("starts no occurrence that was due before a restore, even if the backup has its unstarted run", async (t) => {
