@@ -215,4 +215,24 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     await region.whenStopped("shop-1");
     await region.runOnce({ ...spec, deployment: "shop-2" }, 'test -s visits && test -d "$DATA_DIR"', signal);
   });
+
+  it("lets a stopped command's program shut down, and starts none of its later programs", async (t) => {
+    const { region, specOf, logOf } = await open(t);
+    const program = `
+      process.on("SIGTERM", () => setTimeout(() => { console.log("shut down"); process.exit(0); }, 100));
+      console.log("started");
+      setInterval(() => {}, 1_000);`;
+    region.apply({ generation: 1, instances: [] });
+    const lines = ["APP && echo continued", "for i in 1 2; do APP; echo continued; done"];
+    for (const [index, line] of lines.entries()) {
+      const spec = { ...(await specOf(`shop-${index}`, program)), graceMs: 60_000 };
+      const cancel = new AbortController();
+      const release = region.runOnce(spec, line.replace("APP", spec.start), cancel.signal);
+      await untilLogged(logOf(spec.deployment), "started");
+      cancel.abort();
+      await assert.rejects(release);
+      const log = readFileSync(logOf(spec.deployment), "utf8");
+      assert.deepEqual(log.match(/^(started|shut down|continued)$/gm), ["started", "shut down"]);
+    }
+  });
 });

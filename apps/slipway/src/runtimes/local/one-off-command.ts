@@ -7,6 +7,7 @@ import { Readable } from "node:stream";
 
 import { TerminalError } from "@holdfast/sdk/v1";
 
+import { isWindowsShell } from "../../builders/shell-quoting.ts";
 import type { InstanceSpec, RunningOneOffCommand } from "../../model/interfaces/region.ts";
 import { stripEnvScript } from "../../model/run-plan.ts";
 import { releasePort, reserveFreePort } from "../../network/free-port.ts";
@@ -23,6 +24,11 @@ import {
 
 /** Shells report a program that was killed by a signal as this number plus the signal number. */
 const SIGNALLED = 128;
+/**
+ * A prefix that ends the shell when its current program has exited after SIGTERM. A program that shuts down cleanly exits with 0,
+ * so `export && cleanup` would otherwise continue. A container's shell is ended by the container's own stop.
+ */
+const EXIT_AFTER_SIGTERM = "trap 'exit $?' TERM; ";
 
 /**
  * Returns a command-line prefix that starts a second shell in the process group. That shell blocks on file descriptor 3, and
@@ -123,7 +129,8 @@ export async function runLocalOneOffCommand(
   const port = await reserveFreePort();
   try {
     signal.throwIfAborted();
-    const program = { name, commandLine: command, port, log, note: {}, needsCode: true };
+    const commandLine = spec.image !== undefined || isWindowsShell ? command : EXIT_AFTER_SIGTERM + command;
+    const program = { name, commandLine, port, log, note: {}, needsCode: true };
     const running = await startAppProcess(spec, program, { ...options, lingerMs: 0 });
     const stop = (): void => running.stop(graceMs);
     signal.addEventListener("abort", stop, { once: true });
