@@ -10,7 +10,7 @@ import { createHash } from "node:crypto";
 
 import type { GitConnection } from "../model/git-connection.ts";
 import type { DbReader, DbTransaction } from "./database.ts";
-import { deleteRecord, getRecord, listRecords, putRecord } from "./named-records.ts";
+import { deleteRecord, deleteRecords, getRecord, listRecords, putRecord } from "./named-records.ts";
 import { requireRowById } from "./queries.ts";
 
 const STATUSES = "commit-status/";
@@ -22,11 +22,15 @@ export interface CommitStatusRequest {
   readonly commit: string;
   readonly branch: string;
   readonly target: "production" | "preview";
-  /** A skipped commit passes, and a rejected one fails. Everyone who can read the repository sees the text. */
+  /**
+   * A skipped commit passes, and a rejected one fails. An abandoned one fails only if its status at the provider is pending, and
+   * otherwise keeps that status. Everyone who can read the repository sees the text.
+   */
   readonly outcome:
     | { readonly deployment: string }
     | { readonly skipped: string }
-    | { readonly rejected: string };
+    | { readonly rejected: string }
+    | { readonly abandoned: string };
 }
 
 export interface CommitStatusRecord extends CommitStatusRequest {
@@ -159,6 +163,22 @@ export function saveCommitStatus(change: DbTransaction, record: CommitStatusReco
 
 export function deleteCommitStatus(change: DbTransaction, record: CommitStatusRecord): Promise<void> {
   return deleteRecord(change, recordName(record));
+}
+
+/** Drops a project's statuses unposted. Without a project, drops all of the repository's statuses, and its queue. */
+export async function dropCommitStatuses(
+  change: DbTransaction,
+  connection: GitConnection,
+  project?: string,
+): Promise<void> {
+  const repository = repositoryKey(connection);
+  await deleteRecords(
+    change,
+    `${STATUSES}${repository}/`,
+    project === undefined ? "%" : `%/slipway/${project}/%`,
+  );
+  const queue = await readCommitStatusQueue(change, repository);
+  if (queue !== undefined) await saveCommitStatusQueue(change, queue);
 }
 
 function recordName(key: CommitStatusKey & Pick<CommitStatusRecord, "repository" | "list">): string {

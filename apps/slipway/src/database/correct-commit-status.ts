@@ -3,7 +3,7 @@ import type { DeploymentSource } from "../model/deployment-source.ts";
 import { requestCommitStatus } from "./commit-statuses.ts";
 import type { DbTransaction } from "./database.ts";
 import { readGitConnection, readGitLink } from "./git-connections.ts";
-import { readGitHead } from "./git-heads.ts";
+import { readGitHead, saveGitHead } from "./git-heads.ts";
 import { deploymentQuery } from "./queries.ts";
 
 /**
@@ -37,8 +37,10 @@ export async function correctCommitStatus(
   // The original request still has its record, unless a newer request has replaced it.
   if (stored.kind === "git" && kind === "deploy" && source.connection === connection.id) return;
   const head = await readGitHead(change, row);
-  if (head?.requested?.commit !== source.commit) return;
+  if (head?.requested?.commit !== source.commit || head.requested.folder !== source.commitFolder) return;
   if (head.url !== connection.url) return;
+  // Later commits with the same watched files may now be skipped.
+  await saveGitHead(change, { ...head, requested: { ...head.requested, deployment } });
   const target = head.pullRequest === undefined ? "production" : "preview";
   // A later commit that changed no watched path shares the result.
   const skipped = head.problem === undefined ? head.handled?.commit : undefined;

@@ -9,7 +9,17 @@ import { deleteRecord, getRecord, listRecords, putRecord } from "./named-records
 const CONNECTIONS = "git-connection/";
 const LINKS = "git-link/";
 const PROBLEMS = "git-problem/";
+/** Present from the event that reports a loss of access until access is known to have returned. */
+const ACCESS_LOST = "git-access-lost/";
 const SHARED_ORIGINS = ["polling", "sync", "status", "webhook"] as const;
+const ACCESS_PROBLEMS: ReadonlySet<unknown> = new Set<GitProblem["kind"]>([
+  "unauthorized",
+  "forbidden",
+  "not_found",
+  "repository_replaced",
+]);
+/** These problems do not show whether the token has access. */
+const OUTAGES: ReadonlySet<unknown> = new Set<GitProblem["kind"]>(["unreachable", "rate_limited"]);
 
 export function readGitConnection(read: DbReader, id: string): Promise<GitConnection | undefined> {
   return getRecord(read, CONNECTIONS + id);
@@ -46,6 +56,7 @@ export async function deleteGitLink(change: DbTransaction, projectId: string): P
   await deleteRecord(change, problemName(link.connection, `project/${projectId}`));
   if ((await listGitLinks(change, link.connection)).length > 0) return;
   await deleteRecord(change, CONNECTIONS + link.connection);
+  await deleteRecord(change, ACCESS_LOST + link.connection);
   for (const origin of SHARED_ORIGINS) await deleteRecord(change, problemName(link.connection, origin));
 }
 
@@ -88,6 +99,29 @@ export async function setGitProblem(
   if (isSameKind) return;
   for (const { projectId } of affected)
     await addProjectEvent(change, { at, projectId, kind: "git", detail: { problem: problem?.kind ?? null } });
+  await recordAccess(change, connection, links, at);
+}
+
+/** Adds one event for a loss of access, however many projects, activities and intervening outages it involves. */
+async function recordAccess(
+  change: DbTransaction,
+  connection: string,
+  [link]: readonly GitLink[],
+  at: number,
+): Promise<void> {
+  const kinds = [
+    (await readGitProblem(change, connection, "sync"))?.kind,
+    (await readGitProblem(change, connection, "status"))?.kind,
+  ];
+  const cause = kinds.find((kind) => ACCESS_PROBLEMS.has(kind));
+  const name = ACCESS_LOST + connection;
+  if (cause === undefined) {
+    if (!kinds.some((kind) => OUTAGES.has(kind))) await deleteRecord(change, name);
+  } else if (link !== undefined && (await getRecord(change, name)) === undefined) {
+    await putRecord(change, name, true);
+    const detail = { state: "access_lost", cause, url: (await readGitConnection(change, connection))?.url };
+    await addProjectEvent(change, { at, projectId: link.projectId, kind: "git", detail });
+  }
 }
 
 function problemName(connection: string, origin: GitProblemOrigin): string {

@@ -3,8 +3,10 @@
  * connection, so that reconnecting neither undoes a rollback nor abandons the previews.
  */
 
+import { PRODUCTION } from "../model/environment-names.ts";
 import type { GitHead } from "../model/git-head.ts";
 import type { DbReader, DbTransaction } from "./database.ts";
+import { listGitLinks, readGitConnection } from "./git-connections.ts";
 import { deleteRecord, getRecord, listRecords, putRecord } from "./named-records.ts";
 
 const PREFIX = "git-head/";
@@ -29,6 +31,19 @@ export function deleteGitHead(change: DbTransaction, key: HeadKey): Promise<void
 
 export async function deleteGitHeads(change: DbTransaction, projectId: string): Promise<void> {
   for (const head of await listGitHeads(change, projectId)) await deleteGitHead(change, head);
+}
+
+/** Makes the next sync of each connected project hold a production head that the restored data does not know. */
+export async function markGitHeadsRestored(change: DbTransaction): Promise<void> {
+  for (const { projectId, connection } of await listGitLinks(change)) {
+    const url = (await readGitConnection(change, connection))?.url;
+    if (url === undefined) continue;
+    const key = { projectId, environment: PRODUCTION };
+    const head = (await readGitHead(change, key)) ?? { ...key, url };
+    // A commit that an earlier restore held was never deployed, so it must be held again.
+    const handled = head.restore?.heldCommit === undefined ? head.handled : undefined;
+    await saveGitHead(change, { ...head, handled, restore: {} });
+  }
 }
 
 function recordName({ projectId, environment }: HeadKey): string {

@@ -35,6 +35,16 @@ export async function deleteRecord(change: DbTransaction, name: string): Promise
   await change.deleteFrom("namedRecord").where("name", "=", name).execute();
 }
 
+/** Deletes the records whose names start with `prefix` and match the SQL LIKE pattern, in one statement. */
+export async function deleteRecords(change: DbTransaction, prefix: string, pattern: string): Promise<void> {
+  await change
+    .deleteFrom("namedRecord")
+    .where("name", ">=", prefix)
+    .where("name", "<", prefix + LAST_CHARACTER)
+    .where("name", "like", pattern)
+    .execute();
+}
+
 /** Returns the records whose names start with `prefix`, in name order. `page.after` is a complete name. */
 export async function listRecords<Value>(
   read: DbReader,

@@ -67,6 +67,7 @@ const CASES: Readonly<Record<string, (server: TestGitHost, host: GitHost) => Pro
 
   async "every status can be repeated and replaced"(server, host) {
     const commit = await server.commit("status", { f: "1" });
+    assert.equal(await host.isStatusPending({ commit, context: "slipway/shop" }, signal), false);
     for (const state of ["pending", "failure", "pending", "success"] as const) {
       const status = {
         context: "slipway/shop",
@@ -77,6 +78,8 @@ const CASES: Readonly<Record<string, (server: TestGitHost, host: GitHost) => Pro
       await host.postStatus({ ...status, commit, branch: "status" }, signal);
       await host.postStatus({ ...status, commit, branch: "status" }, signal);
       assert.deepEqual(await server.statuses(commit), [status]);
+      assert.equal(await host.isStatusPending({ ...status, commit }, signal), state === "pending");
+      assert.equal(await host.isStatusPending({ commit, context: "other" }, signal), false);
     }
   },
 

@@ -28,6 +28,15 @@ export function giteaApi(client: ApiClient, repositoryPath: string): ProviderApi
       parse: (json) => listItems(json).map(parsePullRequest),
     }),
     pullRequest,
+    statusPage: (commit, page) => ({
+      path: `${root}/commits/${commit}/status?limit=${PAGE_SIZE}&page=${page}`,
+      // An empty page has null in place of the list.
+      parse: (json) =>
+        listItems(field(json, "statuses") ?? []).map((each) => ({
+          context: textField(each, "context"),
+          isPending: field(each, "status") === "pending",
+        })),
+    }),
     mergeBase: async (pull, signal) =>
       (await client.find(pullRequest(pull.number), [404], signal))?.mergeBase,
   };

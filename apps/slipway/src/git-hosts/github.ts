@@ -58,6 +58,14 @@ export function gitHubApi(client: ApiClient, repositoryPath: string): ProviderAp
         signal,
       );
     },
+    statusPage: (commit, page) => ({
+      path: `${root}/commits/${commit}/status?per_page=${PAGE_SIZE}&page=${page}`,
+      parse: (json) =>
+        listItems(field(json, "statuses")).map((each) => ({
+          context: textField(each, "context"),
+          isPending: field(each, "state") === "pending",
+        })),
+    }),
     postStatus({ commit, context, state, description, url }, signal) {
       // GitHub rejects characters that take four bytes in UTF-8, such as most emoji.
       const text = shorten(

@@ -58,6 +58,14 @@ export function gitLabApi(client: ApiClient, repositoryPath: string): ProviderAp
       const path = `${root}/repository/merge_base?refs[]=${base}&refs[]=${pull.commit}`;
       return client.find({ path, parse: (json) => commitField(json, "id") }, [400, 404], signal);
     },
+    statusPage: (commit, page) => ({
+      path: `${root}/repository/commits/${commit}/statuses?per_page=${PAGE_SIZE}&page=${page}`,
+      parse: (json) =>
+        listItems(json).map((job) => ({
+          context: textField(job, "name"),
+          isPending: field(job, "status") === "pending",
+        })),
+    }),
     async postStatus(status, signal) {
       // GitLab redirects only GET requests after a rename, so a POST needs the project's ID.
       const { id } = await client.get(repository, signal);

@@ -37,7 +37,19 @@ export function openGitHost(address: GitHostAddress, token: string, now: () => n
       if (head === undefined || client.wasRedirected) await repository(signal);
       return head;
     },
-    openPullRequests: (signal) => readAllPages(client, api, currentUrl, signal),
+    async openPullRequests(signal) {
+      try {
+        return await readAllPages(client, api, currentUrl, signal);
+      } catch (error) {
+        if (!(error instanceof GitHostError) || !["not_found", "forbidden"].includes(error.kind)) throw error;
+        // This request throws if the token has lost access to the whole repository.
+        await repository(signal);
+        throw new GitHostError(
+          "pull_requests_unreadable",
+          "The repository's pull requests are disabled, or the token may not read them.",
+        );
+      }
+    },
     async pullRequestState(number, signal) {
       const pull = await client.find(api.pullRequest(number), [404], signal);
       if (pull !== undefined) return pull.isClosed ? "closed" : "open";
@@ -46,6 +58,14 @@ export function openGitHost(address: GitHostAddress, token: string, now: () => n
       return "missing";
     },
     mergeBase: (pull, signal) => api.mergeBase(pull, signal),
+    async isStatusPending({ commit, context }, signal) {
+      for (let page = 1; page <= PAGES_MAX; page++) {
+        const statuses = await client.get(api.statusPage(commit, page), signal);
+        if (statuses.length === 0) break;
+        if (statuses.some((each) => each.context === context && each.isPending)) return true;
+      }
+      return false;
+    },
     postStatus: (status, signal) => api.postStatus(status, signal),
     get remote() {
       return { url: `${currentUrl}.git`, authorization };

@@ -22,6 +22,11 @@ export interface ProviderApi {
   pullRequestPage(page: number): ApiQuery<readonly (ListedPullRequest | undefined)[]>;
   pullRequest(number: number): ApiQuery<{ readonly isClosed: boolean }>;
   mergeBase(pull: PullRequest, signal: AbortSignal): Promise<string | undefined>;
+  /** The current statuses of a commit. */
+  statusPage(
+    commit: string,
+    page: number,
+  ): ApiQuery<readonly { readonly context: string; readonly isPending: boolean }[]>;
   postStatus(status: CommitStatus, signal: AbortSignal): Promise<void>;
 }
 

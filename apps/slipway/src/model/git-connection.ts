@@ -30,7 +30,6 @@ export interface GitLink {
   /** Normalized paths from the repository's root. If the list is empty, every commit deploys. */
   readonly watch: readonly string[];
   readonly previews: (typeof GIT_PREVIEW_MODES)[number];
-  readonly actor: string;
   /** The scope of the token that connected the project. It limits the images that its deployments may use. */
   readonly scope?: ProjectScope;
 }
@@ -39,7 +38,10 @@ export interface GitProblem {
   readonly kind:
     | GitHostError["kind"]
     | "wrong_secret"
+    | "repository_replaced"
     | "branch_missing"
+    | "pull_request_missing"
+    | "held_after_restore"
     | "previews_not_isolated"
     | "path_missing"
     | "fetch_failed"
@@ -94,6 +96,10 @@ export interface GitConnectResult {
   readonly commit: string;
   /** True if `commit` deploys now. False if it was already requested, or if that depends on the watched paths. */
   readonly isNewSource: boolean;
+  /** True if `commit` does not deploy, because it is newer than a restored backup. */
+  readonly isHeld: boolean;
+  /** True if the project was connected with another webhook URL and secret before. */
+  readonly isWebhookReplaced: boolean;
   /** False if pull requests would build on Slipway's machine. */
   readonly hasBuildJobs: boolean;
   readonly webhook: { readonly url: string; readonly secret: string };
@@ -104,6 +110,8 @@ export interface GitDisconnectResult {
   readonly webhookUrl: string;
   /** True if other projects still use the connection, with its token and webhook. */
   readonly isShared: boolean;
+  /** True if the server runs with `--pause-automation`. It may then be a copy, whose original needs the token and the webhook. */
+  readonly isPaused: boolean;
   /** The names of the pull requests' previews, which are no longer deleted when their pull requests close. */
   readonly previews: readonly string[];
 }

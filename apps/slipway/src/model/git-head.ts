@@ -2,6 +2,8 @@
 
 import type { GitProblem, PullRequestView } from "./git-connection.ts";
 
+const ACTOR_LENGTH_MAX = 100;
+
 export type GitHeadProblem = Omit<GitProblem, "since">;
 
 /** Pairs each watched path with the ID of its tree or file. The ID is null if the commit has no such path. */
@@ -11,9 +13,8 @@ export interface RequestedCommit {
   readonly commit: string;
   readonly folder: string | undefined;
   readonly pathIds: PathIds;
+  /** The requested deployment, or the redeployment or promotion that made the commit live. */
   readonly deployment: string;
-  /** The deployment's number in its environment, which remains comparable after the deployment has expired. */
-  readonly number: number;
 }
 
 interface HandledCommit {
@@ -40,15 +41,29 @@ export interface GitHead {
   /** The provider's ID of the repository, which survives a rename and a reconnection. */
   readonly repositoryId?: string;
   readonly pullRequest?: PullRequestView | undefined;
-  /** For a pull request, the preview that was created for it. No other preview may be updated or deleted. */
+  /** For a pull request, the preview to which it was deployed. No other preview may be updated or deleted. */
   readonly environmentId?: string | undefined;
   /** The last commit that was deployed, skipped or rejected, and a fingerprint of the conditions behind that decision. */
   readonly handled?: HandledCommit | undefined;
   readonly requested?: RequestedCommit | undefined;
   /** A problem of the handled commit. */
   readonly problem?: GitHeadProblem | undefined;
+  /** Set by a restore. It lasts until the first sync, or else for as long as the commit that this sync held is the head. */
+  readonly restore?: { readonly heldCommit?: string } | undefined;
   /** Set if the last attempt reached no decision. */
   readonly retry?: HeadRetry | undefined;
   /** When the removal of a closed pull request's preview was first requested, in epoch milliseconds. */
   readonly removalRequestedAt?: number | undefined;
+}
+
+/** A backup does not record whether a newer commit was deployed and rolled back, so the first head after a restore is held. */
+export function isHeldAfterRestore({ restore, handled }: GitHead, commit: string): boolean {
+  if (restore === undefined) return false;
+  return restore.heldCommit === undefined ? handled?.commit !== commit : restore.heldCommit === commit;
+}
+
+/** Names the repository as the actor of the deployments and removals that it causes. */
+export function gitActor({ url }: GitHead): string {
+  const { host, pathname } = new URL(url);
+  return `${host}${pathname}`.slice(0, ACTOR_LENGTH_MAX);
 }

@@ -19,6 +19,13 @@ const ROLLBACKS = new Map<unknown, string>([
   ["restart", "The previous version had to stop for this one, so Slipway restarts it."],
 ]);
 
+const ACCESS_LOSSES = new Map<unknown, string>([
+  ["unauthorized", "The access token is wrong, expired or revoked."],
+  ["forbidden", "The access token lacks a permission."],
+  ["not_found", "The repository was deleted, or the access token cannot see it."],
+  ["repository_replaced", "The URL now belongs to another repository."],
+]);
+
 type EventRow = Awaited<ReturnType<typeof readEventsForAlerts>>[number];
 
 export function readEventsForAlerts(read: DbReader, after: number, limit: number) {
@@ -42,7 +49,7 @@ export function alertOfEvent(event: EventRow, dashboardUrl: string): AlertMessag
   const id = `slipway-${at}-${seq}`;
   const common = { id, incident: id, service: project, since: new Date(at).toISOString() };
   if (kind === "git") {
-    const alert = rejectionAlert(event);
+    const alert = rejectionAlert(event) ?? accessAlert(event);
     return alert && { ...common, ...alert, url: `${dashboardUrl}/#/projects/${project}` };
   }
   if (environment === null) return undefined;
@@ -81,6 +88,21 @@ function rejectionAlert(event: EventRow): Pick<AlertMessage, "kind" | "severity"
     kind: "commit-rejected",
     severity: "ticket",
     lines: [`${subject} was not deployed to ${event.project}`, String(reason)],
+  };
+}
+
+function accessAlert(event: EventRow): Pick<AlertMessage, "kind" | "severity" | "lines"> | undefined {
+  const { state, cause, url } = asRecord(JSON.parse(event.detail));
+  const reason = ACCESS_LOSSES.get(cause);
+  if (state !== "access_lost" || reason === undefined) return undefined;
+  return {
+    kind: "repository-access-lost",
+    severity: "ticket",
+    lines: [
+      `Slipway has lost access to the repository ${new URL(String(url)).pathname.slice(1)} of ${event.project}`,
+      reason,
+      "This affects all projects of the repository. The dashboard shows the next action.",
+    ],
   };
 }
 

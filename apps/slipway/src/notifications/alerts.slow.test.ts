@@ -6,10 +6,12 @@ import { TerminalError } from "@holdfast/sdk/v1";
 import { until } from "@holdfast/testkit";
 import { MockReceiver, ROUTING_KEY, RULES } from "@holdfast/testkit/alert-receiver";
 
-import { SyncHarness } from "../connections/sync/testing/sync-harness.ts";
+import { CONNECTION, SyncHarness } from "../connections/sync/testing/sync-harness.ts";
 import { addProjectEvent } from "../database/event-log.ts";
-import { listRecords } from "../database/named-records.ts";
+import { deleteGitLink, listGitLinks, setGitProblem } from "../database/git-connections.ts";
+import { deleteRecords, listRecords } from "../database/named-records.ts";
 import { alertReceiverText } from "../model/alert-status.ts";
+import { GitHostError } from "../model/interfaces/git-host.ts";
 import type { CreateDeployInput } from "../operations/deployments.ts";
 import { readSlipwayHostView } from "../operations/host-view.ts";
 import { NotificationDispatcher } from "../operations/notification-dispatcher.ts";
@@ -37,6 +39,8 @@ async function openFixture(t: TestContext, existing?: TestSlipway) {
       return world.deploy(input);
     },
     headlines: async (receiver = chat) => {
+      // The sync harness has no server for commit statuses, so their posts would report a loss of access.
+      await machine.database.change((change) => deleteRecords(change, "commit-status", "%"));
       await world.notify();
       return receiver.accepted.map(({ body }) => body.text.split("\n")[0]);
     },
@@ -89,6 +93,33 @@ it("alerts once on each rejected production commit, even without an environment"
     await headlines(),
     [commit, next].map((each) => `Commit ${each} on trunk was not deployed to shop`),
   );
+});
+
+it("alerts once when a repository's access is lost, but not on an outage", async (t) => {
+  const site = await SyncHarness.open();
+  const { world, chat, headlines } = await openFixture(t, site.world);
+  await site.connect({}, "blog");
+  const countAfter = async (kind?: GitHostError["kind"]): Promise<number> => {
+    site.provider.onRequest = () => kind && Promise.reject(new GitHostError(kind, `Failed: ${kind}.`));
+    await site.poll();
+    return (await headlines()).length;
+  };
+  const reportStatus = (problem?: { kind: "unauthorized"; message: string }) =>
+    world.machine.database.change((change) => setGitProblem(change, CONNECTION, "status", problem, 0));
+  assert.deepEqual([await countAfter("unreachable"), await countAfter("unauthorized")], [0, 1]);
+  assert.match(
+    chat.accepted[0].body.text,
+    /lost access to the repository acme\/shop.*\n.*expired or revoked/,
+  );
+  await reportStatus({ kind: "unauthorized", message: "Not posted." });
+  await reportStatus();
+  await site.restart();
+  assert.deepEqual([await countAfter("unreachable"), await countAfter("unauthorized")], [1, 1]);
+  assert.deepEqual([await countAfter(), await countAfter("not_found")], [1, 2]);
+  const { database } = world.machine;
+  for (const { projectId } of await listGitLinks(database.read))
+    await database.change((change) => deleteGitLink(change, projectId));
+  assert.deepEqual(await listRecords(database.read, "git-access-lost/"), []);
 });
 
 it("sends one alert for a canary's rollback, which is more urgent than a failure", async (t) => {

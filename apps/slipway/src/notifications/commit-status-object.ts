@@ -107,14 +107,14 @@ async function linkOf(
 async function postToBranches(
   deps: NotificationDeps,
   connection: GitConnection,
-  { branch: newest, earlierBranches = [] }: CommitStatusRecord,
+  { branch: newest, earlierBranches = [], outcome }: CommitStatusRecord,
   status: CommitStatus,
   signal: AbortSignal,
 ): Promise<Problem | undefined> {
   const others = connection.provider === "gitlab" && status.state !== "pending" ? earlierBranches : [];
   let rejection: Problem | undefined;
   for (const branch of [newest, ...others]) {
-    const problem = await tryPost(deps, connection, { ...status, branch }, signal);
+    const problem = await tryPost(deps, connection, { ...status, branch }, "abandoned" in outcome, signal);
     if (problem !== undefined && problem.kind !== "rejected") return problem;
     rejection ??= problem;
   }
@@ -125,18 +125,21 @@ async function tryPost(
   deps: NotificationDeps,
   connection: GitConnection,
   status: CommitStatus,
+  isOnlyIfPending: boolean,
   signal: AbortSignal,
 ): Promise<Problem | undefined> {
   try {
     const token = deps.secrets.open(connection.sealedToken, gitSecretContext(connection.id, "token"));
-    await openGitHost(connection, token).postStatus(status, signal);
+    const host = openGitHost(connection, token);
+    if (!isOnlyIfPending || (await host.isStatusPending(status, signal)))
+      await host.postStatus(status, signal);
     return undefined;
   } catch (error) {
     if (!(error instanceof GitHostError)) return { kind: "internal", message: errorSummary(error) };
     const { kind, message, retryAt } = error;
     // A link that the host does not accept must not leave the status pending.
     if (kind === "rejected" && status.url !== undefined)
-      return tryPost(deps, connection, { ...status, url: undefined }, signal);
+      return tryPost(deps, connection, { ...status, url: undefined }, isOnlyIfPending, signal);
     return {
       kind,
       message: `A commit status was not posted. ${message}`,

@@ -29,6 +29,7 @@ export async function readCommitState(read: DbReader, record: CommitStatusRecord
   const { outcome } = record;
   if ("skipped" in outcome) return { state: "success", description: outcome.skipped };
   if ("rejected" in outcome) return { state: "failure", description: outcome.rejected };
+  if ("abandoned" in outcome) return { state: "failure", description: outcome.abandoned };
   const { deployment } = outcome;
   const row = await deploymentQuery(read, deployment)
     .select(["deployment.status", "deployment.liveAt", "deployment.failureCode"])

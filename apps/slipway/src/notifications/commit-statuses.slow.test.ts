@@ -19,8 +19,11 @@ import {
 import { saveGitHead } from "../database/git-heads.ts";
 import { listRecords } from "../database/named-records.ts";
 import { findProject } from "../database/queries.ts";
+import { openGitHost } from "../git-hosts/open-git-host.ts";
+import { startMockGitHub } from "../git-hosts/testing/mock-github.ts";
 import { startMockGitLab } from "../git-hosts/testing/mock-gitlab.ts";
 import { readGitConnectionViews } from "../operations/git/connection-view.ts";
+import { GitConnectionOperations } from "../operations/git/connections.ts";
 import { NotificationDispatcher } from "../operations/notification-dispatcher.ts";
 import { CanaryHarness } from "../testing/canary-harness.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
@@ -74,7 +77,7 @@ async function openFixture(t: TestContext) {
         slipwayUrl: "https://slipway.example",
         createdAt: 0,
       });
-      const link = { projectId, connection: id, branch: "main", watch: [], actor: "ada" };
+      const link = { projectId, connection: id, branch: "main", watch: [] };
       await saveGitLink(change, { ...link, previews: "off" });
     });
   await connect("c", "shop");
@@ -195,7 +198,7 @@ it("corrects a failed status after a redeployment, but only to the same environm
   builder.failure = new TerminalError("Failed.", { code: "build_command_failed" });
   const source = { kind: "git", repository: "shop", connection: "c", branch: "main", commit: A } as const;
   const deployment = await world.deploy({ project: "shop", environment: "production", source });
-  const requested = { commit: A, pathIds: [], deployment, number: 2 };
+  const requested = { commit: A, pathIds: [], deployment };
   const handled = { commit: B, conditions: "" };
   await database.change((change) =>
     saveGitHead(change, {
@@ -224,6 +227,56 @@ it("follows a deployment to its end after a disconnect, and then erases the toke
   await build(id);
   await after("10s");
   assert.deepEqual([states(A), await records()], [["pending", "success"], []]);
+});
+
+for (const isShared of [false, true])
+  it(`a disconnect in a paused copy drops the statuses of ${isShared ? "only that project" : "the repository, and its token"}`, async (t) => {
+    const { world, projectId, begin, request, after, states, records } = await openFixture(t);
+    const { database } = world.machine;
+    const deployment = await begin();
+    await world.deploy({ name: "blog", origin: "/blog" });
+    await database.change(async (change) => {
+      const blog = {
+        ...(await readGitLink(change, projectId)),
+        projectId: (await findProject(change, "blog")).id,
+      };
+      if (isShared) await saveGitLink(change, blog);
+      const status = { ...blog, commit: B, target: "production", outcome: SKIPPED } as const;
+      await requestCommitStatus(
+        change,
+        await readGitConnection(change, "c"),
+        status,
+        world.machine.clock.now(),
+      );
+    });
+    await request(A, { deployment });
+    await new GitConnectionOperations({ ...world.core, isAutomationPaused: true }).disconnect("shop", "ada");
+    assert.equal((await records()).length, isShared ? 2 : 0);
+    await world.deployments.cancel(deployment, "ada");
+    await after("10s");
+    assert.deepEqual([states(A), states(B)], [["pending"], isShared ? ["success"] : []]);
+  });
+
+it("ends the status of an abandoned commit only if it is pending at the provider", async (t) => {
+  const { world, request, after, records } = await openFixture(t);
+  await using host = await startMockGitHub();
+  await world.machine.database.change(async (change) =>
+    saveGitConnection(change, {
+      ...(await readGitConnection(change, "c")),
+      ...host.address,
+      sealedToken: host.token,
+    }),
+  );
+  const results = [];
+  for (const state of ["pending", "success", undefined] as const) {
+    const commit = await host.commit("main", { state: String(state) });
+    const status = { commit, context: "slipway/shop/production", state, description: "Original." };
+    if (state !== undefined) await openGitHost(host.address, host.token).postStatus(status, t.signal);
+    await request(commit, { abandoned: "Restored." });
+    await after("1s");
+    results.push((await host.statuses(commit))[0]?.state);
+  }
+  assert.deepEqual([results, await records()], [["failure", "success", undefined], []]);
 });
 
 for (const name of ["shop", "renamed"])

@@ -2,6 +2,7 @@ import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { readEnvPlan } from "../database/environment-state.ts";
 import { addProjectEvent } from "../database/event-log.ts";
+import { listGitHeads } from "../database/git-heads.ts";
 import { findDbRow, insertRow } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
@@ -127,7 +128,11 @@ export class EnvVarOperations {
       for (const variable of requested)
         if (await this.#setOne(change, location, variable)) changed.push(variable.name);
       const done = await this.#record(change, location, changed, { actor, action: "variable set" });
-      return withNotes(done, [...target.warnings, ...(await noteIfUnused(change, location))]);
+      return withNotes(done, [
+        ...target.warnings,
+        ...(await noteIfUnused(change, location)),
+        ...(await noteIfPullRequestBranch(change, target, environment)),
+      ]);
     });
   }
 
@@ -281,6 +286,21 @@ async function noteIfUnused(reader: DbReader, location: VariableLocation): Promi
   if (used.length === 0) return [`The project ${project} is new: nothing has been deployed to it yet.`];
   const isUsed = table === "previewVariable" || used.some(({ id }) => id === environmentId);
   return isUsed ? [] : [`The environment ${environment} is new: nothing has been deployed to it yet.`];
+}
+
+/** A branch's name does not select the preview of its pull request, because a push to Slipway can use the same name. */
+async function noteIfPullRequestBranch(
+  reader: DbReader,
+  { projectId, environment }: EnvironmentRef,
+  input: string,
+): Promise<readonly string[]> {
+  if (environment === PRODUCTION) return [];
+  return (await listGitHeads(reader, projectId))
+    .filter((head) => head.pullRequest?.branch === input && head.environment !== environment)
+    .map(
+      (head) =>
+        `This does not affect the preview of that branch's pull request. For that preview, use the environment ${head.environment}.`,
+    );
 }
 
 function formatNote(variables: readonly { readonly name: string }[], what: string): readonly string[] {

@@ -10,23 +10,37 @@ import { formatRelative } from "./format-time.ts";
 const SHORT_COMMIT_LENGTH = 7;
 const PAUSED = "The connection is paused. To deploy from it, restart Slipway without --pause-automation.";
 
-export function gitConnectedText(result: GitConnectResult, words: CliInvocationPrefix): string {
-  const { project, git, commit, isNewSource, webhook } = result;
+export function gitConnectedText(
+  result: GitConnectResult,
+  words: CliInvocationPrefix,
+  hasDeclinedPreviews: boolean,
+): string {
+  const { project, git, commit, isNewSource, isHeld, isWebhookReplaced, webhook } = result;
   const progress = formatCliCommand(words, "status");
   const head = `The branch's head, ${commit.slice(0, SHORT_COMMIT_LENGTH)},`;
   const otherwise =
     git.watch.length === 0
       ? `${head} was already requested. The next commit deploys to production.`
-      : `${head} deploys to production now if a watched path has changed since the last request.`;
+      : `${head} deploys to production now if a watched path has changed, or if the last request did not go live.`;
   const effect = isNewSource
     ? `${head} deploys to production now. To see its progress: ${progress}`
     : otherwise;
+  const held = `${head} is newer than the restored backup, and does not deploy. The next commit deploys.`;
+  const next = isHeld ? held : effect;
   const isLocal = ["localhost", "127.0.0.1", "[::1]"].includes(new URL(webhook.url).hostname);
   return joinLines([
     `Connected ${project} to ${sourceText(git)}.`,
-    git.isPaused ? PAUSED : effect,
-    ...previewLines(result),
+    git.isPaused ? PAUSED : next,
+    ...git.watch
+      .filter((path) => path.includes(","))
+      .map(
+        (path) => `Warning: ${shellQuote(path)} is watched as one path. To watch several, repeat --watch.`,
+      ),
+    ...(hasDeclinedPreviews ? ["Previews are off."] : previewLines(result)),
     "",
+    ...(isWebhookReplaced
+      ? [`The webhook's URL and secret have changed. The earlier webhook no longer deploys ${project}.`]
+      : []),
     "Slipway polls the repository. To deploy sooner, add this webhook for pushes and pull requests at the provider:",
     `  URL     ${webhook.url}`,
     `  Secret  ${webhook.secret}`,
@@ -55,14 +69,17 @@ function previewLines({ git: { previews }, hasBuildJobs }: GitConnectResult): re
 
 export function gitDisconnectedText(
   project: string,
-  { url, webhookUrl, isShared, previews }: GitDisconnectResult,
+  { url, webhookUrl, isShared, isPaused, previews }: GitDisconnectResult,
   words: CliInvocationPrefix,
 ): string {
+  const cleanup = isShared
+    ? "Another project still uses the repository's token and webhook."
+    : `Once no commit status is pending at the provider, revoke the token and delete the webhook ${webhookUrl}`;
   return joinLines([
     `Disconnected ${project} from ${url}. Its environments remain, and deployments in flight continue.`,
-    isShared
-      ? "Another project still uses the repository's token and webhook."
-      : `Once no commit status is pending at the provider, revoke the token and delete the webhook ${webhookUrl}`,
+    isPaused
+      ? "Automation is paused, so the waiting commit statuses were dropped. If this server is a copy, the original still needs the token and the webhook."
+      : cleanup,
     ...(previews.length === 0
       ? []
       : ["Closing a pull request no longer deletes its preview. To delete the previews:"]),

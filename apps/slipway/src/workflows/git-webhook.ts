@@ -18,10 +18,14 @@ export function defineGitWebhook({ database, secrets }: WorkflowDeps) {
     const connection = await readGitConnection(database.read, request.key);
     if (connection === undefined) return { ok: false, reason: "the repository is not connected" };
     const secret = secrets.open(connection.sealedSecret, gitSecretContext(connection.id, "secret"));
-    // GitLab sends the secret itself. Gitea signs the body as GitHub does.
-    return connection.provider === "gitlab"
-      ? verifyToken(request.headers.get("x-gitlab-token") ?? "", secret)
-      : verifyGitHub({ secret })(request);
+    // GitLab sends the secret itself. GitHub signs the body. Gitea signs the JSON, which a form carries in its field `payload`.
+    if (connection.provider === "gitlab")
+      return verifyToken(request.headers.get("x-gitlab-token") ?? "", secret);
+    const verifyBody = verifyGitHub({ secret });
+    const result = await verifyBody(request);
+    if (result.ok || connection.provider !== "gitea") return result;
+    const payload = new URLSearchParams(new TextDecoder().decode(request.body)).get("payload");
+    return payload === null ? result : verifyBody({ ...request, body: new TextEncoder().encode(payload) });
   });
 
   // Without retention, a delivery's body is deleted when its invocation completes.

@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { listGitConnections, setGitProblem } from "../../database/git-connections.ts";
-import { saveGitHead } from "../../database/git-heads.ts";
+import { markGitHeadsRestored, saveGitHead } from "../../database/git-heads.ts";
 import { startMockGitHub } from "../../git-hosts/testing/mock-github.ts";
+import { json } from "../../git-hosts/testing/mock-http.ts";
 import type { TestGitHost } from "../../git-hosts/testing/test-git-host.ts";
+import { GitConnectionOperations } from "../../operations/git/connections.ts";
 import { CommandHarness, type CliResult } from "../testing/command-harness.ts";
 
 function connect(
@@ -39,13 +41,42 @@ it("git connect says what deploys, explains unisolated previews, and prints the 
 
   const [{ id: projectId }] = await cli.api.client.projects();
   const { url } = host.address;
-  const requested = { commit, folder: undefined, pathIds: [], deployment: "shop-1", number: 1 };
+  const requested = { commit, folder: undefined, pathIds: [], deployment: "shop-1" };
   await cli.api.world.machine.database.change((change) =>
     saveGitHead(change, { projectId, environment: "production", url, requested }),
   );
   const repeated = await cli.run("git", "connect", url, "--project=shop");
   assert.match(repeated.output, /was already requested/);
   assert.match(repeated.output, /builds are not isolated/);
+});
+
+it("git connect explains disabled pull requests, a list in --watch, a new webhook and a held head", async () => {
+  await using host = await startMockGitHub();
+  await using other = await startMockGitHub();
+  await using cli = await CommandHarness.open();
+  host.intercept = ({ url }) =>
+    url.pathname.endsWith("/pulls") ? json(404, { message: "Not Found" }) : undefined;
+  const { errors } = await connect(cli, host, "--allow-unisolated-previews");
+  assert.match(errors, /pull requests are disabled.*--no-previews/s);
+  const { output } = await connect(cli, host, "--no-previews", "--watch=libs,docs");
+  assert.match(output, /libs,docs\S? is watched as one path/);
+  assert.doesNotMatch(output, /unisolated|have changed/);
+  assert.match((await connect(cli, other)).output, /URL and secret have changed/);
+  await cli.api.world.machine.database.change(markGitHeadsRestored);
+  assert.match((await connect(cli, other)).output, /newer than the restored backup, and does not deploy/);
+});
+
+it("git disconnect in a paused copy does not advise revoking the original's token", async (t) => {
+  await using host = await startMockGitHub();
+  await using cli = await CommandHarness.open();
+  await connect(cli, host);
+  const { world } = cli.api;
+  const copy = new GitConnectionOperations({ ...world.core, isAutomationPaused: true });
+  const result = await copy.disconnect("shop", "ada");
+  t.mock.method(GitConnectionOperations.prototype, "disconnect", () => Promise.resolve(result));
+  const { output } = await cli.run("git", "disconnect", "--project=shop");
+  assert.match(output, /the original still needs the token/);
+  assert.doesNotMatch(output, /revoke/);
 });
 
 it("status shows each problem with its action, even if nothing is live", async () => {

@@ -61,7 +61,7 @@ export function addGitCommands(program: Command, run: CliActionWrapper): void {
           ...(previews !== undefined && { previews: previews ? "isolated" : "off" }),
           ...(allowUnisolatedPreviews === true && { previews: "unisolated" }),
         });
-        context.result(result, () => gitConnectedText(result, context.words));
+        context.result(result, () => gitConnectedText(result, context.words, previews === false));
       }),
     );
   git

@@ -6,7 +6,7 @@
 
 import { PRODUCTION } from "../../model/environment-names.ts";
 import type { GitLink, PullRequestView } from "../../model/git-connection.ts";
-import type { GitHead, GitHeadProblem } from "../../model/git-head.ts";
+import { isHeldAfterRestore, type GitHead, type GitHeadProblem } from "../../model/git-head.ts";
 import type { PullRequest } from "../../model/interfaces/git-host.ts";
 
 /** "nowhere" means that the server accepts only images. */
@@ -24,6 +24,8 @@ export interface LinkedProject {
     readonly id: string;
     readonly name: string;
     readonly isRemoving: boolean;
+    /** False if the environment has never had a deployment, and only holds settings for its first one. */
+    readonly isUsed: boolean;
   }[];
 }
 
@@ -108,7 +110,7 @@ function planHead(
     retry: undefined,
     removalRequestedAt: undefined,
   };
-  const obstacle = findObstacle(project, head, existing?.id);
+  const obstacle = findObstacle(project, head, existing?.isUsed === true ? existing.id : undefined);
   const conditions = JSON.stringify([link.folder, link.watch, obstacle?.message]);
   const base = { link, stored, head };
   const { handled, requested } = head;
@@ -118,7 +120,10 @@ function planHead(
     handled?.commit === commit &&
     handled.conditions === conditions &&
     (!isLost || handled.lostDeployment === lostDeployment);
-  if (isHandled) return isSameJson(head, stored) ? [] : [{ ...base, kind: "save" }];
+  if (isHandled) {
+    const next = isHeldAfterRestore(head, commit) ? head : { ...head, restore: undefined };
+    return isSameJson(next, stored) ? [] : [{ ...base, head: next, kind: "save" }];
+  }
   const branch = pull?.branch ?? link.branch;
   const update = { project: project.name, branch, commit, pull, conditions, obstacle, lostDeployment };
   return [{ ...base, kind: "update", ...update }];
@@ -144,7 +149,7 @@ function isSameRepository(head: GitHead, { url, repositoryId }: LinkedProject): 
 function findObstacle(
   { name, link, builds }: LinkedProject,
   head: GitHead,
-  existingId: string | undefined,
+  usedId: string | undefined,
 ): GitHeadProblem | undefined {
   if (builds === "nowhere")
     return {
@@ -157,8 +162,8 @@ function findObstacle(
       kind: "previews_not_isolated",
       message: "Previews require isolated builds, but this server has no build Jobs.",
     };
-  if (existingId === undefined || existingId === head.environmentId) return undefined;
-  const message = `The environment was not created for this pull request. To replace it, run: slipway delete ${name} --env ${head.environment}`;
+  if (usedId === undefined || usedId === head.environmentId) return undefined;
+  const message = `The environment has deployments from another source. To delete it with its variables and files, run: slipway delete ${name} --env ${head.environment}`;
   return { kind: "deploy_rejected", message };
 }
 

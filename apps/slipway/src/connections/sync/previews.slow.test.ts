@@ -88,7 +88,7 @@ it("deletes a preview only when its pull request is closed, and deploys it again
   await site.poll();
   provider.states.delete(1);
   await site.poll();
-  assert.deepEqual([await site.live("pr-1"), await site.problem()], ["c1", "not_found"]);
+  assert.deepEqual([await site.live("pr-1"), await site.problem()], ["c1", "pull_request_missing"]);
   provider.states.set(1, "closed");
   await site.poll();
   await site.poll();
@@ -110,7 +110,7 @@ for (const failure of [new Error("The disk is busy."), new TerminalError("The di
     await site.connect({ previews: "off" });
     provider.states.delete(1);
     await site.poll();
-    assert.equal(await site.problem(), "not_found");
+    assert.equal(await site.problem(), "pull_request_missing");
     const remove = t.mock.method(world.machine.workspace, "remove", () => Promise.reject(failure));
     provider.states.set(1, "closed");
     await site.poll();
@@ -121,6 +121,44 @@ for (const failure of [new Error("The disk is busy."), new TerminalError("The di
     await world.advance("7m");
     assert.deepEqual([await site.problem(), await site.previews()], [undefined, []]);
   });
+
+it("takes over an environment that only has variables, and says that a branch's name selects another", async () => {
+  await using site = await SyncHarness.open();
+  const { provider, world } = site;
+  const set = (environment: string) =>
+    new EnvVarOperations(world.core).set(
+      { project: "shop", environment },
+      [{ name: "TARGET", value: environment, isSecret: false }],
+      "ada",
+    );
+  await set("pr-1");
+  provider.open("fix/cart");
+  await site.poll();
+  assert.deepEqual(
+    [await site.live("pr-1"), world.machine.builder.builds.at(-1)?.variables?.["TARGET"]],
+    ["c1", "pr-1"],
+  );
+  assert.match((await set("fix/cart")).note, /does not affect the preview .* use the environment pr-1/);
+  provider.states.set(1, "closed");
+  await site.poll();
+  assert.deepEqual(await site.previews(), ["shop-fix-cart"]);
+});
+
+it("stops reading disabled pull requests once previews are off and deleted", async () => {
+  await using site = await SyncHarness.open();
+  const { provider, world } = site;
+  provider.open("fix");
+  await site.poll();
+  provider.onRequest = (request) =>
+    ["pulls", "state"].includes(request) &&
+    Promise.reject(new GitHostError("pull_requests_unreadable", "Disabled."));
+  await site.connect({ previews: "off" });
+  await site.poll();
+  assert.equal(await site.problem(), "pull_requests_unreadable");
+  await world.environments.removePreview((await site.deployments("pr-1"))[0]?.environmentId ?? "", "ada");
+  await site.poll();
+  assert.equal(await site.problem(), undefined);
+});
 
 it("neither takes over nor deletes a user's environment, and keeps a deleted preview deleted", async () => {
   await using site = await SyncHarness.open();

@@ -21,7 +21,19 @@ export interface ReadProblems {
   readonly missingBranches?: readonly string[];
 }
 
+/** A problem that a sync finds in a successful response of the provider. */
+export class SyncProblemError extends Error {
+  override readonly name = "SyncProblemError";
+  readonly kind: GitHeadProblem["kind"];
+
+  constructor(kind: GitHeadProblem["kind"], message: string) {
+    super(message);
+    this.kind = kind;
+  }
+}
+
 export function toProblem(error: unknown): GitHeadProblem {
+  if (error instanceof SyncProblemError) return { kind: error.kind, message: error.message };
   if (error instanceof UnsupportedGitError) return { kind: "git_unsupported", message: error.message };
   if (!(error instanceof GitHostError))
     return {

@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { it, type TestContext } from "node:test";
 
 import { TerminalError } from "@holdfast/sdk/v1";
+import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { listRecords } from "../../database/named-records.ts";
 import { GitHostError } from "../../model/interfaces/git-host.ts";
 import { ArtifactOperations } from "../../operations/artifact-reuse.ts";
 import { readDeployedBranches } from "../../operations/branches.ts";
 import { MaintenanceLoop } from "../../operations/maintenance-loop.ts";
+import { RESTORED_MARKER } from "../../platform/backup-error.ts";
+import { finishRestore } from "../../platform/backup/after-restore.ts";
 import { GitFetchError } from "../../sources/remote-git.ts";
 import { SYNC_HINT_OPTIONS, syncRepositoryHandlerRef } from "../../workflows/handler-references.ts";
 import { GitPolling } from "./polling.ts";
@@ -15,6 +19,7 @@ import { readBranches } from "./read-heads.ts";
 import { runTask } from "./run-task.ts";
 import { CONNECTION, SyncHarness } from "./testing/sync-harness.ts";
 
+const SKIPPED = { skipped: "No watched path changed." };
 const { signal } = new AbortController();
 
 it("deploys each new head once, including a force-push back to an earlier commit", async () => {
@@ -26,6 +31,11 @@ it("deploys each new head once, including a force-push back to an earlier commit
   await site.poll();
   assert.deepEqual(await site.commits(), ["c0", "c1", "c0"]);
   assert.equal(await site.live(), "c0");
+  const actors = await site.deps.database.read.selectFrom("deployment").select("actor").distinct().execute();
+  assert.deepEqual(
+    actors.map(({ actor }) => actor),
+    ["git.invalid/acme/shop"],
+  );
 });
 
 it("keeps a rollback, a manual deployment and a stop until the next commit, even after reconnecting", async () => {
@@ -134,7 +144,7 @@ it("waits for the end of a rate limit, and deploys nothing from another reposito
   provider.id = "2";
   provider.push("trunk");
   await site.world.advance("2m");
-  assert.deepEqual([await site.problem(), await site.commits()], ["not_found", ["c0"]]);
+  assert.deepEqual([await site.problem(), await site.commits()], ["repository_replaced", ["c0"]]);
 });
 
 it("queues few syncs behind a provider that hangs, and blocks no other deployment", async () => {
@@ -219,19 +229,94 @@ it("leaves the branches of git push alone", async () => {
   );
 });
 
-it("deploys only changes to the folder and the watched paths, without hiding a failure", async () => {
+/** Pushes a change of one directory, and returns the outcome of its commit status. */
+async function pushChange(site: SyncHarness, path: string): Promise<unknown> {
+  const commit = site.provider.push("trunk", path);
+  await site.poll();
+  return site.outcome(commit);
+}
+
+it("deploys only changes to the folder and the watched paths, and shares a deployment in flight", async (t) => {
   await using site = await SyncHarness.open({ folder: "shop", watch: ["lib"] });
-  const push = async (path: string): Promise<unknown> => {
-    const commit = site.provider.push("trunk", path);
-    await site.poll();
-    return site.outcome(commit);
-  };
-  assert.deepEqual(await push("blog"), { skipped: "No watched path changed." });
-  await push("lib");
-  site.world.machine.builder.failure = new TerminalError("broken", { code: "build_command_failed" });
-  const failed = await push("shop");
-  assert.deepEqual(await push("blog"), failed);
+  assert.deepEqual(await pushChange(site, "blog"), SKIPPED);
+  await pushChange(site, "lib");
+  t.mock.method(site.world.machine.uploads, "find", () => Promise.resolve(null));
+  const inFlight = await pushChange(site, "shop");
+  assert.deepEqual(await pushChange(site, "blog"), inFlight);
   assert.deepEqual(await site.commits(), ["c0", "c2", "c3"]);
+});
+
+it("skips no commit after a failure, until the same watched files have gone live", async () => {
+  await using site = await SyncHarness.open({ watch: ["shop"] });
+  const { world } = site;
+  const { builder } = world.machine;
+  const redeploy = async (index: number): Promise<void> => {
+    builder.failure = undefined;
+    await world.deployments.redeploy((await site.deployments()).at(index)?.id ?? "", "ada");
+    await world.advance("40s");
+  };
+  const failure = new TerminalError("broken", { code: "build_command_failed" });
+  builder.failure = failure;
+  await pushChange(site, "shop");
+  await redeploy(0);
+  builder.failure = failure;
+  const outcome = await pushChange(site, "blog");
+  assert.deepEqual(await site.commits(), ["c0", "c1", "manual", "c2"]);
+  assert.deepEqual(
+    [outcome, await site.live()],
+    [{ deployment: (await site.deployments()).at(-1)?.id }, "manual"],
+  );
+  await redeploy(-1);
+  assert.deepEqual([await pushChange(site, "blog"), (await site.commits()).length], [SKIPPED, 5]);
+});
+
+it("deploys any commit once the last requested deployment has expired, because its result is unknown", async () => {
+  await using site = await SyncHarness.open({ watch: ["shop"] });
+  const id = (await site.deployments())[0]?.id ?? "";
+  await site.world.deploy({ project: "shop" });
+  await site.deps.database.change(async (change) => {
+    await change.deleteFrom("step").where("deploymentId", "=", id).execute();
+    await change.deleteFrom("deployment").where("id", "=", id).execute();
+  });
+  await pushChange(site, "blog");
+  assert.equal(await site.live(), "c1");
+});
+
+/** Runs the first start after a restore. The provider keeps its state. */
+async function startRestored(site: SyncHarness): Promise<void> {
+  const folder = new TemporaryDirectory();
+  writeFileSync(folder.file(RESTORED_MARKER), "");
+  await finishRestore({ ...site.deps, dataDirectory: folder.path }, assert.fail);
+  await site.restart();
+  await site.poll();
+}
+
+it("holds the first head after a restore, despite outages, new settings and a second restore", async () => {
+  await using site = await SyncHarness.open();
+  const { provider, world } = site;
+  const head = provider.push("trunk");
+  provider.onRequest = (request) => request === "fetch c1" && Promise.reject(new GitFetchError("reset"));
+  await startRestored(site);
+  provider.onRequest = () => undefined;
+  await site.poll();
+  assert.deepEqual(Object.keys((await site.outcome(head)) ?? {}), ["abandoned"]);
+  await site.connect({ watch: ["shop"] });
+  await site.poll();
+  await startRestored(site);
+  await site.connect();
+  await site.poll();
+  const [problem] = (await world.views.projects())[0]?.git?.problems ?? [];
+  assert.match(`${problem?.message} ${problem?.action}`, /Commit c1 on trunk .* push a new commit/);
+  assert.deepEqual(await site.commits(), ["c0"]);
+  await pushChange(site, "blog");
+  assert.deepEqual([await site.live(), await site.problem()], ["c2", undefined]);
+});
+
+it("holds nothing after a restore if the first sync finds the recorded head", async () => {
+  await using site = await SyncHarness.open();
+  await startRestored(site);
+  await pushChange(site, "shop");
+  assert.equal(await site.live(), "c1");
 });
 
 it("reports a missing path or folder, and applies a correction without a new commit", async () => {
@@ -247,7 +332,7 @@ it("reports a missing path or folder, and applies a correction without a new com
   assert.deepEqual([await site.problem(), await site.commits()], [undefined, ["c0", "c1"]]);
 });
 
-it("catches up once when the records are older than the repository, as after a restore", async () => {
+it("catches up once when the records are older than the repository, and the schedule is missing", async () => {
   await using site = await SyncHarness.open();
   const { provider } = site;
   provider.open("closed-since");

@@ -1,10 +1,10 @@
 /** Reads the provider's heads and plans the work. A provider's failure is a result, because the next poll is the retry. */
 
 import { readGitConnection, readGitProblem } from "../../database/git-connections.ts";
-import { GitHostError, type GitHost } from "../../model/interfaces/git-host.ts";
+import type { GitHost } from "../../model/interfaces/git-host.ts";
 import type { SyncDeps } from "./dependencies.ts";
 import { planPreviews, planProduction, type LinkedProject, type SyncTask } from "./plan.ts";
-import { toProblem, type ReadProblems } from "./problems.ts";
+import { SyncProblemError, toProblem, type ReadProblems } from "./problems.ts";
 import { readLinkedProjects } from "./records.ts";
 
 /** A sync starts preview tasks only within these limits, so that the next push to production does not wait for a backlog. */
@@ -42,7 +42,12 @@ export function readPullRequests(deps: SyncDeps, connection: string, signal: Abo
   return readBatch(deps, connection, signal, async (host, projects) => {
     // A project that has turned previews off still has its remaining ones deleted.
     const isNeeded = projects.some(
-      ({ link, heads }) => link.previews !== "off" || heads.some((head) => head.pullRequest !== undefined),
+      ({ link, heads, environments }) =>
+        link.previews !== "off" ||
+        heads.some(
+          (head) =>
+            head.pullRequest !== undefined && environments.some(({ id }) => id === head.environmentId),
+        ),
     );
     const tasks = planPreviews(
       projects,
@@ -87,8 +92,8 @@ async function requireSameRepository(
 ): Promise<void> {
   const expected = (await readGitConnection(database.read, connection))?.repositoryId;
   if (expected !== undefined && expected !== (await host.repository(signal)).id)
-    throw new GitHostError(
-      "not_found",
+    throw new SyncProblemError(
+      "repository_replaced",
       "The URL now belongs to another repository than the one that was connected.",
     );
 }

@@ -36,10 +36,15 @@ export async function readLinkedProjects(
     if (project?.deletionId !== null) continue;
     const rows = await read
       .selectFrom("environment")
-      .select(["id", "name"])
+      .select(["id", "name", "latestNumber"])
       .where("projectId", "=", link.projectId)
       .execute();
-    const environments = rows.map(({ id, name }) => ({ id, name, isRemoving: removing.has(id) }));
+    const environments = rows.map(({ id, name, latestNumber }) => ({
+      id,
+      name,
+      isRemoving: removing.has(id),
+      isUsed: latestNumber > 0,
+    }));
     const heads = await listGitHeads(read, link.projectId);
     projects.push({
       name: project.name,

@@ -1,10 +1,11 @@
 /** Carries out one task. A failure is recorded for that head alone, and a later sync plans the task again. */
 
 import { deleteGitHead } from "../../database/git-heads.ts";
-import { GitHostError, type GitHost } from "../../model/interfaces/git-host.ts";
+import { gitActor } from "../../model/git-head.ts";
+import type { GitHost } from "../../model/interfaces/git-host.ts";
 import type { SyncDeps } from "./dependencies.ts";
 import type { CloseTask, SyncTask, UpdateTask } from "./plan.ts";
-import { toProblem } from "./problems.ts";
+import { SyncProblemError, toProblem } from "./problems.ts";
 import { hasEnvironment, isCurrent, OutdatedTaskError, saveIfCurrent } from "./records.ts";
 import { updateHead } from "./update-head.ts";
 
@@ -85,14 +86,16 @@ async function closePreview(
   signal: AbortSignal,
 ): Promise<void> {
   const { head, link, number } = task;
+  const preview = (await hasEnvironment(deps.database.read, head)) ? head.environmentId : undefined;
+  // The repository's pull requests may be disabled, so the provider is not asked.
+  if (preview === undefined && link.previews === "off") return forget(deps, task);
   const state = await host.pullRequestState(number, signal);
   if (state === "open") throw new OutdatedTaskError();
-  if (head.environmentId === undefined || !(await hasEnvironment(deps.database.read, head)))
-    return forget(deps, task);
+  if (preview === undefined) return forget(deps, task);
   if (state === "missing")
-    throw new GitHostError(
-      "not_found",
-      "The pull request no longer exists. Its preview is kept until you delete it.",
+    throw new SyncProblemError(
+      "pull_request_missing",
+      "The pull request no longer exists, so its preview is kept.",
     );
   const { operations } = await deps.started();
   const removalRequestedAt = head.removalRequestedAt ?? deps.clock.now();
@@ -104,7 +107,7 @@ async function closePreview(
     removalRequestedAt,
   };
   if (await saveIfCurrent(deps, task, closed))
-    await operations.environments.removePreview(head.environmentId, link.actor, {
+    await operations.environments.removePreview(preview, gitActor(head), {
       reason: `Pull request #${number} was closed.`,
     });
 }

@@ -1,5 +1,5 @@
 /**
- * Deploys, skips or rejects a new head.
+ * Deploys, skips, holds or rejects a new head.
  *
  * Crash argument: one transaction writes the head's record, the request for its commit status, and the deployment or the
  * rejection's event. Before it, nothing has happened. After it, the task is outdated, and the deployment resumes like any other.
@@ -12,8 +12,16 @@ import type { DbReader, DbTransaction } from "../../database/database.ts";
 import { addProjectEvent } from "../../database/event-log.ts";
 import { readGitConnection } from "../../database/git-connections.ts";
 import { saveGitHead } from "../../database/git-heads.ts";
-import { deploymentsOf, findDbRow, updateRow } from "../../database/queries.ts";
-import type { GitHead, GitHeadProblem, PathIds, RequestedCommit } from "../../model/git-head.ts";
+import { findDbRow, updateRow } from "../../database/queries.ts";
+import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
+import {
+  gitActor,
+  isHeldAfterRestore,
+  type GitHead,
+  type GitHeadProblem,
+  type PathIds,
+  type RequestedCommit,
+} from "../../model/git-head.ts";
 import type { GitHost } from "../../model/interfaces/git-host.ts";
 import type { FetchedCommit } from "../../sources/remote-commits.ts";
 import type { SyncDeps } from "./dependencies.ts";
@@ -21,7 +29,9 @@ import type { UpdateTask } from "./plan.ts";
 import { hasEnvironment, isCurrent, OutdatedTaskError } from "./records.ts";
 import { hasWatchedChanges, missingPathProblem, watchedPaths } from "./watched-paths.ts";
 
-interface Decision extends Pick<GitHead, "environmentId" | "requested" | "problem"> {
+const SHORT_COMMIT_LENGTH = 7;
+
+interface Decision extends Pick<GitHead, "environmentId" | "requested" | "problem" | "restore"> {
   /** If absent, the commit keeps its status. */
   readonly outcome?: CommitStatusRequest["outcome"];
   /** True if `problem` is the reason why the commit gets no deployment. */
@@ -40,7 +50,8 @@ export async function updateHead(
     task.lostDeployment === undefined &&
     head.requested?.commit === commit &&
     head.requested.folder === link.folder;
-  if (obstacle !== undefined) return decide(deps, task, isRequested ? {} : rejection(obstacle));
+  const held = isHeldAfterRestore(head, commit) ? hold(task) : undefined;
+  if (obstacle !== undefined) return decide(deps, task, isRequested ? {} : (held ?? rejection(obstacle)));
   try {
     await deps.commits.use(link.connection, commit, async (fetched) => {
       const pathIds = await fetched.pathIds(watchedPaths(link));
@@ -48,8 +59,13 @@ export async function updateHead(
       if (isRequested) return decide(deps, task, { problem, ...(await restoredStatus(read, task)) });
       // After a user has deleted the preview, a new commit is treated like a new pull request.
       const previous = (await hasEnvironment(read, head)) ? head.requested : undefined;
-      if (!(await hasWatchedChanges(deps, host, { task, pathIds, previous }, signal)))
-        return decide(deps, task, { problem, outcome: await skippedOutcome(read, head, previous) });
+      const outcome = await skippedOutcome(read, previous);
+      if (
+        outcome !== undefined &&
+        !(await hasWatchedChanges(deps, host, { task, pathIds, previous }, signal))
+      )
+        return decide(deps, task, { problem, outcome });
+      if (held !== undefined) return decide(deps, task, held);
       if (await fetched.hasDirectory(link.folder ?? ".")) return deploy(deps, task, fetched, pathIds);
       const message = `The folder "${link.folder}" is not a directory in this commit.`;
       return decide(deps, task, rejection({ kind: "path_missing", message }));
@@ -67,7 +83,7 @@ async function deploy(
   pathIds: PathIds,
 ): Promise<void> {
   const { project, link, head, branch, commit, pull } = task;
-  const { connection, folder, actor } = link;
+  const { connection, folder } = link;
   const { deployments } = (await deps.started()).operations;
   const started = await deployments.create({
     name: project,
@@ -87,18 +103,18 @@ async function deploy(
       ...(pull !== undefined && link.previews === "isolated" && { needsIsolatedBuild: true }),
     },
     trigger: pull === undefined ? "push" : "pull-request",
-    actor,
+    actor: gitActor(head),
     // Unreviewed code must not read the images of other projects.
     scope: pull === undefined ? link.scope : [project],
     precondition: async (change) => {
       if (!(await isCurrent(change, task)) || !(await isEnvironmentAvailable(change, head)))
         throw new OutdatedTaskError();
     },
-    onInserted: async (change, { id: deployment, number, environmentId }) => {
+    onInserted: async (change, { id: deployment, environmentId }) => {
       // No branch or tag can have this name, so a push of "pr-7" to Slipway gets a separate preview.
       if (pull !== undefined)
         await updateRow(change, "environment", environmentId, { givenName: `pull request #${pull.number}` });
-      const requested = { commit, folder, pathIds, deployment, number };
+      const requested = { commit, folder, pathIds, deployment };
       const problem = missingPathProblem(task, pathIds);
       await record(
         change,
@@ -117,30 +133,37 @@ async function isEnvironmentAvailable(read: DbReader, head: GitHead): Promise<bo
   const existing = await read
     .selectFrom("environment")
     .select("id")
+    .where("latestNumber", ">", 0)
     .where("projectId", "=", head.projectId)
     .where("name", "=", head.environment)
     .executeTakeFirst();
   return existing === undefined || existing.id === head.environmentId;
 }
 
-/** A skipped commit has the same watched files as the previous request, so it shares that result until a version goes live. */
+/**
+ * Returns the result of a commit that has the same watched files as the previous request. Returns undefined if that request is
+ * neither in flight nor known to have gone live. The commit must then deploy, because nothing shows that these files work.
+ */
 async function skippedOutcome(
   read: DbReader,
-  { environmentId = "" }: GitHead,
   previous: RequestedCommit | undefined,
-): Promise<CommitStatusRequest["outcome"]> {
+): Promise<CommitStatusRequest["outcome"] | undefined> {
   const skipped = { skipped: "No watched path changed." };
   if (previous === undefined) return skipped;
-  const { deployment, number } = previous;
-  const live = await deploymentsOf(read, environmentId)
-    .select("id")
-    .where("number", ">=", number)
-    .where("liveAt", "is not", null)
-    .limit(1)
-    .executeTakeFirst();
-  if (live !== undefined) return skipped;
-  if ((await findDbRow(read, "deployment", deployment, ["id"])) !== undefined) return { deployment };
-  return { rejected: `No watched path changed since ${deployment}, which never went live.` };
+  const { deployment } = previous;
+  const row = await findDbRow(read, "deployment", deployment, ["status", "liveAt"]);
+  if (row === undefined) return undefined;
+  if (row.liveAt !== null) return skipped;
+  return DEPLOYING_STATUSES.includes(row.status) ? { deployment } : undefined;
+}
+
+function hold({ commit, branch }: UpdateTask): Decision {
+  const message = `Commit ${commit.slice(0, SHORT_COMMIT_LENGTH)} on ${branch} was not deployed, because the restored backup does not show whether it was rolled back.`;
+  return {
+    restore: { heldCommit: commit },
+    problem: { kind: "held_after_restore", message },
+    outcome: { abandoned: "Not deployed: Slipway was restored from a backup." },
+  };
 }
 
 /** Withdraws the rejection of a deployed commit after a mistyped folder has been corrected. */
@@ -163,7 +186,7 @@ function decide({ database, clock }: SyncDeps, task: UpdateTask, decision: Decis
 async function record(
   change: DbTransaction,
   task: UpdateTask,
-  { outcome, problem, isRejected, ...changed }: Decision,
+  { outcome, problem, isRejected, restore, ...changed }: Decision,
   at: number,
 ): Promise<void> {
   const { link, head, branch, commit, conditions, pull } = task;
@@ -172,6 +195,7 @@ async function record(
     ...head,
     ...changed,
     problem,
+    restore,
     handled: { commit, conditions, lostDeployment: task.lostDeployment },
   });
   const target = pull === undefined ? "production" : "preview";

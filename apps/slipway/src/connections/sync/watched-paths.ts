@@ -2,7 +2,6 @@
 
 import { TerminalError } from "@holdfast/sdk/v1";
 
-import { findDbRow } from "../../database/queries.ts";
 import type { GitLink } from "../../model/git-connection.ts";
 import type { GitHeadProblem, PathIds, RequestedCommit } from "../../model/git-head.ts";
 import type { GitHost } from "../../model/interfaces/git-host.ts";
@@ -23,16 +22,12 @@ export function watchedPaths({ watch, folder }: GitLink): readonly string[] {
 
 /** Compares with the previous request, or else with a pull request's merge base. Without either, everything has changed. */
 export async function hasWatchedChanges(
-  { commits, database }: SyncDeps,
+  { commits }: SyncDeps,
   host: GitHost,
   { task: { link, pull }, pathIds, previous }: Comparison,
   signal: AbortSignal,
 ): Promise<boolean> {
   if (pathIds.length === 0 || (previous !== undefined && previous.folder !== link.folder)) return true;
-  // A deployment without a source cannot be redeployed, so any commit must be able to replace it.
-  const earlier =
-    previous && (await findDbRow(database.read, "deployment", previous.deployment, ["failureCode"]));
-  if (earlier?.failureCode === "upload_expired") return true;
   let before = new Map(previous?.pathIds);
   if (pathIds.some(([path]) => !before.has(path))) {
     const base = previous?.commit ?? (pull && (await host.mergeBase(pull, signal)));

@@ -116,6 +116,11 @@ class MockGitHub extends MockGitHost {
         const sha = this.repository.mergeBase(base, head);
         return sha === undefined ? NOT_FOUND : json(200, { merge_base_commit: { sha } });
       }
+      case "GET /commits": {
+        if (rest[1] !== "status") return NOT_FOUND;
+        const current = new Map(this.#statuses.get(rest[0])?.map((status) => [status.context, status]));
+        return json(200, { statuses: paginate([...current.values()], url, 30, this.pageSizeMax).items });
+      }
       case "POST /statuses":
         return this.#createStatus(name, body);
       default:

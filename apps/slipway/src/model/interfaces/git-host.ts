@@ -51,6 +51,8 @@ export interface GitHost {
   pullRequestState(number: number, signal: AbortSignal): Promise<"open" | "closed" | "missing">;
   /** The newest commit that the pull request shares with its base branch, if the provider knows one. */
   mergeBase(pull: PullRequest, signal: AbortSignal): Promise<string | undefined>;
+  /** Whether the commit's current status of this name is pending. */
+  isStatusPending(status: Pick<CommitStatus, "commit" | "context">, signal: AbortSignal): Promise<boolean>;
   /** Safe to repeat. */
   postStatus(status: CommitStatus, signal: AbortSignal): Promise<void>;
   /** For `git fetch`. `authorization` is the value of the Authorization header, and is as secret as the token. */
@@ -62,6 +64,7 @@ type GitHostErrorKind =
   | "unauthorized"
   | "forbidden"
   | "not_found"
+  | "pull_requests_unreadable"
   | "rate_limited"
   | "unreachable"
   | "rejected";

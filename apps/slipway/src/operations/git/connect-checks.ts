@@ -26,6 +26,8 @@ const CHECK_HINTS: Readonly<Record<GitHostError["kind"], string>> = {
   unauthorized: "Create a new access token at the provider.",
   forbidden: "Allow the token to read the repository and its pull requests.",
   not_found: "Check the URL, and that the token has access to the repository.",
+  pull_requests_unreadable:
+    "Enable pull requests and allow the token to read them, or connect with --no-previews.",
   rate_limited: "Retry when the rate limit has ended, or use another account's token.",
   unreachable: "Check the URL and the API URL, and that Slipway's machine can reach the provider.",
   rejected: "Check the URL, the provider and the API URL.",

@@ -25,6 +25,13 @@ const ACTIONS: Readonly<Record<GitProblem["kind"], string>> = {
   unauthorized: "Create a new access token at the provider, and connect again with it.",
   forbidden: "Allow the token to read the repository and its pull requests, and to write commit statuses.",
   not_found: "Give the token access to the repository. If the repository has moved, connect its new URL.",
+  repository_replaced:
+    "To deploy from the new repository, connect again and enter a token. If the original has moved, connect its new URL.",
+  pull_requests_unreadable:
+    "Enable pull requests and allow the token to read them. Otherwise, connect again with previews off, and delete the remaining previews.",
+  pull_request_missing: "Delete the preview when you no longer need it.",
+  held_after_restore:
+    "To deploy the branch, push a new commit, even an empty one. To keep the restored version until then, do nothing.",
   rate_limited:
     "Slipway continues when the limit ends. If this recurs, use a dedicated account's token, or raise --git-poll-interval.",
   unreachable:

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 
 import { recordAudit } from "../../database/audit.ts";
+import { dropCommitStatuses, repositoryKey } from "../../database/commit-statuses.ts";
 import type { DbTransaction } from "../../database/database.ts";
 import { addProjectEvent } from "../../database/event-log.ts";
 import {
@@ -27,6 +28,7 @@ import {
   type GitConnectResult,
   type GitDisconnectResult,
 } from "../../model/git-connection.ts";
+import { isHeldAfterRestore } from "../../model/git-head.ts";
 import { RefusedError, type OperationDeps } from "../dependencies.ts";
 import { ensureDeployEnv, newId } from "../deploy-destinations.ts";
 import { acceptOnce, readOnce } from "../idempotent-request.ts";
@@ -65,7 +67,7 @@ export class GitConnectionOperations {
     const { database, secrets } = this.#deps;
     const project = toDnsLabel(name);
     const checked = await readOnce("git", () => checkGitConnect(this.#deps, project, request, caller));
-    const { id, git, isNewSource } = await acceptOnce(database, (change) =>
+    const { id, git, isNewSource, isHeld } = await acceptOnce(database, (change) =>
       this.#saveLink(change, { ...checked, project, request, caller }),
     );
     await this.#deps.gitPolling?.refresh(id);
@@ -80,6 +82,8 @@ export class GitConnectionOperations {
       git,
       commit: checked.commit,
       isNewSource,
+      isHeld,
+      isWebhookReplaced: checked.earlier !== undefined && checked.earlier.connection !== id,
       hasBuildJobs: caller.hasBuildJobs === true,
       webhook,
     };
@@ -100,10 +104,12 @@ export class GitConnectionOperations {
       const at = clock.now();
       const previews = await listPullRequestPreviews(change, projectId);
       await deleteGitLink(change, projectId);
+      await this.#dropStatusesIfPaused(change, connection, target);
       await addProjectEvent(change, { at, projectId, kind: "git", detail: { state: "disconnected", actor } });
       await recordAudit(change, { at, actor, action: "git disconnect", target, detail: { url } });
       const isShared = (await readGitConnection(change, id)) !== undefined;
-      return { connectionId: id, url, webhookUrl: gitWebhookUrl(connection), isShared, previews };
+      const isPaused = this.#deps.isAutomationPaused === true;
+      return { connectionId: id, url, webhookUrl: gitWebhookUrl(connection), isShared, isPaused, previews };
     });
     await this.#deps.gitPolling?.refresh(connectionId);
     return result;
@@ -113,10 +119,19 @@ export class GitConnectionOperations {
     return deliverGitWebhook(this.#deps, delivery);
   }
 
+  /** Call this after a project has left a repository. A paused server may be a copy, whose original posts the statuses. */
+  async #dropStatusesIfPaused(change: DbTransaction, left: GitConnection, project: string): Promise<void> {
+    if (this.#deps.isAutomationPaused !== true) return;
+    const isShared = (await listGitConnections(change)).some(
+      (each) => repositoryKey(each) === repositoryKey(left),
+    );
+    await dropCommitStatuses(change, left, isShared ? project : undefined);
+  }
+
   async #saveLink(
     change: DbTransaction,
     command: ConnectCommand,
-  ): Promise<Pick<GitConnectResult, "git" | "isNewSource"> & { readonly id: string }> {
+  ): Promise<Pick<GitConnectResult, "git" | "isNewSource" | "isHeld"> & { readonly id: string }> {
     const { project, address, earlier, settings, request, caller } = command;
     const { actor } = caller;
     const at = this.#deps.clock.now();
@@ -130,22 +145,28 @@ export class GitConnectionOperations {
     const connection = await this.#saveConnection(change, command);
     const { id } = connection;
     const kept = earlier?.connection === id ? earlier : undefined;
+    const before = earlier && (await readGitConnection(change, earlier.connection));
     if (kept === undefined) await deleteGitLink(change, projectId);
+    if (before !== undefined && repositoryKey(before) !== repositoryKey(connection))
+      await this.#dropStatusesIfPaused(change, before, project);
     // An administrator who renews a team's token must not widen what the team's commits can access.
     const scope = caller.scope ?? kept?.scope;
-    const link = { ...settings, projectId, connection: id, actor, ...(scope && { scope }) };
+    const link = { ...settings, projectId, connection: id, ...(scope && { scope }) };
     await saveGitLink(change, link);
     // A problem that persists is recorded again by the next poll or delivery.
     for (const origin of gitProblemOrigins(projectId)) await setGitProblem(change, id, origin, undefined, at);
     await addProjectEvent(change, { at, projectId, kind: "git", detail: { state: "connected", actor } });
     const detail = { ...address, ...settings, hasNewToken: request.token !== undefined };
     await recordAudit(change, { at, actor, action: "git connect", target: project, detail });
-    const last = (await readGitHead(change, { projectId, environment: PRODUCTION }))?.requested;
-    const isNewSource =
+    const head = await readGitHead(change, { projectId, environment: PRODUCTION });
+    const last = head?.requested;
+    const isHeld = head !== undefined && isHeldAfterRestore(head, command.commit);
+    const isChanged =
       last === undefined ||
       last.folder !== link.folder ||
       (last.commit !== command.commit && link.watch.length === 0);
-    return { id, isNewSource, git: await readGitConnectionView(change, this.#deps, connection, link) };
+    const git = await readGitConnectionView(change, this.#deps, connection, link);
+    return { id, isNewSource: isChanged && !isHeld, isHeld, git };
   }
 
   /** Repeats the checks of the stored connection, because another project may have changed it meanwhile. */

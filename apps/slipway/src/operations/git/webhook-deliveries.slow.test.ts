@@ -6,6 +6,7 @@ import { it, type TestContext } from "node:test";
 
 import { object } from "@holdfast/sdk/v1";
 
+import { listGitConnections, saveGitConnection } from "../../database/git-connections.ts";
 import { startMockGitHub } from "../../git-hosts/testing/mock-github.ts";
 import { startMockGitLab } from "../../git-hosts/testing/mock-gitlab.ts";
 import { listenOnFreePort } from "../../network/listen.ts";
@@ -83,6 +84,19 @@ for (const provider of ["github", "gitlab"] as const) {
     assert.deepEqual(await problems(), []);
   });
 }
+
+it("gitea: accepts the signature of a JSON body, and of a form's payload", async (test) => {
+  const { world, url, sign } = await open(test, "github");
+  const payload = '{"title": "é + &"}';
+  const form = new URLSearchParams({ payload }).toString();
+  assert.equal(await post(url, form, sign(payload)), 401);
+  await world.machine.database.change(async (change) =>
+    saveGitConnection(change, { ...(await listGitConnections(change))[0], provider: "gitea" }),
+  );
+  assert.equal(await post(url, payload, sign(payload)), 202);
+  assert.equal(await post(url, form, sign(payload)), 202);
+  assert.equal(await post(url, form, sign(payload, "wrong")), 401);
+});
 
 it("rejects an unknown connection, a foreign page and a large body", async (test) => {
   const { url, sign, problems } = await open(test, "github");

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { stopIfUnrouted } from "../../database/activate-deployment.ts";
 import { recordAudit } from "../../database/audit.ts";
 import type { DbTransaction } from "../../database/database.ts";
+import { markGitHeadsRestored } from "../../database/git-heads.ts";
 import { deleteRecord, getRecord, putRecord } from "../../database/named-records.ts";
 import { updateRow } from "../../database/queries.ts";
 import { skipRestoredOccurrences } from "../../database/schedules/scheduled-runs.ts";
@@ -29,6 +30,7 @@ export async function finishRestore(parts: RestoreDeps, notify: (message: string
     await deleteRecord(change, RESTORED_RECORD);
     await stopReplaced(change, now);
     await skipRestoredOccurrences(change, now);
+    await markGitHeadsRestored(change);
     return postponeDeletions(change, now);
   });
   for (const project of postponed)

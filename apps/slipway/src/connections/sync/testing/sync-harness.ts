@@ -93,6 +93,10 @@ class MemoryProvider implements GitHost {
     return this.#respond("merge base", () => this.#pulls[number - 1]?.base);
   }
 
+  isStatusPending(): Promise<boolean> {
+    return Promise.reject(new Error("A sync must not read statuses."));
+  }
+
   postStatus(): Promise<void> {
     return Promise.reject(new Error("A sync must not post statuses."));
   }
@@ -171,7 +175,6 @@ export class SyncHarness implements AsyncDisposable {
         branch: "trunk",
         watch: [],
         previews: "unisolated",
-        actor: "ada",
         ...link,
       });
     });

@@ -77,13 +77,16 @@ function listDetails(git: GitConnectionView): readonly DetailRow[] {
 }
 
 function DisconnectedNotice({ result }: { readonly result: GitDisconnectResult }): JSX.Element {
-  const { url, isShared, previews } = result;
+  const { url, isShared, isPaused, previews } = result;
+  const cleanup = isShared
+    ? "Other projects still use its token and webhook."
+    : "Once no commit status is pending there, remove the webhook and revoke the token.";
   return (
     <p class="notice ok" role="status">
       Disconnected from <GitHostLink url={url} />.{" "}
-      {isShared
-        ? "Other projects still use its token and webhook."
-        : "Once no commit status is pending there, remove the webhook and revoke the token."}
+      {isPaused
+        ? "Automation is paused, so the waiting commit statuses were dropped. If this server is a copy, the original still needs the token and the webhook."
+        : cleanup}
       {previews.length > 0 && ` These previews remain: ${previews.join(", ")}.`}
     </p>
   );

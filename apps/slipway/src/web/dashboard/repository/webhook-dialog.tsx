@@ -11,7 +11,7 @@ const LOCAL_HOSTS = new Set(["localhost", "127.0.0.1", "[::1]"]);
 type WebhookDialogProps = { readonly result: GitConnectResult; readonly onEnd: () => void };
 
 export function WebhookDialog({ result, onEnd }: WebhookDialogProps): JSX.Element {
-  const { project, git, webhook, hasBuildJobs } = result;
+  const { project, git, webhook, hasBuildJobs, isWebhookReplaced } = result;
   return (
     <Dialog class="connection" aria-label="Repository connected" onClose={onEnd}>
       <h2>Repository connected</h2>
@@ -33,6 +33,11 @@ export function WebhookDialog({ result, onEnd }: WebhookDialogProps): JSX.Elemen
           : "push and pull request events, with the content type application/json"}
         .
       </p>
+      {isWebhookReplaced && (
+        <p class="notice retry">
+          The webhook's URL and secret have changed. The earlier webhook no longer deploys this project.
+        </p>
+      )}
       <CopyableValue label="Webhook URL" value={webhook.url} />
       {LOCAL_HOSTS.has(new URL(webhook.url).hostname) && (
         <small>
