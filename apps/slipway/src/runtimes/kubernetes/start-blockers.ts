@@ -88,6 +88,21 @@ export function podStartBlocker(pod: K8sObject): PodStartBlocker | undefined {
   return { code: "region_unhealthy", reason };
 }
 
+/**
+ * Returns whether the pod's status shows why the application's container cannot have started. "ContainerCreating" does not,
+ * because it is also the last report of a node that failed just after starting the container.
+ */
+export function isPodStartPrevented({ spec, status }: K8sObject): boolean {
+  if (spec?.["nodeName"] === undefined) return true;
+  const { containerStatuses = [], initContainerStatuses = [] } = status ?? {};
+  return (
+    initContainerStatuses.some(({ state }) => (state?.terminated?.exitCode ?? 0) !== 0) ||
+    [...initContainerStatuses, ...containerStatuses].some(
+      ({ state }) => state?.waiting?.reason !== undefined && !IN_PROGRESS.has(state.waiting.reason),
+    )
+  );
+}
+
 /** Explains why a release command has not started, with a suggested fix if an init container is the cause. */
 export function releaseCommandWaitText({ reason, culprit }: PodStartBlocker): string {
   const isInit = objectsInArray(culprit?.pod.spec?.["initContainers"]).some(

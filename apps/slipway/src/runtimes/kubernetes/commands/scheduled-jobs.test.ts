@@ -49,11 +49,19 @@ it("gives a scheduled command the release command's pod, with its own command an
   assert.equal(job.metadata.annotations["slipway/files"], "shop");
 });
 
-for (const [outcome, state] of [
-  ["not_started", { terminated: { exitCode: 137, reason: "ContainerStatusUnknown", startedAt: null } }],
-  ["interrupted", { running: { startedAt: "2030-01-01T00:00:00Z" } }],
+const NO_IMAGE = { waiting: { reason: "ImagePullBackOff" } };
+const CREATING = { waiting: { reason: "ContainerCreating" } };
+const NEVER_RAN = { terminated: { exitCode: 137, reason: "ContainerStatusUnknown", startedAt: null } };
+const RUNNING = { running: { startedAt: "2030-01-01T00:00:00Z" } };
+
+for (const [outcome, situation, nodeName, first, state] of [
+  ["not_started", "gets no node", undefined, undefined, undefined],
+  ["not_started", "gets no image", "node-1", NO_IMAGE, NEVER_RAN],
+  ["interrupted", "starts after it was abandoned", "node-1", NO_IMAGE, RUNNING],
+  ["interrupted", "is on a node that never reports it", "node-1", undefined, undefined],
+  ["interrupted", "is on a node that falls silent while creating it", "node-1", CREATING, CREATING],
 ] as const)
-  it(`reports a run as ${outcome} if its abandoned pod is then ${Object.keys(state)[0]}`, async () => {
+  it(`reports a run as ${outcome} if its pod ${situation}`, async () => {
     using folder = new TemporaryDirectory();
     const site = { region: "fra", identity: "secret", graceMs: 30_000 };
     const [spec, run] = [{ deployment: "shop-1", start: "/app" }, scheduledRun("/app invoices")];
@@ -61,11 +69,11 @@ for (const [outcome, state] of [
     const metadata = { name, labels: { [K8S_LABELS.program]: name } };
     const podIn = (current) => ({
       metadata,
-      spec: { containers: [{ name: "app" }] },
-      status: { phase: "Pending", containerStatuses: [{ name: "app", state: current }] },
+      spec: { nodeName, containers: [{ name: "app" }] },
+      status: { phase: "Pending", containerStatuses: current && [{ name: "app", state: current }] },
     });
     const namespace = new FakeNamespace();
-    namespace.objects = { Job: [{ metadata }], Pod: [podIn({ waiting: { reason: "ImagePullBackOff" } })] };
+    namespace.objects = { Job: [{ metadata }], Pod: [podIn(first)] };
     const jobs = new K8sScheduledJobs({
       site,
       namespace,

@@ -33,6 +33,7 @@ import {
   labelValue,
   type K8sObject,
 } from "../resource-kinds.ts";
+import { isPodStartPrevented } from "../start-blockers.ts";
 import { awaitCommandJob, commandWaitReason, type CommandJobContext } from "./await-job.ts";
 import { DELETED_JOB_REASON } from "./job-outcomes.ts";
 
@@ -200,7 +201,7 @@ export class K8sScheduledJobs {
     const mayHaveStarted =
       job === undefined
         ? !(await tracked.run.claimStart(randomUUID()))
-        : namespace.listPods(name).some(hasCommandStarted);
+        : namespace.listPods(name).some((pod) => hasCommandStarted(pod) || !isPodStartPrevented(pod));
     const end: ScheduledRunEnd = mayHaveStarted
       ? { outcome: "interrupted", reason: `its result is unknown: ${reason}` }
       : { outcome: "not_started", reason };
