@@ -181,6 +181,12 @@ export async function dropCommitStatuses(
   if (queue !== undefined) await saveCommitStatusQueue(change, queue);
 }
 
+/** Drops a project's statuses unposted, including those of repositories that it has left. */
+export async function dropProjectCommitStatuses(change: DbTransaction, project: string): Promise<void> {
+  for (const { connection } of await listCommitStatusQueues(change))
+    await dropCommitStatuses(change, connection, project);
+}
+
 function recordName(key: CommitStatusKey & Pick<CommitStatusRecord, "repository" | "list">): string {
   return `${STATUSES}${key.repository}/${key.list}/${key.commit}/${key.context}`;
 }

@@ -257,6 +257,21 @@ for (const isShared of [false, true])
     assert.deepEqual([states(A), states(B)], [["pending"], isShared ? ["success"] : []]);
   });
 
+for (const isAutomationPaused of [false, true])
+  it(`deleting a project ${isAutomationPaused ? "in a paused copy drops" : "ends"} its pending status`, async (t) => {
+    const { world, projectId, begin, after, states, records } = await openFixture(t);
+    await begin();
+    Object.assign(world.machine, { isAutomationPaused });
+    await world.restart();
+    const deletion = { id: "deletion_1", dueAt: world.machine.clock.now() + 3_600_000, actor: "ada" };
+    await world.engine.call(world.core.services.project.delete, projectId, deletion);
+    Object.assign(world.machine, { isAutomationPaused: false });
+    await world.restart();
+    await after("10s");
+    assert.deepEqual(states(A), isAutomationPaused ? ["pending"] : ["pending", "failure"]);
+    assert.deepEqual(await records(), []);
+  });
+
 it("ends the status of an abandoned commit only if it is pending at the provider", async (t) => {
   const { world, request, after, records } = await openFixture(t);
   await using host = await startMockGitHub();

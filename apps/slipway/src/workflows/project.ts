@@ -1,6 +1,7 @@
 import { object, type ObjectContext } from "@holdfast/sdk/v1";
 
 import { recordAudit } from "../database/audit.ts";
+import { dropProjectCommitStatuses } from "../database/commit-statuses.ts";
 import type { DbReader, DbTransaction } from "../database/database.ts";
 import { dispatchEnvEvent } from "../database/environment-state.ts";
 import { addProjectEvent } from "../database/event-log.ts";
@@ -50,7 +51,7 @@ export function defineProjectObject(deps: WorkflowDeps) {
     /** Takes the project offline and schedules its deletion. */
     delete: noCancelHandler(async (ctx, request: ProjectDeletionRequest): Promise<ProjectDeletionOutcome> => {
       const outcome = await ctx.run("schedule", async () => {
-        const scheduled = await database.change((change) => schedule(change, ctx.key, request, clock.now()));
+        const scheduled = await database.change((change) => schedule(deps, change, ctx.key, request));
         await desired.apply();
         return scheduled;
       });
@@ -101,11 +102,12 @@ export function defineProjectObject(deps: WorkflowDeps) {
 }
 
 async function schedule(
+  { clock, isAutomationPaused }: WorkflowDeps,
   change: DbTransaction,
   projectId: string,
   { id, dueAt, actor, reason, ifRevision }: ProjectDeletionRequest,
-  at: number,
 ): Promise<ProjectDeletionOutcome> {
+  const at = clock.now();
   const project = await change
     .selectFrom("project")
     .leftJoin("deletion", "deletion.id", "project.deletionId")
@@ -135,6 +137,8 @@ async function schedule(
   await updateRow(change, "project", projectId, { deletionId: id });
   await bumpRouteVersions(change, projectId);
   await stopAll(change, projectId, at);
+  // A paused server may be a copy, whose cancelled deployments must not overwrite the statuses that the original posts.
+  if (isAutomationPaused === true) await dropProjectCommitStatuses(change, project.name);
   await addProjectEvent(change, {
     at,
     projectId,
