@@ -135,7 +135,9 @@ async function showScheduleLog(
   const count = parseNumber("--lines", options.lines);
   const { place } = await resolveCliEnvironment(context, arg, options.env);
   const lines = (await context.client.scheduleLog(place, options.schedule ?? "")).lines.slice(-count);
-  context.result({ lines }, () => lines.map(escapeLine).join("\n"));
+  if (lines.length === 0 && context.options.json !== true)
+    context.caller.printError("No run of this command has ended yet, or the last one printed nothing.");
+  else context.result({ lines }, () => lines.map(escapeLine).join("\n"));
 }
 
 /** Returns the log that `--build`, `--region` and `--process` select, and mentions the logs of other processes. */

@@ -22,6 +22,14 @@ it("status and logs show the last run of a scheduled command, which follows a re
   await site.deploy();
   await cli.run("env", "set", "COLOR=red");
   await cli.run("env", "apply", "--detach");
+  cli.isTerminal = true;
+  const early = await cli.run("logs", "--schedule", "report");
+  assert.deepEqual([early.code, early.output], [0, ""]);
+  assert.match(early.errors, /No run of this command has ended yet/);
+  cli.isTerminal = false;
+  assert.deepEqual(JSON.parse((await cli.run("logs", "--schedule", "report", "--json")).output), {
+    lines: [],
+  });
   await site.advanceTo(1.1);
   assert.equal(world.machine.builder.builds.length, 1);
   assert.deepEqual(
