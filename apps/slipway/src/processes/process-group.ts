@@ -10,6 +10,12 @@ const FINAL_OUTPUT_MS = 1_000;
 const SIGNALLED = 128;
 const isWindows = process.platform === "win32";
 
+/**
+ * A prefix for a command line whose later programs must not start after `end`. A program that shuts down cleanly exits with 0, so
+ * `export && cleanup` would otherwise continue. SIGURG, which programs ignore, distinguishes `end` from a script's own `kill 0`.
+ */
+export const SKIP_REST_WHEN_ENDED = "trap 'exit $?' URG; ";
+
 export interface ProcessGroupOptions {
   /** The command line, which a shell runs. */
   readonly commandLine: string;
@@ -79,7 +85,10 @@ export class ProcessGroup {
   /** Asks the program to exit, and kills it after `graceMs`. Calling this again can only shorten the grace period. */
   end(graceMs: number): void {
     if (isWindows) return killWindowsProcessTree(this.#child);
-    if (this.#overdue.length === 0) signalProcessGroup(this.pid, "SIGTERM");
+    if (this.#overdue.length === 0) {
+      this.#child.kill("SIGURG");
+      signalProcessGroup(this.pid, "SIGTERM");
+    }
     this.#overdue.push(setTimeout(() => signalProcessGroup(this.pid, "SIGKILL"), graceMs));
   }
 }

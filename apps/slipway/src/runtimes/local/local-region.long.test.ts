@@ -235,4 +235,15 @@ describe("a region on this machine", { concurrency: 4 }, () => {
       assert.deepEqual(log.match(/^(started|shut down|continued)$/gm), ["started", "shut down"]);
     }
   });
+
+  it("continues a command line after a script has signalled its own process group", async (t) => {
+    const { region, specOf, logOf } = await open(t);
+    region.apply({ generation: 1, instances: [] });
+    await region.runOnce(
+      await specOf("shop-1", ""),
+      `sh -c 'trap "" TERM; kill 0' && echo continued`,
+      signal,
+    );
+    assert.match(readFileSync(logOf("shop-1"), "utf8"), /^continued$/m);
+  });
 });

@@ -13,7 +13,7 @@ import { stripEnvScript } from "../../model/run-plan.ts";
 import { releasePort, reserveFreePort } from "../../network/free-port.ts";
 import { sendJsonLine } from "../../processes/json-lines.ts";
 import { killOrphans } from "../../processes/orphans.ts";
-import { signalProcessGroup } from "../../processes/process-group.ts";
+import { signalProcessGroup, SKIP_REST_WHEN_ENDED } from "../../processes/process-group.ts";
 import { SupervisedProcess, type ProgramExit } from "../supervisor/supervised-process.ts";
 import {
   acquireAppFolder,
@@ -24,11 +24,6 @@ import {
 
 /** Shells report a program that was killed by a signal as this number plus the signal number. */
 const SIGNALLED = 128;
-/**
- * A prefix that ends the shell when its current program has exited after SIGTERM. A program that shuts down cleanly exits with 0,
- * so `export && cleanup` would otherwise continue. A container's shell is ended by the container's own stop.
- */
-const EXIT_AFTER_SIGTERM = "trap 'exit $?' TERM; ";
 
 /**
  * Returns a command-line prefix that starts a second shell in the process group. That shell blocks on file descriptor 3, and
@@ -129,7 +124,8 @@ export async function runLocalOneOffCommand(
   const port = await reserveFreePort();
   try {
     signal.throwIfAborted();
-    const commandLine = spec.image !== undefined || isWindowsShell ? command : EXIT_AFTER_SIGTERM + command;
+    // A container's shell is ended by the container's own stop.
+    const commandLine = spec.image !== undefined || isWindowsShell ? command : SKIP_REST_WHEN_ENDED + command;
     const program = { name, commandLine, port, log, note: {}, needsCode: true };
     const running = await startAppProcess(spec, program, { ...options, lingerMs: 0 });
     const stop = (): void => running.stop(graceMs);
