@@ -31,7 +31,7 @@ const ACTIONS: Readonly<Record<GitProblem["kind"], string>> = {
     "Enable pull requests and allow the token to read them. Otherwise, connect again with previews off, and delete the remaining previews.",
   pull_request_missing: "Delete the preview when you no longer need it.",
   held_after_restore:
-    "To deploy the branch, push a new commit, even an empty one. To keep the restored version until then, do nothing.",
+    "To deploy the branch, push a new commit. It includes the held changes, so revert those that you do not want.",
   rate_limited:
     "Slipway continues when the limit ends. If this recurs, use a dedicated account's token, or raise --git-poll-interval.",
   unreachable:
