@@ -35,6 +35,8 @@ export interface HandlersProgram {
   readonly handlers: string;
   /** True if `handlers` is a compiled Go program. It receives the address to listen on, and has no control server. */
   readonly isGo?: boolean;
+  /** Options for the Node process that runs `handlers`. */
+  readonly nodeOptions?: readonly string[];
   /** Returns the request body that registers the handlers at this URL. */
   readonly registration: (url: string) => object;
 }
@@ -59,14 +61,18 @@ export async function untilHealthy(name: ContenderName, server: Child, address: 
 }
 
 export async function startHandlers(
-  { name, handlers, isGo = false, registration }: HandlersProgram,
+  { name, handlers, isGo = false, nodeOptions = [], registration }: HandlersProgram,
   { ingressPort, adminPort }: Pick<ServerLocation, "ingressPort" | "adminPort">,
   logFile: string,
 ): Promise<RunningHandlers> {
   const port = isGo ? await freePort() : 0;
   const program = isGo
     ? { command: handlers, args: [`${HOST}:${port}`], environment: GO_DEFAULTS }
-    : { command: process.execPath, args: [handlers, HOST, String(ingressPort)], hasChannel: true };
+    : {
+        command: process.execPath,
+        args: [...nodeOptions, handlers, HOST, String(ingressPort)],
+        hasChannel: true,
+      };
   const child = new Child({ ...program, logFile });
   try {
     const { url, controlPort } = await (isGo

@@ -6,6 +6,7 @@ import { HOST, startHandlers } from "../contenders/processes.ts";
 import type { LogSystem } from "../contenders/running-cluster.ts";
 import type { LoadGenerator } from "../load/load-generator.ts";
 import { directoryBytes } from "../machine/directory-bytes.ts";
+import { readMetrics } from "../machine/metrics.ts";
 import { usageOf } from "../machine/usage.ts";
 import type { Database } from "./databases.ts";
 
@@ -105,11 +106,7 @@ export class Installation {
   /** Returns the sum of a metric over all servers and partitions. */
   async metric(name: string): Promise<number> {
     let sum = 0;
-    for (const { process } of this.#servers) {
-      const text = await (await fetch(`${process.adminUrl}/metrics`)).text();
-      for (const [, value] of text.matchAll(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, "gm")))
-        sum += Number(value);
-    }
+    for (const { process } of this.#servers) sum += (await readMetrics(process.adminUrl))(name);
     return sum;
   }
 

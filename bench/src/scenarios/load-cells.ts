@@ -81,6 +81,14 @@ const SCENARIOS: readonly LoadScenario[] = [
   },
 ];
 
+/** Returns the request of a scenario, and its expected response. */
+export function workloadOf(scenario: string): Pick<LoadOptions, "request" | "expect" | "echoed"> {
+  const found = SCENARIOS.find(({ name }) => name === scenario);
+  if (found === undefined) throw new Error(`unknown scenario ${scenario}`);
+  const { request, expect, echoed } = found;
+  return { request, ...(expect !== undefined && { expect }), ...(echoed !== undefined && { echoed }) };
+}
+
 export const loadCells: readonly Cell[] = SCENARIOS.flatMap(({ name, title, unit = "calls/s", ...load }) =>
   load.connections.map((connections) => ({
     scenario: name,
