@@ -15,7 +15,8 @@ import { CellRunner } from "./run-cells.ts";
 import { allCells, isParticipant } from "./scenarios/all-cells.ts";
 import type { Cell } from "./scenarios/cell.ts";
 
-const WARMUP_SHARE = 0.25;
+/** Each measurement discards its beginning, in which connections open and the scenario's own code is compiled. */
+const [WARMUP_SHARE, WARMUP_MS_MAX] = [0.25, 1_000];
 
 /** The contenders that cannot run, each with the reason. */
 export type Absences = ReadonlyMap<ContenderName, string>;
@@ -53,7 +54,7 @@ export async function runBenchmark(options: Options, absent: Absences, listener:
     sleepers: options.sleepers,
     stored: options.stored,
     stallPercent: options.stallPercent,
-    warmupMs: durationMs * WARMUP_SHARE,
+    warmupMs: Math.min(durationMs * WARMUP_SHARE, WARMUP_MS_MAX),
     onProgress: (text) => listener.onProgress(text),
   });
   const date = new Date().toISOString();

@@ -5,9 +5,9 @@ import { CONTENDER_NAMES, type ContenderName } from "./contenders/contender.ts";
 
 /** Contenders excluded from a quick run. It includes `restate-tuned`, which is the fastest peer and therefore the baseline. */
 const NOT_QUICK: readonly ContenderName[] = ["holdfast-restate-sdk", "restate"];
-const ROUNDS = 5;
-const QUICK_ROUNDS = 3;
-const DURATION_MS = 2_000;
+const ROUNDS = 3;
+/** The default `checkpoint.interval`, so that every measurement contains its share of checkpoints. */
+const DURATION_MS = 10_000;
 const QUICK_DURATION_MS = 500;
 const QUICK_STALL_PERCENT = 10;
 const ROUNDS_MAX = 100;
@@ -39,13 +39,13 @@ export const HELP = `Benchmarks Holdfast against comparable systems and prints m
 
   npm run bench -- [options]
 
-A full run takes about 50 minutes on two cores. The sleepers, pages, streams, chat, stall, overload, go and
+A full run takes about 90 minutes on two cores. The sleepers, pages, streams, chat, stall, overload, go and
 cluster (servers that share a log) scenarios run only if you select them with --only.
 
   --quick              run shorter, smaller measurements (under five minutes)
   --only NAME[,NAME]   run only these scenarios; --help lists them
   --contenders A[,B]   systems to measure: ${CONTENDER_NAMES.join(", ")}
-  --rounds N           number of times to repeat each measurement; default ${ROUNDS}, quick ${QUICK_ROUNDS}
+  --rounds N           number of times to repeat each measurement; default ${ROUNDS}
   --duration MS        duration of each measurement; default ${DURATION_MS}, quick ${QUICK_DURATION_MS}
   --sleepers N         number of sleeping invocations in sleepers and cluster-join
   --stored N           number of completed invocations in the stored scenario
@@ -82,7 +82,7 @@ export function readOptions(
   return {
     help: values.help ?? false,
     quick,
-    rounds: readInteger("--rounds", values.rounds, 1, ROUNDS_MAX) ?? (quick ? QUICK_ROUNDS : ROUNDS),
+    rounds: readInteger("--rounds", values.rounds, 1, ROUNDS_MAX) ?? ROUNDS,
     contenders: values.contenders === undefined ? usual : contenders,
     only: readNames("scenario", values.only, scenarios),
     json: values.json,

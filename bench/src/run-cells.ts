@@ -1,6 +1,5 @@
 /** Runs the measurements. Each cell is measured in several rounds, and each round measures the contenders one after another. */
 import { performance } from "node:perf_hooks";
-import { setTimeout as wait } from "node:timers/promises";
 
 import type { ContenderPool } from "./contenders/contender-pool.ts";
 import type { Contender, ContenderName, RunningContender } from "./contenders/contender.ts";
@@ -31,10 +30,6 @@ export interface RunOptions {
   readonly onProgress: (text: string) => void;
 }
 
-/** The pause after each contender's measurement, which lets its background work finish. */
-const SETTLE_MS = 50;
-const WARM_UP_MS = 5_000;
-const QUICK_WARM_UP_MS = 1_500;
 /**
  * The time budget of a contender in one cell, after which it gets no more rounds. It is in milliseconds for a quick run, and
  * otherwise a multiple of the measurement duration.
@@ -85,7 +80,6 @@ export class CellRunner {
           outcomes.set(contender.name, { failed: error instanceof Error ? error.message : String(error) });
         }
         spentMs.set(contender.name, (spentMs.get(contender.name) ?? 0) + this.#now() - startedAt);
-        await wait(SETTLE_MS);
       }
     }
     const record = recordOf(cell, outcomes);
@@ -105,10 +99,11 @@ export class CellRunner {
       this.#options;
     this.#measured += 1;
     const tag = `m${this.#measured}-${Math.floor(performance.timeOrigin).toString(36)}-`;
-    return stable.withFresh(contender, (fresh) => {
+    return stable.withFresh(contender, async (fresh) => {
+      let used: RunningContender | undefined;
       const stage: CellContext = {
         contender,
-        running: () => this.#running(contender),
+        running: async () => (used = await this.#running(contender)),
         fresh,
         directory,
         load,
@@ -121,7 +116,10 @@ export class CellRunner {
         tag,
         figuresOf: (scenario, connections) => this.#figuresOf(contender.name, scenario, connections),
       };
-      return cell.measure(stage);
+      const measurement = await cell.measure(stage);
+      // The last checkpoint must not take CPU time from the next contender.
+      if (!quick) await used?.settle?.();
+      return measurement;
     });
   }
 
@@ -132,7 +130,7 @@ export class CellRunner {
     const running = await stable.running(contender);
     if (!this.#warm.has(contender.name)) {
       this.#warm.add(contender.name);
-      await warmUp(running, load, quick ? QUICK_WARM_UP_MS : WARM_UP_MS);
+      await warmUp(running, { load, quick });
     }
     this.#preparingMs += performance.now() - startedAt;
     return running;

@@ -57,6 +57,8 @@ export interface RunningContender {
   restartServer(): Promise<void>;
   /** Forces a waiting handler to start a new attempt. Defined only for contenders where that does not happen automatically. */
   readonly forceReplay: (() => Promise<void>) | undefined;
+  /** Resolves when the work that earlier requests have deferred is done. Defined only for contenders that report such work. */
+  readonly settle?: (() => Promise<void>) | undefined;
   /** Set if the contender has several servers. `killServer` then kills the leader, and `ingress` is the leader's address. */
   readonly members?: Members;
   stop(): Promise<void>;

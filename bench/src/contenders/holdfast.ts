@@ -6,6 +6,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
+import { until } from "@holdfast/testkit";
+
+import { readMetrics } from "../machine/metrics.ts";
 import type { Contender } from "./contender.ts";
 import { holdfastLauncher } from "./packed-program.ts";
 import { installPeers, PEERS, peerVersion } from "./peers.ts";
@@ -25,6 +28,7 @@ export const holdfastProcesses: TwoProcesses = {
     args: [holdfastLauncher(), "serve", "--data", dataDirectory, ...portArguments(ingressPort, adminPort)],
   }),
   registration: (url) => ({ url }),
+  settle: untilCheckpointed,
 };
 
 export const holdfast: Contender = {
@@ -56,6 +60,13 @@ export const holdfastRestateSdk: Contender = {
   embedded: undefined,
   start: (directory) => RunningTwoProcesses.start(restateSdkProcesses, directory),
 };
+
+/** Resolves when the server has no change that a checkpoint has yet to store. */
+export async function untilCheckpointed(adminUrl: string): Promise<void> {
+  const isDone = async (): Promise<boolean> =>
+    (await readMetrics(adminUrl))("holdfast_checkpoint_age_seconds") === 0;
+  await until(isDone, "the last checkpoint", { pauseMs: 500 });
+}
 
 function ownVersion(): string {
   return (JSON.parse(readFileSync(MANIFEST, "utf8")) as { readonly version: string }).version;

@@ -24,6 +24,8 @@ import {
 
 export interface TwoProcesses extends HandlersProgram {
   readonly server: (places: ServerLocation) => ServerProgram;
+  /** See `RunningContender.settle`. */
+  readonly settle?: (adminUrl: string) => Promise<void>;
 }
 
 export class RunningTwoProcesses implements RunningContender {
@@ -78,6 +80,10 @@ export class RunningTwoProcesses implements RunningContender {
 
   control(): Promise<ControlView> {
     return readControl(this.#handlers?.controlPort ?? 0);
+  }
+
+  async settle(): Promise<void> {
+    await this.#kind.settle?.(`http://${this.admin.host}:${this.admin.port}`);
   }
 
   killServer(): Promise<void> {

@@ -28,7 +28,7 @@ export async function measureCeiling(load: LoadGenerator, directory: string): Pr
       request: { method: "POST", path: "/bench/empty" },
       expect: '"ok"',
       connections: CONNECTIONS,
-      keyPrefix: "",
+      keySuffix: "",
       pace: { kind: "closed", warmupMs: WARMUP_MS, durationMs: DURATION_MS, operationsMin: CONNECTIONS },
     });
     return {

@@ -11,8 +11,8 @@ export interface LoadPlan {
   /** Bodies to send in rotation instead of the body in `request`. Each response must echo the body that was sent. */
   readonly echoed?: readonly string[];
   readonly connections: number;
-  /** Each key is this prefix followed by a counter. Plans that run against the same server need different prefixes. */
-  readonly keyPrefix: string;
+  /** Each key is a scattered counter followed by this suffix. Plans that run against the same server need different suffixes. */
+  readonly keySuffix: string;
   /** The counter wraps around after this many keys. If omitted, each key is used once. */
   readonly keysMax?: number;
   readonly pace: ClosedLoop | OpenLoop;
@@ -55,3 +55,8 @@ export type LoadEvent =
   | { readonly id: number; readonly kind: "measured" }
   | { readonly id: number; readonly kind: "done"; readonly result: LoadResult }
   | { readonly id: number; readonly kind: "failed"; readonly message: string };
+
+/** Returns the pace of a plan that sends this many requests. */
+export function exactly(operations: number): ClosedLoop {
+  return { kind: "closed", warmupMs: 0, durationMs: 0, operationsMin: 0, operationsExactly: operations };
+}

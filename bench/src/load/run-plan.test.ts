@@ -29,7 +29,7 @@ function exactly(target: Address, operationsExactly: number): LoadPlan {
     request: { method: "POST", path: "/{key}" },
     expect: '"ok"',
     connections: 3,
-    keyPrefix: "k",
+    keySuffix: "k",
     pace: { kind: "closed", warmupMs: 0, durationMs: 0, operationsMin: 0, operationsExactly },
   };
 }

@@ -7,7 +7,9 @@ import type { LoadPlan, LoadResult } from "./plan.ts";
 import { Recorder } from "./recorder.ts";
 
 const COUNTER_DIGITS = 8;
-const COUNTER_RADIX = 36;
+const COUNTER_RADIX = 16;
+/** An odd factor maps 32-bit counters one to one. Ascending keys would touch far fewer index pages than real ones. */
+const SCATTER_FACTOR = 0x9e3779b1;
 
 export interface PlanListener {
   onMeasuring(): void;
@@ -41,13 +43,14 @@ async function openConnections(plan: LoadPlan): Promise<HttpConnection[]> {
 function requestsOf(plan: LoadPlan): () => PlannedRequest {
   if (plan.echoed !== undefined) return echoesOf(plan, plan.echoed);
   const expected = plan.expect === undefined ? undefined : Buffer.from(plan.expect);
-  const keyLength = plan.keyPrefix.length + COUNTER_DIGITS;
+  const keyLength = plan.keySuffix.length + COUNTER_DIGITS;
   const render = requestTemplate(plan.request, plan.target, keyLength);
   const keysMax = plan.keysMax ?? Infinity;
   let counter = 0;
   return () => {
     if (counter >= keysMax) counter = 0;
-    const key = plan.keyPrefix + counter.toString(COUNTER_RADIX).padStart(COUNTER_DIGITS, "0");
+    const scattered = Math.imul(counter, SCATTER_FACTOR) >>> 0;
+    const key = scattered.toString(COUNTER_RADIX).padStart(COUNTER_DIGITS, "0") + plan.keySuffix;
     counter += 1;
     return { text: render(key), expected };
   };

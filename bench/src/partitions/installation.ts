@@ -78,7 +78,7 @@ export class Installation {
         request: { method: "POST", path: "/flow/{key}/run", body: "10" },
         expect: "55",
         connections: share(CALLERS),
-        keyPrefix: `${this.#loads++}-`,
+        keySuffix: `${this.#loads++}-`,
         pace: {
           kind: "closed",
           warmupMs: 0,

@@ -51,7 +51,7 @@ export interface CellContext {
   readonly stallPercent: number;
   readonly warmupMs: number;
   readonly durationMs: number;
-  /** A key prefix that is unique to this measurement. */
+  /** A part of a key that is unique to this measurement. */
   readonly tag: string;
   /** Returns this contender's figures from another cell, if that cell has been measured. */
   figuresOf(scenario: string, connections: number): Figures | undefined;

@@ -34,7 +34,7 @@ export async function measureLoad(stage: CellContext, options: LoadOptions): Pro
     target: running.ingress,
     request: options.request,
     connections,
-    keyPrefix: stage.tag,
+    keySuffix: stage.tag,
     pace: options.pace ?? {
       kind: "closed",
       warmupMs: stage.warmupMs,

@@ -5,6 +5,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { RunningContender } from "../contenders/contender.ts";
+import { exactly } from "../load/plan.ts";
 import { usageOf } from "../machine/usage.ts";
 import { median } from "../report/ratio.ts";
 import type { Cell, CellContext } from "./cell.ts";
@@ -19,7 +20,6 @@ const OPEN_SHARE = 0.1;
 /** The number of callees in the polled call tree. */
 const FAN_OUT = 5_000;
 const TURNS = 4;
-const WARM_UP_MS = 2_000;
 /** A shorter polling interval than the console uses. */
 const ASK_MS = 1_000;
 /** `SETTLE_MS` is long enough for the last checkpoint to finish. `IDLE_MS` covers several incident checks. */
@@ -84,7 +84,7 @@ async function measurePages(stage: CellContext, stored: number): Promise<Measure
   const before = usageOf(running.pids("server")).cpuMicros;
   await wait(idleMs);
   const idleCpuPercent = (100 * (usageOf(running.pids("server")).cpuMicros - before)) / (idleMs * 1_000);
-  await warmUp(running, stage.load, WARM_UP_MS);
+  await warmUp(running, stage);
   const { invocationId } = JSON.parse(sent) as { invocationId: string };
   const pages = pagesOf(await troubledIncident(running), invocationId);
 
@@ -126,7 +126,7 @@ async function sendTroubled(stage: CellContext, running: RunningContender, keys:
       running,
       request: { method: "POST", path: "/troubled/{key}/pay/send", body: '"{key}"' },
       connections: CONNECTIONS,
-      pace: { kind: "closed", warmupMs: 0, durationMs: 0, operationsMin: 0, operationsExactly: keys },
+      pace: exactly(keys),
     },
   );
 }

@@ -22,7 +22,6 @@ export const QUICK_STORED_COUNT = 20_000;
 const CONNECTIONS = 50;
 const PAGE = 50;
 const TURNS = 4;
-const WARM_UP_MS = 2_000;
 const LISTS_MS = 5_000;
 const QUICK_LISTS_MS = 1_000;
 const SHARE_OF_PEAK = 0.5;
@@ -77,7 +76,7 @@ async function measureStored(stage: CellContext, stored: number): Promise<Measur
   const bytes = directoryBytes(full.dataDirectory) - bytesBefore;
   await full.restartServer();
   const empty = await stage.fresh();
-  for (const running of [full, empty]) await warmUp(running, stage.load, WARM_UP_MS);
+  for (const running of [full, empty]) await warmUp(running, stage);
 
   const rates = { full: [] as number[], empty: [] as number[] };
   for (let turn = 0; turn < TURNS; turn++) {

@@ -58,7 +58,8 @@ async function measureSize(
   );
   stack.defer(async () => void (await handlers.child.stop()));
   const client = new StallClient(ingress, admin, handlers.controlPort);
-  await warmUp(running, stage.load, stage.warmupMs);
+  // Code that is not yet optimized stalls for longer, so the server gets only a short warm-up.
+  await warmUp(running, { load: stage.load, quick: true });
   const stalls = await measureStalls(
     { call: () => client.call("/bench/empty"), threadCpuMs: () => mainThreadCpuMs(pid) },
     await workload.prepare(client, size),
