@@ -14,6 +14,8 @@ import { readResults } from "./report/write-report.ts";
 
 const PROGRAM = fileURLToPath(new URL("main.ts", import.meta.url));
 const SCALING = fileURLToPath(new URL("partitions/scaling.ts", import.meta.url));
+const STEADY_STATE = fileURLToPath(new URL("steady-state/main.ts", import.meta.url));
+const SOAK = fileURLToPath(new URL("soak/main.ts", import.meta.url));
 
 test("a run produces results, and an interrupted run keeps them and lists the missing scenarios", async (t) => {
   const json = join(temporaryDirectory(t), "results.json");
@@ -67,4 +69,20 @@ test("the streams and chat scenarios complete and verify their work", async (t) 
   for (const { name, holdfast } of scenarios)
     assert.ok((figuresOf(holdfast)?.median ?? 0) > 0, `${name}: ${JSON.stringify(holdfast)}`);
   for (const { holdfast } of scenarios.slice(0, 2)) assert.equal(figuresOf(holdfast)?.extra?.["lost"], 0);
+});
+
+test("the steady-state benchmark charges checkpoints and expiry to their setup", async () => {
+  const args = [STEADY_STATE, "--only", "steps-10", "--expiry", "--rounds", "1", "--percent", "2"];
+  await using run = new Child({ command: process.execPath, args });
+  const { code, stdout } = await run.ended;
+  assert.equal(code, 0);
+  assert.match(stdout, /^\| Server: main thread \| [1-9][^|]+\| [1-9]/m);
+  assert.match(stdout, /^\| Store writes \(bytes\) \| [1-9][^|]+\| [1-9]/m);
+});
+
+test("the soak completes every order, and samples the resources", async () => {
+  await using run = new Child({ command: process.execPath, args: [SOAK, "--seconds", "15", "--rate", "4"] });
+  const { stdout, stderr } = await run.ended;
+  assert.match(stdout, /^6\d orders in 15 seconds$/m, stderr);
+  assert.match(stdout, /^\| Server: descriptors( \| [1-9][\d.]+){3} \| (Level|Growing) \|$/m);
 });

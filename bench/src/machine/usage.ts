@@ -9,6 +9,7 @@ export interface Usage {
 
 const MICROS_PER_SECOND = 1e6;
 const NANOS_PER_MS = 1e6;
+const NANOS_PER_MICRO = 1e3;
 const BYTES_PER_KIB = 1_024;
 /** Field indexes in /proc/PID/stat, counted from the field after the program name, which may contain spaces. */
 const FIELD_PARENT = 1;
@@ -48,6 +49,31 @@ export function allThreadsCpuMs(pid: number): number {
   for (const thread of readdirSync(`/proc/${pid}/task`))
     nanoseconds += Number(read(`/proc/${pid}/task/${thread}/schedstat`).split(" ")[0]);
   return nanoseconds / NANOS_PER_MS;
+}
+
+export interface ThreadUsage {
+  readonly name: string;
+  readonly isMain: boolean;
+  readonly cpuMicros: number;
+  /** The bytes that the thread has passed to write calls. */
+  readonly writtenBytes: number;
+}
+
+/** Returns the usage of each current thread of a process. */
+export function threadsOf(pid: number): readonly ThreadUsage[] {
+  return readdirSync(`/proc/${pid}/task`).map((thread) => {
+    const file = (name: string): string => read(`/proc/${pid}/task/${thread}/${name}`);
+    return {
+      name: file("comm").trim(),
+      isMain: thread === String(pid),
+      cpuMicros: Number(file("schedstat").split(" ")[0]) / NANOS_PER_MICRO,
+      writtenBytes: Number(/^wchar: (\d+)/m.exec(file("io"))?.[1] ?? 0),
+    };
+  });
+}
+
+export function openDescriptors(pid: number): number {
+  return readdirSync(`/proc/${pid}/fd`).length;
 }
 
 function cpuMicrosOf(pid: number): number {

@@ -1,6 +1,5 @@
 /** The setups that the scaling benchmark compares, and the figures that it reports for them. */
-import { shortNumber } from "../report/number-text.ts";
-import { spreadOf } from "../report/ratio.ts";
+import { spreadText } from "../report/number-text.ts";
 import { mysql, postgres, replicatedMysql, type Database } from "./databases.ts";
 import type { CpuSeconds, Setup } from "./installation.ts";
 import type { Sample } from "./rounds.ts";
@@ -78,13 +77,6 @@ export function comparisonText(
   });
   const head = `| ${title} | ${setups[0].name} | ${setups[1].name} | Ratio |`;
   return [head, "|---|--:|--:|--:|", ...rows, "", ...placements].join("\n");
-}
-
-function spreadText(values: readonly number[]): string {
-  const spread = spreadOf(values);
-  return spread
-    ? `${shortNumber(spread.median)} (${shortNumber(spread.min)}–${shortNumber(spread.max)})`
-    : "";
 }
 
 function oneAndTwo(log: { readonly database?: Database }): Comparison["setups"] {
