@@ -20,7 +20,7 @@
  * drops later frames of that session, because they were already in flight when it ended.
  */
 
-import { concatBytes, readUint32 } from "./bytes.ts";
+import { concatBytes } from "./bytes.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
 import { writeProtocolMessage } from "./message-codec.ts";
 import type { ProtocolMessage } from "./message.ts";
@@ -100,6 +100,7 @@ export class FrameDecoder {
   readonly #bodyBytesMax: number;
   readonly #skipsTooLarge: boolean;
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES);
+  readonly #headerView = new DataView(this.#header.buffer);
   #headerFilled = 0;
   #type = 0;
   #flags = 0;
@@ -140,24 +141,21 @@ export class FrameDecoder {
   }
 
   #takeHeader(chunk: Uint8Array, position: number): number {
-    const available = chunk.length - position;
-    if (this.#headerFilled === 0 && available >= FRAME_HEADER_BYTES) {
-      this.#headerFilled = FRAME_HEADER_BYTES;
-      this.#readHeader(chunk, position);
-      return position + FRAME_HEADER_BYTES;
-    }
-    const count = Math.min(FRAME_HEADER_BYTES - this.#headerFilled, available);
-    this.#header.set(chunk.subarray(position, position + count), this.#headerFilled);
-    this.#headerFilled += count;
-    if (this.#headerFilled === FRAME_HEADER_BYTES) this.#readHeader(this.#header, 0);
-    return position + count;
+    const header = this.#header;
+    let filled = this.#headerFilled;
+    let at = position;
+    while (filled < FRAME_HEADER_BYTES && at < chunk.length) header[filled++] = chunk[at++] ?? 0;
+    this.#headerFilled = filled;
+    if (filled === FRAME_HEADER_BYTES) this.#readHeader();
+    return at;
   }
 
-  #readHeader(bytes: Uint8Array, at: number): void {
-    const length = readUint32(bytes, at);
-    const typeAndFlags = readUint32(bytes, at + 4);
-    const session = readUint32(bytes, at + 8);
-    if (readUint32(bytes, at + 12) !== transportHeaderChecksum(length, typeAndFlags, session)) {
+  #readHeader(): void {
+    const view = this.#headerView;
+    const length = view.getUint32(0);
+    const typeAndFlags = view.getUint32(4);
+    const session = view.getUint32(8);
+    if (view.getUint32(12) !== transportHeaderChecksum(length, typeAndFlags, session)) {
       throw new ProtocolError(
         "frame-header-invalid",
         "Expected a frame header, but the stream contains other data",
@@ -266,14 +264,14 @@ export class FrameWriter {
 
   /** Appends a frame with an encoded body. Returns the body length, which counts against the session's credit. */
   append(type: number, session: number, body: Uint8Array = EMPTY): number {
-    const start = this.#begin();
+    const start = this.#writer.gap(FRAME_HEADER_BYTES);
     this.#writer.raw(body);
     return this.#end(start, type, session);
   }
 
   /** Appends a message, encoded in place. Returns the body length, which counts against the session's credit. */
   appendMessage(session: number, message: ProtocolMessage): number {
-    const start = this.#begin();
+    const start = this.#writer.gap(FRAME_HEADER_BYTES);
     try {
       writeProtocolMessage(this.#writer, message);
     } catch (error) {
@@ -292,19 +290,19 @@ export class FrameWriter {
   }
 
   appendCloseSession(session: number, reason: string): void {
-    const start = this.#begin();
+    const start = this.#writer.gap(FRAME_HEADER_BYTES);
     this.#writer.string(1, reason);
     this.#end(start, FrameType.CloseSession, session);
   }
 
   appendCredit(session: number, bytes: number): void {
-    const start = this.#begin();
+    const start = this.#writer.gap(FRAME_HEADER_BYTES);
     this.#writer.uint32(1, bytes);
     this.#end(start, FrameType.Credit, session);
   }
 
   appendGoAway(reason: string): void {
-    const start = this.#begin();
+    const start = this.#writer.gap(FRAME_HEADER_BYTES);
     this.#writer.string(1, reason);
     this.#end(start, FrameType.GoAway, 0);
   }
@@ -313,7 +311,7 @@ export class FrameWriter {
   appendAtWork(invocationIds: readonly string[], sessionsMax = 0): void {
     let at = 0;
     do {
-      const start = this.#begin();
+      const start = this.#writer.gap(FRAME_HEADER_BYTES);
       for (const id of invocationIds.slice(at, at + AT_WORK_IDS_MAX)) {
         const raw = parseInvocationId(id);
         if (raw !== undefined) this.#writer.bytes(1, raw);
@@ -348,12 +346,6 @@ export class FrameWriter {
     return chunks;
   }
 
-  #begin(): number {
-    const start = this.#writer.length;
-    this.#writer.gap(FRAME_HEADER_BYTES);
-    return start;
-  }
-
   #end(start: number, type: number, session: number): number {
     const { reference } = this.#writer;
     const length = this.#writer.length - start - FRAME_HEADER_BYTES + (reference?.bytes.length ?? 0);
@@ -365,10 +357,8 @@ export class FrameWriter {
       );
     }
     const typeAndFlags = (type << 16) >>> 0;
-    this.#writer.patchUint32(start, length);
-    this.#writer.patchUint32(start + 4, typeAndFlags);
-    this.#writer.patchUint32(start + 8, session);
-    this.#writer.patchUint32(start + 12, transportHeaderChecksum(length, typeAndFlags, session));
+    const checksum = transportHeaderChecksum(length, typeAndFlags, session);
+    this.#writer.fillGap(start, length, typeAndFlags, session, checksum);
     if (reference !== undefined) {
       this.#chunks.push(this.#writer.takeReference(reference), reference.bytes);
       this.#chunkBytes += reference.at + reference.bytes.length;

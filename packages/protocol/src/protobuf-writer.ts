@@ -33,12 +33,14 @@ export type ZeroCopyBytesField = { readonly at: number; readonly bytes: Uint8Arr
 
 export class ProtobufWriter {
   #bytes: Uint8Array;
+  #view: DataView;
   #position = 0;
   /** Bytes before this position have been returned, and are never written again. */
   #taken = 0;
   readonly #bufferSize: number;
   readonly #copiedBytesMax: number;
-  #reference: ZeroCopyBytesField | undefined = undefined;
+  /** The byte field that was not copied. Only the writer assigns it. */
+  reference: ZeroCopyBytesField | undefined = undefined;
   /**
    * The number of open sub-messages. Byte fields inside a sub-message are always copied, because the sub-message's length is
    * computed from the buffer when it is closed.
@@ -53,10 +55,7 @@ export class ProtobufWriter {
     this.#bufferSize = bufferSize;
     this.#copiedBytesMax = copiedBytesMax;
     this.#bytes = new Uint8Array(bufferSize);
-  }
-
-  get reference(): ZeroCopyBytesField | undefined {
-    return this.#reference;
+    this.#view = new DataView(this.#bytes.buffer);
   }
 
   /** Returns what was written before the reference, like `take`, and forgets the reference. */
@@ -64,7 +63,7 @@ export class ProtobufWriter {
     const end = this.#taken + at;
     const result = this.#bytes.subarray(this.#taken, end);
     this.#taken = end;
-    this.#reference = undefined;
+    this.reference = undefined;
     return result;
   }
 
@@ -76,28 +75,31 @@ export class ProtobufWriter {
   /** Removes everything after the first `length` bytes. */
   truncate(length: number): void {
     this.#position = this.#taken + length;
-    this.#reference = undefined;
+    this.reference = undefined;
     this.#nesting = 0;
   }
 
   /** Returns what was written, and empties the writer. Large results share no buffer with others. */
   finish(): Uint8Array {
-    if (this.length <= SHARED_RESULT_BYTES_MAX) return this.take();
-    if (this.#taken === 0 && this.length > this.#bufferSize) {
+    const { length } = this;
+    if (length <= SHARED_RESULT_BYTES_MAX) return this.take();
+    if (this.#taken === 0 && length > this.#bufferSize) {
       // The result fills most of a buffer that was allocated for it, so it needs no copy.
       const result = this.#bytes.subarray(0, this.#position);
-      this.#renew();
+      this.#replaceBuffer(new Uint8Array(this.#bufferSize), 0);
       return result;
     }
     const result = this.#bytes.slice(this.#taken, this.#position);
     this.#position = this.#taken;
-    if (this.#bytes.length > this.#bufferSize) this.#renew();
+    if (this.#bytes.length > this.#bufferSize) this.#replaceBuffer(new Uint8Array(this.#bufferSize), 0);
     return result;
   }
 
-  #renew(): void {
-    this.#bytes = new Uint8Array(this.#bufferSize);
-    this.#position = this.#taken = 0;
+  #replaceBuffer(bytes: Uint8Array, used: number): void {
+    this.#bytes = bytes;
+    this.#view = new DataView(bytes.buffer);
+    this.#taken = 0;
+    this.#position = used;
   }
 
   /** Returns what was written, without a copy: the writer never touches these bytes again. */
@@ -108,14 +110,12 @@ export class ProtobufWriter {
   }
 
   uint32(field: number, value: number): void {
-    if (value !== 0) this.presentUint32(field, value);
+    if (value !== 0) this.#head(field, VARINT, value, 0);
   }
 
   /** Like `uint32`, but also writes a zero. Use it for fields whose presence is significant. */
   presentUint32(field: number, value: number): void {
-    if (value >>> 0 !== value) throw outOfRange(field, value);
-    this.#tag(field, VARINT, 0);
-    this.#varint(value);
+    this.#head(field, VARINT, value, 0);
   }
 
   uint64(field: number, value: number): void {
@@ -124,7 +124,7 @@ export class ProtobufWriter {
 
   presentUint64(field: number, value: number): void {
     if (!Number.isSafeInteger(value) || value < 0) throw outOfRange(field, value);
-    this.#tag(field, VARINT, 0);
+    this.#tag(field, VARINT);
     this.#varint64(value >>> 0, Math.floor(value / TWO_32));
   }
 
@@ -132,28 +132,26 @@ export class ProtobufWriter {
     if (value === 0n) return;
     wordView.setBigUint64(0, value);
     if (wordView.getBigUint64(0) !== value) throw outOfRange(field, value);
-    this.#tag(field, VARINT, 0);
+    this.#tag(field, VARINT);
     this.#varint64(wordView.getUint32(4), wordView.getUint32(0));
   }
 
   bool(field: number, value: boolean): void {
-    if (value) this.presentUint32(field, 1);
+    if (value) this.#head(field, VARINT, 1, 0);
   }
 
   fixed32(field: number, value: number): void {
     if (value >>> 0 !== value) throw outOfRange(field, value);
-    this.#tag(field, FIXED_32, 0);
-    this.#bytes[this.#position++] = value;
-    this.#bytes[this.#position++] = value >>> 8;
-    this.#bytes[this.#position++] = value >>> 16;
-    this.#bytes[this.#position++] = value >>> 24;
+    this.#tag(field, FIXED_32);
+    this.#view.setUint32(this.#position, value, true);
+    this.#position += 4;
   }
 
   fixed64(field: number, value: bigint): void {
-    wordView.setBigUint64(0, value, true);
-    if (wordView.getBigUint64(0, true) !== value) throw outOfRange(field, value);
-    this.#tag(field, FIXED_64, 0);
-    for (let index = 0; index < 8; index++) this.#bytes[this.#position++] = wordView.getUint8(index);
+    if (BigInt.asUintN(64, value) !== value) throw outOfRange(field, value);
+    this.#tag(field, FIXED_64);
+    this.#view.setBigUint64(this.#position, value, true);
+    this.#position += 8;
   }
 
   string(field: number, value: string): void {
@@ -162,17 +160,13 @@ export class ProtobufWriter {
 
   presentString(field: number, value: string): void {
     const length = value.length;
-    this.#tag(field, LENGTH_DELIMITED, length * 3);
+    // Assume ASCII, which has one byte per character. Otherwise the length is corrected below.
+    this.#head(field, LENGTH_DELIMITED, length, length * 3);
     if (length <= SHORT_TEXT && this.#shortText(value, length)) return;
-    const mark = this.#position;
-    const prefix = varintLength(length);
-    const { written } = textEncoder.encodeInto(value, this.#bytes.subarray(mark + prefix));
-    const needed = varintLength(written);
-    if (needed !== prefix) {
-      this.#bytes.copyWithin(mark + needed, mark + prefix, mark + prefix + written);
-    }
-    this.#varint(written);
+    const start = this.#position;
+    const { written } = textEncoder.encodeInto(value, this.#bytes.subarray(start));
     this.#position += written;
+    if (written !== length) this.#correctLength(start, varintLength(length));
   }
 
   bytes(field: number, value: Uint8Array): void {
@@ -180,24 +174,15 @@ export class ProtobufWriter {
   }
 
   presentBytes(field: number, value: Uint8Array): void {
-    const length = value.length;
-    this.#tag(field, LENGTH_DELIMITED, this.#copiedPart(length));
-    this.#varint(length);
-    this.#copy(value, length);
+    this.#head(field, LENGTH_DELIMITED, value.length, 0);
+    this.raw(value);
   }
 
   /** A sub-message `{1: bytes}`; present even when the bytes are empty. */
   wrappedBytes(field: number, value: Uint8Array): void {
     const length = value.length;
-    this.#tag(field, LENGTH_DELIMITED, this.#copiedPart(length));
-    if (length === 0) {
-      this.#bytes[this.#position++] = 0;
-      return;
-    }
-    this.#varint(1 + varintLength(length) + length);
-    this.#bytes[this.#position++] = (1 << 3) | LENGTH_DELIMITED;
-    this.#varint(length);
-    this.#copy(value, length);
+    this.#head(field, LENGTH_DELIMITED, length === 0 ? 0 : 1 + varintLength(length) + length, 0);
+    if (length !== 0) this.presentBytes(1, value);
   }
 
   packedUint32(field: number, values: readonly number[]): void {
@@ -216,28 +201,34 @@ export class ProtobufWriter {
    * content.
    */
   begin(field: number): number {
-    this.#tag(field, LENGTH_DELIMITED, 0);
     // Reserve one byte for the length, which is nearly always enough. If the length needs more, `end` moves the content.
-    this.#position++;
+    this.#head(field, LENGTH_DELIMITED, 0, 0);
     this.#nesting++;
     return this.length;
   }
 
   end(mark: number): void {
     this.#nesting--;
-    const length = this.length - mark;
-    const needed = varintLength(length);
-    if (needed > 1) this.#reserve(needed);
-    const start = this.#taken + mark;
-    if (needed > 1) this.#bytes.copyWithin(start - 1 + needed, start, this.#position);
-    this.#position = start - 1;
-    this.#varint(length);
-    this.#position += length;
+    this.#reserve(TAG_AND_VARINT);
+    this.#correctLength(this.#taken + mark, 1);
   }
 
+  /** Appends bytes without a tag or length. Long ones may become the `reference`. */
   raw(value: Uint8Array): void {
-    this.#reserve(this.#copiedPart(value.length));
-    this.#copy(value, value.length);
+    const length = value.length;
+    if (length > this.#copiedBytesMax && this.#nesting === 0 && this.reference === undefined) {
+      this.reference = { at: this.length, bytes: value };
+      return;
+    }
+    this.#reserve(length);
+    const bytes = this.#bytes;
+    const position = this.#position;
+    if (length <= SHORT_BYTES) {
+      for (let index = 0; index < length; index++) bytes[position + index] = value[index] ?? 0;
+    } else {
+      bytes.set(value, position);
+    }
+    this.#position = position + length;
   }
 
   /** Appends a string as raw UTF-8, without a tag or length. */
@@ -248,32 +239,62 @@ export class ProtobufWriter {
     this.#position += written;
   }
 
-  /** Leaves a gap of `length` bytes, to be filled with `patchUint32`. */
-  gap(length: number): void {
+  /** Leaves a gap of `length` bytes, and returns its position, counted from the last `take`. */
+  gap(length: number): number {
     this.#reserve(length);
+    const at = this.#position - this.#taken;
     this.#position += length;
+    return at;
   }
 
-  /** Overwrites four bytes with a big-endian number. `at` counts from the last `take`. */
-  patchUint32(at: number, value: number): void {
+  /** Fills a gap of 16 bytes with four big-endian numbers. */
+  fillGap(at: number, first: number, second: number, third: number, fourth: number): void {
     const position = this.#taken + at;
-    this.#bytes[position] = value >>> 24;
-    this.#bytes[position + 1] = value >>> 16;
-    this.#bytes[position + 2] = value >>> 8;
-    this.#bytes[position + 3] = value;
+    this.#view.setUint32(position, first);
+    this.#view.setUint32(position + 4, second);
+    this.#view.setUint32(position + 8, third);
+    this.#view.setUint32(position + 12, fourth);
   }
 
-  /** Reserves space for a tag, a number and `more` bytes, and writes the tag. */
-  #tag(field: number, wireType: number, more: number): void {
-    this.#reserve(more + TAG_AND_VARINT);
-    if (field < 16) this.#bytes[this.#position++] = (field << 3) | wireType;
-    else this.#varint((field << 3) | wireType);
+  /**
+   * Writes the tag and the 32-bit number with which most fields begin. The number is the value of the field, or its length.
+   * Also reserves `more` bytes for the content.
+   */
+  #head(field: number, wireType: number, number: number, more: number): void {
+    if (number >>> 0 !== number) throw outOfRange(field, number);
+    if (this.#position + more + TAG_AND_VARINT > this.#bytes.length) this.#grow(more + TAG_AND_VARINT);
+    const bytes = this.#bytes;
+    let position = this.#position;
+    let tag = (field << 3) | wireType;
+    for (; tag > 127; tag >>>= 7) bytes[position++] = (tag & 127) | 128;
+    bytes[position++] = tag;
+    if (number < 128) bytes[position++] = number;
+    this.#position = position;
+    if (number >= 128) this.#varint(number);
+  }
+
+  /** Writes the tag of a field with a 64-bit or fixed-width number, and reserves space for the number. */
+  #tag(field: number, wireType: number): void {
+    this.#reserve(TAG_AND_VARINT);
+    this.#varint((field << 3) | wireType);
+  }
+
+  /**
+   * Replaces the provisional length in the `width` bytes before `start` with the length of everything after them. The caller
+   * must have reserved space for a wider length.
+   */
+  #correctLength(start: number, width: number): void {
+    const length = this.#position - start;
+    const needed = varintLength(length);
+    if (needed !== width) this.#bytes.copyWithin(start - width + needed, start, this.#position);
+    this.#position = start - width;
+    this.#varint(length);
+    this.#position += length;
   }
 
   #shortText(value: string, length: number): boolean {
     const bytes = this.#bytes;
     let position = this.#position;
-    bytes[position++] = length;
     for (let index = 0; index < length; index++) {
       const code = value.charCodeAt(index);
       if (code > 127) return false;
@@ -281,30 +302,6 @@ export class ProtobufWriter {
     }
     this.#position = position;
     return true;
-  }
-
-  /** Bytes that `#copy` will need for a field of this length. */
-  #copiedPart(length: number): number {
-    return this.#isReferenced(length) ? 0 : length;
-  }
-
-  #isReferenced(length: number): boolean {
-    return length > this.#copiedBytesMax && this.#nesting === 0 && this.#reference === undefined;
-  }
-
-  #copy(value: Uint8Array, length: number): void {
-    if (this.#isReferenced(length)) {
-      this.#reference = { at: this.length, bytes: value };
-      return;
-    }
-    const bytes = this.#bytes;
-    const position = this.#position;
-    if (length <= SHORT_BYTES) {
-      for (let index = 0; index < length; index++) bytes[position + index] = value[index] ?? 0;
-    } else {
-      bytes.set(value, position);
-    }
-    this.#position = position + length;
   }
 
   #varint(value: number): void {
@@ -343,9 +340,7 @@ export class ProtobufWriter {
       needed <= this.#bufferSize ? this.#bufferSize : Math.max(needed + this.#bufferSize, used * 2),
     );
     larger.set(this.#bytes.subarray(this.#taken, this.#position), 0);
-    this.#bytes = larger;
-    this.#taken = 0;
-    this.#position = used;
+    this.#replaceBuffer(larger, used);
   }
 }
 
