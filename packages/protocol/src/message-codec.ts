@@ -12,7 +12,6 @@ import { readControlMessage, writeControlMessage, writeRestateStart } from "./co
 import {
   MessageType,
   isCommandType,
-  isNotificationType,
   type Command,
   type CompletionType,
   type JournalMessage,
@@ -49,11 +48,12 @@ export function writeProtocolMessage(writer: ProtobufWriter, message: ProtocolMe
 /** Decodes a body. Throws only ProtocolError. Byte fields are views into the body, or its slices with `slicesBytes`. */
 export function decodeMessage(type: number, body: Uint8Array, slicesBytes = false): ProtocolMessage {
   sharedReader.open(body, slicesBytes);
-  const message = isCommandType(type)
-    ? decodeProtoCommand(sharedReader, type)
-    : isNotificationType(type)
-      ? readNotification(sharedReader, type)
-      : readControlMessage(sharedReader, type);
+  const message =
+    type < MessageType.Input
+      ? readControlMessage(sharedReader, type)
+      : isCommandType(type)
+        ? decodeProtoCommand(sharedReader, type)
+        : readNotification(sharedReader, type);
   sharedReader.close();
   if (message === undefined)
     throw new ProtocolError("message-type-unknown", `Message type ${hex(type)} is unknown`);

@@ -51,7 +51,8 @@ export class ProtobufReader {
 
   /** Drops the reader's reference to the message bytes. */
   close(): void {
-    this.open(EMPTY);
+    this.#bytes = EMPTY;
+    this.#position = this.#end = 0;
   }
 
   /** The number of the next field of this message; 0 at its end. */
@@ -66,20 +67,20 @@ export class ProtobufReader {
   }
 
   uint32(): number {
-    this.#expect(VARINT);
+    if (this.#wireType !== VARINT) throw this.#wrongWireType(VARINT);
     return this.#varint32();
   }
 
   /** Reads a uint64 as a number. Values beyond 2^53 are rejected. */
   uint64(): number {
-    this.#expect(VARINT);
+    if (this.#wireType !== VARINT) throw this.#wrongWireType(VARINT);
     const low = this.#varint64();
     if (this.#high > 0x1fffff) throw tooLarge(this.#field);
     return this.#high * TWO_32 + low;
   }
 
   bigUint64(): bigint {
-    this.#expect(VARINT);
+    if (this.#wireType !== VARINT) throw this.#wrongWireType(VARINT);
     const low = this.#varint64();
     wordView.setUint32(0, this.#high);
     wordView.setUint32(4, low);
@@ -87,13 +88,13 @@ export class ProtobufReader {
   }
 
   bool(): boolean {
-    this.#expect(VARINT);
+    if (this.#wireType !== VARINT) throw this.#wrongWireType(VARINT);
     const low = this.#varint64();
     return low !== 0 || this.#high !== 0;
   }
 
   fixed32(): number {
-    this.#expect(FIXED_32);
+    if (this.#wireType !== FIXED_32) throw this.#wrongWireType(FIXED_32);
     if (this.#end - this.#position < 4) throw truncated(this.#field);
     const bytes = this.#bytes;
     const at = this.#position;
@@ -192,16 +193,15 @@ export class ProtobufReader {
     this.#position += length;
   }
 
-  #expect(wireType: number): void {
-    if (this.#wireType === wireType) return;
-    throw new ProtocolError(
+  #wrongWireType(expected: number): ProtocolError {
+    return new ProtocolError(
       "wire-type-invalid",
-      `Field ${this.#field} has wire type ${this.#wireType}, expected ${wireType}`,
+      `Field ${this.#field} has wire type ${this.#wireType}, expected ${expected}`,
     );
   }
 
   #length(): number {
-    this.#expect(LENGTH_DELIMITED);
+    if (this.#wireType !== LENGTH_DELIMITED) throw this.#wrongWireType(LENGTH_DELIMITED);
     const length = this.#varint32();
     if (length > this.#end - this.#position) throw truncated(this.#field);
     return length;
@@ -220,8 +220,7 @@ export class ProtobufReader {
     const slot = (hash ^ (hash >>> 15)) & (RECENT_TEXTS - 1);
     const recent = recentTexts[slot] ?? "";
     if (recent.length === length && this.#isText(recent, start)) return recent;
-    let text = "";
-    for (let index = start; index < end; index++) text += String.fromCharCode(bytes[index] ?? 0);
+    const text = textDecoder.decode(bytes.subarray(start, end));
     recentTexts[slot] = text;
     return text;
   }
@@ -234,11 +233,18 @@ export class ProtobufReader {
     return true;
   }
 
+  /** Tags, and most lengths and ids, have one or two bytes. Only longer numbers need the 64-bit loop. */
   #varint32(): number {
-    const first = this.#bytes[this.#position] ?? 0;
-    if (first < 128 && this.#position < this.#end) {
-      this.#position++;
+    const at = this.#position;
+    const first = this.#bytes[at] ?? 0;
+    if (first < 128 && at < this.#end) {
+      this.#position = at + 1;
       return first;
+    }
+    const second = at + 1 < this.#end ? (this.#bytes[at + 1] ?? 0) : 128;
+    if (second < 128) {
+      this.#position = at + 2;
+      return (first & 127) | (second << 7);
     }
     const low = this.#varint64();
     if (this.#high !== 0) throw tooLarge(this.#field);
