@@ -1,12 +1,11 @@
 /**
  * The number encoding used in ids: fixed-width base 62 with the alphabet 0-9a-zA-Z, where the bytes are read as a
- * little-endian integer. It works on 32-bit limbs, three characters at a time, because a remainder below 62^3 times 2^32
- * still fits in a double.
+ * little-endian integer. It works on 16-bit limbs, two characters at a time, because a remainder below 62^2 times 2^16 is
+ * still a small integer, which V8 never allocates.
  */
 
 const CHARACTERS = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
-const CUBE = 62 * 62 * 62;
-const TWO_32 = 2 ** 32;
+const SQUARE = 62 * 62;
 const INVALID = 0xff;
 
 const codes = new Uint8Array(62);
@@ -18,10 +17,10 @@ for (let index = 0; index < 62; index++) {
 }
 
 /**
- * Scratch space for the 32-bit limbs, least significant first. Four are enough for 128 bits. All calls share it, which is
+ * Scratch space for the limbs, least significant first. Eight are enough for 128 bits. All calls share it, which is
  * safe because they are synchronous.
  */
-const limbs = new Float64Array(4);
+const limbs = new Uint16Array(8);
 
 /** Encodes `length` bytes (8 or 16) of `raw`, starting at `start`, as `width` characters into `output` at `at`. */
 export function writeBase62(
@@ -32,24 +31,21 @@ export function writeBase62(
   at: number,
   width: number,
 ): void {
-  let count = length >> 2;
-  for (let index = 0; index < count; index++) limbs[index] = readLimb(raw, start + index * 4);
+  let count = length >> 1;
+  for (let index = 0, from = start; index < count; index++, from += 2)
+    limbs[index] = (raw[from] ?? 0) | ((raw[from + 1] ?? 0) << 8);
   let position = at + width;
   while (position > at) {
     let remainder = 0;
     for (let index = count - 1; index >= 0; index--) {
-      const dividend = remainder * TWO_32 + (limbs[index] ?? 0);
-      const quotient = Math.floor(dividend / CUBE);
-      limbs[index] = quotient;
-      // `| 0` makes V8 use integer arithmetic for the digits.
-      remainder = (dividend - quotient * CUBE) | 0;
+      const dividend = (remainder << 16) | (limbs[index] ?? 0);
+      remainder = dividend % SQUARE;
+      limbs[index] = (dividend - remainder) / SQUARE;
     }
     if (count > 1 && limbs[count - 1] === 0) count--;
-    const groupStart = Math.max(at, position - 3);
-    while (position > groupStart) {
-      output[--position] = codes[remainder % 62] ?? 0;
-      remainder = (remainder / 62) | 0;
-    }
+    const digit = remainder % 62;
+    output[--position] = codes[digit] ?? 0;
+    if (position > at) output[--position] = codes[(remainder - digit) / 62] ?? 0;
   }
 }
 
@@ -62,7 +58,7 @@ export function readBase62(
   start: number,
   length: number,
 ): boolean {
-  const count = length >> 2;
+  const count = length >> 1;
   /** The number of limbs in use. Higher limbs are still zero, and skipping them halves the work. */
   let used = 0;
   let position = at;
@@ -70,7 +66,7 @@ export function readBase62(
   while (position < end) {
     let carry = 0;
     let factor = 1;
-    const groupEnd = Math.min(end, position + 3);
+    const groupEnd = Math.min(end, position + 2);
     while (position < groupEnd) {
       const value = values[text.charCodeAt(position++)] ?? INVALID;
       if (value === INVALID) return false;
@@ -79,27 +75,17 @@ export function readBase62(
     }
     for (let index = 0; index < used; index++) {
       const product = (limbs[index] ?? 0) * factor + carry;
-      carry = Math.floor(product / TWO_32);
-      limbs[index] = product - carry * TWO_32;
+      carry = product >> 16;
+      limbs[index] = product & 0xffff;
     }
     if (carry === 0) continue;
     if (used === count) return false;
     limbs[used++] = carry;
   }
   for (let index = 0; index < count; index++) {
-    writeLimb(raw, start + index * 4, index < used ? (limbs[index] ?? 0) : 0);
+    const limb = index < used ? (limbs[index] ?? 0) : 0;
+    raw[start + index * 2] = limb & 0xff;
+    raw[start + index * 2 + 1] = limb >> 8;
   }
   return true;
-}
-
-function readLimb(bytes: Uint8Array, at: number): number {
-  const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16);
-  return (low | ((bytes[at + 3] ?? 0) << 24)) >>> 0;
-}
-
-function writeLimb(bytes: Uint8Array, at: number, limb: number): void {
-  bytes[at] = limb;
-  bytes[at + 1] = limb >>> 8;
-  bytes[at + 2] = limb >>> 16;
-  bytes[at + 3] = limb >>> 24;
 }

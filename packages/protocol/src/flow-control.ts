@@ -23,7 +23,8 @@ type MaybeFlow = { readonly [Name in keyof FlowControl]: FlowControl[Name] | und
 
 /** Returns only `scope` and `limitKey`, omitting those that are undefined. */
 export function pickFlowControl({ scope, limitKey }: MaybeFlow): FlowControl {
-  return { ...(scope === undefined ? {} : { scope }), ...(limitKey === undefined ? {} : { limitKey }) };
+  if (scope === undefined) return limitKey === undefined ? {} : { limitKey };
+  return limitKey === undefined ? { scope } : { scope, limitKey };
 }
 
 /** Returns true if the string is a valid scope or a valid part of a limit key. */

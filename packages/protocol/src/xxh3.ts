@@ -55,9 +55,9 @@ function hashNothing(): void {
 }
 
 function hashUpTo3(input: Uint8Array, length: number): void {
-  const first = byte(input, 0);
-  const middle = byte(input, length >> 1);
-  const last = byte(input, length - 1);
+  const first = input[0] ?? 0;
+  const middle = input[length >> 1] ?? 0;
+  const last = input[length - 1] ?? 0;
   const combined = (first << 16) | (middle << 24) | last | (length << 8);
   low = combined ^ word(secret, 0) ^ word(secret, 4);
   high = 0;
@@ -268,13 +268,8 @@ function swapBytes(value: number): number {
 }
 
 function word(bytes: Uint8Array, at: number): number {
-  return (
-    byte(bytes, at) | (byte(bytes, at + 1) << 8) | (byte(bytes, at + 2) << 16) | (byte(bytes, at + 3) << 24)
-  );
-}
-
-function byte(bytes: Uint8Array, at: number): number {
-  return bytes[at] ?? 0;
+  const lower = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
+  return lower | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
 }
 
 function half(lanes: Uint32Array, at: number): number {
