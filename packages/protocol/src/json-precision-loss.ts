@@ -63,6 +63,8 @@ export function eventTakesLargeNumbers(name: string, services: readonly EventRec
 function hasLongDigitRun(json: Uint8Array): boolean {
   for (let at = DIGITS_MIN - 1; at < json.length; at += DIGITS_MIN) {
     if (!isDigit(json[at] ?? 0)) continue;
+    // A long run extends for at least half of `DIGITS_MIN` in one direction, so most numbers need not be measured.
+    if (!isDigit(json[at - DIGITS_MIN / 2] ?? 0) && !isDigit(json[at + DIGITS_MIN / 2] ?? 0)) continue;
     let start = at;
     let end = at + 1;
     while (start > 0 && isDigit(json[start - 1] ?? 0)) start--;

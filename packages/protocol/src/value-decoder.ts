@@ -38,7 +38,8 @@ export function decodeValue(bytes: Uint8Array): unknown {
 function decodeText(bytes: Uint8Array): string {
   if (bytes.length > SHORT_BYTES_MAX) return textDecoder.decode(bytes);
   let text = "";
-  for (const byte of bytes) {
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at] ?? 0;
     if (byte > 0x7f) return textDecoder.decode(bytes);
     text += String.fromCharCode(byte);
   }

@@ -103,7 +103,7 @@ function isPlainObject(value: object, depth: number): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (Array.isArray(value)) {
     if (prototype !== Array.prototype) return false;
-    for (const item of value) if (!isPlain(item, depth + 1)) return false;
+    for (let index = 0; index < value.length; index++) if (!isPlain(value[index], depth + 1)) return false;
     return true;
   }
   if (prototype !== Object.prototype && prototype !== null) return false;
