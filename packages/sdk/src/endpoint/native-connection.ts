@@ -151,10 +151,8 @@ export class SdkNativeConnection {
       this.#giveUp(problem, "the connection received data that is not valid in the native protocol");
       return;
     }
-    for (const frame of frames) {
-      this.#handleFrame(frame);
-      if (this.#isClosed) return;
-    }
+    for (let index = 0; index < frames.length && !this.#isClosed; index++)
+      this.#handleFrame(frames[index] as TransportFrame);
   }
 
   #giveUp(problem: string, reason: string): void {
@@ -394,13 +392,15 @@ export class SdkNativeConnection {
   #scheduleWrite(): void {
     if (this.#isWriteScheduled || this.#isHeldBack || this.#isClosed) return;
     this.#isWriteScheduled = true;
-    this.#options.environment.turns.whenQuiet(() => {
-      this.#isWriteScheduled = false;
-      if (this.#isClosed || this.#isHeldBack) return;
-      if (this.#owedPong !== undefined) this.#writer.appendPong(this.#owedPong);
-      this.#owedPong = undefined;
-      if (this.#writer.length === 0) return;
-      this.#isHeldBack = !this.#writer.writeTo(this.#options.pipe);
-    });
+    this.#options.environment.turns.whenQuiet(this.#flush);
   }
+
+  readonly #flush = (): void => {
+    this.#isWriteScheduled = false;
+    if (this.#isClosed || this.#isHeldBack) return;
+    if (this.#owedPong !== undefined) this.#writer.appendPong(this.#owedPong);
+    this.#owedPong = undefined;
+    if (this.#writer.length === 0) return;
+    this.#isHeldBack = !this.#writer.writeTo(this.#options.pipe);
+  };
 }

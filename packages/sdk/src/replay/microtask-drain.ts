@@ -26,30 +26,33 @@ export function trackMicrotaskDrain(defer: (callback: () => void) => void): Turn
   let over = 0;
   let lastTouched = 0;
   let isScheduled = false;
-  let waiting: Array<() => void> = [];
-  let closing: Array<() => void> = [];
+  let waiting: Array<() => void> | undefined;
+  let closing: Array<() => void> | undefined;
+  // A reaction takes the same place in the queue as a `queueMicrotask` callback, for which Node also creates an AsyncResource.
+  // An async function returns a native promise, even if a library has replaced the global `Promise`.
+  const resolved = (async (): Promise<void> => {})();
 
   function schedule(): void {
     if (isScheduled) return;
     isScheduled = true;
-    queueMicrotask(close);
+    void resolved.then(close);
   }
 
   // Microtasks queued between here and `finish` belong to the next round, because they may not have run by then.
   function close(): void {
     open += 1;
     closing = waiting;
-    waiting = [];
+    waiting = undefined;
     defer(finish);
   }
 
   function finish(): void {
     over = open - 1;
     isScheduled = false;
-    if (lastTouched === open || waiting.length > 0) schedule();
+    if (lastTouched === open || waiting !== undefined) schedule();
     const callbacks = closing;
-    closing = [];
-    for (const callback of callbacks) callback();
+    closing = undefined;
+    if (callbacks !== undefined) for (let index = 0; index < callbacks.length; index++) callbacks[index]?.();
   }
 
   return {
@@ -61,7 +64,8 @@ export function trackMicrotaskDrain(defer: (callback: () => void) => void): Turn
     isOver: (round) => round <= over,
     whenQuiet(callback): void {
       lastTouched = open;
-      waiting.push(callback);
+      if (waiting === undefined) waiting = [callback];
+      else waiting.push(callback);
       schedule();
     },
   };
