@@ -25,7 +25,7 @@ export class NamedSignalDispatcher {
   readonly #progress: Progress;
   /** The message that each wait has consumed. */
   #taken: WeakMap<DurableOp, Message> | undefined = undefined;
-  readonly #byName = new Map<string, Waits>();
+  #byName: Map<string, Waits> | undefined = undefined;
   /** Signals that have arrived but that no wait has consumed. */
   #arrived: Message[] = [];
   #receivedNames: Set<string> | undefined = undefined;
@@ -42,7 +42,7 @@ export class NamedSignalDispatcher {
 
   /** Returns the number of signals with this name that the handler has received. */
   consumed(name: string): number {
-    return this.#byName.get(name)?.consumed ?? 0;
+    return this.#byName?.get(name)?.consumed ?? 0;
   }
 
   /** Returns the names of the signals that the handler has received since the last call. */
@@ -54,7 +54,7 @@ export class NamedSignalDispatcher {
 
   /** Returns true if there is a pending wait for this name. */
   isAwaited(name: string): boolean {
-    return this.#byName.get(name)?.open.some(({ isSettled }) => !isSettled) === true;
+    return this.#byName?.get(name)?.open.some(({ isSettled }) => !isSettled) === true;
   }
 
   /** Returns true if this name has more pending waits than signals that have arrived for them. */
@@ -83,7 +83,7 @@ export class NamedSignalDispatcher {
 
   /** Returns a pending wait that the handler has awaited, if there is one. */
   findAwaited(): DurableOp | undefined {
-    return [...this.#byName.values()]
+    return [...(this.#byName?.values() ?? [])]
       .flatMap(({ open }) => open)
       .find(({ isSettled, promise }) => !isSettled && promise.awaited);
   }
@@ -166,8 +166,9 @@ export class NamedSignalDispatcher {
   }
 
   #waits(name: string): Waits {
-    let waits = this.#byName.get(name);
-    if (waits === undefined) this.#byName.set(name, (waits = { open: [], early: [], consumed: 0 }));
+    let waits = this.#byName?.get(name);
+    if (waits === undefined)
+      (this.#byName ??= new Map()).set(name, (waits = { open: [], early: [], consumed: 0 }));
     return waits;
   }
 }

@@ -15,7 +15,7 @@ const PRUNE_AT_MIN = 64;
 /** Holds all operations of an attempt, and maps each notification to the operation that it settles. */
 export class DurableOperationTable {
   readonly #byCompletion: Array<DurableOp | undefined> = [];
-  readonly #bySignal = new Map<number, DurableOp>();
+  #bySignal: Map<number, DurableOp> | undefined = undefined;
   /** The number of notifications that have been delivered. */
   position = 0;
   /** The number of failures that have been delivered. */
@@ -27,8 +27,8 @@ export class DurableOperationTable {
   /** The number of signal waits and awakeables that the handler has started. The journal has no commands for them. */
   waitsWithoutCommand = 0;
   /** Results that arrived before the code issued their operation. */
-  readonly #earlyCompletions = new Map<number, EarlyResult>();
-  readonly #earlySignals = new Map<number, EarlyResult>();
+  #earlyCompletions: Map<number, EarlyResult> | undefined = undefined;
+  #earlySignals: Map<number, EarlyResult> | undefined = undefined;
   /** Unsettled operations and ignored failures, in creation order. Other operations remain until the next pruning. */
   #live: DurableOp[] = [];
   #pruneAt = PRUNE_AT_MIN;
@@ -36,7 +36,10 @@ export class DurableOperationTable {
   /** Registers an operation, and settles it immediately if its notification has already arrived. */
   add(operation: DurableOp): void {
     if (this.#live.length >= this.#pruneAt) this.#prune();
-    this.#live.push(operation);
+    // In sequential code, each operation replaces its finished predecessor, so the list neither grows nor retains results.
+    const last = this.#live.at(-1);
+    const isLastFinished = last?.isSettled === true && last.failure === undefined;
+    this.#live[this.#live.length - (isLastFinished ? 1 : 0)] = operation;
     operation.isRegistered = true;
     operation.round = this.round;
     operation.promise.receipts = this.receipts;
@@ -57,8 +60,8 @@ export class DurableOperationTable {
     if (signalName !== undefined) {
       this.named.deliver(signalName, signal);
     } else if (index !== undefined) {
-      const operation = this.#bySignal.get(index);
-      if (operation === undefined) this.#earlySignals.set(index, [result, this.position]);
+      const operation = this.#bySignal?.get(index);
+      if (operation === undefined) (this.#earlySignals ??= new Map()).set(index, [result, this.position]);
       else operation.settle(result, this.position);
     }
   }
@@ -74,7 +77,7 @@ export class DurableOperationTable {
     if (result.kind === "failure") this.failures += 1;
     const operation = this.#byCompletion[completionId];
     if (operation === undefined) {
-      this.#earlyCompletions.set(completionId, [result, position]);
+      (this.#earlyCompletions ??= new Map()).set(completionId, [result, position]);
       return undefined;
     }
     this.#byCompletion[completionId] = undefined;
@@ -122,18 +125,17 @@ export class DurableOperationTable {
 
   #addCompletion(id: number, operation: DurableOp): void {
     this.#byCompletion[id] = operation;
-    if (this.#earlyCompletions.size === 0) return;
-    const early = this.#earlyCompletions.get(id);
+    const early = this.#earlyCompletions?.get(id);
     if (early === undefined) return;
     // If the result is a callee id, keep it in the map. A call starts waiting for that id before its command is compared
     // with the journal. After a mismatch, an undo step may need the result for the same completion id.
-    if (operation.kind !== "call id") this.#earlyCompletions.delete(id);
+    if (operation.kind !== "call id") this.#earlyCompletions?.delete(id);
     this.complete(id, ...early);
   }
 
   #addSignal(index: number, operation: DurableOp): void {
-    this.#bySignal.set(index, operation);
-    const early = this.#earlySignals.get(index);
+    (this.#bySignal ??= new Map()).set(index, operation);
+    const early = this.#earlySignals?.get(index);
     if (early !== undefined) operation.settle(...early);
   }
 

@@ -34,8 +34,10 @@ export class OperationsWithoutUndo {
 
   add(operation: DurableOp): void {
     // Drop the finished operations at the end, so that a long attempt does not retain their results.
-    this.#operations.length = this.#operations.findLastIndex(isOutcomeUnknown) + 1;
-    this.#operations.push(operation);
+    // The array is never emptied, because V8 would free its storage and allocate it again for each step.
+    const end = this.#operations.findLastIndex(isOutcomeUnknown) + 1;
+    this.#operations[end] = operation;
+    this.#operations.length = end + 1;
   }
 }
 
