@@ -125,8 +125,8 @@ export class CommandTracker {
 
   /** See `InheritedCommandMatcher.rejectRenamed`. After a cancellation, the handler may take any path. */
   rejectRenamed(command: Command, failures: number): Error | undefined {
-    return this.remaining === 0 && this.cancels === 0
-      ? this.kept?.rejectRenamed(command, failures)
+    return this.kept !== undefined && this.remaining === 0 && this.cancels === 0
+      ? this.kept.rejectRenamed(command, failures)
       : undefined;
   }
 

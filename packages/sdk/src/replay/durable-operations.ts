@@ -46,7 +46,7 @@ export class DurablePromise<Value> extends Promise<Value> {
     onFulfilled?: ((value: Value) => Fulfilled | PromiseLike<Fulfilled>) | null,
     onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,
   ): Promise<Fulfilled | Rejected> {
-    const { operation } = this;
+    const operation = this.#operation;
     this.markAwaited();
     if (operation === undefined) return super.then(onFulfilled, onRejected);
     operation.use();
@@ -262,12 +262,15 @@ export class DurableOp<Value = unknown> {
       this.#readFailed(error);
       return;
     }
-    if (value instanceof Promise)
-      value.then(
-        (late) => this.resolve(late),
-        (error: unknown) => this.#readFailed(error),
-      );
+    if (value instanceof Promise) this.#settleLater(value);
     else this.resolve(value);
+  }
+
+  #settleLater(value: Promise<Value>): void {
+    value.then(
+      (late) => this.resolve(late),
+      (error: unknown) => this.#readFailed(error),
+    );
   }
 
   #readFailed(error: unknown): void {

@@ -13,10 +13,22 @@ export class PriorExecutionTracker {
   /** The position of the last notification that a lost attempt can have received. */
   #lastPosition = 0;
 
-  constructor({ failedEntries = 0, lostEntries, attempt, knownEntries }: StartMessage) {
+  /** Returns undefined if no earlier attempt failed or was lost. */
+  static of({
+    failedEntries = 0,
+    lostEntries,
+    attempt,
+    knownEntries,
+  }: StartMessage): PriorExecutionTracker | undefined {
     // An older engine does not say how the earlier attempts ended.
-    this.#lostEntries = lostEntries ?? (attempt > 1 ? knownEntries : 0);
-    this.#failedEntries = Math.max(failedEntries, this.#lostEntries);
+    const lost = lostEntries ?? (attempt > 1 ? knownEntries : 0);
+    const failed = Math.max(failedEntries, lost);
+    return failed === 0 ? undefined : new PriorExecutionTracker(failed, lost);
+  }
+
+  private constructor(failedEntries: number, lostEntries: number) {
+    this.#failedEntries = failedEntries;
+    this.#lostEntries = lostEntries;
   }
 
   /** Call for each entry of the stored journal. */

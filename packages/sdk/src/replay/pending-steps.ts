@@ -13,7 +13,8 @@ import { STREAM_OPTION_KEYS } from "../definition/option-names.ts";
 import type { TerminalError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { AbandonedStep } from "./abandoned-steps.ts";
-import { ignoreReads } from "./development/read-warnings.ts";
+import type { AsyncContexts } from "./async-contexts.ts";
+import { ignoreReads, isWatchingReads } from "./development/read-warnings.ts";
 import type { DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
 import { logError } from "./error-conversion.ts";
@@ -29,12 +30,13 @@ import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./str
 /** The steps of an attempt that have no recorded result, and their shared state. */
 export class PendingSteps {
   readonly start: StartMessage;
+  readonly invocationId: string;
   readonly environment: Environment;
   /** The group whose executions must not run concurrently. See `OrphanedExecutions`. */
   readonly group: string;
   readonly values: SessionSerde;
   readonly fencingTokens: FencingTokenSource;
-  readonly interruptions: PriorExecutionTracker;
+  readonly interruptions: PriorExecutionTracker | undefined;
   readonly send: (message: SdkMessage) => void;
   /** Called when the state of a step changes, because that can affect when the attempt ends. */
   readonly changed: (step: StepRunner) => void;
@@ -68,20 +70,17 @@ export class PendingSteps {
     notes: ValidationNoteTracker,
   ) {
     this.start = of.start;
+    this.invocationId = of.start.invocationId;
     this.environment = of.environment;
     this.group = of.group;
     this.values = of.values;
     this.fencingTokens = new FencingTokenSource(of.start);
-    this.interruptions = new PriorExecutionTracker(of.start);
+    this.interruptions = PriorExecutionTracker.of(of.start);
     this.send = of.send;
     this.changed = of.changed;
     this.drain = of.drain;
     this.rejectsMisuse = of.rejectsMisuse;
     this.#notes = notes;
-  }
-
-  get invocationId(): string {
-    return this.start.invocationId;
   }
 
   listenerFailed(error: unknown): void {
@@ -176,11 +175,9 @@ export class PendingSteps {
   }
 
   /** Returns true if an earlier invocation may have had an effect under the step's idempotency key. */
-  hasUnknownKey(keptKey: string | undefined): boolean {
+  hasUnknownKey(keptKey: string): boolean {
     const unknown = this.start.keptKeys?.unknown;
-    return (
-      unknown !== undefined && keptKey !== undefined && (this.#unknownKeys ??= new Set(unknown)).has(keptKey)
-    );
+    return unknown !== undefined && (this.#unknownKeys ??= new Set(unknown)).has(keptKey);
   }
 
   /** Calls a step function in a way that detects any use of `ctx` inside it. */
@@ -188,10 +185,15 @@ export class PendingSteps {
     const { contexts } = this.environment;
     this.#callDepth += 1;
     try {
-      return contexts === undefined ? run(step) : ignoreReads(() => contexts.runStep(this, run, step));
+      if (contexts === undefined) return run(step);
+      return isWatchingReads() ? this.#callUnwatched(contexts, run, step) : contexts.runStep(this, run, step);
     } finally {
       this.#callDepth -= 1;
     }
+  }
+
+  #callUnwatched(contexts: AsyncContexts, run: (step: StepContext) => unknown, step: StepContext): unknown {
+    return ignoreReads(() => contexts.runStep(this, run, step));
   }
 
   /** Call before the attempt fails, so that neither this attempt nor the next one uses the results of the running functions. */

@@ -113,6 +113,9 @@ export interface RunnableHandler extends SdkFinalizerOptions, DeclaredRules {
   invoke(session: HandlerSession, input: InputCommand): unknown;
 }
 
+/** The notification queue is replaced only after this many deliveries, so that a step does not allocate a new one. */
+const QUEUE_RENEWED_AT = 16;
+
 export class HandlerSession implements SdkSessionPort {
   readonly start: StartMessage;
   readonly environment: Environment;
@@ -213,13 +216,13 @@ export class HandlerSession implements SdkSessionPort {
       this.#triggers.request(message.early);
       this.#decideWhenQuiet();
     } else if (message.type === MessageType.AwaitingRequest) {
-      this.environment.turns.whenQuiet(() => this.#reportAwaited());
+      this.#reportAwaitedWhenQuiet();
     } else if (message.type === MessageType.Start) {
       this.#failProtocol("a second Start message");
     } else if (this.#entriesMissing > 0) {
       this.#load(message);
     } else if (isSchemaSignal(message)) {
-      this.notes.acknowledged(() => this.#resume());
+      this.#acknowledgeNote();
     } else if (isNotificationOrAck(message)) {
       this.#push(message);
     } else {
@@ -227,8 +230,14 @@ export class HandlerSession implements SdkSessionPort {
     }
   }
 
-  #reportAwaited(): void {
-    this.#send({ type: MessageType.Awaiting, ...this.#operations.awaitingSet(this.#operations.awaited()) });
+  #reportAwaitedWhenQuiet(): void {
+    this.environment.turns.whenQuiet(() =>
+      this.#send({ type: MessageType.Awaiting, ...this.#operations.awaitingSet(this.#operations.awaited()) }),
+    );
+  }
+
+  #acknowledgeNote(): void {
+    this.notes.acknowledged(() => this.#resume());
   }
 
   /** If the handler is waiting outside `ctx`, returns a number that changes when the handler continues. */
@@ -255,7 +264,7 @@ export class HandlerSession implements SdkSessionPort {
     else if (isNotificationOrAck(message)) this.#loadNotification(message);
     else if (message.type === MessageType.Input) this.#input = message;
     else this.#commands.load(message as Command);
-    this.#steps.interruptions.load(message);
+    this.#steps.interruptions?.load(message);
     this.#cancellations?.loaded(message);
     if (this.#entriesMissing === 0) queueMicrotask(() => this.#begin());
   }
@@ -380,7 +389,7 @@ export class HandlerSession implements SdkSessionPort {
     this.#queue[this.#next] = undefined;
     this.#next += 1;
     this.#operations.position += 1;
-    if (this.#next === this.#queue.length) {
+    if (this.#next === this.#queue.length && this.#next >= QUEUE_RENEWED_AT) {
       this.#queue = [];
       this.#next = 0;
     }
@@ -615,7 +624,9 @@ export class HandlerSession implements SdkSessionPort {
       completionId,
       commandIndex: this.#commands.nextIndex,
       receivedPosition: this.#operations.receipts.position,
-      undoIfUnknown: options?.undoIfUnknown ?? this.#commands.undoesUnknownSteps(this.program),
+      undoIfUnknown:
+        options?.undo !== undefined &&
+        (options.undoIfUnknown ?? this.#commands.undoesUnknownSteps(this.program)),
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
@@ -757,7 +768,7 @@ export class HandlerSession implements SdkSessionPort {
    * was stopped here, during an unrecorded wait that was shorter in this replay.
    */
   refuses(): boolean {
-    if (this.strict === undefined || this.isInCleanup) return false;
+    if (this.#cancellations?.strict === undefined || this.isInCleanup) return false;
     const isOverdue =
       this.isCancelAhead && !this.#ending.hasBegun && (this.#commands.peek()?.cancelsBefore ?? 0) > 0;
     if (isOverdue && !this.isStopped) this.cancellations.interrupt();

@@ -49,6 +49,10 @@ export interface StepOwnerAttempt extends AbortListenerHost {
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
 }
 
+export interface StepCaller {
+  call(run: (step: StepContext) => unknown, step: StepContext): unknown;
+}
+
 /** One execution of a step function. It is also the argument that the function receives. */
 export class StepExecution implements StepContext {
   /** Executions in the same group must not run concurrently. See `OrphanedExecutions`. */
@@ -157,22 +161,23 @@ export class StepExecution implements StepContext {
     return this.#end;
   }
 
-  /** Calls the function. If it is synchronous, the owner receives the result before this method returns. */
-  begin(run: () => unknown): void {
+  /** Calls the function through `caller`. If it is synchronous, the owner receives the result before this method returns. */
+  begin(caller: StepCaller, run: (step: StepContext) => unknown): void {
     try {
-      const value = run();
-      if (!isThenable(value)) {
-        this.#settle({ kind: "returned", value });
-        return;
-      }
-      // This is equivalent to `await`, and works for any thenable.
-      Promise.resolve(value).then(
-        (result) => this.#settle({ kind: "returned", value: result }),
-        (error: unknown) => this.#settle({ kind: "threw", error }),
-      );
+      const value = caller.call(run, this);
+      if (isThenable(value)) this.#await(value);
+      else this.#settle({ kind: "returned", value });
     } catch (error) {
       this.#settle({ kind: "threw", error });
     }
+  }
+
+  /** This is equivalent to `await`, and works for any thenable. */
+  #await(value: PromiseLike<unknown>): void {
+    Promise.resolve(value).then(
+      (result) => this.#settle({ kind: "returned", value: result }),
+      (error: unknown) => this.#settle({ kind: "threw", error }),
+    );
   }
 
   /** `blockMs` is how long the next execution waits for this one to finish. */

@@ -15,13 +15,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext } from "../context.ts";
-import { parseRetryIntervalMs, remainingWaitMs } from "../definition/durations.ts";
-import {
-  retryErrorDelayMs,
-  retryDelayMs,
-  stepRetryPolicy,
-  type StepRetryPolicy,
-} from "../definition/retry-policy.ts";
+import { retryErrorDelayMs, retryDelayMs, type StepRetryPolicy } from "../definition/retry-policy.ts";
 import {
   findInCauses,
   CancelledError,
@@ -56,8 +50,8 @@ import { inheritedStepResult } from "./inherited-commands.ts";
 import type { PriorExecutionTracker } from "./interrupted-attempts.ts";
 import type { SessionSerde } from "./session-codec.ts";
 import {
-  defaultStopTimeoutMs,
   type PriorExecutionEffect,
+  type StepCaller,
   StepExecution,
   type FencingTokenSource,
   type StepOwnerAttempt,
@@ -65,6 +59,7 @@ import {
   whenStepsFinished,
   type StepFunctionResult,
 } from "./step-executions.ts";
+import { DEFAULT_STEP_POLICY, type StepPolicy, toStepPolicy } from "./step-policy.ts";
 import type { StepUndo } from "./undo.ts";
 import { unstoredResultError } from "./unstored-result.ts";
 
@@ -103,22 +98,21 @@ function stepStartValue(values: StepValues | undefined, completionId: number): n
 }
 
 /** The members of `Steps` that a step uses. */
-interface Attempt extends StepOwnerAttempt {
+interface Attempt extends StepOwnerAttempt, StepCaller {
   readonly start: StartMessage;
   readonly environment: Environment;
   readonly invocationId: string;
   readonly group: string;
   readonly values: SessionSerde;
   readonly fencingTokens: FencingTokenSource;
-  readonly interruptions: PriorExecutionTracker;
+  readonly interruptions: PriorExecutionTracker | undefined;
   readonly isDraining: boolean;
   readonly cancelReason: TerminalError | undefined;
   send(message: SdkMessage): void;
   changed(step: StepRunner): void;
   drain(): void;
   keyOf(name: string, role: StepRole, completionId: number): string | undefined;
-  hasUnknownKey(keptKey: string | undefined): boolean;
-  call(run: (step: StepContext) => unknown, step: StepContext): unknown;
+  hasUnknownKey(keptKey: string): boolean;
 }
 
 /** One `ctx.run` call. It executes the function, retries it, and proposes its result for the journal. */
@@ -136,6 +130,8 @@ export class StepRunner {
   hasUncatchableError = false;
   /** Set if a restart keeps the result. The function is then never called. */
   kept: InheritedCommand | undefined = undefined;
+  /** The result that this attempt has sent. */
+  proposal: Result | undefined = undefined;
   /** The recorded result, once it has been delivered. */
   outcome: NotificationResult | undefined = undefined;
   /** While backing off, the start time of the next execution on the clock of `backoffTime`. */
@@ -148,22 +144,13 @@ export class StepRunner {
   failures: number;
   readonly #steps: Attempt;
   readonly #function: (step: StepContext) => unknown;
-  readonly #timeoutMs: number | undefined;
-  readonly #stopTimeoutMs: number;
-  readonly #retryPolicy: StepRetryPolicy | undefined;
-  readonly #verifiesOutcome: boolean;
-  readonly #isAtMostOnce: boolean;
-  /** True for the SDK's own steps, and for a transaction, which commits only once. */
-  readonly #isSafeToRepeat: boolean;
+  readonly #policy: StepPolicy;
   readonly #wasInterrupted: boolean;
   readonly #undoIfUnknown: boolean;
-  /** The undo of a transaction reads the result from the database instead. */
-  readonly #keepsLateResult: boolean;
   readonly #undoes: StepRunner | undefined;
   readonly #keptKey: string | undefined;
   #execution: StepExecution | undefined = undefined;
   #stopTimer: (() => void) | undefined = undefined;
-  #proposal: Result | undefined = undefined;
   #earlier: PriorExecutionEffect;
   #delayMs: number;
   #cancellation: CancelledError | undefined = undefined;
@@ -184,26 +171,21 @@ export class StepRunner {
       ? 0
       : stepStartValue(steps.start.stepDelays, step.completionId);
     this.#function = step.run;
-    this.#timeoutMs =
-      options?.timeout === undefined
-        ? undefined
-        : remainingWaitMs(options.timeout, "timeout", steps.environment.now());
-    this.#keptKey = steps.keyOf(this.name, options?.role ?? "step", step.completionId);
-    this.#isAtMostOnce = options?.role === "at-most-once";
-    this.#wasInterrupted = this.failures > 0 || steps.interruptions.follow(step.commandIndex);
+    this.#policy = options === undefined ? DEFAULT_STEP_POLICY : toStepPolicy(options, steps.environment);
+    const keptKey =
+      steps.start.keptKeys && steps.keyOf(this.name, options?.role ?? "step", step.completionId);
+    this.#keptKey = keptKey;
+    const { interruptions } = steps;
+    this.#wasInterrupted = this.failures > 0 || interruptions?.follow(step.commandIndex) === true;
     // An `atMostOnce` step cannot have run without a recorded command.
-    const mayBeLost = !this.#isAtMostOnce && steps.interruptions.mayHaveReached(step.receivedPosition);
+    const mayBeLost =
+      !this.#policy.isAtMostOnce && interruptions?.mayHaveReached(step.receivedPosition) === true;
     // The causes of earlier failures are unknown here, so assume that one of them may have been a timeout.
-    if (this.#wasInterrupted) this.#earlier = this.#timeoutMs === undefined ? "unknown" : "timed-out";
-    else this.#earlier = mayBeLost || steps.hasUnknownKey(this.#keptKey) ? "unknown" : "none";
-    this.#stopTimeoutMs =
-      parseRetryIntervalMs(options?.stopTimeout, "stopTimeout") ??
-      defaultStopTimeoutMs(options?.undo !== undefined);
-    this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
-    this.#verifiesOutcome = options?.verifiesOutcome === true;
-    this.#isSafeToRepeat = this.#verifiesOutcome || !USER_ROLES.has(options?.role ?? "step");
-    this.#undoIfUnknown = step.undoIfUnknown && options?.undo !== undefined;
-    this.#keepsLateResult = options?.undo !== undefined && options.role !== "transaction";
+    if (this.#wasInterrupted) this.#earlier = this.#policy.timeoutMs === undefined ? "unknown" : "timed-out";
+    else
+      this.#earlier =
+        mayBeLost || (keptKey !== undefined && steps.hasUnknownKey(keptKey)) ? "unknown" : "none";
+    this.#undoIfUnknown = step.undoIfUnknown;
     this.#undoes = step.undoes;
   }
 
@@ -213,12 +195,8 @@ export class StepRunner {
 
   /** The result of a successful execution. A cancellation can start the undo before that result is acknowledged. */
   get success(): NotificationResult | undefined {
-    const result = this.outcome ?? this.#proposal;
+    const result = this.outcome ?? this.proposal;
     return result?.kind === "failure" ? undefined : result;
-  }
-
-  get proposal(): Result | undefined {
-    return this.#proposal;
   }
 
   /** Executions of this step that were started in an earlier attempt, or aborted, and may still be running. */
@@ -249,10 +227,13 @@ export class StepRunner {
       });
     }
     const { environment, group } = this.#steps;
-    if (this.#delayMs === 0 && environment.left.of(group).length === 0) {
-      this.#execute();
-      return;
-    }
+    if (this.#delayMs === 0 && environment.left.of(group).length === 0) this.#execute();
+    else this.#startAfterEarlierAttempts();
+  }
+
+  /** Starts a step that may still be backing off, or whose group has executions from earlier attempts. */
+  #startAfterEarlierAttempts(): void {
+    const { environment } = this.#steps;
     const requested = this.#orphans.find(({ isAborted }) => !isAborted);
     if (requested?.output?.isComplete === false) {
       requested.abort(new Error("the output of this execution was withdrawn"), environment.elapsed());
@@ -300,7 +281,8 @@ export class StepRunner {
     this.#own(execution);
     execution.output?.resend();
     if (execution.end !== undefined) this.executionEnded(execution, execution.end);
-    else this.#startClock(execution, elapsed() - execution.startedAt);
+    else if (this.#policy.timeoutMs !== undefined)
+      this.#startClock(execution, this.#policy.timeoutMs, elapsed() - execution.startedAt);
   }
 
   /**
@@ -335,7 +317,7 @@ export class StepRunner {
   }
 
   #execute(): void {
-    if (this.#isAtMostOnce && this.#wasInterrupted) return this.#failOnce("was interrupted");
+    if (this.#policy.isAtMostOnce && this.#wasInterrupted) return this.#failOnce("was interrupted");
     if (this.#steps.isDraining) {
       this.state = "put off";
       this.#steps.changed(this);
@@ -353,13 +335,16 @@ export class StepRunner {
       attempt: this.failures + 1,
       fencingToken: this.#steps.fencingTokens.next(),
       startedAt: environment.elapsed(),
-      stopTimeoutMs: this.#stopTimeoutMs,
+      stopTimeoutMs: this.#policy.stopTimeoutMs,
     });
     this.#own(execution);
-    this.#startClock(execution, 0);
-    const run = (): unknown => this.#steps.call(this.#function, execution);
-    if (this.context === undefined) execution.begin(run);
-    else this.context.runInAsyncScope(() => execution.begin(run));
+    if (this.#policy.timeoutMs !== undefined) this.#startClock(execution, this.#policy.timeoutMs, 0);
+    if (this.context === undefined) execution.begin(this.#steps, this.#function);
+    else this.#beginIn(this.context, execution);
+  }
+
+  #beginIn(context: CapturedAsyncContext, execution: StepExecution): void {
+    context.runInAsyncScope(() => execution.begin(this.#steps, this.#function));
   }
 
   #own(execution: StepExecution): void {
@@ -438,12 +423,12 @@ export class StepRunner {
 
   #pauseWithoutResult(cause: unknown): void {
     const error = this.errorMessage(cause, ErrorBehavior.Pause);
-    if (this.#isSafeToRepeat) return this.#endAttemptWith(error);
+    if (this.#policy.isSafeToRepeat) return this.#endAttemptWith(error);
     this.#endAttemptWith(
       unstoredResultError(error, {
         invocationId: this.#steps.invocationId,
         commandIndex: this.commandIndex,
-        isAtMostOnce: this.#isAtMostOnce,
+        isAtMostOnce: this.#policy.isAtMostOnce,
       }),
     );
   }
@@ -462,13 +447,13 @@ export class StepRunner {
     const isOrdinary =
       outcome === undefined && !isPauseError(error) && !safeInstanceOf(error, RetryableError);
     this.hasUncatchableError =
-      isOrdinary && this.#undoes === undefined && !Number.isFinite(this.#retryPolicy?.attempts);
+      isOrdinary && this.#undoes === undefined && !Number.isFinite(this.#policy.retry?.attempts);
     if (outcome !== undefined) this.#proposeFailure(outcome, isRejection);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
-    else if (this.#isAtMostOnce) this.#failOnce(`failed with ${errorString(error)}`, { cause: error });
-    else if (this.#retryPolicy === undefined || (isError(error) && ENDS_ATTEMPT_SYMBOL in error))
+    else if (this.#policy.isAtMostOnce) this.#failOnce(`failed with ${errorString(error)}`, { cause: error });
+    else if (this.#policy.retry === undefined || (isError(error) && ENDS_ATTEMPT_SYMBOL in error))
       this.#endAttempt(error, ErrorBehavior.Retry, this.#retryAfterMs(error));
-    else this.#retry(this.#retryPolicy, error);
+    else this.#retry(this.#policy.retry, error);
   }
 
   #retryAfterMs(error: unknown): number | undefined {
@@ -481,7 +466,7 @@ export class StepRunner {
     this.failures += 1;
     const { failures } = this;
     const isLast = failures >= policy.attempts;
-    if (isLast && !(this.#verifiesOutcome && error instanceof TimeoutError)) {
+    if (isLast && !(this.#policy.verifiesOutcome && error instanceof TimeoutError)) {
       const attempts = failures === 1 ? "1 attempt" : `${failures} attempts`;
       const message = `step ${JSON.stringify(this.name)} failed after ${attempts}: ${errorString(error)}`;
       this.#proposeFailure(new StepExhaustedError(message, { cause: error }), true);
@@ -528,7 +513,7 @@ export class StepRunner {
 
   /** `isVerifiable` is true if the function ended with a final error of its own. See `ParsedStepOptions.verifiesOutcome`. */
   #proposeFailure(error: TerminalError, isVerifiable: boolean): void {
-    const isUnknown = this.#earlier !== "none" && !(isVerifiable && this.#verifiesOutcome);
+    const isUnknown = this.#earlier !== "none" && !(isVerifiable && this.#policy.verifiesOutcome);
     const needsUndo = isUnknown && (this.#undoIfUnknown || this.#earlier === "timed-out");
     try {
       const plain = this.failures > 0 ? withLegacyRetryMarker(toFailure(error)) : toFailure(error);
@@ -541,7 +526,7 @@ export class StepRunner {
 
   #propose(result: Result): void {
     this.state = "proposed";
-    this.#proposal = result;
+    this.proposal = result;
     this.#steps.send({ type: MessageType.ProposeRunCompletion, completionId: this.completionId, result });
     this.#steps.changed(this);
   }
@@ -572,10 +557,8 @@ export class StepRunner {
     };
   }
 
-  #startClock(execution: StepExecution, elapsedMs: number): void {
-    const timeout = this.#timeoutMs;
-    if (timeout === undefined) return;
-    if (this.#verifiesOutcome && this.failures >= (this.#retryPolicy?.attempts ?? Infinity)) return;
+  #startClock(execution: StepExecution, timeout: number, elapsedMs: number): void {
+    if (this.#policy.verifiesOutcome && this.failures >= (this.#policy.retry?.attempts ?? Infinity)) return;
     this.#stopTimer = this.#steps.environment.timers.set(Math.max(0, timeout - elapsedMs), () => {
       this.#stopTimer = undefined;
       if (this.#execution !== execution || this.state !== "running") return;
@@ -602,7 +585,8 @@ export class StepRunner {
   }
 
   #keepLateResult(execution: StepExecution): void {
-    if (this.#keepsLateResult) this.#steps.environment.left.keepLateResult(this.#steps.start, execution);
+    if (this.#policy.keepsLateResult)
+      this.#steps.environment.left.keepLateResult(this.#steps.start, execution);
   }
 
   /**
@@ -611,12 +595,10 @@ export class StepRunner {
    * for `stopTimeout`.
    */
   #blockMs(abortReason: unknown): number {
-    if (!(abortReason instanceof TimeoutError)) return this.#stopTimeoutMs;
-    return Math.min(this.#stopTimeoutMs, this.#timeoutMs ?? 0);
+    if (!(abortReason instanceof TimeoutError)) return this.#policy.stopTimeoutMs;
+    return Math.min(this.#policy.stopTimeoutMs, this.#policy.timeoutMs ?? 0);
   }
 }
-
-const USER_ROLES: ReadonlySet<StepRole> = new Set(["step", "at-most-once", "undo"]);
 
 const FAILED_EARLIER = new Error("the step failed in an earlier attempt and is still backing off");
 
@@ -647,6 +629,7 @@ interface StepDefinition<Step> {
   readonly commandIndex: number;
   /** The value of `SettledOperationCounter.position` when the handler started the step. */
   readonly receivedPosition: number;
+  /** False for a step without an undo. */
   readonly undoIfUnknown: boolean;
   /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */
   readonly context: CapturedAsyncContext | undefined;

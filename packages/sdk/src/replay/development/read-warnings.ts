@@ -72,6 +72,11 @@ export function stopWatchingReads(attempt: WatchedAttempt): void {
   detectors = undefined;
 }
 
+/** Returns true while any attempt in this process is watched. Otherwise `ignoreReads` has no effect. */
+export function isWatchingReads(): boolean {
+  return detectors !== undefined;
+}
+
 /** Runs code that a handler calls, but that a replay does not depend on. The work that the code starts is also ignored. */
 export function ignoreReads<Result>(callback: () => Result): Result {
   if (detectors === undefined || contexts === undefined) return callback();
