@@ -70,13 +70,14 @@ export type TablePage<Row> = {
 
 /** The remaining work budget for one event-loop tick. Each function subtracts the work that it has done. */
 export type RowEncodingTickBudget = {
-  /** The number of rows to encode. A sealed row counts as a tenth. */
+  /** The number of rows to encode. A sealed row counts as a tenth, and a row that needs no write as a hundredth. */
   rows: number;
   /** The number of bytes to encode. The row that exceeds the limit is still encoded in full. */
   bytes: number;
 };
 
 const SEALED_ROW_COST = 0.1;
+const SKIPPED_ROW_COST = 0.01;
 
 /** The `PackedWriteOffset` of a row that is not sealed. */
 const NOT_SEALED = -1;
@@ -121,10 +122,11 @@ export type CheckpointedTable = Pick<
 export class Table<Row> {
   /** The number of times that a row was read or written. */
   accesses = 0;
+  /** The number of rows changed since the last freeze. Only the table modifies it. */
+  dirtyCount = 0;
   readonly #options: EngineTableOptions<Row>;
   readonly #source: StoreReader;
   readonly #slots = new Map<string, Slot<Row>>();
-  #dirty = new Set<string>();
   /** True while a record is being applied. The state machine may then hold a reference to any row. */
   #isApplying = false;
   #readRows = 0;
@@ -134,8 +136,10 @@ export class Table<Row> {
   #generation = 1;
   /** The sealed rows of this generation. */
   #writes = new PackedCheckpointWrites();
-  /** During a checkpoint, the keys that `encodeFrozen` has yet to process. */
-  #frozen: IterableIterator<string> | undefined;
+  /** During a checkpoint, the slots that `encodeFrozen` has yet to visit. No frozen row leaves the map before `thaw`. */
+  #frozen: IterableIterator<[string, Slot<Row>]> | undefined;
+  /** The number of frozen rows whose encoding has not begun. */
+  #frozenCount = 0;
   #frozenGeneration = 0;
   /** The frozen rows whose encoding has begun. */
   readonly #encodings: LargeRowEncoding[] = [];
@@ -151,11 +155,6 @@ export class Table<Row> {
   constructor(source: StoreReader, options: EngineTableOptions<Row>) {
     this.#source = source;
     this.#options = options;
-  }
-
-  /** Number of rows changed since the last freeze. */
-  get dirtyCount(): number {
-    return this.#dirty.size;
   }
 
   get loadedCount(): number {
@@ -260,7 +259,7 @@ export class Table<Row> {
     }
     if (slot.generation === this.#generation) return;
     slot.generation = this.#generation;
-    this.#dirty.add(key);
+    this.dirtyCount += 1;
   }
 
   /** Drops the sealed bytes from the next checkpoint. A checkpoint that has already started must still write them. */
@@ -311,7 +310,7 @@ export class Table<Row> {
       return;
     }
     this.#slots.set(key, newSlot<Row>(row, this.#generation, false));
-    this.#dirty.add(key);
+    this.dirtyCount += 1;
   }
 
   /** Removes a row, if it exists. */
@@ -320,13 +319,13 @@ export class Table<Row> {
     const slot = this.#slots.get(key);
     if (slot === undefined) {
       this.#slots.set(key, newSlot<Row>(undefined, this.#generation, true));
-      this.#dirty.add(key);
+      this.dirtyCount += 1;
       return;
     }
     if (!slot.stored && slot.generation === this.#generation) {
       if (slot.sealed !== NOT_SEALED) this.#breakSeal(slot);
       this.#forget(key, slot);
-      this.#dirty.delete(key);
+      this.dirtyCount -= 1;
       return;
     }
     this.#touch(key, slot);
@@ -461,17 +460,18 @@ export class Table<Row> {
   /** Starts a checkpoint of the current state. Later changes belong to the next checkpoint. */
   freeze(): void {
     assert(this.#frozen === undefined, `${this.#options.name}: frozen twice`);
-    this.#frozen = this.#dirty.values();
+    this.#frozen = this.#slots.entries();
+    this.#frozenCount = this.dirtyCount;
     this.#frozenGeneration = this.#generation;
     this.#frozenWrites = this.#writes;
     this.#writes = new PackedCheckpointWrites();
     this.#generation += 1;
-    this.#dirty = new Set();
+    this.dirtyCount = 0;
   }
 
   /** Encodes frozen rows until the budget is used up. Returns true if all are encoded. */
   encodeFrozen(budget: RowEncodingTickBudget): boolean {
-    const keys = must(this.#frozen, `${this.#options.name}: not frozen`);
+    const slots = must(this.#frozen, `${this.#options.name}: not frozen`);
     while (budget.rows > 0 && budget.bytes > 0) {
       const step = this.#encodings.at(-1)?.next();
       if (step !== undefined) {
@@ -481,18 +481,19 @@ export class Table<Row> {
         } else budget.bytes -= step.value;
         continue;
       }
-      const next = keys.next();
-      if (next.done === true) return true;
-      const slot = this.#slots.get(next.value);
-      if (slot === undefined || slot.generation !== this.#frozenGeneration) continue;
-      budget.rows -= slot.sealed === NOT_SEALED ? 1 : SEALED_ROW_COST;
-      budget.bytes -= this.#encode(next.value, slot);
+      if (this.#frozenCount === 0) return true;
+      const [key, slot] = must<[string, Slot<Row>]>(slots.next().value, "frozen row");
+      if (slot.generation === this.#frozenGeneration) {
+        budget.rows -= slot.sealed === NOT_SEALED ? 1 : SEALED_ROW_COST;
+        budget.bytes -= this.#encode(key, slot);
+      } else budget.rows -= SKIPPED_ROW_COST;
     }
     return false;
   }
 
   /** Ensures that the checkpoint contains the row's current version. Returns the number of bytes encoded. */
   #encode(key: string, slot: Slot<Row>): number {
+    this.#frozenCount -= 1;
     slot.generation = 0;
     slot.stored = true;
     if (slot.sealed !== NOT_SEALED) return 0;
