@@ -9,7 +9,13 @@ import {
 import { journalChunkKey, decodeJournalChunk, journalChunkParts } from "../codec/journal-codec.ts";
 import type { Invocation, InvocationStatus, JournalEntry } from "../rows.ts";
 import type { CheckpointWrite, InvocationSearchRow, UnpackedRowWrite } from "./packed-writes.ts";
-import { Table, type LargeRowEncoding, type StoreReader } from "./table.ts";
+import {
+  Table,
+  type EngineTableOptions,
+  type LargeRowEncoding,
+  type RecordScope,
+  type StoreReader,
+} from "./table.ts";
 import { deriveWaitReason } from "./wait-reason.ts";
 
 /** A chunk ends with the entry that reaches either limit. Chunks that older servers wrote can be larger. */
@@ -23,8 +29,8 @@ const CHUNK_BYTES_MAX = 1024 * 1024;
  */
 const NARROW_ITEMS_MAX = 256;
 
-export function createInvocationRowTable(source: StoreReader): Table<Invocation> {
-  return new Table<Invocation>(source, {
+export function createInvocationRowTable(source: StoreReader, scope?: RecordScope): Table<Invocation> {
+  const options: EngineTableOptions<Invocation> = {
     name: "invocations",
     decode: decodeInvocation,
     encode: (key, row, writes) => {
@@ -50,7 +56,8 @@ export function createInvocationRowTable(source: StoreReader): Table<Invocation>
       row.tail.splice(0, row.storing);
       row.storing = 0;
     },
-  });
+  };
+  return new Table(source, options, scope);
 }
 
 /** Statuses in which a row usually does not change for a while. */

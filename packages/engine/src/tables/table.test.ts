@@ -3,11 +3,14 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
+import { encodeObjectRow } from "../codec/row-codec.ts";
+import { editObject } from "../rules/dispatch/object-locks.ts";
 import { bytesOf, service, workflow } from "../testing/manifest-builders.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { World } from "../testing/test-world.ts";
 import type { CheckpointWrite } from "./packed-writes.ts";
-import { Table, type ColdRowCodec } from "./table.ts";
+import { Table, type ColdRowCodec, type RecordScope } from "./table.ts";
+import { Tables } from "./tables.ts";
 
 type Counter = { value: number };
 
@@ -17,17 +20,22 @@ function counters(
   rows: MemoryRows,
   isPinned: (row: Counter) => boolean = () => false,
   sealing?: ColdRowCodec<Counter>,
+  scope?: RecordScope,
 ): Table<Counter> {
   const decode = (bytes: Uint8Array): Counter => ({ value: Number(decoder.decode(bytes)) });
-  return new Table<Counter>(rows, {
-    name: "counters",
-    decode,
-    ...(sealing === undefined ? {} : { sealing }),
-    encode: (key, { value }, writes: CheckpointWrite[]) =>
-      writes.push({ table: "counters", key, value: bytesOf(String(value)) }),
-    encodeDelete: (key, writes) => writes.push({ table: "counters", key, value: undefined }),
-    isPinned,
-  });
+  return new Table<Counter>(
+    rows,
+    {
+      name: "counters",
+      decode,
+      ...(sealing === undefined ? {} : { sealing }),
+      encode: (key, { value }, writes: CheckpointWrite[]) =>
+        writes.push({ table: "counters", key, value: bytesOf(String(value)) }),
+      encodeDelete: (key, writes) => writes.push({ table: "counters", key, value: undefined }),
+      isPinned,
+    },
+    scope,
+  );
 }
 
 function stored(rows: MemoryRows): Array<readonly [string, number]> {
@@ -102,15 +110,17 @@ test("the cache of read rows is bounded, and nothing is evicted while a record i
   const rows = new MemoryRows();
   const many = Array.from({ length: 12_000 }, (_, index) => String(index).padStart(5, "0"));
   rows.commit(many.map((key) => ({ table: "counters", key, value: bytesOf("1") })));
-  const table = counters(rows, ({ value }) => value === 7);
+  const scope = { isApplying: false, hasLoadedRows: false };
+  const table = counters(rows, ({ value }) => value === 7, undefined, scope);
   table.edit("00000").value = 2;
   for (const key of many) table.get(key);
   assert.ok(table.loadedCount < 6_000, `${table.loadedCount}`);
   assert.equal(table.get("00000")?.value, 2);
 
-  table.begin();
+  scope.isApplying = true;
   for (const key of many) table.get(key);
   assert.equal(table.loadedCount, many.length);
+  scope.isApplying = false;
   table.end();
   table.freeze();
   commit(table, rows);
@@ -202,6 +212,19 @@ const unsealCounter: ColdRowCodec<Counter>["unseal"] = (_key, [write]) => ({
   value: Number(decoder.decode(write?.value ?? assert.fail("nothing sealed"))),
 });
 
+test("the end of a record evicts the objects that it has read beyond the limit of the cache", () => {
+  const rows = new MemoryRows();
+  const keys = Array.from({ length: 6_000 }, (_, index) => String(index));
+  const value = encodeObjectRow(editObject(new Tables(rows), { service: "cart", key: "" }));
+  rows.commit(keys.map((key) => ({ table: "objects", key, value })));
+  const tables = new Tables(rows);
+  tables.begin();
+  for (const key of keys) tables.objects.get(key);
+  assert.equal(tables.objects.loadedCount, keys.length);
+  tables.end();
+  assert.equal(tables.objects.loadedCount, 0);
+});
+
 test("a row that changes repeatedly between two checkpoints is not sealed each time", () => {
   const rows = new MemoryRows();
   let decoded = 0;
@@ -215,7 +238,6 @@ test("a row that changes repeatedly between two checkpoints is not sealed each t
   table.insert("a", { value: 0 });
   table.end();
   const change = (): void => {
-    table.begin();
     table.edit("a").value += 1;
     table.end();
   };

@@ -62,6 +62,13 @@ export type ColdRowCodec<Row> = {
   readonly unseal: (key: string, writes: readonly CheckpointWrite[], encoded: boolean) => Row;
 };
 
+/** Shared by the tables whose rows the state machine may hold for a whole record. They evict nothing during a record. */
+export type RecordScope = {
+  isApplying: boolean;
+  /** Set when one of the tables caches a row from the store. Only then can `end` have rows to evict. */
+  hasLoadedRows: boolean;
+};
+
 export type TablePage<Row> = {
   readonly rows: Array<readonly [key: string, row: Readonly<Row>]>;
   /** The last key that the page covers. Undefined if the page reaches the end of the range. */
@@ -127,12 +134,15 @@ export class Table<Row> {
   readonly #options: EngineTableOptions<Row>;
   readonly #source: StoreReader;
   readonly #slots = new Map<string, Slot<Row>>();
-  /** True while a record is being applied. The state machine may then hold a reference to any row. */
-  #isApplying = false;
+  readonly #scope: RecordScope;
   #readRows = 0;
   #readBytes = 0;
-  /** The keys of the rows that the current record has changed, in tables that seal rows. May contain duplicates. */
-  #touched: string[] = [];
+  /**
+   * In tables that seal rows, the first `#touchedCount` elements are the keys that the current record has changed. They may
+   * contain duplicates. The array is never truncated, because V8 would then allocate its storage again for every record.
+   */
+  readonly #touched: string[] = [];
+  #touchedCount = 0;
   #generation = 1;
   /** The sealed rows of this generation. */
   #writes = new PackedCheckpointWrites();
@@ -152,8 +162,13 @@ export class Table<Row> {
   #thawing: IterableIterator<[string, Slot<Row>]> | undefined;
   #thawingCount = 0;
 
-  constructor(source: StoreReader, options: EngineTableOptions<Row>) {
+  constructor(
+    source: StoreReader,
+    options: EngineTableOptions<Row>,
+    scope: RecordScope = { isApplying: false, hasLoadedRows: false },
+  ) {
     this.#source = source;
+    this.#scope = scope;
     this.#options = options;
   }
 
@@ -175,6 +190,7 @@ export class Table<Row> {
     const loaded = newSlot<Row>(row, 0, true);
     // The cache is full and nothing could be evicted.
     if (isReadOnly && this.#hasReadEnough()) return loaded;
+    this.#scope.hasLoadedRows = true;
     this.#readRows += 1;
     this.#readBytes += value.length;
     this.#slots.set(key, loaded);
@@ -182,7 +198,7 @@ export class Table<Row> {
   }
 
   #hasReadEnough(): boolean {
-    return !this.#isApplying && (this.#readRows >= READ_ROWS_MAX || this.#readBytes >= READ_BYTES_MAX);
+    return !this.#scope.isApplying && (this.#readRows >= READ_ROWS_MAX || this.#readBytes >= READ_BYTES_MAX);
   }
 
   /** Evicts clean rows. Otherwise they would stay until the next checkpoint, which may never happen if nothing changes. */
@@ -226,7 +242,7 @@ export class Table<Row> {
     const slot = this.#slot(key);
     if (slot === undefined) throw new AssertionFailedError(`${this.#options.name}: no row ${key} to edit`);
     this.#touch(key, slot);
-    if (this.#options.sealing !== undefined) this.#touched.push(key);
+    if (this.#options.sealing !== undefined) this.#touched[this.#touchedCount++] = key;
     if (slot.row === undefined)
       throw new AssertionFailedError(`${this.#options.name}: row ${key} was deleted`);
     return slot.row;
@@ -268,22 +284,17 @@ export class Table<Row> {
     slot.sealed = NOT_SEALED;
   }
 
-  /** Call before a record is applied. */
-  begin(): void {
-    this.#isApplying = true;
-  }
-
   /**
    * Seals the changed rows that are now at rest. Call this after a record has been applied, when no code holds a reference
    * to them.
    */
   end(): void {
-    this.#isApplying = false;
     // A series of slices can read many rows without changing enough of them to cause a checkpoint.
     if (this.#hasReadEnough()) this.#forgetReadRows();
     const { sealing } = this.#options;
-    if (sealing === undefined || this.#touched.length === 0) return;
-    for (const key of this.#touched) {
+    if (sealing === undefined) return;
+    for (let index = 0; index < this.#touchedCount; index++) {
+      const key = this.#touched[index] as string;
       const slot = this.#slots.get(key);
       if (slot?.row === undefined || !sealing.isAtRest(slot.row)) continue;
       if (slot.brokenIn === this.#generation && slot.broken >= SEALS_BROKEN_MAX) continue;
@@ -292,7 +303,7 @@ export class Table<Row> {
       slot.sealed = this.#writes.addRow(writes);
       slot.row = undefined;
     }
-    this.#touched = [];
+    this.#touchedCount = 0;
   }
 
   /**
@@ -302,7 +313,7 @@ export class Table<Row> {
   insert(key: string, row: Row, fresh = false): void {
     this.accesses += 1;
     const slot = fresh ? this.#slots.get(key) : this.#slot(key);
-    if (this.#options.sealing !== undefined) this.#touched.push(key);
+    if (this.#options.sealing !== undefined) this.#touched[this.#touchedCount++] = key;
     if (slot !== undefined) {
       assert(!exists(slot), `${this.#options.name}: row ${key} exists`);
       this.#touch(key, slot);
@@ -571,13 +582,20 @@ export function simpleRowTable<Row>(
   decode: (value: Uint8Array) => Row,
   isPinned: (row: Row) => boolean = () => false,
 ): Table<Row> {
-  return new Table<Row>(source, {
+  return new Table<Row>(source, { ...simpleRowOptions(name, encode, decode), isPinned });
+}
+
+export function simpleRowOptions<Row>(
+  name: string,
+  encode: (row: Row) => Uint8Array,
+  decode: (value: Uint8Array) => Row,
+): EngineTableOptions<Row> {
+  return {
     name,
     decode,
     encode: (key, row, writes) => writes.push({ table: name, key, value: encode(row) }),
     encodeDelete: (key, writes) => writes.push({ table: name, key, value: undefined }),
-    isPinned,
-  });
+  };
 }
 
 /** Creates a table whose rows are stored in the `meta` table. Its keys need a prefix that no other table uses. */

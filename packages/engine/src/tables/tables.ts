@@ -74,7 +74,15 @@ import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
 import { activeManifests, routeServices, type ServiceRoute } from "./service-routing.ts";
 import { StreamAndListTables } from "./stream-list-tables.ts";
-import { type CheckpointedTable, metaTable, type StoreReader, simpleRowTable, Table } from "./table.ts";
+import {
+  type CheckpointedTable,
+  metaTable,
+  type RecordScope,
+  type StoreReader,
+  simpleRowOptions,
+  simpleRowTable,
+  Table,
+} from "./table.ts";
 
 /** The revision of a service on which invocations start. */
 export type ServiceEntry = ServiceRoute & {
@@ -195,6 +203,7 @@ export class Tables {
   readonly backlog: Readonly<DispatchBacklogRow>;
   readonly #meta: Table<PartitionMetaRow>;
   readonly #source: StoreReader;
+  readonly #scope: RecordScope = { isApplying: false, hasLoadedRows: false };
   /** Journal chunks of removed invocations. They are deleted with the next checkpoint. */
   readonly #journal: Table<never>;
   #hasTags = false;
@@ -221,13 +230,21 @@ export class Tables {
       scan: (table, from, to, limit) => store.scan(table, from, to, limit),
     };
     this.#source = source;
-    this.invocations = createInvocationRowTable(source);
-    this.objects = simpleRowTable(source, "objects", encodeObjectRow, decodeObjectRow);
+    this.invocations = createInvocationRowTable(source, this.#scope);
+    this.objects = new Table(
+      source,
+      simpleRowOptions("objects", encodeObjectRow, decodeObjectRow),
+      this.#scope,
+    );
     this.inbox = simpleRowTable(source, "inbox", encodeInboxRow, decodeInboxRow);
     this.timers = simpleRowTable(source, "timers", encodeTimer, decodeTimer);
     this.deployments = simpleRowTable(source, "deployments", encodeDeployment, decodeDeployment, () => true);
-    this.buckets = simpleRowTable(source, "meta", encodeLimitBucket, decodeLimitBucket);
-    this.groups = simpleRowTable(source, "meta", encodeCallGroup, decodeCallGroup);
+    this.buckets = new Table(
+      source,
+      simpleRowOptions("meta", encodeLimitBucket, decodeLimitBucket),
+      this.#scope,
+    );
+    this.groups = new Table(source, simpleRowOptions("meta", encodeCallGroup, decodeCallGroup), this.#scope);
     this.documents = simpleRowTable(source, "meta", encodeDocumentRow, decodeDocumentRow);
     this.releases = metaTable(source, jsonCodec("A release history"), () => true);
     this.restarts = new RestartTables(source);
@@ -491,15 +508,16 @@ export class Tables {
 
   /** Call before a record is applied. */
   begin(): void {
-    this.invocations.begin();
-    this.objects.begin();
-    this.buckets.begin();
-    this.groups.begin();
+    this.#scope.isApplying = true;
   }
 
   /** Call after a record has been applied. */
   end(): void {
+    this.#scope.isApplying = false;
     this.invocations.end();
+    // The other tables seal no rows.
+    if (!this.#scope.hasLoadedRows) return;
+    this.#scope.hasLoadedRows = false;
     this.objects.end();
     this.buckets.end();
     this.groups.end();
