@@ -60,22 +60,27 @@ export class StateMachine {
   /** Applies one record. The caller performs the effects once the record is durable, and discards them during replay. */
   apply(record: LogRecord): ApplyResult {
     const context = this.#context;
+    const { tables } = this;
+    const { at } = record;
     // The partition's clock never moves backward, even if the system clock does.
-    context.at = Math.max(record.at, this.tables.meta.now);
+    if (at > tables.meta.now) tables.editMeta().now = at;
+    context.at = tables.meta.now;
     context.effects = [];
     context.backlogged = 0;
-    context.budget = workBudgetPerRecord(this.tables.settings);
-    if (context.at > this.tables.meta.now) this.tables.editMeta().now = context.at;
-    this.tables.begin();
-    const { services, subscribers } = this.tables;
+    context.budget = workBudgetPerRecord(tables.settings);
+    tables.begin();
+    const { services, subscribers } = tables;
     const outcome = applyBody(context, record.body);
-    if (this.tables.services !== services) syncDeclaredSchedules(context);
-    if (this.tables.subscribers !== subscribers) trackLostSubscriptions(this.tables, subscribers);
+    // The subscribers are derived from the services, so they change only together.
+    if (tables.services !== services) {
+      syncDeclaredSchedules(context);
+      if (tables.subscribers !== subscribers) trackLostSubscriptions(tables, subscribers);
+    }
     if (record.documents !== undefined && outcome.ok && outcome.detail?.unchanged !== true)
-      applyDocumentChanges(this.tables, record.documents);
+      applyDocumentChanges(tables, record.documents);
     drainBacklogAfterRecord(context);
     schedulePermitReports(context);
-    this.tables.end();
+    tables.end();
     return { outcome, effects: context.effects };
   }
 }

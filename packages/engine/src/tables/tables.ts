@@ -202,6 +202,8 @@ export class Tables {
   /** The only row of `#backlogs`, which is pinned in memory. It is inserted when it first changes. */
   readonly backlog: Readonly<DispatchBacklogRow>;
   readonly #meta: Table<PartitionMetaRow>;
+  /** The only row of `#meta`, which is pinned in memory. */
+  readonly meta: Readonly<PartitionMetaRow>;
   readonly #source: StoreReader;
   readonly #scope: RecordScope = { isApplying: false, hasLoadedRows: false };
   /** Journal chunks of removed invocations. They are deleted with the next checkpoint. */
@@ -265,17 +267,14 @@ export class Tables {
     if (this.#meta.get(META_KEY) === undefined) {
       this.#meta.insert(META_KEY, { now: 0, nextTimerSeq: 1, epoch: 0, settingsJson: "" });
     }
-    const { settingsJson } = must(this.#meta.get(META_KEY), "meta row");
+    this.meta = must(this.#meta.get(META_KEY), "meta row");
+    const { settingsJson } = this.meta;
     if (settingsJson !== "")
       this.#settings = requireSupportedSettings(JSON.parse(settingsJson) as ApplySettings);
     for (const [key] of this.#source.scan("deployments", "", AFTER_PREFIX, 100_000))
       this.deployments.get(key);
     this.refreshLimitRules();
     this.refreshServices();
-  }
-
-  get meta(): Readonly<PartitionMetaRow> {
-    return must(this.#meta.peek(META_KEY), "meta row");
   }
 
   editMeta(): PartitionMetaRow {
@@ -297,7 +296,7 @@ export class Tables {
   }
 
   hasBehavior(name: GatedBehavior): boolean {
-    return isBehaviorOn(this.settings, name);
+    return isBehaviorOn(this.#settings, name);
   }
 
   setSettings(settings: ApplySettings): void {

@@ -129,10 +129,10 @@ export function isRateLimitedOrPaused(tables: Tables, target: HandlerTarget): bo
 
 /** Returns true if any invocation is waiting for a slot, or may be waiting in another partition. */
 export function isAnyWaitingForSlot(tables: Tables): boolean {
-  if (tables.limits.services.size > 0 && tables.partitions.placement !== undefined) return true;
-  if (tables.limits.services.size > 0 && (tables.buckets.get(SERVICE_RULE_ROOT)?.waiting ?? 0) > 0)
-    return true;
-  if (tables.limitRules.size === 0) return false;
+  const { services, rules } = tables.limits;
+  if (services.size > 0 && tables.partitions.placement !== undefined) return true;
+  if (services.size > 0 && (tables.buckets.get(SERVICE_RULE_ROOT)?.waiting ?? 0) > 0) return true;
+  if (rules.size === 0) return false;
   return (tables.buckets.get(SCOPES_BUCKET)?.waiting ?? 0) > 0;
 }
 
