@@ -11,9 +11,9 @@ import { type CommandContext, appendCommandToJournal } from "./command-context.t
 export function addOpenOperation(
   row: Invocation,
   completionId: number,
-  operation: Pick<OpenCommand, "kind" | "detail" | "since" | "timer">,
+  { kind, detail, since, timer }: Pick<OpenCommand, "kind" | "detail" | "since" | "timer">,
 ): void {
-  row.open.set(completionId, { ...operation, failures: 0, lastFailure: "", nextTryAt: 0 });
+  row.open.set(completionId, { kind, detail, since, timer, failures: 0, lastFailure: "", nextTryAt: 0 });
 }
 
 /**

@@ -46,7 +46,16 @@ export function pendingCancel(
   start: Readonly<Invocation>,
   newCall?: ApplyContext["newCall"],
 ): Stop | "unknown" | undefined {
-  if (!tables.tasks.hasStops && !tables.events.isSweeping) return undefined;
+  return tables.tasks.hasStops || tables.events.isSweeping
+    ? searchAncestors(tables, start, newCall)
+    : undefined;
+}
+
+function searchAncestors(
+  tables: Tables,
+  start: Readonly<Invocation>,
+  newCall: ApplyContext["newCall"],
+): Stop | "unknown" | undefined {
   let stop: "cancel" | "unknown" | undefined;
   const seen = new Set([start.id]);
   const ancestors: Ancestor[] = [{ row: start, passesCancel: start.cancelledInAttempt === 0 }];

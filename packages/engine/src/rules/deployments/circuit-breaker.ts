@@ -85,6 +85,7 @@ const NO_ACTIVITY = { started: 0, rejected: 0, evidence: "none" } as const;
 
 /** Records that a deployment has sent messages. If they ended an attempt, another attempt can replace it. */
 export function recordBreakerResponse(context: ApplyContext, deployment: string, hasEnded: boolean): void {
+  if (context.tables.backlog.breakers.length === 0) return;
   const throttle = editBreaker(context.tables, deployment)?.throttle;
   if (throttle === undefined) {
     if (hasEnded) resetBreaker(context, deployment);

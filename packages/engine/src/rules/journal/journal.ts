@@ -10,7 +10,7 @@ import {
   type SignalNotification,
 } from "@holdfast/protocol";
 
-import { assert } from "../../assert.ts";
+import { AssertionFailedError } from "../../assert.ts";
 import type { AwaitedIds, Invocation, JournalEntry, OpenCommand } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { clearCalleeWaitState, countAwaitedCalleeEnd } from "../calls/callee-wait-state.ts";
@@ -22,7 +22,8 @@ import { startAttempt } from "../dispatch/next-attempt.ts";
 const ENTRY_OVERHEAD = 16;
 
 export function addToJournal(row: Invocation, entry: JournalEntry): void {
-  assert(row.status !== "completed", `append to the completed invocation ${row.id}`);
+  if (row.status === "completed")
+    throw new AssertionFailedError(`append to the completed invocation ${row.id}`);
   forceAddEntry(row, entry);
 }
 
@@ -31,8 +32,7 @@ export function forceAddEntry(row: Invocation, entry: JournalEntry): void {
   row.tail.push(entry);
   row.journalLength += 1;
   row.journalBytes += entry.body.length + ENTRY_OVERHEAD;
-  row.lastEntryAt = entry.at;
-  row.modifiedAt = entry.at;
+  row.lastEntryAt = row.modifiedAt = entry.at;
 }
 
 /** Encodes and appends a notification, or buffers it while a restart is copying the journal. The caller delivers it. */
