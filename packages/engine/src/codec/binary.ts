@@ -91,6 +91,11 @@ export class BinaryWriter {
 
   /** Writes a non-negative safe integer with 7 bits per byte, low bits first. */
   uint(value: number): void {
+    // Most integers are small counts, lengths and codes, which need neither the range check nor the loop.
+    if ((value & 0x7f) === value && this.#length < this.#bytes.length) {
+      this.#bytes[this.#length++] = value;
+      return;
+    }
     if (!(value >= 0 && Number.isSafeInteger(value)))
       throw new AssertionFailedError(`uint out of range: ${value}`);
     this.#reserve(8);
