@@ -363,9 +363,9 @@ export type Invocation = {
    * The signal indexes of the settled awakeables. Also contains `CANCEL_SIGNAL_INDEX` while a repeated cancellation is being held
    * back (see `journal/cancel-signal.ts`).
    */
-  readonly settledSignals: Set<number>;
+  settledSignals: ReadonlySet<number>;
   /** Number of signals in the journal, by name. */
-  readonly namedSignals: Map<string, number>;
+  namedSignals: ReadonlyMap<string, number>;
   /** The attempt during which the last cancel was appended, or 0 if there was no cancel. */
   cancelledInAttempt: number;
   /**
@@ -417,13 +417,14 @@ export type ObjectRow = {
   inboxHead: number;
   inboxTail: number;
   inboxLength: number;
-  state: Map<string, Uint8Array>;
+  /** This map and `promises` change through `empty-collections.ts`. */
+  state: ReadonlyMap<string, Uint8Array>;
   stateBytes: number;
   /** Changes with every change of `state` or of a list. See `core/state-versions.ts`. */
   stateVersion: number;
   /** For a workflow: the id of the `run` invocation, or of its latest restart. */
   runId: string | undefined;
-  readonly promises: Map<string, PromiseRow>;
+  promises: ReadonlyMap<string, PromiseRow>;
   /** The ids of the key's lists, by name. Absent, rather than empty, if there are none. */
   lists?: Map<string, number>;
 };

@@ -49,6 +49,7 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["versions.ts", "The versions of stored data, and the behaviors of each edition"],
     ["json-hash.ts", "The hash that binds an idempotency key to its input"],
     ["hash.ts", "Hash functions that return the same result on every machine"],
+    ["empty-collections.ts", "The empty map and set that rows share"],
     ["assert.ts", "Assertions, which terminate the process if they fail"],
   ],
   "packages/storage": [

@@ -128,7 +128,7 @@ test("growth is rejected while an event is on its way to a workflow whose ID is 
       const bytes = bytesOf("1");
       const event = { name: "placed", key: "k" };
       const promise = { result: { kind: "value", value: bytes } as const, settledAt: 1, waiters: [] };
-      if (number === 0) editObject(tables, target).promises.set(NEXT_RUN_ID_PROMISE, promise);
+      if (number === 0) editObject(tables, target).promises = new Map([[NEXT_RUN_ID_PROMISE, promise]]);
       else
         sendToPartition(context, 0, { kind: "emit", event, bytes, starts: [{ id: "unreserved", target }] });
     }),

@@ -14,6 +14,7 @@ import { decodeMessage, MessageType, type Command, type Failure } from "@holdfas
 
 import { assert, must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
+import { withMember } from "../empty-collections.ts";
 import type { PlannedRestart, RestartJournalPart, RestartSliceRecord } from "../log-record.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
@@ -113,7 +114,7 @@ function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
   context.tables.restarts.add(restart);
   const kept = { entries: [input], unanswered: new Map() };
   const row = createRestartedCall(context, known, record, kept, { isPartial: true, continuation });
-  for (const index of sliced.signals) row.settledSignals.add(index);
+  for (const index of sliced.signals) row.settledSignals = withMember(row.settledSignals, index);
 }
 
 function append(context: ApplyContext, { id, entries, calls, waits }: RestartJournalPart): void {

@@ -101,11 +101,9 @@ function beginStoring(row: Invocation): Chunk[] {
   const { tail } = row;
   const chunks: Chunk[] = [];
   let from = 0;
-  let to = 0;
   let bytes = 0;
-  for (const { body } of tail) {
-    to += 1;
-    bytes += body.length;
+  for (let to = 1; to <= tail.length; to++) {
+    bytes += (tail[to - 1] as JournalEntry).body.length;
     if (to < tail.length && to - from < JOURNAL_CHUNK_ENTRIES_MAX && bytes < CHUNK_BYTES_MAX) continue;
     const first = row.journalLength - tail.length + from;
     row.chunks.push(first);

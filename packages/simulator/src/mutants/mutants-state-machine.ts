@@ -196,7 +196,7 @@ export const stateMachineMutants: readonly Mutant[] = [
     name: "clear-all-forgets-nothing",
     breaks: "Clearing all state of an object has no effect.",
     file: `${COMMANDS}state.ts`,
-    find: "object.state.clear();\n",
+    find: "object.state = EMPTY_MAP;\n",
     replace: "",
   },
   {

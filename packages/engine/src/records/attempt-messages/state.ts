@@ -6,6 +6,7 @@ import type {
   SetStateCommand,
 } from "@holdfast/protocol";
 
+import { deleteKey, EMPTY_MAP, withEntry } from "../../empty-collections.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { updateStateVersion } from "../../rules/core/state-versions.ts";
@@ -56,7 +57,7 @@ export function applySetState(attempt: CommandContext, command: SetStateCommand)
   }
   appendCommandToJournal(attempt);
   dropInheritedValue(row, command.key);
-  object.state.set(command.key, command.value);
+  object.state = withEntry(object.state, command.key, command.value);
   object.stateBytes += grownBy;
   updateStateVersion(context.tables, row.target.service, object);
   return undefined;
@@ -73,7 +74,7 @@ export function applyClearState(attempt: CommandContext, command: ClearStateComm
     updateStateVersion(context.tables, row.target.service, object);
   const removed = object.state.get(command.key);
   if (removed === undefined) return undefined;
-  object.state.delete(command.key);
+  deleteKey(object.state, command.key);
   object.stateBytes -= removed.length + command.key.length;
   updateStateVersion(context.tables, row.target.service, object);
   return undefined;
@@ -87,7 +88,7 @@ export function clearAllState(attempt: CommandContext): Rejection | undefined {
   dropInheritedValue(row);
   const object = editObject(context.tables, row.target);
   if (!clearLists(context, object) && object.state.size === 0) return undefined;
-  object.state.clear();
+  object.state = EMPTY_MAP;
   object.stateBytes = 0;
   updateStateVersion(context.tables, row.target.service, object);
   return undefined;

@@ -16,6 +16,7 @@ import {
   type Command,
 } from "@holdfast/protocol";
 
+import { deleteKey, withMember } from "../../empty-collections.ts";
 import type { Invocation, JournalEntry } from "../../rows.ts";
 import { CANCEL_CLEANUP_MS } from "../../settings.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
@@ -74,7 +75,7 @@ function cancelTime({ tables }: ApplyContext, row: Invocation): number | undefin
 }
 
 export function deferCancel(context: ApplyContext, row: Invocation): void {
-  row.settledSignals.add(CANCEL_SIGNAL_INDEX);
+  row.settledSignals = withMember(row.settledSignals, CANCEL_SIGNAL_INDEX);
   deliverDeferredCancel(context, row);
 }
 
@@ -94,7 +95,7 @@ export function deliverDeferredCancel(context: ApplyContext, row: Invocation): v
   if (awaiting.namedSignals.length > 0 || awaiting.signals.some((index) => index !== CANCEL_SIGNAL_INDEX))
     return;
   if (awaiting.completions.some(startedAfterCancel(context, row))) return;
-  row.settledSignals.delete(CANCEL_SIGNAL_INDEX);
+  deleteKey(row.settledSignals, CANCEL_SIGNAL_INDEX);
   deliverCancel(context, row);
 }
 

@@ -2,6 +2,7 @@
 import type { Failure, Result } from "@holdfast/protocol";
 
 import type { Task } from "../../deferred-task-rows.ts";
+import { withEntry } from "../../empty-collections.ts";
 import { hashBytes } from "../../hash.ts";
 import type { Invocation, PromiseRow, HandlerTarget } from "../../rows.ts";
 import { type ObjectRef, type Tables, toObjectRowKey } from "../../tables/tables.ts";
@@ -45,7 +46,7 @@ function editPromise(tables: Tables, promise: DurablePromiseId): PromiseRow {
   const known = object.promises.get(name);
   if (known !== undefined) return known;
   const created: PromiseRow = { result: undefined, settledAt: 0, waiters: [] };
-  object.promises.set(name, created);
+  object.promises = withEntry(object.promises, name, created);
   return created;
 }
 

@@ -11,6 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import { AssertionFailedError } from "../../assert.ts";
+import { withEntry, withMember } from "../../empty-collections.ts";
 import type { AwaitedIds, Invocation, JournalEntry, OpenCommand } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { clearCalleeWaitState, countAwaitedCalleeEnd } from "../calls/callee-wait-state.ts";
@@ -177,9 +178,9 @@ export function hasJournalGrown(tables: Tables, row: Invocation): boolean {
 /** Records in the row that a signal is in the journal. `hasAwaitedNotification` uses this information to check a suspension. */
 export function markSignalInRow(row: Invocation, signal: SignalNotification): void {
   const { index, signalName } = signal;
-  if (index !== undefined) row.settledSignals.add(index);
+  if (index !== undefined) row.settledSignals = withMember(row.settledSignals, index);
   else if (signalName !== undefined)
-    row.namedSignals.set(signalName, (row.namedSignals.get(signalName) ?? 0) + 1);
+    row.namedSignals = withEntry(row.namedSignals, signalName, (row.namedSignals.get(signalName) ?? 0) + 1);
 }
 
 // Encodes and decodes the `cause` of a step result. The cause includes the number of earlier executions that failed and were

@@ -5,6 +5,7 @@
  *
  * Invariant: if a workflow has such promises but no run, a timer is set for the earliest expiry.
  */
+import { deleteKey, EMPTY_MAP, withEntry } from "../../empty-collections.ts";
 import type { Invocation, ObjectRow, PromiseRow } from "../../rows.ts";
 import { toObjectRowKey, splitObjectRowKey, type ObjectRef, type Tables } from "../../tables/tables.ts";
 import { isBehaviorOn } from "../../versions.ts";
@@ -55,7 +56,7 @@ export function expireUnclaimedPromises(context: ApplyContext, key: string): voi
   const object = context.tables.objects.edit(key);
   const keptMs = unclaimedRetentionMs(context.tables, key);
   for (const [name, promise] of object.promises)
-    if (isSettled(promise) && expiresAt(promise, keptMs) <= context.at) object.promises.delete(name);
+    if (isSettled(promise) && expiresAt(promise, keptMs) <= context.at) deleteKey(object.promises, name);
   setTimerForFirst(context, key, object);
   dropEmptyObject(context.tables, key, object);
 }
@@ -75,7 +76,7 @@ export function deleteWorkflowState(context: ApplyContext, run: Readonly<Invocat
   if (isObject && context.tables.hasBehavior("runRemovalPreservesObject")) {
     const object = context.tables.objects.edit(key);
     object.runId = undefined;
-    object.promises.clear();
+    object.promises = EMPTY_MAP;
     return dropEmptyObject(context.tables, key, object);
   }
   if (known.lists !== undefined) clearLists(context, context.tables.objects.edit(key));
@@ -87,7 +88,7 @@ export function deleteWorkflowState(context: ApplyContext, run: Readonly<Invocat
   if (settled.length === 0) return;
   const object = editObject(context.tables, run.target);
   for (const [name, { result, settledAt }] of settled)
-    object.promises.set(name, { result, settledAt, waiters: [] });
+    object.promises = withEntry(object.promises, name, { result, settledAt, waiters: [] });
   setTimerForFirst(context, key, object);
 }
 

@@ -3,6 +3,7 @@ import type { Result, InvocationEnding } from "@holdfast/protocol";
 
 import { assert } from "../../assert.ts";
 import type { Task } from "../../deferred-task-rows.ts";
+import { deleteKey } from "../../empty-collections.ts";
 import type { Invocation } from "../../rows.ts";
 import { removeFromCancelOnIndex } from "../../tables/cancel-on-index.ts";
 import { toObjectRowKey } from "../../tables/tables.ts";
@@ -177,7 +178,7 @@ function leavePromises(
       promise.waiters.length === 0 &&
       tables.hasBehavior("deleteUnusedPromises")
     )
-      object.promises.delete(name);
+      deleteKey(object.promises, name);
   }
   if (object.promises.size < size) dropEmptyObject(tables, key, object);
 }

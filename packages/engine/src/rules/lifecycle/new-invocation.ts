@@ -1,6 +1,7 @@
 /** Creates the row of an invocation, or forwards it to its partition. `submit.ts` decides whether a call gets a row. */
 import { MessageType } from "@holdfast/protocol";
 
+import { EMPTY_MAP, EMPTY_SET } from "../../empty-collections.ts";
 import type { RemoteInvoke } from "../../partition-rows.ts";
 import type {
   RestartInheritance,
@@ -112,8 +113,8 @@ export function newInvocation(context: ApplyContext, identity: Identity): Invoca
     events: [],
     open: new Map(),
     waiters: [],
-    settledSignals: new Set(),
-    namedSignals: new Map(),
+    settledSignals: EMPTY_SET,
+    namedSignals: EMPTY_MAP,
     cancelledInAttempt: 0,
     output: undefined,
     result: undefined,

@@ -15,7 +15,7 @@ test("the empty rows of an earlier release are removed in bounded runs, also aft
   apply({ kind: "engine-started", epoch: 1, settings: { ...settings, edition: 8 } });
   for (let key = 0; key < 10_500; key++)
     editObject(tables, { service: "cart", key: String(key) }).stateVersion = 2;
-  editObject(tables, { service: "cart", key: "999" }).state.set("item", new Uint8Array(1));
+  editObject(tables, { service: "cart", key: "999" }).state = new Map([["item", new Uint8Array(1)]]);
   const sizes: number[] = [];
   const sweep = new EmptyObjectSweep({
     tables,
