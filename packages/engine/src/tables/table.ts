@@ -146,8 +146,10 @@ export class Table<Row> {
   #generation = 1;
   /** The sealed rows of this generation. */
   #writes = new PackedCheckpointWrites();
-  /** During a checkpoint, the slots that `encodeFrozen` has yet to visit. No frozen row leaves the map before `thaw`. */
-  #frozen: IterableIterator<[string, Slot<Row>]> | undefined;
+  /** True from `freeze` until `thaw` has finished. No frozen row leaves `#slots` before `thaw`. */
+  #isFrozen = false;
+  /** The slots that `encodeFrozen` has yet to visit. It is released early, because it retains the map's old backing tables. */
+  #unvisited: IterableIterator<[string, Slot<Row>]> | undefined;
   /** The number of frozen rows whose encoding has not begun. */
   #frozenCount = 0;
   #frozenGeneration = 0;
@@ -204,7 +206,7 @@ export class Table<Row> {
   /** Evicts clean rows. Otherwise they would stay until the next checkpoint, which may never happen if nothing changes. */
   #forgetReadRows(): void {
     // The rows of a checkpoint in progress are not in the store yet.
-    if (this.#frozen !== undefined) return;
+    if (this.#isFrozen) return;
     const { isPinned } = this.#options;
     for (const [key, slot] of this.#slots) {
       if (slot.generation !== 0) continue;
@@ -470,8 +472,8 @@ export class Table<Row> {
 
   /** Starts a checkpoint of the current state. Later changes belong to the next checkpoint. */
   freeze(): void {
-    assert(this.#frozen === undefined, `${this.#options.name}: frozen twice`);
-    this.#frozen = this.#slots.entries();
+    assert(!this.#isFrozen, `${this.#options.name}: frozen twice`);
+    this.#isFrozen = true;
     this.#frozenCount = this.dirtyCount;
     this.#frozenGeneration = this.#generation;
     this.#frozenWrites = this.#writes;
@@ -482,7 +484,7 @@ export class Table<Row> {
 
   /** Encodes frozen rows until the budget is used up. Returns true if all are encoded. */
   encodeFrozen(budget: RowEncodingTickBudget): boolean {
-    const slots = must(this.#frozen, `${this.#options.name}: not frozen`);
+    assert(this.#isFrozen, `${this.#options.name}: not frozen`);
     while (budget.rows > 0 && budget.bytes > 0) {
       const step = this.#encodings.at(-1)?.next();
       if (step !== undefined) {
@@ -492,8 +494,12 @@ export class Table<Row> {
         } else budget.bytes -= step.value;
         continue;
       }
-      if (this.#frozenCount === 0) return true;
-      const [key, slot] = must<[string, Slot<Row>]>(slots.next().value, "frozen row");
+      if (this.#frozenCount === 0) {
+        this.#unvisited = undefined;
+        return true;
+      }
+      this.#unvisited ??= this.#slots.entries();
+      const [key, slot] = must<[string, Slot<Row>]>(this.#unvisited.next().value, "frozen row");
       if (slot.generation === this.#frozenGeneration) {
         budget.rows -= slot.sealed === NOT_SEALED ? 1 : SEALED_ROW_COST;
         budget.bytes -= this.#encode(key, slot);
@@ -534,7 +540,7 @@ export class Table<Row> {
    * has finished.
    */
   thaw(limit = Number.POSITIVE_INFINITY): boolean {
-    if (this.#frozen === undefined) return true;
+    if (!this.#isFrozen) return true;
     const slots = this.#thawing ?? this.#beginThaw();
     const { isPinned, onStored } = this.#options;
     for (let left = limit; this.#thawingCount > 0; left--) {
@@ -551,7 +557,7 @@ export class Table<Row> {
       this.#forget(key, slot);
     }
     this.#thawing = undefined;
-    this.#frozen = undefined;
+    this.#isFrozen = false;
     this.#frozenWrites = new PackedCheckpointWrites();
     this.#readRows = 0;
     this.#readBytes = 0;
