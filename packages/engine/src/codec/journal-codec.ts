@@ -64,7 +64,8 @@ export function journalChunkParts(entries: readonly JournalEntry[], result?: Res
   writer.uint(entries.length);
   let lastAt = 0;
   let named = "";
-  for (const { type, at, attempt, deployment, cause, body } of entries) {
+  for (let index = 0; index < entries.length; index++) {
+    const { type, at, attempt, deployment, cause, body } = entries[index] as JournalEntry;
     writer.uint(type);
     writer.uint(at - lastAt);
     writer.uint(attempt);

@@ -370,7 +370,8 @@ function writePatchState(writer: BinaryWriter, body: PatchStateRecord): void {
 
 function writeMessages(writer: BinaryWriter, messages: readonly SessionMessage[]): void {
   writer.uint(messages.length);
-  for (const { type, body } of messages) {
+  for (let index = 0; index < messages.length; index++) {
+    const { type, body } = messages[index] as SessionMessage;
     writer.uint(type);
     writer.bytes(body);
   }
@@ -378,7 +379,7 @@ function writeMessages(writer: BinaryWriter, messages: readonly SessionMessage[]
 
 function writeStrings(writer: BinaryWriter, strings: readonly string[]): void {
   writer.uint(strings.length);
-  for (const text of strings) writer.string(text);
+  for (let index = 0; index < strings.length; index++) writer.string(strings[index] as string);
 }
 
 function readStrings(reader: BinaryReader): string[] {

@@ -155,7 +155,7 @@ export class PackedCheckpointWrites implements Iterable<CheckpointWrite> {
     const size = writes.reduce((sum, write) => sum + maxWriteBytes(write), 0);
     const block = this.#blockFor(size);
     const location = (this.#blocks.length - 1) * BLOCK_BYTES + block.length;
-    for (const [index, write] of writes.entries()) append(block, write, index < writes.length - 1);
+    writes.forEach((write, index) => append(block, write, index < writes.length - 1));
     this.#count += writes.length;
     return location;
   }
@@ -263,13 +263,13 @@ function append(block: Block, write: UnpackedRowWrite, continues: boolean): void
   if (columns !== undefined) {
     flags |= HAS_COLUMNS;
     const keyAt = at + COLUMNS_BYTES;
-    const { isWide, end } = writeText(bytes, keyAt, columns.key);
-    if (isWide) flags |= WIDE_OBJECT_KEY;
+    const end = writeText(bytes, keyAt, columns.key);
+    if (end - keyAt > columns.key.length) flags |= WIDE_OBJECT_KEY;
     writeColumns(block, at, columns, end - keyAt);
     at = end;
   }
-  const { isWide, end } = writeText(bytes, at, key);
-  if (isWide) flags |= WIDE_KEY;
+  const end = writeText(bytes, at, key);
+  if (end - at > key.length) flags |= WIDE_KEY;
   const inlineBytes = inlineSize(value);
   let lengthOrIndex = inlineBytes;
   if (value !== undefined && bytePartsLength(value) > inlineBytes) {
@@ -365,19 +365,15 @@ function readKey(bytes: Uint8Array, view: DataView, start: number): string {
   return readText(bytes, keyAt, keyAt + view.getUint32(start + 3), isWide);
 }
 
-/** Writes UTF-16 code units, using one byte each if they all fit. */
-function writeText(
-  bytes: Uint8Array,
-  start: number,
-  text: string,
-): { readonly isWide: boolean; readonly end: number } {
+/** Writes UTF-16 code units, using one byte each if they all fit, and otherwise two. Returns the end offset. */
+function writeText(bytes: Uint8Array, start: number, text: string): number {
   let at = start;
   for (let index = 0; index < text.length; index++) {
     const unit = text.charCodeAt(index);
-    if (unit > 0xff) return { isWide: true, end: writeWideText(bytes, start, text) };
+    if (unit > 0xff) return writeWideText(bytes, start, text);
     bytes[at++] = unit;
   }
-  return { isWide: false, end: at };
+  return at;
 }
 
 function writeWideText(bytes: Uint8Array, start: number, text: string): number {

@@ -108,8 +108,8 @@ function applyMessages(context: ApplyContext, row: Invocation, record: AttemptMe
     messages,
     hasOverfilled: false,
   };
-  for (const sent of messages) {
-    const rejection = applyMessage(attempt, sent);
+  for (let index = 0; index < messages.length; index++) {
+    const rejection = applyMessage(attempt, messages[index] as SessionMessage);
     if (rejection !== undefined) {
       rejectMessage(context, row, rejection);
       return;

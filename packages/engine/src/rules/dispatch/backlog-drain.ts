@@ -51,8 +51,7 @@ export function drainBacklogAfterRecord(context: ApplyContext): void {
   const { tables } = context;
   if (tables.backlog.queues.length === 0) return;
   serve(context, context.backlogged);
-  const { timer, queues } = tables.backlog;
-  if (timer === "" && queues.some((queue) => nextBacklogAction(tables, queue) !== undefined))
+  if (tables.backlog.timer === "" && findServableQueue(tables) !== undefined)
     tables.editBacklog().timer = scheduleWorkSlice(context, "backlog", "");
 }
 
@@ -61,10 +60,14 @@ export function runBacklogDrainTimer(context: ApplyContext): void {
   serve(context, context.budget);
 }
 
+function findServableQueue(tables: Tables): BacklogQueue | undefined {
+  return tables.backlog.queues.find((queue) => nextBacklogAction(tables, queue) !== undefined);
+}
+
 function serve(context: ApplyContext, stepsMax: number): void {
   const { tables } = context;
   for (let steps = 0; steps < stepsMax; steps++) {
-    const queue = tables.backlog.queues.find((each) => nextBacklogAction(tables, each) !== undefined);
+    const queue = findServableQueue(tables);
     if (queue === undefined || !spendWorkBudget(context)) return;
     takeStep(context, queue, must(nextBacklogAction(tables, queue), "next step"));
   }
