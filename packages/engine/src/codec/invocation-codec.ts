@@ -335,12 +335,13 @@ export function decodeInvocation(value: Uint8Array): Invocation {
   if (version >= 2) row.failuresSinceCommand = reader.uint();
   if (version >= 3) row.restateVersion = reader.uint();
   if (version < 4) return row;
-  const scoped = { ...row, target: { ...row.target, ...decodeFlowControl(reader) }, hasSlot: reader.bool() };
-  if (version < 5) return scoped;
+  // A copy of the row would have another shape in V8, which slows down all code that reads rows.
+  Object.assign(row, { target: { ...row.target, ...decodeFlowControl(reader) }, hasSlot: reader.bool() });
+  if (version < 5) return row;
   const breaks = readBreaks(reader);
   const inherited = version < 6 ? undefined : ((reader.json() as RestartInheritance | null) ?? undefined);
   const extras = version < 7 ? undefined : (reader.json() as InvocationExtras);
-  return { ...scoped, breaks, inherited, extras };
+  return Object.assign(row, { breaks, inherited, extras });
 }
 
 function readAwaiting(reader: BinaryReader): Invocation["awaiting"] {

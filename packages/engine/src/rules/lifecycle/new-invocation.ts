@@ -82,6 +82,7 @@ function withEventsAfter(
     : { eventsAfter: position, ...extras };
 }
 
+/** The fields have the same order as in `decodeInvocation`, so that V8 gives all rows one shape. */
 export function newInvocation(context: ApplyContext, identity: Identity): Invocation {
   return {
     id: identity.id,
@@ -93,7 +94,6 @@ export function newInvocation(context: ApplyContext, identity: Identity): Invoca
     inherited: identity.inherited,
     extras: withEventsAfter(context, withSeenEventPosition(context.tables, identity.extras)),
     createdAt: context.at,
-    acceptanceNumber: context.tables.hasBehavior("acceptanceNumbers") ? context.tables.takeNumber() : 0,
     modifiedAt: context.at,
     status: "queued",
     scheduledAt: 0,
@@ -102,8 +102,6 @@ export function newInvocation(context: ApplyContext, identity: Identity): Invoca
     deployment: undefined,
     attempt: 0,
     retryCount: 0,
-    failuresSinceCommand: 0,
-    restateVersion: 0,
     nextRetryAt: 0,
     timer: "",
     hasSlot: false,
@@ -130,6 +128,9 @@ export function newInvocation(context: ApplyContext, identity: Identity): Invoca
     tail: [],
     storing: 0,
     chunks: [],
+    acceptanceNumber: context.tables.hasBehavior("acceptanceNumbers") ? context.tables.takeNumber() : 0,
+    failuresSinceCommand: 0,
+    restateVersion: 0,
   };
 }
 
