@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { encodeInvocation } from "../codec/invocation-codec.ts";
+import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
 import { service } from "../testing/manifest-builders.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { World } from "../testing/test-world.ts";
@@ -22,6 +22,12 @@ function partLengths({ tables }: World, id: string): number[] {
   }
   return lengths;
 }
+
+test("a decoded row has its fields in the order of a new row", () => {
+  const w = world();
+  const row = w.tables.invocations.get(w.invoke("job/run"));
+  assert.deepEqual(Object.keys(decodeInvocation(encodeInvocation(row))), Object.keys(row));
+});
 
 test("a wide row is not decoded on each read, and its journal is read in bounded parts", () => {
   const w = world();

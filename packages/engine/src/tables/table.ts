@@ -149,7 +149,7 @@ export class Table<Row> {
   /** True from `freeze` until `thaw` has finished. No frozen row leaves `#slots` before `thaw`. */
   #isFrozen = false;
   /** The slots that `encodeFrozen` has yet to visit. It is released early, because it retains the map's old backing tables. */
-  #unvisited: IterableIterator<[string, Slot<Row>]> | undefined;
+  #unvisited: MapIterator<[string, Slot<Row>]> | undefined;
   /** The number of frozen rows whose encoding has not begun. */
   #frozenCount = 0;
   #frozenGeneration = 0;
@@ -499,7 +499,7 @@ export class Table<Row> {
         return true;
       }
       this.#unvisited ??= this.#slots.entries();
-      const [key, slot] = must<[string, Slot<Row>]>(this.#unvisited.next().value, "frozen row");
+      const [key, slot] = must(this.#unvisited.next().value, "frozen row");
       if (slot.generation === this.#frozenGeneration) {
         budget.rows -= slot.sealed === NOT_SEALED ? 1 : SEALED_ROW_COST;
         budget.bytes -= this.#encode(key, slot);

@@ -252,7 +252,8 @@ function objectFields({
   runId,
   promises,
   lists = new Map(),
-}: Omit<ModelObject, "address" | "lists"> & Pick<ObjectRow, "lists">): Fields {
+}: Omit<ModelObject, "address" | "lists" | "state" | "promises"> &
+  Pick<ObjectRow, "lists" | "state" | "promises">): Fields {
   const parts: Record<string, string | undefined> = {
     "lock holder": holder,
     queue: queue.length === 0 ? undefined : list(queue),
