@@ -24,3 +24,25 @@ it("a backlog gets one end-of-tick callback, however many appends complete", asy
     assert.deepEqual([batcher.durablePosition, scheduled.length], [2 * tick, 1]);
   }
 });
+
+it("a record that is proposed at the end of a tick is appended without another tick", () => {
+  const scheduled = [];
+  const appended = [];
+  const ignore = () => {};
+  const batcher = new RecordBatcher({
+    clock: { elapsed: () => 0, soon: (run) => scheduled.push(run) },
+    log: { tail: () => 0, append: ({ position }) => (appended.push(position), new Promise(ignore)) },
+    batchBytesMax: Infinity,
+    beforeClose: () => {
+      batcher.encode({ at: 1, body: { kind: "timers-fired", keys: [] } });
+      batcher.add({ outcome: { ok: true }, effects: [] }, undefined, "urgent");
+    },
+    onDurable: ignore,
+    onClosed: ignore,
+    onFull: ignore,
+    onFailed: assert.ifError,
+  });
+  batcher.requestTick();
+  scheduled.pop()();
+  assert.deepEqual([appended, scheduled], [[1], []]);
+});

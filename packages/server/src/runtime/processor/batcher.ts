@@ -108,6 +108,8 @@ export class RecordBatcher {
   /** When the latest successful append started, from `Clock.elapsed`. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
   #tickScheduled = false;
+  /** True during `beforeClose`. Its records need no further tick, because the batch is closed next. */
+  #isEndingTick = false;
   /** True if a caller is waiting for a record in the open batch. */
   #isOpenUrgent = false;
   /** Cancels the timer that limits the wait of the `deferrable` records in the open batch. */
@@ -235,7 +237,7 @@ export class RecordBatcher {
   hurry(): void {
     if (this.#open.writer.length === 0) return;
     this.#isOpenUrgent = true;
-    this.requestTick();
+    if (!this.#isEndingTick) this.requestTick();
   }
 
   #wait(): void {
@@ -246,15 +248,22 @@ export class RecordBatcher {
   requestTick(): void {
     if (this.#tickScheduled || this.#failed) return;
     this.#tickScheduled = true;
-    this.#deps.clock.soon(() => {
-      // Only this callback may reset the flag. Otherwise, each append could add another callback to every later tick.
-      this.#tickScheduled = false;
-      this.#endTick();
-    });
+    this.#deps.clock.soon(this.#onTick);
   }
 
+  readonly #onTick = (): void => {
+    // Only this callback may reset the flag. Otherwise, each append could add another callback to every later tick.
+    this.#tickScheduled = false;
+    this.#endTick();
+  };
+
   #endTick(): void {
-    this.#deps.beforeClose();
+    this.#isEndingTick = true;
+    try {
+      this.#deps.beforeClose();
+    } finally {
+      this.#isEndingTick = false;
+    }
     // The batch stays open while the maximum number of appends is in flight. `#appended` calls this again.
     if (this.#isOpenUrgent && this.#appending.length < this.#appendsMax) this.close();
   }
