@@ -94,8 +94,9 @@ export const serverMutants: readonly Mutant[] = [
     name: "refused-batches-out-of-order",
     breaks: "A batch that did not fit on the disk is written after newer ones.",
     file: `${PARTITION}batcher.ts`,
-    find: "this.#waiting.splice(behind < 0 ? this.#waiting.length : behind, 0, { batch, payload });",
-    replace: "this.#waiting.splice(behind, 0, { batch, payload });",
+    find: "batch.appendedAt = undefined;",
+    replace:
+      "batch.appendedAt = undefined;\nthis.#closed.unshift(...this.#closed.splice(this.#closed.indexOf(batch), 1));",
   },
   {
     name: "callee-restarted-with-its-caller",

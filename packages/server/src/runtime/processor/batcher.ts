@@ -14,7 +14,6 @@ import {
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
-import type { ByteParts } from "@holdfast/engine/byte-parts";
 import type { AppendOutcome, PartitionLog } from "@holdfast/storage";
 
 import { type Clock, DELAY_BUCKETS_MS, Histogram } from "../../base/index.ts";
@@ -57,6 +56,8 @@ export type RecordBatch = {
   bytes: number;
   /** The number of steps that the batch acknowledges. */
   steps: number;
+  /** When its append started, from `Clock.elapsed`. Undefined before that, and again after the log was out of space. */
+  appendedAt: number | undefined;
 };
 
 /**
@@ -93,13 +94,10 @@ export class RecordBatcher {
   readonly #spareWriters: BinaryWriter[] = [];
   #open: RecordBatch;
   #nextPosition: number;
-  /** Closed batches that are waiting to be appended, oldest first. */
-  #waiting: Array<{ readonly batch: RecordBatch; readonly payload: ByteParts }> = [];
-  /** In-flight appends, oldest first. */
-  readonly #appending: Array<{
-    readonly batch: RecordBatch;
-    /** The start time, from `Clock.elapsed`. */ readonly since: number;
-  }> = [];
+  /** The closed batches that are not durable yet, oldest first. */
+  readonly #closed: RecordBatch[] = [];
+  /** The number of appends in flight. */
+  #appending = 0;
   /** The time from handing a batch to the log until it is durable. */
   readonly appends: Histogram = new Histogram(DELAY_BUCKETS_MS);
   #inFlightBytes = 0;
@@ -166,8 +164,8 @@ export class RecordBatcher {
 
   /** True if the disk is slow enough for the health check to report it. */
   get isSlow(): boolean {
-    const oldest = this.#appending[0];
-    return oldest !== undefined && this.#deps.clock.elapsed() - oldest.since > SLOW_APPEND_MS;
+    const since = this.#closed[0]?.appendedAt;
+    return since !== undefined && this.#deps.clock.elapsed() - since > SLOW_APPEND_MS;
   }
 
   /** True if no other server can have taken over yet. */
@@ -192,8 +190,7 @@ export class RecordBatcher {
 
   /** Removes and returns the proposers of all records that are not durable. */
   takeProposers(): Array<(outcome: ApplyOutcome) => void> {
-    const batches = [...this.#appending, ...this.#waiting].map(({ batch }) => batch);
-    return [...batches, this.#open].flatMap(({ proposers }) => proposers.splice(0));
+    return [...this.#closed, this.#open].flatMap(({ proposers }) => proposers.splice(0));
   }
 
   /**
@@ -265,7 +262,7 @@ export class RecordBatcher {
       this.#isEndingTick = false;
     }
     // The batch stays open while the maximum number of appends is in flight. `#appended` calls this again.
-    if (this.#isOpenUrgent && this.#appending.length < this.#appendsMax) this.close();
+    if (this.#isOpenUrgent && this.#appending < this.#appendsMax) this.close();
   }
 
   /** Closes the open batch unless it is empty. Returns the position of the latest closed batch. */
@@ -273,7 +270,6 @@ export class RecordBatcher {
     if (this.#open.writer.length === 0 && !this.#isAppendRequested) return this.#nextPosition - 1;
     this.#isAppendRequested = false;
     const batch = this.#open;
-    const payload = batch.writer.written();
     batch.bytes = batch.writer.length;
     this.#inFlightBytes += batch.bytes;
     this.#nextPosition += 1;
@@ -285,38 +281,42 @@ export class RecordBatcher {
     this.#stopJoining = undefined;
     // The period starts when the batch is durable.
     this.#expectedUntil = batch.steps >= EXPECTED_STEPS_MIN ? Infinity : Number.NEGATIVE_INFINITY;
-    this.#waiting.push({ batch, payload });
+    this.#closed.push(batch);
     this.#deps.onClosed(batch);
     this.#appendNext();
     return batch.position;
   }
 
   #appendNext(): void {
-    while (this.#appending.length < this.#appendsMax && !this.#isWaitingForSpace && !this.#failed) {
-      const next = this.#waiting.shift();
-      if (next === undefined) return;
-      const { batch, payload } = next;
-      this.#appending.push({ batch, since: this.#deps.clock.elapsed() });
-      this.#deps.log
-        .append({ position: batch.position, payload }, batch.position - 1)
-        .then(
-          (outcome) => this.#appended(batch, payload, outcome),
-          (error: unknown) => this.#fail(error),
-        )
-        .catch((error: unknown) => {
-          // An effect or a proposer threw. The rest of the batch was not processed, and nothing would retry it.
-          this.#fail(error);
-        });
+    for (const batch of this.#closed) {
+      if (this.#appending >= this.#appendsMax || this.#isWaitingForSpace || this.#failed) return;
+      if (batch.appendedAt === undefined) this.#append(batch);
     }
   }
 
-  #appended(batch: RecordBatch, payload: ByteParts, outcome: AppendOutcome): void {
+  #append(batch: RecordBatch): void {
+    const { clock, log } = this.#deps;
+    const { position, writer } = batch;
+    batch.appendedAt = clock.elapsed();
+    this.#appending += 1;
+    log.append({ position, payload: writer.written() }, position - 1).then((outcome) => {
+      try {
+        this.#appended(batch, outcome);
+      } catch (error) {
+        // An effect or a proposer threw. The rest of the batch was not processed, and nothing would retry it.
+        this.#fail(error);
+      }
+    }, this.#fail);
+  }
+
+  #appended(batch: RecordBatch, outcome: AppendOutcome): void {
     if (this.#failed) return;
-    const startedAt = this.#appending[0]?.since ?? 0;
-    // After a failure, the batch stays in the list so that `takeProposers` can find it.
-    if (outcome === "ok" || outcome === "full") this.#appending.shift();
+    const startedAt = batch.appendedAt ?? 0;
+    this.#appending -= 1;
     switch (outcome) {
       case "ok":
+        // After any other outcome, the batch stays in the list for a retry or for `takeProposers`.
+        this.#closed.shift();
         this.#full = false;
         this.#durable = batch.position;
         this.#confirmedAt = startedAt;
@@ -330,7 +330,7 @@ export class RecordBatcher {
         this.#appendNext();
         return;
       case "full":
-        this.#waitForSpace(batch, payload);
+        this.#waitForSpace(batch);
         return;
       case "fenced":
         this.#fail(new Error("Another process has taken over this partition's log"));
@@ -348,10 +348,9 @@ export class RecordBatcher {
     if (this.#spareWriters.length < WRITERS_KEPT_MAX) this.#spareWriters.push(writer);
   }
 
-  /** Requeues a rejected append in position order for a retry. The log has also rejected every later append. */
-  #waitForSpace(batch: RecordBatch, payload: ByteParts): void {
-    const behind = this.#waiting.findIndex((waiting) => waiting.batch.position > batch.position);
-    this.#waiting.splice(behind < 0 ? this.#waiting.length : behind, 0, { batch, payload });
+  /** Retries a rejected append later. The log has also rejected every later append. */
+  #waitForSpace(batch: RecordBatch): void {
+    batch.appendedAt = undefined;
     this.#full = true;
     this.#deps.onFull();
     if (this.#isWaitingForSpace) return;
@@ -362,11 +361,11 @@ export class RecordBatcher {
     });
   }
 
-  #fail(reason: unknown): void {
+  readonly #fail = (reason: unknown): void => {
     if (this.#failed) return;
     this.#failed = true;
     this.#deps.onFailed(reason instanceof Error ? reason : new Error(String(reason)));
-  }
+  };
 
   /** Stops appending. Records that are not durable are dropped, as in a crash. */
   stop(): void {
@@ -375,7 +374,16 @@ export class RecordBatcher {
 }
 
 function newBatch(position: number, writer: BinaryWriter): RecordBatch {
-  return { position, effects: [], proposers: [], outcomes: [], writer, bytes: 0, steps: 0 };
+  return {
+    position,
+    effects: [],
+    proposers: [],
+    outcomes: [],
+    writer,
+    bytes: 0,
+    steps: 0,
+    appendedAt: undefined,
+  };
 }
 
 export function chooseAppendUrgency(
