@@ -6,24 +6,25 @@
  * that cost have been served, or until none are left.
  */
 
+type Entry<Item> = { readonly item: Item; next: Entry<Item> | undefined };
+
 type Group<Item> = {
   readonly key: unknown;
-  /** The oldest items, in reverse order, because `shift` takes linear time on a long array. */
-  front: Item[];
-  back: Item[];
+  /** The oldest and the newest item. Both are undefined unless the group is in the rotation. */
+  first: Entry<Item> | undefined;
+  last: Entry<Item> | undefined;
   next: Group<Item> | undefined;
 };
 
 /** A queue whose items belong to groups. The groups are served in rotation, and the items of a group in order. */
 class RoundRobinQueue<Item> {
+  /** The number of items. */
+  size = 0;
+  /** Empty groups stay, because adding and deleting them would reallocate the `Map` constantly. */
   readonly #groups = new Map<unknown, Group<Item>>();
-  /** The same groups as a list, least recently served first. Reordering the `Map` instead would reallocate it constantly. */
+  /** The groups that have items, least recently served first. */
   #first: Group<Item> | undefined;
   #last: Group<Item> | undefined;
-
-  get isEmpty(): boolean {
-    return this.#first === undefined;
-  }
 
   /** The group of the item that `shift` returns next. */
   get nextKey(): unknown {
@@ -31,30 +32,34 @@ class RoundRobinQueue<Item> {
   }
 
   push(item: Item, key: unknown): void {
-    const known = this.#groups.get(key);
-    if (known !== undefined) {
-      known.back.push(item);
-      return;
+    let group = this.#groups.get(key);
+    if (group === undefined) {
+      group = { key, first: undefined, last: undefined, next: undefined };
+      this.#groups.set(key, group);
     }
-    const group: Group<Item> = { key, front: [], back: [item], next: undefined };
-    this.#groups.set(key, group);
-    this.#append(group);
+    const entry: Entry<Item> = { item, next: undefined };
+    if (group.last === undefined) {
+      group.first = entry;
+      this.#append(group);
+    } else group.last.next = entry;
+    group.last = entry;
+    this.size += 1;
   }
 
   shift(): Item {
     const group = this.#first;
-    if (group === undefined) throw new Error("The rotation is empty");
-    if (group.front.length === 0) {
-      group.front = group.back.toReversed();
-      group.back = [];
-    }
-    const item = group.front.pop() as Item;
+    if (group?.first === undefined) throw new Error("The rotation is empty");
+    const entry = group.first;
+    group.first = entry.next;
+    // A dead entry in the old generation would otherwise keep all later entries alive until the next full collection.
+    entry.next = undefined;
     this.#first = group.next;
     group.next = undefined;
     if (this.#first === undefined) this.#last = undefined;
-    if (group.front.length + group.back.length > 0) this.#append(group);
-    else this.#groups.delete(group.key);
-    return item;
+    if (group.first === undefined) group.last = undefined;
+    else this.#append(group);
+    this.size -= 1;
+    return entry.item;
   }
 
   #append(group: Group<Item>): void {
@@ -93,9 +98,10 @@ export class FairTickQueue<Item> {
   }
 
   get isEmpty(): boolean {
-    return this.#items.isEmpty && this.#paced.isEmpty;
+    return this.#items.size + this.#paced.size === 0;
   }
 
+  /** The queue never forgets a key, so the number of different keys must be bounded. */
   add(item: Item, key: unknown): void {
     this.#items.push(item, key);
     this.#requestTick();
@@ -105,7 +111,7 @@ export class FairTickQueue<Item> {
   run(isLate?: () => boolean): void {
     for (let cost = 0; !this.isEmpty;) {
       if (cost >= this.#budget || (cost > 0 && isLate?.() === true)) return this.#requestTick();
-      const isPacedDue = !this.#paced.isEmpty && (this.#owed <= 0 || this.#items.isEmpty);
+      const isPacedDue = this.#paced.size > 0 && (this.#owed <= 0 || this.#items.size === 0);
       cost += isPacedDue ? this.#servePaced() : this.#serveOrPace();
     }
   }
