@@ -22,9 +22,9 @@ export interface Clock {
 /** The system clocks and timers from which a `Clock` is built. */
 export type TimeSource = {
   /** The wall clock. */
-  now(): number;
+  readonly now: () => number;
   /** Monotonic milliseconds since an arbitrary origin. Might not advance while the machine sleeps. */
-  elapsed(): number;
+  readonly elapsed: () => number;
   /** `ms` is at most `RECHECK_MS`. Does not keep the process alive. */
   setTimer(ms: number, wake: () => void): () => void;
 };
@@ -41,8 +41,8 @@ const RECHECK_MS = 60_000;
  */
 export function createClock(time: TimeSource): Pick<Clock, "now" | "elapsed" | "after"> {
   return {
-    now: () => time.now(),
-    elapsed: () => time.elapsed(),
+    now: time.now,
+    elapsed: time.elapsed,
     after(ms, wake) {
       const due = time.now() + ms;
       const startedAt = time.elapsed();
