@@ -190,7 +190,7 @@ export const serverMutants: readonly Mutant[] = [
     name: "credit-not-granted-back",
     breaks: "The credit for a handler's processed messages is never returned.",
     file: INVOKER,
-    find: "attempt.session?.consumed(taken.bytes);\n",
+    find: "attempt.session?.consumed(bytes);\n",
     replace: "",
   },
   {

@@ -15,6 +15,6 @@ it("starts the abort timeout only when the server has proposed the handler's mes
   const actionsAt = (...times: number[]) => times.map((now) => attempt.checkTimeouts(now, Infinity));
   attempt.add({ message: { type: MessageType.Run, completionId: 1 }, body: new Uint8Array() }, 0, 0);
   assert.deepEqual(actionsAt(10, 1_000), ["request-suspend", "none"]);
-  attempt.take(() => undefined);
+  attempt.take();
   assert.deepEqual(actionsAt(1_099, 1_100), ["none", "abort"]);
 });

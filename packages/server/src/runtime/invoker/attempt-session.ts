@@ -7,13 +7,7 @@
  * A record may end after any message. SDKs already allow for that, because a connection can break after any message.
  */
 
-import {
-  usesRestateSdk,
-  type Invocation,
-  type RecordBody,
-  type Tables,
-  type HandlerTarget,
-} from "@holdfast/engine";
+import { usesRestateSdk, type Invocation, type Tables, type HandlerTarget } from "@holdfast/engine";
 import {
   isFinalAttemptMessage,
   MessageType,
@@ -38,12 +32,8 @@ export type AttemptTimeouts = {
   readonly isAbortDefault: boolean;
 };
 
-type MessagesRecord = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
-
 /** The messages that report a retryable failure of the handler or of one of its steps. */
 export type RetryableFailure = ErrorMessage | RunAttemptFailedMessage;
-
-const NO_FAILURES: readonly RetryableFailure[] = [];
 
 export const SDK_MESSAGES_PER_RECORD_MAX = 250;
 /** A command for an existing invocation counts as this many messages, because that invocation may have to be read from the store. */
@@ -64,13 +54,16 @@ const FAN_OUT_CALLS_MIN = 10;
 const MESSAGES_PER_CALLEE = 4;
 
 /** The messages of one record, and their size for flow control. */
-type Pending = {
+export type PendingRecord = {
   readonly messages: Array<EncodedSdkMessage & { readonly type: number }>;
   bytes: number;
   /** Counts toward `SDK_MESSAGES_PER_RECORD_MAX`. */
   cost: number;
   /** The number of calls and sends. */
   calls: number;
+  /** The failures among the messages, if there are any. */
+  failures: RetryableFailure[] | undefined;
+  next: PendingRecord | undefined;
 };
 
 export type AttemptTimeoutAction = "none" | "request-suspend" | "abort";
@@ -105,8 +98,9 @@ export class AttemptSession {
   barrier: EventBarrier | undefined;
   /** True from an event until the next message that must wait for it. That message starts a new record. */
   #followsEvent = false;
-  /** The records to propose, oldest first. */
-  readonly #pending: Pending[] = [];
+  /** The oldest and the newest of the records to propose. */
+  #first: PendingRecord | undefined;
+  #last: PendingRecord | undefined;
   #isOver = false;
   /** Time of the last message in either direction. */
   #lastActivity: number;
@@ -153,21 +147,27 @@ export class AttemptSession {
    * caller must request a flush.
    */
   add({ message, body }: EncodedSdkMessage, bytes: number, now: number): boolean {
-    const last = this.#pending.at(-1);
+    const last = this.#last;
     const sent = { type: message.type, body, message };
     const cost = ADDRESSED_COMMANDS.has(message.type) ? CROSS_INVOCATION_COMMAND_COST : 1;
     const calls = message.type === MessageType.Call || message.type === MessageType.OneWayCall ? 1 : 0;
     const startsRecord = this.#followsEvent && mustWaitForEmits(message);
     if (startsRecord) this.#followsEvent = false;
     else if (this.barrier !== undefined && isEmitEventMessage(message)) this.#followsEvent = true;
-    if (last === undefined || startsRecord || last.cost + cost > SDK_MESSAGES_PER_RECORD_MAX) {
-      this.#pending.push({ messages: [sent], bytes, cost, calls });
+    let record = last;
+    if (record === undefined || startsRecord || record.cost + cost > SDK_MESSAGES_PER_RECORD_MAX) {
+      record = { messages: [sent], bytes, cost, calls, failures: undefined, next: undefined };
+      if (last === undefined) this.#first = record;
+      else last.next = record;
+      this.#last = record;
     } else {
-      last.messages.push(sent);
-      last.bytes += bytes;
-      last.cost += cost;
-      last.calls += calls;
+      record.messages.push(sent);
+      record.bytes += bytes;
+      record.cost += cost;
+      record.calls += calls;
     }
+    if (message.type === MessageType.Error || message.type === MessageType.RunAttemptFailed)
+      (record.failures ??= []).push(message);
     this.recordActivity(now);
     if (message.type === MessageType.Run) this.#openSteps?.add(message.completionId);
     if (message.type === MessageType.ProposeRunCompletion) this.#openSteps?.delete(message.completionId);
@@ -176,29 +176,34 @@ export class AttemptSession {
   }
 
   get hasPending(): boolean {
-    return this.#pending.length > 0;
+    return this.#first !== undefined;
   }
 
   /** True if the next record must not overtake the invocation's events. */
   get waitsForEvents(): boolean {
-    return this.barrier !== undefined && this.#pending[0]?.messages.some(mustWaitForEmits) === true;
+    return this.barrier !== undefined && this.#first?.messages.some(mustWaitForEmits) === true;
   }
 
   /** If the next record is a fan-out, the estimated number of messages that its callees will send. Otherwise, 0. */
   get fanOutCost(): number {
-    const calls = this.#pending[0]?.calls ?? 0;
+    const calls = this.#first?.calls ?? 0;
     return calls < FAN_OUT_CALLS_MIN ? 0 : MESSAGES_PER_CALLEE * calls;
   }
 
   /** True if the start or the result of a step has not been proposed yet. */
   get hasPendingStep(): boolean {
-    return this.#pending.some(({ messages }) =>
-      messages.some(({ type }) => type === MessageType.Run || type === MessageType.ProposeRunCompletion),
-    );
+    for (let record = this.#first; record !== undefined; record = record.next)
+      if (
+        record.messages.some(
+          ({ type }) => type === MessageType.Run || type === MessageType.ProposeRunCompletion,
+        )
+      )
+        return true;
+    return false;
   }
 
   discardPending(): void {
-    this.#pending.length = 0;
+    this.#first = this.#last = undefined;
   }
 
   silentMs(now: number): number {
@@ -210,28 +215,12 @@ export class AttemptSession {
     this.#lastActivity = now;
   }
 
-  /** Returns a record with the oldest pending messages, the failures among them, and their size for flow control. */
-  take(childIdOf: (message: SdkMessage) => string | undefined):
-    | {
-        readonly record: MessagesRecord;
-        readonly failures: readonly RetryableFailure[];
-        readonly bytes: number;
-      }
-    | undefined {
-    // Usually there is one record, and `pop` is much faster than `shift`.
-    const pending = this.#pending.length === 1 ? this.#pending.pop() : this.#pending.shift();
-    if (pending === undefined) return undefined;
-    const { messages, bytes } = pending;
-    const childIds: string[] = [];
-    let failures = NO_FAILURES;
-    for (const { message } of messages) {
-      const childId = childIdOf(message);
-      if (childId !== undefined) childIds.push(childId);
-      if (message.type === MessageType.Error || message.type === MessageType.RunAttemptFailed)
-        failures = [...failures, message];
-    }
-    const { id, attempt } = this;
-    return { record: { kind: "attempt-messages", id, attempt, messages, childIds }, failures, bytes };
+  /** Removes and returns the oldest record. */
+  take(): Readonly<PendingRecord> | undefined {
+    const record = this.#first;
+    this.#first = record?.next;
+    if (this.#first === undefined) this.#last = undefined;
+    return record;
   }
 
   /**

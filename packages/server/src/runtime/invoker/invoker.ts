@@ -32,7 +32,6 @@ import {
   HighChurnMap,
   MessageType,
   EVENT_BATCH_SIZE_MAX,
-  type SdkMessage,
 } from "@holdfast/protocol";
 
 import type { AttemptOutcomeLabel, BodyTaskDispatcher, Clock, HandlerMeters } from "../../base/index.ts";
@@ -415,28 +414,33 @@ export class Invoker implements EffectRunner {
     };
   }
 
-  #receive(attempt: AttemptSession, { message, body }: EncodedSdkMessage, bytes: number): void {
+  #receive(attempt: AttemptSession, received: EncodedSdkMessage, bytes: number): void {
+    const { message } = received;
     if (attempt.isOver || this.#closed) return;
     if (message.type === MessageType.Awaiting) {
       this.#awaited.resolve(attempt, message);
       attempt.session?.consumed(bytes);
       return;
     }
-    const { clock, tables } = this.#options;
+    const { clock } = this.#options;
     attempt.meter.received(message);
-    const bounded = boundSdkFailureMessage(message, body);
-    const sent = delayRetryIfIncompatible(
-      tables,
-      this.#options.hadOtherCode,
-      attempt.id,
-      messageToEngineTime(attempt.isStrict ? verdictToError(bounded) : bounded, clock),
-    );
+    const isFailure = message.type === MessageType.Error || message.type === MessageType.RunAttemptFailed;
+    const sent = isFailure ? this.#failureToRecord(attempt, received) : messageToEngineTime(received, clock);
     if (attempt.add(sent, bytes, clock.elapsed())) this.#markDirty(attempt);
     if (!attempt.isOver) return;
     if (message.type === MessageType.End && attempt.leavesSteps) this.#cooldowns.add(attempt.target);
     this.#count(attempt, attemptOutcome(message));
     attempt.span?.ended(sent.message);
     this.#remove(attempt);
+  }
+
+  #failureToRecord(
+    { id, isStrict }: AttemptSession,
+    { message, body }: EncodedSdkMessage,
+  ): EncodedSdkMessage {
+    const { tables, hadOtherCode } = this.#options;
+    const bounded = boundSdkFailureMessage(message, body);
+    return delayRetryIfIncompatible(tables, hadOtherCode, id, isStrict ? verdictToError(bounded) : bounded);
   }
 
   #markDirty(attempt: AttemptSession): void {
@@ -463,7 +467,7 @@ export class Invoker implements EffectRunner {
   }
 
   flush(): void {
-    if (!this.#areLossesPaused) this.#handleLosses();
+    if (!this.#losses.isEmpty && !this.#areLossesPaused) this.#handleLosses();
     if (!this.#dirty.isEmpty) {
       const { clock } = this.#options;
       const deadline = clock.elapsed() + MESSAGES_MS_PER_TICK;
@@ -508,34 +512,41 @@ export class Invoker implements EffectRunner {
   }
 
   #submitMessages(attempt: AttemptSession): number {
-    const taken = attempt.take((message) => childIdOf(message, this.#options, attempt.id));
+    const taken = attempt.take();
     if (taken === undefined) return 0;
-    const called = attempt.span?.calls(taken.record.childIds);
+    const { messages, bytes, failures } = taken;
+    const { id } = attempt;
+    const childIds = childIdsOf(messages, this.#options, id);
+    const record: RecordBody = { kind: "attempt-messages", id, attempt: attempt.attempt, messages, childIds };
+    const called = attempt.span?.calls(childIds);
     // Waiting for durability keeps the records in separate batches, so their effects are spread over ticks too.
     const continues = attempt.hasPending;
     // Restate's SDKs send the start of a step separately, and do not wait for it. A short step's result can share its sync.
-    const expectsResult =
-      attempt.usesRestateSdk && !continues && taken.record.messages.at(-1)?.type === MessageType.Run;
+    const expectsResult = attempt.usesRestateSdk && !continues && messages.at(-1)?.type === MessageType.Run;
     const onDurable = (): void => {
-      attempt.session?.consumed(taken.bytes);
+      attempt.session?.consumed(bytes);
       called?.();
       if (continues && this.#continued.delete(attempt) && !this.#closed)
         this.#dirty.add(attempt, attempt.meter);
     };
     try {
-      this.#options.submit(taken.record, onDurable, expectsResult ? "deferrable" : "urgent");
-      if (attempt.barrier !== undefined && taken.record.messages.some(isEmitEventMessage))
+      this.#options.submit(record, onDurable, expectsResult ? "deferrable" : "urgent");
+      if (attempt.barrier !== undefined && messages.some(isEmitEventMessage))
         attempt.barrier.emitted(attempt.id);
       if (continues) this.#continued.add(attempt);
       if (continues && attempt.rowIn(this.#options.tables) === undefined) attempt.discardPending();
       this.#watch.checkIfShort(attempt);
-      for (const failure of taken.failures) logHandlerFailure(this.#options, attempt, failure);
-      if (!attempt.isMetered && mustRequeueRetry(this.#options.tables, attempt.id, taken.failures))
-        attempt.session?.requestSuspend(true);
+      if (failures !== undefined) this.#handleFailures(attempt, failures);
     } catch (error) {
       this.#abortUnrecordable(attempt, error);
     }
-    return taken.record.messages.length;
+    return messages.length;
+  }
+
+  #handleFailures(attempt: AttemptSession, failures: readonly RetryableFailure[]): void {
+    for (const failure of failures) logHandlerFailure(this.#options, attempt, failure);
+    if (!attempt.isMetered && mustRequeueRetry(this.#options.tables, attempt.id, failures))
+      attempt.session?.requestSuspend(true);
   }
 
   /** Aborts an attempt whose messages cannot be recorded, because its later messages would depend on them. */
@@ -734,7 +745,7 @@ export class Invoker implements EffectRunner {
  * the rate limit was set, because later attempts start with `isRateLimitedOrPaused` set.
  */
 function mustRequeueRetry(tables: Tables, id: string, failures: readonly RetryableFailure[]): boolean {
-  if (failures.length === 0 || failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;
+  if (failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;
   const row = tables.invocations.get(id);
   return row?.status === "running" && isRateLimitedOrPaused(tables, row.target);
 }
@@ -745,46 +756,52 @@ function isHeldByPause(tables: Tables, id: string): boolean {
 }
 
 /**
- * Returns the ID of the invocation that a command creates or refers to. The state machine cannot generate the ID, because it
- * must not use randomness. For an event, returns its recipients as JSON.
+ * Returns the IDs of the invocations that commands create or refer to. The state machine cannot generate them, because it must
+ * not use randomness. For an event, the list has its recipients as JSON.
  */
-function childIdOf(
-  message: SdkMessage,
+function childIdsOf(
+  messages: readonly EncodedSdkMessage[],
   { ids, tables }: { readonly ids: InvocationIdGenerator; readonly tables: Tables },
   sender: string,
-): string | undefined {
-  switch (message.type) {
-    case MessageType.Call:
-    case MessageType.OneWayCall: {
-      const kind = tables.service(message.service)?.handlers.get(message.handler)?.kind;
-      const address = { ...message, idempotencyKey: message.idempotencyKey, isRun: kind === "run" };
-      return ids.forInvocation(address, tables);
+): string[] {
+  const childIds: string[] = [];
+  for (const { message } of messages) {
+    switch (message.type) {
+      case MessageType.Call:
+      case MessageType.OneWayCall: {
+        const kind = tables.service(message.service)?.handlers.get(message.handler)?.kind;
+        const address = { ...message, idempotencyKey: message.idempotencyKey, isRun: kind === "run" };
+        childIds.push(ids.forInvocation(address, tables));
+        break;
+      }
+      case MessageType.AttachInvocation:
+      case MessageType.GetInvocationOutput: {
+        const { target } = message;
+        if (target.kind === "invocation") childIds.push(target.id);
+        // The state machine looks up a workflow's run itself.
+        else if (target.kind === "workflow") childIds.push("");
+        else childIds.push(ids.forInvocation({ ...target, isRun: false }, tables));
+        break;
+      }
+      case MessageType.EmitEvent: {
+        const event = { name: message.event, key: message.key, scope: message.scope || undefined };
+        const recipients = eventRecipients(tables, event, (address) => ids.forInvocation(address, tables));
+        childIds.push(JSON.stringify(recipients));
+        break;
+      }
+      case MessageType.Error: {
+        const events = message.invalidEvents?.slice(0, EVENT_BATCH_SIZE_MAX);
+        const target = events && tables.invocations.get(sender)?.target;
+        if (target === undefined) break;
+        childIds.push(
+          JSON.stringify(events?.map(() => ids.forInvocation({ ...target, isRun: false }, tables))),
+        );
+        break;
+      }
+      default:
     }
-    case MessageType.AttachInvocation:
-    case MessageType.GetInvocationOutput: {
-      const { target } = message;
-      if (target.kind === "invocation") return target.id;
-      // The state machine looks up a workflow's run itself.
-      if (target.kind === "workflow") return "";
-      return ids.forInvocation({ ...target, isRun: false }, tables);
-    }
-    case MessageType.EmitEvent:
-      return JSON.stringify(
-        eventRecipients(
-          tables,
-          { name: message.event, key: message.key, scope: message.scope || undefined },
-          (address) => ids.forInvocation(address, tables),
-        ),
-      );
-    case MessageType.Error: {
-      const target = message.invalidEvents && tables.invocations.get(sender)?.target;
-      if (target === undefined) return undefined;
-      const events = message.invalidEvents?.slice(0, EVENT_BATCH_SIZE_MAX);
-      return JSON.stringify(events?.map(() => ids.forInvocation({ ...target, isRun: false }, tables)));
-    }
-    default:
-      return undefined;
   }
+  return childIds;
 }
 
 function handlerKey({ service, handler }: AttemptSession["target"]): string {
