@@ -29,8 +29,8 @@ import type { ByteSocket, Clock } from "../../base/index.ts";
 import { boundedStartMessage, toSessionLoss, type SdkSession, type SessionListener } from "./transport.ts";
 
 const PING_INTERVAL_MS = 10_000;
-/** The time without incoming data after which the peer is considered dead. This equals three unanswered pings. */
-const SILENCE_MS_MAX = 30_000;
+/** The peer is considered dead if no data has arrived since this many pings were sent. */
+const UNANSWERED_PINGS_MAX = 3;
 /** Credit is returned once this fraction of it has been used, instead of after every message. */
 const CREDIT_PORTION = 1 / 2;
 
@@ -114,8 +114,8 @@ export class NativeEndpointLink {
   #isBlocked = false;
   #isClosed = false;
   #closesWhenIdle = false;
-  /** When data last arrived. Uses the monotonic clock, so that a wall-clock jump does not close the connection. */
-  #lastReceivedAt: number;
+  /** The number of pings since data last arrived. A jump of the wall clock adds at most one. */
+  #unansweredPings = 0;
   #stopPinging: () => void;
 
   constructor(options: NativeClientConnectionOptions) {
@@ -123,7 +123,6 @@ export class NativeEndpointLink {
     this.#creditBytes = options.creditBytes ?? INITIAL_SESSION_CREDIT_BYTES;
     this.#decoder = new FrameDecoder({ maxBodyBytes: options.messageBytesMax, tooLarge: "skip" });
     this.#writer = new FrameWriter({ maxBodyBytes: Math.max(options.messageBytesMax, FRAME_BODY_BYTES_MAX) });
-    this.#lastReceivedAt = options.clock.elapsed();
     const { socket } = options;
     socket.setNoDelay(true);
     socket.on("data", (chunk: Uint8Array) => {
@@ -256,11 +255,13 @@ export class NativeEndpointLink {
   #scheduleWrite(): void {
     if (this.#isWriteScheduled || this.#isBlocked || this.#isClosed) return;
     this.#isWriteScheduled = true;
-    queueMicrotask(() => {
-      this.#isWriteScheduled = false;
-      this.send();
-    });
+    queueMicrotask(this.#sendScheduled);
   }
+
+  readonly #sendScheduled = (): void => {
+    this.#isWriteScheduled = false;
+    this.send();
+  };
 
   send(): void {
     if (this.#isClosed || this.#isBlocked) return;
@@ -277,7 +278,7 @@ export class NativeEndpointLink {
 
   receive(chunk: Uint8Array): void {
     if (this.#isClosed) return;
-    this.#lastReceivedAt = this.#options.clock.elapsed();
+    this.#unansweredPings = 0;
     let frames: readonly TransportFrame[];
     try {
       // Views of a plain array are cheaper to create than views of a Buffer.
@@ -440,10 +441,11 @@ export class NativeEndpointLink {
 
   #ping(): void {
     if (this.#isClosed) return;
-    if (this.#options.clock.elapsed() - this.#lastReceivedAt > SILENCE_MS_MAX) {
-      this.#lost(`The handler's process did not respond for ${SILENCE_MS_MAX} ms`);
+    if (this.#unansweredPings === UNANSWERED_PINGS_MAX) {
+      this.#lost(`The handler's process did not respond for ${UNANSWERED_PINGS_MAX * PING_INTERVAL_MS} ms`);
       return;
     }
+    this.#unansweredPings += 1;
     this.#writer.appendPing();
     this.#scheduleWrite();
     this.#stopPinging = this.#options.clock.after(PING_INTERVAL_MS, () => this.#ping());
