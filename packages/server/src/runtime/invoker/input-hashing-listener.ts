@@ -27,10 +27,19 @@ export class InputHashingListener implements SessionListener {
 
   onMessage(message: SdkMessage, body: Uint8Array, bytes?: number): void {
     const isCall = message.type === MessageType.Call || message.type === MessageType.OneWayCall;
-    if (isCall && this.#deps.bodies.isLarge(message.parameter.length))
-      this.#enqueue(() => this.#digest(message));
+    if (isCall && this.#deps.bodies.isLarge(message.parameter.length)) this.#enqueueDigest(message);
     if (this.#delayed === undefined) this.#next.onMessage(message, body, bytes);
-    else this.#delay(() => this.#next.onMessage(message, body, bytes));
+    else this.#delayMessage(message, body, bytes);
+  }
+
+  // These closures have their own methods, because V8 would otherwise allocate their context for every message.
+
+  #enqueueDigest(call: CallCommand | OneWayCallCommand): void {
+    this.#enqueue(() => this.#digest(call));
+  }
+
+  #delayMessage(message: SdkMessage, body: Uint8Array, bytes: number | undefined): void {
+    this.#delay(() => this.#next.onMessage(message, body, bytes));
   }
 
   onLost(code: SessionLoss, reason: string, reached: boolean, next?: LostAttemptRetry): void {

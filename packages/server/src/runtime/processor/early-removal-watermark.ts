@@ -31,10 +31,10 @@ export function withEarlyRemovalWatermark(
   documents: readonly DocumentChange[] | undefined,
   isShared: boolean,
 ): readonly DocumentChange[] | undefined {
-  const removal = earlyRemovalOf(tables, body);
   // Only a cluster or another partition repeats requests.
-  if (removal === undefined || (!isShared && tables.partitions.placement === undefined)) return documents;
-  return [...(documents ?? []), removal];
+  if (!isShared && tables.partitions.placement === undefined) return documents;
+  const removal = earlyRemovalOf(tables, body);
+  return removal === undefined ? documents : [...(documents ?? []), removal];
 }
 
 function earlyRemovalOf(tables: Tables, body: RecordBody): DocumentChange | undefined {

@@ -637,7 +637,7 @@ class DurabilityWaits {
 
   /** Notifies the waiters that the log is durable up to this position. */
   reached(position: number): void {
-    const [first] = this.#waiters;
+    const first = this.#waiters[0];
     if (first === undefined || first.position > position) return;
     const later = this.#waiters.findIndex((waiter) => waiter.position > position);
     const ready = this.#waiters.splice(0, later < 0 ? this.#waiters.length : later);
