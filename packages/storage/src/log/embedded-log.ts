@@ -45,8 +45,9 @@ export type EmbeddedLogOptions = {
   readonly defer?: DeferFn;
 };
 
-type Outstanding = {
-  readonly batch: BatchToAppend;
+type Outstanding = BatchToAppend & {
+  /** The length of the payload. */
+  readonly bytes: number;
   readonly resolve: (outcome: AppendOutcome) => void;
   readonly reject: (reason: Error) => void;
 };
@@ -140,11 +141,13 @@ export class EmbeddedLog implements PartitionLog {
   }
 
   append(batch: BatchToAppend, expectedTail: number): Promise<AppendOutcome> {
-    const rejection = this.#rejection(batch, expectedTail);
+    const { position, payload } = batch;
+    const bytes = bytePartsLength(payload);
+    const rejection = this.#rejection(position, bytes, expectedTail);
     if (rejection !== undefined) return Promise.reject(rejection);
     this.#next += 1;
     const { promise, resolve, reject } = Promise.withResolvers<AppendOutcome>();
-    this.#gathered.push({ batch, resolve, reject });
+    this.#gathered.push({ position, payload, bytes, resolve, reject });
     this.#scheduleFlush();
     return promise;
   }
@@ -215,15 +218,14 @@ export class EmbeddedLog implements PartitionLog {
     await this.close();
   }
 
-  #rejection(batch: BatchToAppend, expectedTail: number): Error | undefined {
+  #rejection(position: number, bytes: number, expectedTail: number): Error | undefined {
     if (this.#closing !== undefined) return new LogFailedError("Cannot append to the log: it is closed");
     if (this.#failure !== undefined) return this.#failure;
-    const { position, payload } = batch;
     const positionError = checkAppendPosition(position, expectedTail, this.#next);
     if (positionError !== undefined) return positionError;
-    if (bytePartsLength(payload) > LOG_PAYLOAD_BYTES_MAX) {
+    if (bytes > LOG_PAYLOAD_BYTES_MAX) {
       return new Error(
-        `Cannot append ${bytePartsLength(payload)} bytes to the log: the maximum batch size is ${LOG_PAYLOAD_BYTES_MAX}`,
+        `Cannot append ${bytes} bytes to the log: the maximum batch size is ${LOG_PAYLOAD_BYTES_MAX}`,
       );
     }
     return undefined;
@@ -245,11 +247,13 @@ export class EmbeddedLog implements PartitionLog {
   #scheduleFlush(): void {
     if (this.#flushScheduled || !this.#link.canAppend) return;
     this.#flushScheduled = true;
-    queueMicrotask(() => {
-      this.#flushScheduled = false;
-      this.#flush();
-    });
+    queueMicrotask(this.#onFlushDue);
   }
+
+  readonly #onFlushDue = (): void => {
+    this.#flushScheduled = false;
+    this.#flush();
+  };
 
   /**
    * Sends the gathered appends to the writer. While the link is not accepting requests, appends accumulate, so the next
@@ -259,7 +263,7 @@ export class EmbeddedLog implements PartitionLog {
     while (this.#gathered.length > 0 && this.#link.canAppend) {
       const appends = this.#takeBuffered();
       this.#posted.push(appends);
-      this.#link.append(appends.map(({ batch }) => batch));
+      this.#link.append(appends);
     }
     this.#holdWhileBusy();
   }
@@ -267,8 +271,8 @@ export class EmbeddedLog implements PartitionLog {
   #takeBuffered(): Outstanding[] {
     let bytes = 0;
     let count = 0;
-    for (const { batch } of this.#gathered) {
-      bytes += bytePartsLength(batch.payload);
+    for (const append of this.#gathered) {
+      bytes += append.bytes;
       if (count > 0 && bytes > REQUEST_BYTES_MAX) break;
       count += 1;
     }
@@ -313,13 +317,15 @@ export class EmbeddedLog implements PartitionLog {
       this.#onFull(reply.groups);
       return;
     }
-    const completed = this.#posted.splice(0, reply.groups);
-    this.#tail = completed.at(-1)?.at(-1)?.batch.position ?? this.#tail;
+    for (let left = reply.groups; left > 0; left--) {
+      // The callers continue in microtasks, so they see the state after this method.
+      for (const { position, resolve } of this.#posted.shift() ?? []) {
+        this.#tail = position;
+        resolve("ok");
+      }
+    }
     this.#onDurable?.(this.#tail);
     this.#flush();
-    for (const appends of completed) {
-      for (const append of appends) append.resolve("ok");
-    }
   }
 
   #onTrimmed(reply: Extract<LogWriterReply, { kind: "trimmed" }>): void {

@@ -1,4 +1,4 @@
-import { bytePartsLength, toByteParts, type ByteParts } from "@holdfast/engine/byte-parts";
+import { bytePartsLength, type ByteParts } from "@holdfast/engine/byte-parts";
 
 import { LOG_FRAME_HEADER_BYTES, logFrameSize } from "./frame.ts";
 import type { BatchToAppend } from "./log.ts";
@@ -23,37 +23,41 @@ export function frameGroupBytes(payloadBytes: readonly number[]): number {
   return total;
 }
 
-/** Packs batches into a group. Uses the memory of `reuse` if it is large enough. */
-export function packLogFrameGroup(batches: readonly BatchToAppend[], reuse?: Uint8Array): LogFrameGroup {
-  const [first] = batches;
+/** Packs batches into a group. `memoryFor` returns at least the given number of bytes. */
+export function packLogFrameGroup(
+  batches: readonly BatchToAppend[],
+  memoryFor: (bytes: number) => Uint8Array = (bytes) => new Uint8Array(bytes),
+): LogFrameGroup {
+  const first = batches[0];
   if (first === undefined) throw new Error("Cannot write a group without batches");
   const payloadBytes = batches.map(({ payload }) => bytePartsLength(payload));
-  const total = frameGroupBytes(payloadBytes);
-  const bytes = reuse !== undefined && reuse.length >= total ? reuse : new Uint8Array(total);
+  const bytes = memoryFor(frameGroupBytes(payloadBytes));
 
   let offset = 0;
   for (const { payload } of batches) {
-    const length = bytePartsLength(payload);
-    const next = offset + logFrameSize(length);
     const start = offset + LOG_FRAME_HEADER_BYTES;
-    copyPayload(payload, bytes, start);
-    bytes.fill(0, start + length, next);
-    offset = next;
+    const end = copyPayload(payload, bytes, start);
+    offset += logFrameSize(end - start);
+    bytes.fill(0, end, offset);
   }
   return { firstPosition: first.position, payloadBytes, bytes };
 }
 
 /**
+ * Returns the offset after the copy.
+ *
  * `set` copies into shared memory one byte at a time unless the source and the target have the same alignment. `fill` always uses
  * `memcpy`, which is several times faster for large parts.
  */
-function copyPayload(payload: ByteParts, target: Uint8Array, offset: number): void {
-  let at = offset;
-  for (const part of toByteParts(payload)) {
-    if (part.length < LARGE_PART_BYTES) target.set(part, at);
-    else Buffer.from(target.buffer, target.byteOffset + at, part.length).fill(part);
-    at += part.length;
+function copyPayload(payload: ByteParts, target: Uint8Array, offset: number): number {
+  if (!(payload instanceof Uint8Array)) {
+    let at = offset;
+    for (const part of payload) at = copyPayload(part, target, at);
+    return at;
   }
+  if (payload.length < LARGE_PART_BYTES) target.set(payload, offset);
+  else Buffer.from(target.buffer, target.byteOffset + offset, payload.length).fill(payload);
+  return offset + payload.length;
 }
 
 /** Merges groups that wait for the same sync, so that they need only one write. */

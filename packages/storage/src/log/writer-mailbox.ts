@@ -12,8 +12,6 @@
  * messages. The consumer must read this counter (`listen`) before it checks for requests. It then cannot miss a wake-up.
  */
 
-import { bytePartsLength } from "@holdfast/engine/byte-parts";
-
 import { frameGroupBytes, packLogFrameGroup, type LogFrameGroup } from "./frame-group.ts";
 import type { BatchToAppend } from "./log.ts";
 
@@ -47,10 +45,6 @@ function slotBytes(memory: SharedArrayBuffer, slot: number): Uint8Array {
   return new Uint8Array(memory, FRAMES_AT + slot * SLOT_BYTES, SLOT_BYTES);
 }
 
-function fitsSlot(payloadBytes: readonly number[]): boolean {
-  return frameGroupBytes(payloadBytes) <= SLOT_BYTES;
-}
-
 export class LogWriterMailboxSender {
   readonly memory = new SharedArrayBuffer(LOG_MAILBOX_BYTES);
   readonly #words = new Int32Array(this.memory, 0, FRAMES_AT / WORD_BYTES);
@@ -75,24 +69,25 @@ export class LogWriterMailboxSender {
    */
   send(batches: readonly BatchToAppend[]): LogFrameGroup | undefined {
     const slot = this.#sent % LOG_MAILBOX_SLOTS;
-    const memory = batches.length <= BATCHES_MAX ? this.#memoryFor(batches, slot) : undefined;
-    const group = packLogFrameGroup(batches, memory);
-    const fits = group.bytes === memory;
+    const group = packLogFrameGroup(batches, batches.length <= BATCHES_MAX ? this.#memoryFor : undefined);
+    const fits = group.bytes === this.#slots[slot] || group.bytes === this.#overflow;
     const words = this.#words;
     let at = HEADER_WORDS + slot * SLOT_WORDS;
     words[at++] = fits ? batches.length : 0;
     words[at++] = group.firstPosition % TWO_32;
     words[at++] = Math.floor(group.firstPosition / TWO_32);
-    if (fits) for (const bytes of group.payloadBytes) words[at++] = bytes;
+    if (fits) words.set(group.payloadBytes, at);
     this.#sent += 1;
     if (group.bytes === this.#overflow) this.#overflowFreeAt = this.#sent;
     return fits ? undefined : group;
   }
 
-  #memoryFor(batches: readonly BatchToAppend[], slot: number): Uint8Array | undefined {
-    if (fitsSlot(batches.map(({ payload }) => bytePartsLength(payload)))) return this.#slots[slot];
-    return this.#freed >= this.#overflowFreeAt ? this.#overflow : undefined;
-  }
+  readonly #memoryFor = (bytes: number): Uint8Array => {
+    const slot = this.#slots[this.#sent % LOG_MAILBOX_SLOTS];
+    if (slot !== undefined && bytes <= SLOT_BYTES) return slot;
+    const fitsOverflow = bytes <= OVERFLOW_BYTES && this.#freed >= this.#overflowFreeAt;
+    return fitsOverflow ? this.#overflow : new Uint8Array(bytes);
+  };
 
   /** Makes the queued requests visible to the consumer thread and wakes it. Also call this after sending a message. */
   ring(): void {
@@ -147,7 +142,7 @@ export class LogWriterMailboxReceiver {
     if (count === 0) return "message";
     const firstPosition = ((words[at + 1] ?? 0) >>> 0) + (words[at + 2] ?? 0) * TWO_32;
     const payloadBytes = Array.from(words.subarray(at + 3, at + 3 + count));
-    const bytes = fitsSlot(payloadBytes) ? this.#slots[slot] : this.#overflow;
+    const bytes = frameGroupBytes(payloadBytes) <= SLOT_BYTES ? this.#slots[slot] : this.#overflow;
     return { firstPosition, payloadBytes, bytes: bytes ?? new Uint8Array(0) };
   }
 }
