@@ -128,6 +128,29 @@ describe("a plain connection", () => {
     );
   });
 
+  for (const [name, malformed] of [
+    ["head", "GET / HTTP/1.1\r\nno colon\r\n\r\n"],
+    ["body", "POST /never HTTP/1.1\r\nhost: localhost\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n"],
+  ] as const) {
+    it(`rejects a malformed ${name} only if no earlier request is waiting for its response`, async () => {
+      for (const [earlier, statuses] of [
+        ["/a", ["200", "400"]],
+        ["/never-pipelined", []],
+      ] as const) {
+        const socket = await open();
+        let received = "";
+        socket.on("data", (chunk) => (received += String(chunk)));
+        const closed = once(socket, "close");
+        const arrivals = arrived.length;
+        socket.write(chunked(earlier, "1"));
+        await until(() => (earlier === "/a" ? received !== "" : arrived.length > arrivals));
+        socket.write(malformed);
+        await closed;
+        assert.deepEqual(received.match(/(?<=HTTP\/1\.1 )\d{3}/g) ?? [], statuses);
+      }
+    });
+  }
+
   it("keeps large bodies intact if they share chunks with pipelined requests", async () => {
     const bodies = [40_000, 90_000, 10, 65_536, 33_000].map((size, index) => `${index}`.repeat(size));
     const text = bodies.map((body) => plain("/late", body)).join("");

@@ -5,7 +5,7 @@
  */
 
 import { once } from "node:events";
-import { createServer, ServerResponse, type IncomingMessage, type Server } from "node:http";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { type AddressInfo, Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
 
@@ -64,6 +64,8 @@ export class HttpServer {
   readonly #options: HttpServerOptions;
   /** Connections over the limit, which only get an error response. */
   readonly #rejected = new WeakSet<Socket>();
+  /** The unfinished responses of each connection that Node's server handles, oldest first. */
+  readonly #unfinished = new WeakMap<Socket, Set<ServerResponse>>();
   readonly #adopted = new OpenSockets();
   readonly #plain = new Set<FastPathConnection>();
   readonly #http2: Http2Adapter | undefined;
@@ -93,6 +95,7 @@ export class HttpServer {
         joinDuplicateHeaders: true,
       },
       (req, res) => {
+        this.#trackResponse(req.socket, res);
         // Handle HEAD like GET. Node's response omits the body.
         if (req.method === "HEAD") req.method = "GET";
         if (options.meter !== undefined) res.once("finish", () => this.#count(res));
@@ -142,6 +145,7 @@ export class HttpServer {
       this.#handleClientError(error, socket);
     });
     this.#server.on("checkExpectation", (req: IncomingMessage, res: ServerResponse) => {
+      this.#trackResponse(req.socket, res);
       const error = new HoldfastError("expectation-failed", { expect: req.headers.expect ?? "" });
       sendError(res, error, this.#options.source, this.#options.onInternalError);
     });
@@ -296,9 +300,24 @@ export class HttpServer {
     return rawProblemResponse(error, source, headers);
   }
 
+  #trackResponse(socket: Socket, res: ServerResponse): void {
+    const unfinished = this.#unfinished.get(socket) ?? new Set();
+    this.#unfinished.set(socket, unfinished.add(res));
+    res.on("finish", () => unfinished.delete(res));
+  }
+
+  /**
+   * Returns true if the client would take a response written now as the response to the bad request, and not to an earlier
+   * request.
+   */
+  #mayRespond(socket: Socket): boolean {
+    const [oldest] = this.#unfinished.get(socket) ?? [];
+    return oldest === undefined || (!oldest.headersSent && !oldest.req.complete);
+  }
+
   /** Responds to a request that the parser rejected or that timed out. */
   #handleClientError(error: NodeJS.ErrnoException, socket: Socket): void {
-    if (error.code === "ECONNRESET" || !socket.writable || !mayRespond(socket)) {
+    if (error.code === "ECONNRESET" || !socket.writable || !this.#mayRespond(socket)) {
       socket.destroy();
       return;
     }
@@ -364,17 +383,6 @@ function tooManyHeaders(limit: number): HoldfastError {
     { limit, name: "ingress.headersMax" },
     { message: `The request has more than ${limit} headers` },
   );
-}
-
-/**
- * Returns true if the client would take a response written now as the response to the bad request, and not to an earlier
- * request.
- */
-function mayRespond(socket: Socket): boolean {
-  const pending: unknown = Reflect.get(socket, "_httpMessage");
-  if (!(pending instanceof ServerResponse)) return true;
-  const { req } = pending as ServerResponse<IncomingMessage>;
-  return !pending.headersSent && !req.complete;
 }
 
 function clientErrorProblem(error: NodeJS.ErrnoException, options: HttpServerOptions): HoldfastError {
