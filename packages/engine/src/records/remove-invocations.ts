@@ -18,7 +18,7 @@ export function expireInvocations(context: ApplyContext, record: ExpireRecord): 
     return rejectRecord("overloaded", "Retention is postponed while a restart is in progress");
   let removed = 0;
   for (const id of record.ids) {
-    const row = context.tables.invocations.get(id);
+    const row = context.tables.invocations.getOutline(id);
     if (row === undefined || row.status !== "completed") continue;
     if (expire(context, row, record.budget)) removed += 1;
   }
@@ -67,7 +67,7 @@ function extendRetention(context: ApplyContext, id: string): Readonly<Invocation
 
 export function purgeInvocation(context: ApplyContext, record: OperatorRecords["purge"]): ApplyOutcome {
   const outcome = previewPurge(context.tables, record);
-  const known = context.tables.invocations.get(record.id);
+  const known = context.tables.invocations.getOutline(record.id);
   if (!outcome.ok || known === undefined) return outcome;
   if (record.journalOnly) removeJournal(context, record.id);
   else removeCompletedInvocation(context, known);
@@ -75,7 +75,7 @@ export function purgeInvocation(context: ApplyContext, record: OperatorRecords["
 }
 
 export function previewPurge(tables: Tables, { id }: OperatorRecords["purge"]): ApplyOutcome {
-  const known = tables.invocations.get(id);
+  const known = tables.invocations.getOutline(id);
   if (known === undefined) return rejectNoSuchCall(id);
   if (known.status !== "completed") {
     return rejectRecord("invocation-not-completed", `The invocation ${id} is ${known.status}`);

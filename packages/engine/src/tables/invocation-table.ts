@@ -29,10 +29,15 @@ const CHUNK_BYTES_MAX = 1024 * 1024;
  */
 const NARROW_ITEMS_MAX = 256;
 
-export function createInvocationRowTable(source: StoreReader, scope?: RecordScope): Table<Invocation> {
+export function createInvocationRowTable(
+  source: StoreReader,
+  scope?: RecordScope,
+  readOutline?: StoreReader["getOutline"],
+): Table<Invocation> {
   const options: EngineTableOptions<Invocation> = {
     name: "invocations",
     decode: decodeInvocation,
+    readOutline,
     encode: (key, row, writes) => {
       for (const chunk of beginStoring(row)) writes.push(chunkWrite(key, chunk, row.result));
       writes.push({

@@ -15,6 +15,7 @@
  */
 import { assert, AssertionFailedError, must } from "../assert.ts";
 import { bytePartsLength } from "../codec/byte-parts.ts";
+import type { StoredOutline } from "../codec/invocation-outline.ts";
 import type { RowCodec } from "../codec/versioned-row-codec.ts";
 import { compareCodeUnits } from "./key-order.ts";
 import {
@@ -28,6 +29,8 @@ import {
 /** Synchronous access to the rows of the newest checkpoint. */
 export interface StoreReader {
   get(table: string, key: string): Uint8Array | undefined;
+  /** Like `get` for an invocation, but may omit the value of its result. */
+  getOutline?(id: string): StoredOutline | undefined;
   scan(
     table: string,
     from: string,
@@ -42,6 +45,8 @@ export type LargeRowEncoding = Generator<number, readonly UnpackedRowWrite[], vo
 export type EngineTableOptions<Row> = {
   readonly name: string;
   readonly decode: (value: Uint8Array, key: string) => Row;
+  /** Reads a row from the store for `getOutline`. */
+  readonly readOutline?: ((key: string) => StoredOutline | undefined) | undefined;
   /** Appends the writes that store the row, usually one. */
   readonly encode: (key: string, row: Row, writes: UnpackedRowWrite[]) => void;
   /** Encodes a snapshot of a large row in steps during a checkpoint. Returns undefined to use `encode` instead. */
@@ -186,7 +191,10 @@ export class Table<Row> {
     const slot = this.#slots.get(key);
     if (slot !== undefined) return slot;
     const value = this.#source.get(this.#options.name, key);
-    if (value === undefined) return undefined;
+    return value === undefined ? undefined : this.#load(key, value, isReadOnly);
+  }
+
+  #load(key: string, value: Uint8Array, isReadOnly: boolean): Slot<Row> {
     if (this.#hasReadEnough()) this.#forgetReadRows();
     const row = this.#options.decode(value, key);
     const loaded = newSlot<Row>(row, 0, true);
@@ -230,6 +238,24 @@ export class Table<Row> {
     this.accesses += 1;
     const slot = this.#slot(key, true);
     return slot === undefined ? undefined : this.#rowOf(key, slot);
+  }
+
+  /**
+   * Like `get`, but the row's payload may be empty, depending on where the row is held. Nothing may depend on that payload. An
+   * outline is not cached, so `get` and `edit` never see one.
+   */
+  getOutline(key: string): Readonly<Row> | undefined {
+    const { readOutline, decode } = this.#options;
+    if (readOutline === undefined || this.isLoaded(key)) return this.get(key);
+    this.accesses += 1;
+    const stored = readOutline(key);
+    if (stored === undefined) return undefined;
+    return stored.isWhole ? this.#load(key, stored.value, true).row : decode(stored.value, key);
+  }
+
+  /** Returns true if the row, or its deletion, is in memory. */
+  isLoaded(key: string): boolean {
+    return this.#slots.has(key);
   }
 
   /** Returns the row if it is in memory. Never reads the store. */

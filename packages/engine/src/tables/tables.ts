@@ -232,7 +232,7 @@ export class Tables {
       scan: (table, from, to, limit) => store.scan(table, from, to, limit),
     };
     this.#source = source;
-    this.invocations = createInvocationRowTable(source, this.#scope);
+    this.invocations = createInvocationRowTable(source, this.#scope, store.getOutline?.bind(store));
     this.objects = new Table(
       source,
       simpleRowOptions("objects", encodeObjectRow, decodeObjectRow),
@@ -485,9 +485,10 @@ export class Tables {
     return journalInReverse(row, (first) => this.#source.get("journal", journalChunkKey(row.id, first)));
   }
 
-  /** Removes an invocation and its journal. */
-  removeInvocation(id: string): void {
-    this.removeJournal(id);
+  /** Removes an invocation and its journal, without loading the row. The caller must have read it during the current record. */
+  removeInvocation({ id, chunks }: Readonly<Invocation>): void {
+    if (this.invocations.isLoaded(id)) this.removeJournal(id);
+    else for (const first of chunks) this.#journal.delete(journalChunkKey(id, first));
     this.invocations.delete(id);
   }
 

@@ -1,4 +1,5 @@
 /** An in-memory checkpoint store. The tables read from it, and checkpoints are committed to it. */
+import { deriveOutline, type StoredOutline } from "../codec/invocation-outline.ts";
 import { compareCodeUnits } from "../tables/key-order.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import type { StoreReader } from "../tables/table.ts";
@@ -8,6 +9,10 @@ export class MemoryRows implements StoreReader {
 
   get(table: string, key: string): Uint8Array | undefined {
     return this.#tables.get(table)?.get(key);
+  }
+
+  getOutline(id: string): StoredOutline | undefined {
+    return deriveOutline(this.get("invocations", id));
   }
 
   scan(table: string, from: string, to: string, limit: number): Array<readonly [string, Uint8Array]> {

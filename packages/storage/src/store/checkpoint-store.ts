@@ -14,6 +14,7 @@
  */
 
 import type { InvocationSearchRow, StoreReader, Tags, TagValueDistribution } from "@holdfast/engine";
+import type { StoredOutline } from "@holdfast/engine/invocation-outline";
 
 export const KEY_VALUE_TABLES = ["objects", "inbox", "promises", "timers", "deployments", "meta"] as const;
 export type KeyValueTable = (typeof KEY_VALUE_TABLES)[number];
@@ -241,6 +242,8 @@ export interface CheckpointStore {
    */
   appliedPosition(): number;
   get(table: StoreTable, key: string): Uint8Array | undefined;
+  /** Like `get` for an invocation, but may omit the value of its result, and then does not read it. */
+  getOutline(id: string): StoredOutline | undefined;
   /** Returns up to `limit` rows with `from <= key < to`, in ascending order of UTF-16 code units. */
   scan(
     table: ScannableTable,
@@ -349,6 +352,7 @@ export class StoreCorruptError extends Error {
 export function storeRowReader(store: CheckpointStore): StoreReader {
   return {
     get: (table, key) => store.get(table as StoreTable, key),
+    getOutline: (id) => store.getOutline(id),
     scan: (table, from, to, limit) => store.scan(table as ScannableTable, from, to, limit),
   };
 }

@@ -1,6 +1,7 @@
 /** Reads invocation rows, joined with the text columns of their groups. */
 
 import type { InvocationSearchRow } from "./checkpoint-store.ts";
+import { journalChunkKeySql, OUTLINE_INDEX } from "./journal-chunk-key.ts";
 import { UnreadableValueError } from "./store-damage.ts";
 import { readStoreRowKey, keyAsBlobSql, type SqlRow } from "./stored-key.ts";
 import { decompressValue } from "./value-compression.ts";
@@ -13,6 +14,13 @@ export const SELECT_INVOCATIONS = `
   SELECT i.number, i.id, service, handler, status, deployment, result, reason, ${keyAsBlobSql()}, created_at, modified_at, duration, expires_at, size,
     value, checksum
   FROM main.invocations AS i LEFT JOIN main.invocation_groups AS g ON g.id = i.group_id`;
+
+/** Like `SELECT_INVOCATIONS`, but for a row that has an `outline`, it reads neither the value nor the checksum that follows it. */
+export const SELECT_OUTLINES = `
+  SELECT service, handler, status, deployment, result, reason, ${keyAsBlobSql()}, created_at, modified_at, duration, expires_at, size,
+    o.value AS outline, iif(o.place IS NULL, i.value, NULL) AS value, iif(o.place IS NULL, i.checksum, NULL) AS checksum
+  FROM main.invocations AS i LEFT JOIN main.invocation_groups AS g ON g.id = i.group_id
+    LEFT JOIN main.journal AS o ON o.place = ${journalChunkKeySql("i.number", String(OUTLINE_INDEX))}`;
 
 export function readStoreSearchColumns(row: SqlRow): InvocationSearchRow {
   const createdAt = Number(row["created_at"]);

@@ -10,12 +10,14 @@
 import type { StatementSync } from "node:sqlite";
 
 import { mayHaveFailed } from "@holdfast/engine";
+import type { StoredOutline } from "@holdfast/engine/invocation-outline";
 
 import type {
   TextSortColumn,
   CallSearchHit,
   InvocationOrder,
   InvocationCursor,
+  InvocationSearchRow,
   SlowCallQuery,
 } from "./checkpoint-store.ts";
 import {
@@ -28,14 +30,22 @@ import {
   sortCursor,
   withCurrentWaitReason,
 } from "./invocation-filter-sort.ts";
-import { decompressBlob, readStoreSearchColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
+import {
+  decompressBlob,
+  readStoreSearchColumns,
+  SELECT_INVOCATIONS,
+  SELECT_OUTLINES,
+} from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import type { InvocationGroupRow } from "./store-summary.ts";
 import type { SqlRow } from "./stored-key.ts";
+import { unpackOutline } from "./stored-outline.ts";
 import { IS_VALUE_COMPRESSED_SQL } from "./value-compression.ts";
 
 const SELECT_BY_ID = `${SELECT_INVOCATIONS} WHERE i.id = ?`;
+const SELECT_OUTLINE_BY_ID = `${SELECT_OUTLINES} WHERE i.id = ?`;
+const SELECT_OUTLINE_BY_NUMBER = `${SELECT_OUTLINES} WHERE i.number = ?`;
 
 /** The minimum prefix length for using the id index. Shorter prefixes, such as "inv_", match too many ids. */
 const PREFIX_LENGTH_MIN = 8;
@@ -89,7 +99,12 @@ export class StoreInvocationReader {
 
   get(id: string): Uint8Array | undefined {
     const row = this.#options.prepare(SELECT_BY_ID).get(id);
-    return row === undefined ? undefined : this.#checked(id, row).value;
+    return row === undefined ? undefined : this.#checkedValue(id, readStoreSearchColumns(row), row);
+  }
+
+  getOutline(id: string): StoredOutline | undefined {
+    const row = this.#options.prepare(SELECT_OUTLINE_BY_ID).get(id);
+    return row === undefined ? undefined : this.#checkedOutline(id, readStoreSearchColumns(row), row);
   }
 
   find(query: SlowCallQuery): CallSearchHit[] {
@@ -213,9 +228,10 @@ export class StoreInvocationReader {
   }
 
   #hit(query: IndexQuery, found: Candidate): CallSearchHit {
-    const row = this.#options.prepare(`${SELECT_INVOCATIONS} WHERE i.number = ?`).get(found.number);
+    const row = this.#options.prepare(SELECT_OUTLINE_BY_NUMBER).get(found.number);
     if (row === undefined) throw this.#damage(found.id, "it is in an index, but not in the table");
-    const hit = { id: found.id, columns: this.#checked(found.id, row).columns };
+    const hit = { id: found.id, columns: readStoreSearchColumns(row) };
+    this.#checkedOutline(hit.id, hit.columns, row);
     const position = sortCursor(query.order, hit.id, hit.columns);
     if (
       position !== undefined &&
@@ -226,10 +242,16 @@ export class StoreInvocationReader {
     throw this.#damage(found.id, "it does not match its index entry");
   }
 
-  #checked(id: string, row: SqlRow): CallSearchHit & { readonly value: Uint8Array } {
-    const columns = readStoreSearchColumns(row);
+  #checkedOutline(id: string, columns: InvocationSearchRow, row: SqlRow): StoredOutline {
+    if (row["outline"] === null) return { value: this.#checkedValue(id, columns, row), isWhole: true };
+    const value = unpackOutline(id, columns, row["outline"]);
+    if (value !== undefined) return { value, isWhole: false };
+    throw this.#damage(id, "it does not match its checksum");
+  }
+
+  #checkedValue(id: string, columns: InvocationSearchRow, row: SqlRow): Uint8Array {
     const value = decompressBlob(row["value"]);
-    if (row["checksum"] === invocationChecksum(id, columns, value)) return { id, value, columns };
+    if (row["checksum"] === invocationChecksum(id, columns, value)) return value;
     throw this.#damage(id, "it does not match its checksum");
   }
 

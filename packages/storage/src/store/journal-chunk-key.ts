@@ -5,13 +5,15 @@
 
 /** The number of bits for an entry's index. This limits a journal to about a billion entries. */
 export const JOURNAL_INDEX_BITS = 30;
+/** The last index is reserved. See `stored-outline.ts`. */
+export const OUTLINE_INDEX: number = 2 ** JOURNAL_INDEX_BITS - 1;
 
 export type JournalChunkId = { readonly id: string; readonly first: number };
 
 export function parseJournalChunkKey(key: string): JournalChunkId {
   const at = key.lastIndexOf("/");
   const first = Number(key.slice(at + 1));
-  if (at > 0 && first >= 0 && first < 2 ** JOURNAL_INDEX_BITS && Number.isSafeInteger(first))
+  if (at > 0 && first >= 0 && first < OUTLINE_INDEX && Number.isSafeInteger(first))
     return { id: key.slice(0, at), first };
   throw new Error(`Invalid journal chunk key: ${key}`);
 }

@@ -1,4 +1,5 @@
 import { journalChunkKey, decodeInvocation, mayHaveFailed } from "@holdfast/engine";
+import { deriveOutline, type StoredOutline } from "@holdfast/engine/invocation-outline";
 
 import { queueMicrotask } from "../log/unmocked-microtask.ts";
 import {
@@ -70,6 +71,10 @@ export class MemoryStore implements CheckpointStore {
 
   get(table: StoreTable, key: string): Uint8Array | undefined {
     return this.#memory.tables.get(table)?.get(key)?.value.slice();
+  }
+
+  getOutline(id: string): StoredOutline | undefined {
+    return deriveOutline(this.get("invocations", id));
   }
 
   scan(

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { setImmediate as nextTick } from "node:timers/promises";
 
+import type { StoredOutline } from "@holdfast/engine/invocation-outline";
 import { checkpointKeys, PackedCheckpointWrites } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
@@ -148,6 +149,15 @@ export class SqliteStore implements CheckpointStore {
       const value = table === "invocations" ? this.#search.get(key) : this.#rows.get(table, key);
       if (value === undefined && table !== "journal") this.#keys.verifyGap(table, key);
       return value;
+    });
+  }
+
+  getOutline(id: string): StoredOutline | undefined {
+    if (this.#filters.lacks("invocations", id)) return undefined;
+    return this.#reading({ table: "invocations", key: id }, () => {
+      const outline = this.#search.getOutline(id);
+      if (outline === undefined) this.#keys.verifyGap("invocations", id);
+      return outline;
     });
   }
 

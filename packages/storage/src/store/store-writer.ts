@@ -3,7 +3,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import type { CheckpointBlock } from "@holdfast/engine/packed-writes";
 
 import type { InvocationGroupKey, RowWrite, KeyValueTable } from "./checkpoint-store.ts";
-import { parseJournalChunkKey, journalChunkKeySql } from "./journal-chunk-key.ts";
+import { parseJournalChunkKey, journalChunkKeySql, OUTLINE_INDEX } from "./journal-chunk-key.ts";
 import { unpackRowWrites } from "./packed-writes.ts";
 import { journalChunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { SQLITE_BUSY_TIMEOUT_MS, openStoreForWriting } from "./store-connection.ts";
@@ -17,6 +17,7 @@ import {
   type InvocationGroupRow,
 } from "./store-summary.ts";
 import type { SqlRow } from "./stored-key.ts";
+import { packOutline } from "./stored-outline.ts";
 import { compressValue } from "./value-compression.ts";
 
 /** The size in pages (16 MiB) at which the write-ahead log is moved into the database. */
@@ -389,9 +390,19 @@ export class StoreWriter {
       this.#count(old, -1);
       this.#run(UPDATE_INVOCATION, ...fields, old.number);
       number = old.number;
+      if (old.isCompleted) this.#run(DELETE_CHUNK, OUTLINE_INDEX, id);
     }
     this.#count({ group, isCompleted: completedAt !== undefined, size }, 1);
     this.#addChunks(id, number);
+    const outline = packOutline(id, columns, value);
+    if (outline !== undefined)
+      this.#run(
+        INSERT_CHUNK,
+        number,
+        OUTLINE_INDEX,
+        outline,
+        journalChunkChecksum(id, OUTLINE_INDEX, outline),
+      );
   }
 
   #counted(id: string, groups: Groups): StoredRow | undefined {

@@ -228,7 +228,7 @@ function restartMayAwait({ tables }: ApplyContext, { source, target, idempotency
 /**
  * Removes a completed invocation. Removing a workflow's newest run also removes its state and promises. Removing any run
  * also removes the runs that it was restarted from, because a replaced outcome must not outlive its replacement. An aborted
- * restart that was itself replaced is an exception, because the run that replaced it continues the same original.
+ * restart that was itself replaced is an exception, because the run that replaced it continues the same original. `row` can be an outline.
  */
 export function removeCompletedInvocation(context: ApplyContext, row: Readonly<Invocation>): void {
   const isRun = row.target.kind === "run";
@@ -241,9 +241,11 @@ export function removeCompletedInvocation(context: ApplyContext, row: Readonly<I
     unwatchReplacements(context.tables, next);
     context.watcher?.removed(next);
     finishKillJournalScan(context, id);
-    dropInvocationListRefs(context, id);
-    context.tables.removeInvocation(id);
+    if (next.extras?.lists !== undefined) dropInvocationListRefs(context, id);
+    context.tables.removeInvocation(next);
     next =
-      removesEarlier && source.kind === "restart" ? context.tables.invocations.get(source.id) : undefined;
+      removesEarlier && source.kind === "restart"
+        ? context.tables.invocations.getOutline(source.id)
+        : undefined;
   }
 }

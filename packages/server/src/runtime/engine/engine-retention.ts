@@ -35,7 +35,7 @@ export function createRetentionSweeper(
     intervalMs: options.retentionIntervalMs ?? RETENTION_INTERVAL_MS,
     stepRows: options.settings.sliceSize,
     holdsKeys: options.hasOutbox === true,
-    invocation: (id) => tables.invocations.get(id),
+    invocation: (id) => tables.invocations.getOutline(id),
     expire: (ids, isForBudget) => processor.propose({ kind: "expire", ids, budget: isForBudget }),
     checkpoint: () => processor.checkpoint(),
   });

@@ -14,7 +14,7 @@ import { sortCursor, type CheckpointStore, type InvocationCursor } from "@holdfa
 import type { Clock } from "../../base/index.ts";
 import type { DiskBudget } from "./disk-budget.ts";
 
-/** A step ends after this many bytes, because the state machine decodes all of the step's rows. */
+/** A step ends after this many bytes, because the state machine may have to read the whole of each row. */
 const STEP_BYTES = 4 * 1024 * 1024;
 /** The estimated size of an invocation without its journal. */
 const ROW_BYTES = 500;
@@ -35,6 +35,7 @@ export type RetentionDeps = {
   readonly intervalMs: number;
   /** If true, keys expire only up to the time passed to `releaseKeys`. */
   readonly holdsKeys: boolean;
+  /** Returns a row or its outline. */
   readonly invocation: (id: string) => Readonly<Invocation> | undefined;
   readonly expire: (ids: readonly string[], budget: boolean) => Promise<ApplyOutcome>;
   readonly checkpoint: () => Promise<void>;
