@@ -18,6 +18,9 @@ const NOT_A_DATABASE = 26;
  */
 export const SQLITE_BUSY_TIMEOUT_MS = 5000;
 
+/** The usual size of the writer's page cache. */
+export const WRITER_CACHE_KIB = 8000;
+
 /**
  * Opens a connection whose commits are durable when they return. In WAL mode with `synchronous` FULL, every COMMIT ends with
  * a sync of the write-ahead log, and a WAL checkpoint syncs the database before the write-ahead log is reused. The
@@ -36,7 +39,7 @@ export function openStoreForWriting(path: string): DatabaseSync {
       PRAGMA synchronous = FULL;
       PRAGMA wal_autocheckpoint = 0;
       PRAGMA journal_size_limit = 67108864;
-      PRAGMA cache_size = -8000;
+      PRAGMA cache_size = -${WRITER_CACHE_KIB};
     `);
     return database;
   } catch (error) {

@@ -6,7 +6,7 @@ import type { InvocationGroupKey, RowWrite, KeyValueTable } from "./checkpoint-s
 import { parseJournalChunkKey, journalChunkKeySql, OUTLINE_INDEX } from "./journal-chunk-key.ts";
 import { unpackRowWrites } from "./packed-writes.ts";
 import { journalChunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
-import { SQLITE_BUSY_TIMEOUT_MS, openStoreForWriting } from "./store-connection.ts";
+import { SQLITE_BUSY_TIMEOUT_MS, WRITER_CACHE_KIB, openStoreForWriting } from "./store-connection.ts";
 import { OnlineStoreCopier } from "./store-copy.ts";
 import { storeCorruptError, type StoreDamageLocation } from "./store-damage.ts";
 import { limitSqliteFileSize, statementCache } from "./store-file.ts";
@@ -37,13 +37,21 @@ const SHRINK_PAGES = 1024;
 const LOW_DISK_PAGES = 256;
 const SQLITE_FULL = 13;
 
+/**
+ * An invocation with a key changes a random page in each of three trees. Once the page cache is full, SQLite writes such a page
+ * again for almost every row. A transaction with this many of them therefore has a larger cache until it ends.
+ */
+const KEYED_ROWS_MIN = 500;
+const KEYED_CACHE_KIB = 32_000;
+
 const INSERT_INVOCATION = `
   INSERT INTO invocations VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (id) DO NOTHING`;
 const UPDATE_INVOCATION = `
   UPDATE invocations
   SET group_id = ?, key = ?, created_at = ?, modified_at = ?, duration = ?, expires_at = ?, size = ?, value = ?, checksum = ?
   WHERE number = ?`;
-const SELECT_COUNTED = "SELECT number, group_id, duration, size FROM invocations WHERE id = ?";
+const SELECT_COUNTED =
+  "SELECT number, group_id, duration, size, key <> '' AS has_key FROM invocations WHERE id = ?";
 const INSERT_CHUNK = `INSERT OR REPLACE INTO journal VALUES (${journalChunkKeySql("?", "?")}, ?, ?)`;
 const INSERT_CHUNK_BY_ID = `
   INSERT OR REPLACE INTO journal SELECT ${journalChunkKeySql("number", "?")}, ?, ? FROM invocations WHERE id = ?`;
@@ -57,7 +65,7 @@ const WRITE_GROUP = "INSERT OR REPLACE INTO invocation_groups VALUES (?, ?, ?, ?
 /** A row's contribution to the stored counts. */
 type Counted = { readonly group: Group; readonly isCompleted: boolean; readonly size: number };
 
-type StoredRow = Counted & { readonly number: number };
+type StoredRow = Counted & { readonly number: number; readonly hasKey: boolean };
 
 type Chunk = { readonly first: number; readonly value: Uint8Array; readonly checksum: number };
 
@@ -129,6 +137,8 @@ export class StoreWriter {
   /** The groups of the current transaction. Undefined between transactions. */
   #groups: Groups | undefined;
   #completedBytes = 0;
+  /** The number of invocations with a key that the current transaction has written or deleted. */
+  #keyedRows = 0;
   #isDiskLow = false;
   #isShrinking = false;
   #copy: OnlineStoreCopier | undefined;
@@ -312,6 +322,13 @@ export class StoreWriter {
   #end(): void {
     this.#groups = undefined;
     this.#chunks.clear();
+    if (this.#keyedRows >= KEYED_ROWS_MIN) this.#database.exec(`PRAGMA cache_size = -${WRITER_CACHE_KIB}`);
+    this.#keyedRows = 0;
+  }
+
+  #countKeyedRow(): void {
+    this.#keyedRows += 1;
+    if (this.#keyedRows === KEYED_ROWS_MIN) this.#database.exec(`PRAGMA cache_size = -${KEYED_CACHE_KIB}`);
   }
 
   #damage(location: StoreDamageLocation): Error {
@@ -360,6 +377,7 @@ export class StoreWriter {
     if (value === undefined) {
       const old = this.#counted(id, groups);
       if (old === undefined) return;
+      if (old.hasKey) this.#countKeyedRow();
       this.#count(old, -1);
       this.#chunks.delete(id);
       this.#run(DELETE_JOURNAL, old.number);
@@ -368,6 +386,7 @@ export class StoreWriter {
     }
     if (columns === undefined) throw new Error(`Cannot store invocation ${id}: its columns are missing`);
     const { key, createdAt, modifiedAt, completedAt, nextRemovalAt, size } = columns;
+    if (key !== "") this.#countKeyedRow();
     const group = groups.of(columns);
     const fields = [
       group.id,
@@ -412,6 +431,7 @@ export class StoreWriter {
     if (group === undefined) throw this.#damage({ table: "invocations", key: id });
     return {
       number: Number(row["number"]),
+      hasKey: row["has_key"] === 1,
       group,
       isCompleted: row["duration"] !== null,
       size: Number(row["size"]),
