@@ -2,7 +2,12 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 
 import type { CheckpointBlock } from "@holdfast/engine/packed-writes";
 
-import type { InvocationGroupKey, RowWrite, KeyValueTable } from "./checkpoint-store.ts";
+import {
+  KEY_VALUE_TABLES,
+  type InvocationGroupKey,
+  type RowWrite,
+  type KeyValueTable,
+} from "./checkpoint-store.ts";
 import { parseJournalChunkKey, journalChunkKeySql, OUTLINE_INDEX } from "./journal-chunk-key.ts";
 import { unpackRowWrites } from "./packed-writes.ts";
 import { journalChunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
@@ -61,6 +66,13 @@ const DELETE_CHUNK = `
 const DELETE_JOURNAL = `DELETE FROM journal WHERE place >= ${journalChunkKeySql("?1", "0")} AND place < ${journalChunkKeySql("?1 + 1", "0")}`;
 const WRITE_STATE = "UPDATE store SET applied_position = ?, completed_bytes = ?, checksum = ?";
 const WRITE_GROUP = "INSERT OR REPLACE INTO invocation_groups VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
+/** Built once, because the statement cache would have to hash a new string for each row. */
+const KEY_VALUE_SQL = Object.fromEntries(
+  KEY_VALUE_TABLES.map((table) => [
+    table,
+    { put: `INSERT OR REPLACE INTO ${table} VALUES (?, ?, ?)`, remove: `DELETE FROM ${table} WHERE key = ?` },
+  ]),
+) as Record<KeyValueTable, { readonly put: string; readonly remove: string }>;
 
 /** A row's contribution to the stored counts. */
 type Counted = { readonly group: Group; readonly isCompleted: boolean; readonly size: number };
@@ -336,23 +348,22 @@ export class StoreWriter {
   }
 
   #writeRow(table: KeyValueTable, { key, value }: RowWrite): void {
-    if (value === undefined) this.#run(`DELETE FROM ${table} WHERE key = ?`, key);
-    else {
-      const checksum = rowChecksum(table, key, value);
-      this.#run(`INSERT OR REPLACE INTO ${table} VALUES (?, ?, ?)`, key, compressValue(value), checksum);
-    }
+    const { put, remove } = KEY_VALUE_SQL[table];
+    if (value === undefined) this.#run(remove, key);
+    else this.#run(put, key, compressValue(value), rowChecksum(table, key, value));
   }
 
   #writeChunk({ key, value }: RowWrite): void {
     const { id, first } = parseJournalChunkKey(key);
-    const waiting = this.#chunks.get(id) ?? [];
+    const waiting = this.#chunks.get(id);
     if (value !== undefined) {
-      waiting.push({ first, value: compressValue(value), checksum: journalChunkChecksum(id, first, value) });
-      this.#chunks.set(id, waiting);
+      const chunk = { first, value: compressValue(value), checksum: journalChunkChecksum(id, first, value) };
+      if (waiting === undefined) this.#chunks.set(id, [chunk]);
+      else waiting.push(chunk);
       return;
     }
     // Write the earlier chunks before deleting, to preserve the order of writes.
-    if (waiting.length > 0) this.#addChunksById(id);
+    if (waiting !== undefined) this.#addChunksById(id);
     this.#run(DELETE_CHUNK, first, id);
   }
 
