@@ -190,8 +190,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "credit-not-granted-back",
     breaks: "The credit for a handler's processed messages is never returned.",
     file: INVOKER,
-    find: "attempt.session?.consumed(bytes);\n",
-    replace: "",
+    find: "attempt.session?.consumed(bytes);\n      called?.();",
+    replace: "called?.();",
   },
   {
     name: "next-attempt-goes-anywhere",
