@@ -90,16 +90,22 @@ function labelsOf(cells: readonly Cell[]): readonly string[] {
 }
 
 export function scenarioNames(): readonly string[] {
+  return [...new Set(allCells.flatMap(namesOf))];
+}
+
+/** Returns the names that select a cell. A scenario with several cells also has names such as `empty@50`. */
+function namesOf({ scenario, group, connections }: Cell): readonly string[] {
+  const hasSiblings = allCells.some((each) => each.scenario === scenario && each.connections !== connections);
   return [
-    ...new Set(
-      allCells.flatMap(({ scenario, group }) => [...(group === undefined ? [] : [group]), scenario]),
-    ),
+    ...(group === undefined ? [] : [group]),
+    scenario,
+    ...(hasSiblings ? [`${scenario}@${connections}`] : []),
   ];
 }
 
 function chosenCells({ only }: Options): readonly Cell[] {
-  return allCells.filter(({ scenario, group = scenario, isOptIn = false }) =>
-    only.length === 0 ? !isOptIn : only.includes(scenario) || only.includes(group),
+  return allCells.filter((cell) =>
+    only.length === 0 ? cell.isOptIn !== true : namesOf(cell).some((name) => only.includes(name)),
   );
 }
 
