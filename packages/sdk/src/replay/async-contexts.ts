@@ -43,6 +43,12 @@ interface HandlerOwner {
   readonly unconsumed?: { nativeRaceStarted(): void } | undefined;
 }
 
+/** The handler and the step that the calling code belongs to. */
+interface CodeOwners {
+  readonly handler: HandlerOwner | undefined;
+  readonly steps: object | undefined;
+}
+
 export interface CapturedAsyncContext {
   runInAsyncScope<Result>(callback: () => Result): Result;
 }
@@ -69,8 +75,9 @@ function createAsyncContexts(): AsyncContexts | undefined {
   };
   const { AsyncLocalStorage, AsyncResource } = process?.getBuiltinModule?.("node:async_hooks") ?? {};
   if (AsyncLocalStorage === undefined || AsyncResource === undefined) return undefined;
-  const handlers = new AsyncLocalStorage();
-  const steps = new AsyncLocalStorage();
+  // The handler and the step share one storage. Node copies every storage in use, for each step or for each promise.
+  const owners = new AsyncLocalStorage();
+  const current = owners.getStore.bind(owners) as () => CodeOwners | undefined;
   const listeners = new AsyncLocalStorage();
   const abortListeners = new AsyncLocalStorage();
   const unwatched = new AsyncLocalStorage();
@@ -78,10 +85,10 @@ function createAsyncContexts(): AsyncContexts | undefined {
   const outside = new AsyncResource("HoldfastHandler");
   return {
     runHandler: (session, callback, outer = outside) =>
-      outer.runInAsyncScope(() => handlers.run(session, callback)),
-    handler: () => handlers.getStore() as HandlerOwner | undefined,
-    runStep: (owner, callback, step) => steps.run(owner, callback, step),
-    step: () => steps.getStore(),
+      outer.runInAsyncScope(() => owners.run({ handler: session, steps: current()?.steps }, callback)),
+    handler: () => current()?.handler,
+    runStep: (steps, callback, step) => owners.run({ handler: current()?.handler, steps }, callback, step),
+    step: () => current()?.steps,
     runAbortListener: (owner, callback) => abortListeners.run(owner, callback),
     abortListener: () => abortListeners.getStore(),
     watchRejections: (listener, callback) => listeners.run(listener, callback),
