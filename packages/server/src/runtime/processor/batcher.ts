@@ -8,7 +8,6 @@ import {
   BinaryWriter,
   encodeRecord,
   type ApplyResult,
-  type Effect,
   type LogRecord,
   type ApplyOutcome,
   type RecordBody,
@@ -45,12 +44,16 @@ const SLOW_APPEND_MS = 2_000;
  */
 const UNCONTESTED_MS = 750;
 
+/** The work to do once a record is durable. */
+export type BatchedRecord = ApplyResult & {
+  /** Notifies the proposer. */
+  done: ((outcome: ApplyOutcome) => void) | undefined;
+};
+
 /** A batch of records, with the work to do once it is durable. Effects are performed before proposers are notified. */
 export type RecordBatch = {
   readonly position: number;
-  readonly effects: Effect[];
-  readonly proposers: Array<(outcome: ApplyOutcome) => void>;
-  readonly outcomes: ApplyOutcome[];
+  readonly records: BatchedRecord[];
   /** Holds the encoded records until they are durable. It refers to their large values, which never change. */
   readonly writer: BinaryWriter;
   bytes: number;
@@ -190,7 +193,12 @@ export class RecordBatcher {
 
   /** Removes and returns the proposers of all records that are not durable. */
   takeProposers(): Array<(outcome: ApplyOutcome) => void> {
-    return [...this.#closed, this.#open].flatMap(({ proposers }) => proposers.splice(0));
+    const proposers: Array<(outcome: ApplyOutcome) => void> = [];
+    for (const record of [...this.#closed, this.#open].flatMap(({ records }) => records)) {
+      if (record.done !== undefined) proposers.push(record.done);
+      record.done = undefined;
+    }
+    return proposers;
   }
 
   /**
@@ -207,14 +215,8 @@ export class RecordBatcher {
     scheduling: LogAppendUrgency,
   ): void {
     const batch = this.#open;
-    for (const effect of effects) {
-      batch.effects.push(effect);
-      if (effect.kind === "ack-run") batch.steps += 1;
-    }
-    if (done !== undefined) {
-      batch.proposers.push(done);
-      batch.outcomes.push(outcome);
-    }
+    batch.records.push({ outcome, effects, done });
+    for (let i = 0; i < effects.length; i++) if (effects[i]?.kind === "ack-run") batch.steps += 1;
     if (batch.writer.length >= this.#deps.batchBytesMax) this.close();
     else if (scheduling === "urgent" || this.#isOpenUrgent) this.hurry();
     else if (scheduling === "joining") this.#join();
@@ -288,7 +290,8 @@ export class RecordBatcher {
   }
 
   #appendNext(): void {
-    for (const batch of this.#closed) {
+    for (let i = 0; i < this.#closed.length; i++) {
+      const batch = this.#closed[i] as RecordBatch;
       if (this.#appending >= this.#appendsMax || this.#isWaitingForSpace || this.#failed) return;
       if (batch.appendedAt === undefined) this.#append(batch);
     }
@@ -376,9 +379,7 @@ export class RecordBatcher {
 function newBatch(position: number, writer: BinaryWriter): RecordBatch {
   return {
     position,
-    effects: [],
-    proposers: [],
-    outcomes: [],
+    records: [],
     writer,
     bytes: 0,
     steps: 0,

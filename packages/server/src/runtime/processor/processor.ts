@@ -24,7 +24,13 @@ import { HoldfastError, type Result } from "@holdfast/protocol";
 import { storeRowReader, type LogBatch, type CheckpointStore, type PartitionLog } from "@holdfast/storage";
 
 import { HandlerMeters, type MetricSample, toSample, type Clock } from "../../base/index.ts";
-import { chooseAppendUrgency, RecordBatcher, type RecordBatch, type RecordUrgency } from "./batcher.ts";
+import {
+  chooseAppendUrgency,
+  RecordBatcher,
+  type BatchedRecord,
+  type RecordBatch,
+  type RecordUrgency,
+} from "./batcher.ts";
 import { Checkpointer, type CheckpointThresholds } from "./checkpointer.ts";
 import { CompletionWaiters, type CompletionListener } from "./completion-waiters.ts";
 import type { EngineCrashPolicy } from "./crash-suspects.ts";
@@ -433,24 +439,33 @@ export class PartitionProcessor {
   }
 
   /** Performs effects before responding to callers, so that handlers can work during the responses' system calls. */
-  #onDurable(batch: RecordBatch): void {
-    let completed = 0;
-    for (const effect of batch.effects) {
-      if (effect.kind === "completed") completed += 1;
-      else if (effect.kind !== "send-messages") this.#perform(effect);
+  #onDurable({ records, position }: RecordBatch): void {
+    let hasCompletions = false;
+    let hasProposers = false;
+    for (let i = 0; i < records.length; i++) {
+      const { effects, done } = records[i] as BatchedRecord;
+      hasProposers ||= done !== undefined;
+      for (let j = 0; j < effects.length; j++) {
+        const effect = effects[j] as Effect;
+        if (effect.kind === "completed") hasCompletions = true;
+        else if (effect.kind !== "send-messages") this.#perform(effect);
+      }
     }
-    this.onMessages?.(batch.effects.filter((effect) => effect.kind === "send-messages"));
-    if (completed + batch.proposers.length > 0) this.#attempts?.send();
-    if (completed > 0) this.#announceAll(batch);
-    for (let i = 0; i < batch.proposers.length; i++) {
-      batch.proposers[i]?.(batch.outcomes[i] as ApplyOutcome);
+    this.onMessages?.(
+      records.flatMap(({ effects }) => effects).filter((effect) => effect.kind === "send-messages"),
+    );
+    if (hasCompletions || hasProposers) this.#attempts?.send();
+    if (hasCompletions) for (const record of records) this.#announceAll(record);
+    for (let i = 0; i < records.length; i++) {
+      const { done, outcome } = records[i] as BatchedRecord;
+      done?.(outcome);
     }
-    this.#durableReads.reached(batch.position);
-    this.#durabilityWaits.reached(batch.position);
+    this.#durableReads.reached(position);
+    this.#durabilityWaits.reached(position);
     this.afterDurable?.();
   }
 
-  #announceAll({ effects }: RecordBatch): void {
+  #announceAll({ effects }: BatchedRecord): void {
     for (const effect of effects) {
       if (effect.kind !== "completed") continue;
       this.onEveryCompletion?.(effect.id, effect.result);
@@ -637,11 +652,9 @@ class DurabilityWaits {
 
   /** Notifies the waiters that the log is durable up to this position. */
   reached(position: number): void {
-    const first = this.#waiters[0];
-    if (first === undefined || first.position > position) return;
-    const later = this.#waiters.findIndex((waiter) => waiter.position > position);
-    const ready = this.#waiters.splice(0, later < 0 ? this.#waiters.length : later);
-    for (const { notify } of ready) notify();
+    let ready = 0;
+    while ((this.#waiters[ready]?.position ?? Infinity) <= position) ready += 1;
+    if (ready > 0) for (const { notify } of this.#waiters.splice(0, ready)) notify();
   }
 
   rejectAll(error: HoldfastError): void {
