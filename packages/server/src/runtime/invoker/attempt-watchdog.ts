@@ -12,7 +12,7 @@ import type { HighChurnMap } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
-import { SUSPEND_IDLE_MS, IdleSuspensionSelector } from "./early-suspension.ts";
+import { type AttemptCapacity, SUSPEND_IDLE_MS, IdleSuspensionSelector } from "./early-suspension.ts";
 
 const SWEEP_MS_MIN = 20;
 const SWEEP_MS_MAX = 1_000;
@@ -166,7 +166,11 @@ export class AttemptWatchdog {
 }
 
 function isShort({ capacities }: AttemptSession): boolean {
-  return capacities.some(({ excess }) => excess > 0);
+  return capacities.some(hasExcess);
+}
+
+function hasExcess({ excess }: AttemptCapacity): boolean {
+  return excess > 0;
 }
 
 // Finds attempts that hold a concurrency slot while their handler is waiting for an invocation that needs the same slot.

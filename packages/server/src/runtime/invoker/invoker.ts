@@ -28,6 +28,7 @@ import {
   ABORT_REASON_KILLED,
   ABORT_REASON_TIMEOUT,
   type AwaitedIds,
+  type EmitEventCommand,
   errorMessage,
   HighChurnMap,
   MessageType,
@@ -492,7 +493,11 @@ export class Invoker implements EffectRunner {
 
   /** Returns true if the attempt's next record must wait for the event barrier. The attempt then rejoins `#dirty` later. */
   #isHeld(attempt: AttemptSession): boolean {
-    if (!attempt.waitsForEvents) return false;
+    return attempt.waitsForEvents && this.#waitForBarrier(attempt);
+  }
+
+  /** This is a separate method, because V8 would otherwise allocate the closure's context for every record. */
+  #waitForBarrier(attempt: AttemptSession): boolean {
     const retry = (): void => (this.#closed ? undefined : this.#dirty.add(attempt, attempt.meter));
     return attempt.barrier?.holds(attempt.id, retry) === true;
   }
@@ -759,11 +764,8 @@ function isHeldByPause(tables: Tables, id: string): boolean {
  * Returns the IDs of the invocations that commands create or refer to. The state machine cannot generate them, because it must
  * not use randomness. For an event, the list has its recipients as JSON.
  */
-function childIdsOf(
-  messages: readonly EncodedSdkMessage[],
-  { ids, tables }: { readonly ids: InvocationIdGenerator; readonly tables: Tables },
-  sender: string,
-): string[] {
+function childIdsOf(messages: readonly EncodedSdkMessage[], deps: ChildIdDeps, sender: string): string[] {
+  const { ids, tables } = deps;
   const childIds: string[] = [];
   for (const { message } of messages) {
     switch (message.type) {
@@ -783,25 +785,31 @@ function childIdsOf(
         else childIds.push(ids.forInvocation({ ...target, isRun: false }, tables));
         break;
       }
-      case MessageType.EmitEvent: {
-        const event = { name: message.event, key: message.key, scope: message.scope || undefined };
-        const recipients = eventRecipients(tables, event, (address) => ids.forInvocation(address, tables));
-        childIds.push(JSON.stringify(recipients));
+      case MessageType.EmitEvent:
+        childIds.push(recipientsJson(deps, message));
         break;
-      }
       case MessageType.Error: {
         const events = message.invalidEvents?.slice(0, EVENT_BATCH_SIZE_MAX);
         const target = events && tables.invocations.get(sender)?.target;
-        if (target === undefined) break;
-        childIds.push(
-          JSON.stringify(events?.map(() => ids.forInvocation({ ...target, isRun: false }, tables))),
-        );
+        if (events !== undefined && target !== undefined)
+          childIds.push(newIdsJson(deps, target, events.length));
         break;
       }
       default:
     }
   }
   return childIds;
+}
+
+type ChildIdDeps = Pick<InvokerOptions, "ids" | "tables">;
+
+function recipientsJson({ ids, tables }: ChildIdDeps, command: EmitEventCommand): string {
+  const event = { name: command.event, key: command.key, scope: command.scope || undefined };
+  return JSON.stringify(eventRecipients(tables, event, (address) => ids.forInvocation(address, tables)));
+}
+
+function newIdsJson({ ids, tables }: ChildIdDeps, target: AttemptSession["target"], length: number): string {
+  return JSON.stringify(Array.from({ length }, () => ids.forInvocation({ ...target, isRun: false }, tables)));
 }
 
 function handlerKey({ service, handler }: AttemptSession["target"]): string {
