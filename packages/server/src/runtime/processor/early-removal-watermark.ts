@@ -44,7 +44,7 @@ function earlyRemovalOf(tables: Tables, body: RecordBody): DocumentChange | unde
 
 function removalOf(tables: Tables, cause: Cause, ids: readonly string[]): DocumentChange | undefined {
   const completedAt = ids.reduce(
-    (latest, id) => Math.max(latest, tables.invocations.get(id)?.completedAt ?? 0),
+    (latest, id) => Math.max(latest, tables.invocations.getOutline(id)?.completedAt ?? 0),
     0,
   );
   if (completedAt <= purgedUpToTime(tables, cause)) return undefined;
