@@ -1,9 +1,9 @@
-import { assert } from "../../assert.ts";
 /**
  * The lock of an object key. One exclusive invocation runs at a time, and the others queue in call order. Invariant: an
  * invocation holds the lock from the record that starts its first attempt to the record that completes it, including during
  * retries, suspensions and pauses.
  */
+import { assert } from "../../assert.ts";
 import { EMPTY_MAP } from "../../empty-collections.ts";
 import type { Invocation, ObjectRow } from "../../rows.ts";
 import { nextUsedInboxSeq } from "../../tables/inbox-gaps.ts";

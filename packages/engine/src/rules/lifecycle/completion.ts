@@ -228,7 +228,8 @@ function restartMayAwait({ tables }: ApplyContext, { source, target, idempotency
 /**
  * Removes a completed invocation. Removing a workflow's newest run also removes its state and promises. Removing any run
  * also removes the runs that it was restarted from, because a replaced outcome must not outlive its replacement. An aborted
- * restart that was itself replaced is an exception, because the run that replaced it continues the same original. `row` can be an outline.
+ * restart that was itself replaced is an exception, because the run that replaced it continues the same original.
+ * `row` can be an outline.
  */
 export function removeCompletedInvocation(context: ApplyContext, row: Readonly<Invocation>): void {
   const isRun = row.target.kind === "run";
