@@ -25,7 +25,7 @@ const HELP = `Measures CPU time and store writes per operation, including checkp
 
   --against DIRECTORY   compare with another checkout, whose dependencies are installed (repeatable)
   --expiry              also measure each checkout with a retention of ${RETENTION_MS / 1_000} seconds
-  --growth              instead, compare ${RETAINED_WORKFLOWS} retained workflows with ${GROWTH_FACTOR} times as many
+  --growth              instead, compare the first and the last ${RETAINED_WORKFLOWS} of ${GROWTH_FACTOR * RETAINED_WORKFLOWS} retained workflows
   --only NAME[,NAME]    scenarios to run: ${SCENARIOS.join(", ")}
   --rounds N            number of alternating rounds; default ${ROUNDS}
   --percent N           size of each round, in percent; default 100
@@ -76,7 +76,9 @@ async function printGrowth(options: SetupOptions, workflows: number): Promise<vo
   const results = await withSetups([options], async (setups) =>
     (await Promise.all(setups.map((setup) => measureGrowth(setup, workflows)))).flat(),
   );
-  const names = [workflows, GROWTH_FACTOR * workflows].map((count) => `${count} retained`);
+  const names = [1, GROWTH_FACTOR].map(
+    (factor) => `${(factor - 1) * workflows} to ${factor * workflows} retained`,
+  );
   console.log(`${resultsTable(options.name, names, results)}\n`);
 }
 
