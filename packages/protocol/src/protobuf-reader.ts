@@ -67,20 +67,20 @@ export class ProtobufReader {
   }
 
   uint32(): number {
-    if (this.#wireType !== VARINT) throw this.#wrongWireType(VARINT);
+    this.#expect(VARINT);
     return this.#varint32();
   }
 
   /** Reads a uint64 as a number. Values beyond 2^53 are rejected. */
   uint64(): number {
-    if (this.#wireType !== VARINT) throw this.#wrongWireType(VARINT);
+    this.#expect(VARINT);
     const low = this.#varint64();
     if (this.#high > 0x1fffff) throw tooLarge(this.#field);
     return this.#high * TWO_32 + low;
   }
 
   bigUint64(): bigint {
-    if (this.#wireType !== VARINT) throw this.#wrongWireType(VARINT);
+    this.#expect(VARINT);
     const low = this.#varint64();
     wordView.setUint32(0, this.#high);
     wordView.setUint32(4, low);
@@ -88,13 +88,13 @@ export class ProtobufReader {
   }
 
   bool(): boolean {
-    if (this.#wireType !== VARINT) throw this.#wrongWireType(VARINT);
+    this.#expect(VARINT);
     const low = this.#varint64();
     return low !== 0 || this.#high !== 0;
   }
 
   fixed32(): number {
-    if (this.#wireType !== FIXED_32) throw this.#wrongWireType(FIXED_32);
+    this.#expect(FIXED_32);
     if (this.#end - this.#position < 4) throw truncated(this.#field);
     const bytes = this.#bytes;
     const at = this.#position;
@@ -193,15 +193,16 @@ export class ProtobufReader {
     this.#position += length;
   }
 
-  #wrongWireType(expected: number): ProtocolError {
-    return new ProtocolError(
+  #expect(wireType: number): void {
+    if (this.#wireType === wireType) return;
+    throw new ProtocolError(
       "wire-type-invalid",
-      `Field ${this.#field} has wire type ${this.#wireType}, expected ${expected}`,
+      `Field ${this.#field} has wire type ${this.#wireType}, expected ${wireType}`,
     );
   }
 
   #length(): number {
-    if (this.#wireType !== LENGTH_DELIMITED) throw this.#wrongWireType(LENGTH_DELIMITED);
+    this.#expect(LENGTH_DELIMITED);
     const length = this.#varint32();
     if (length > this.#end - this.#position) throw truncated(this.#field);
     return length;

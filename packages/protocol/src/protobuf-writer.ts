@@ -39,8 +39,7 @@ export class ProtobufWriter {
   #taken = 0;
   readonly #bufferSize: number;
   readonly #copiedBytesMax: number;
-  /** The byte field that was not copied. Only the writer assigns it. */
-  reference: ZeroCopyBytesField | undefined = undefined;
+  #reference: ZeroCopyBytesField | undefined = undefined;
   /**
    * The number of open sub-messages. Byte fields inside a sub-message are always copied, because the sub-message's length is
    * computed from the buffer when it is closed.
@@ -58,12 +57,17 @@ export class ProtobufWriter {
     this.#view = new DataView(this.#bytes.buffer);
   }
 
+  /** The byte field that was not copied. */
+  get reference(): ZeroCopyBytesField | undefined {
+    return this.#reference;
+  }
+
   /** Returns what was written before the reference, like `take`, and forgets the reference. */
   takeReference({ at }: ZeroCopyBytesField): Uint8Array {
     const end = this.#taken + at;
     const result = this.#bytes.subarray(this.#taken, end);
     this.#taken = end;
-    this.reference = undefined;
+    this.#reference = undefined;
     return result;
   }
 
@@ -75,7 +79,7 @@ export class ProtobufWriter {
   /** Removes everything after the first `length` bytes. */
   truncate(length: number): void {
     this.#position = this.#taken + length;
-    this.reference = undefined;
+    this.#reference = undefined;
     this.#nesting = 0;
   }
 
@@ -216,8 +220,8 @@ export class ProtobufWriter {
   /** Appends bytes without a tag or length. Long ones may become the `reference`. */
   raw(value: Uint8Array): void {
     const length = value.length;
-    if (length > this.#copiedBytesMax && this.#nesting === 0 && this.reference === undefined) {
-      this.reference = { at: this.length, bytes: value };
+    if (length > this.#copiedBytesMax && this.#nesting === 0 && this.#reference === undefined) {
+      this.#reference = { at: this.length, bytes: value };
       return;
     }
     this.#reserve(length);
@@ -262,21 +266,16 @@ export class ProtobufWriter {
    */
   #head(field: number, wireType: number, number: number, more: number): void {
     if (number >>> 0 !== number) throw outOfRange(field, number);
-    if (this.#position + more + TAG_AND_VARINT > this.#bytes.length) this.#grow(more + TAG_AND_VARINT);
-    const bytes = this.#bytes;
-    let position = this.#position;
-    let tag = (field << 3) | wireType;
-    for (; tag > 127; tag >>>= 7) bytes[position++] = (tag & 127) | 128;
-    bytes[position++] = tag;
-    if (number < 128) bytes[position++] = number;
-    this.#position = position;
-    if (number >= 128) this.#varint(number);
+    this.#tag(field, wireType, more);
+    if (number < 128) this.#bytes[this.#position++] = number;
+    else this.#varint(number);
   }
 
-  /** Writes the tag of a field with a 64-bit or fixed-width number, and reserves space for the number. */
-  #tag(field: number, wireType: number): void {
-    this.#reserve(TAG_AND_VARINT);
-    this.#varint((field << 3) | wireType);
+  /** Reserves space for a tag, a number and `more` bytes, and writes the tag. */
+  #tag(field: number, wireType: number, more = 0): void {
+    this.#reserve(more + TAG_AND_VARINT);
+    if (field < 16) this.#bytes[this.#position++] = (field << 3) | wireType;
+    else this.#varint((field << 3) | wireType);
   }
 
   /**

@@ -134,8 +134,7 @@ export type CheckpointedTable = Pick<
 export class Table<Row> {
   /** The number of times that a row was read or written. */
   accesses = 0;
-  /** The number of rows changed since the last freeze. Only the table modifies it. */
-  dirtyCount = 0;
+  #dirtyCount = 0;
   readonly #options: EngineTableOptions<Row>;
   readonly #source: StoreReader;
   readonly #slots = new Map<string, Slot<Row>>();
@@ -177,6 +176,11 @@ export class Table<Row> {
     this.#source = source;
     this.#scope = scope;
     this.#options = options;
+  }
+
+  /** The number of rows changed since the last freeze. */
+  get dirtyCount(): number {
+    return this.#dirtyCount;
   }
 
   get loadedCount(): number {
@@ -303,7 +307,7 @@ export class Table<Row> {
     }
     if (slot.generation === this.#generation) return;
     slot.generation = this.#generation;
-    this.dirtyCount += 1;
+    this.#dirtyCount += 1;
   }
 
   /** Drops the sealed bytes from the next checkpoint. A checkpoint that has already started must still write them. */
@@ -349,7 +353,7 @@ export class Table<Row> {
       return;
     }
     this.#slots.set(key, newSlot<Row>(row, this.#generation, false));
-    this.dirtyCount += 1;
+    this.#dirtyCount += 1;
   }
 
   /** Removes a row, if it exists. */
@@ -358,13 +362,13 @@ export class Table<Row> {
     const slot = this.#slots.get(key);
     if (slot === undefined) {
       this.#slots.set(key, newSlot<Row>(undefined, this.#generation, true));
-      this.dirtyCount += 1;
+      this.#dirtyCount += 1;
       return;
     }
     if (!slot.stored && slot.generation === this.#generation) {
       if (slot.sealed !== NOT_SEALED) this.#breakSeal(slot);
       this.#forget(key, slot);
-      this.dirtyCount -= 1;
+      this.#dirtyCount -= 1;
       return;
     }
     this.#touch(key, slot);
@@ -500,12 +504,12 @@ export class Table<Row> {
   freeze(): void {
     assert(!this.#isFrozen, `${this.#options.name}: frozen twice`);
     this.#isFrozen = true;
-    this.#frozenCount = this.dirtyCount;
+    this.#frozenCount = this.#dirtyCount;
     this.#frozenGeneration = this.#generation;
     this.#frozenWrites = this.#writes;
     this.#writes = new PackedCheckpointWrites();
     this.#generation += 1;
-    this.dirtyCount = 0;
+    this.#dirtyCount = 0;
   }
 
   /** Encodes frozen rows until the budget is used up. Returns true if all are encoded. */
