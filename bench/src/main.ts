@@ -1,7 +1,5 @@
 /** The entry point of `npm run bench`. */
 import { execFileSync } from "node:child_process";
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { atExit, runCommand } from "@holdfast/testkit";
@@ -12,7 +10,7 @@ import { usePackedProgram } from "./contenders/packed-program.ts";
 import { hasOnlyLoopback, restartInNetworkNamespace } from "./machine/network-namespace.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
 import { headerText, scenarioText } from "./report/table.ts";
-import { readResults, resultsName, writeReport, writeResults } from "./report/write-report.ts";
+import { readResults, writeReport, writeResults } from "./report/write-report.ts";
 
 const BUILD = fileURLToPath(new URL("../../tools/package/library.mjs", import.meta.url));
 /** Set after the restart in a network namespace, where a failed installation cannot be retried. */
@@ -27,7 +25,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (options.report !== undefined) {
-    report(options.report);
+    writeReport(readResults(options.report));
     return 0;
   }
   return measure(options);
@@ -55,7 +53,7 @@ async function measure(options: Options): Promise<number> {
   const absent = await prepare(options);
   usePackedProgram();
   let missing = scenariosOf(options);
-  let file = options.json;
+  const file = options.json;
   const forget = atExit(() => {
     const kept =
       file === undefined || missing.length === scenariosOf(options).length
@@ -69,8 +67,7 @@ async function measure(options: Options): Promise<number> {
     },
     onScenario: (record, soFar) => {
       missing = soFar.missing ?? [];
-      if (options.out !== undefined) file = join(options.out, `${resultsName(soFar)}.json`);
-      for (const path of new Set([options.json, file])) if (path !== undefined) writeResults(path, soFar);
+      if (file !== undefined) writeResults(file, soFar);
       if (process.stderr.isTTY) process.stderr.write("\r\u001B[K");
       console.log(`${scenarioText(record)}\n`);
     },
@@ -78,9 +75,4 @@ async function measure(options: Options): Promise<number> {
   forget();
   console.log(headerText(results));
   return 0;
-}
-
-function report(directory: string): void {
-  const names = readdirSync(directory).toSorted();
-  writeReport(names.map((name) => readResults(join(directory, name))));
 }

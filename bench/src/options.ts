@@ -22,7 +22,6 @@ export interface Options {
   /** The names of the scenarios to run. Empty means all. */
   readonly only: readonly string[];
   readonly json: string | undefined;
-  readonly out: string | undefined;
   readonly report: string | undefined;
   readonly postgres: string | undefined;
   /** The number of concurrently sleeping invocations, for all contenders. Defaults to the scenario's own value. */
@@ -52,8 +51,7 @@ cluster (servers that share a log) scenarios run only if you select them with --
   --stall-percent N    size of the stall scenarios, in percent; default 100, quick ${QUICK_STALL_PERCENT}
   --postgres URL       PostgreSQL server for DBOS; default HOLDFAST_BENCH_POSTGRES, or a temporary server
   --json FILE          write all results to FILE after each scenario
-  --out DIR            write all results to DIR/NAME.json, named after the date and machine
-  --report DIR         update docs/internals/benchmarks.md from the results in DIR, without measuring
+  --report FILE        update docs/internals/benchmarks.md from the results in FILE, without measuring
   --help`;
 
 export function readOptions(
@@ -68,7 +66,6 @@ export function readOptions(
     contenders: { type: "string" },
     only: { type: "string" },
     json: { type: "string" },
-    out: { type: "string" },
     report: { type: "string" },
     postgres: { type: "string" },
     duration: { type: "string" },
@@ -86,7 +83,6 @@ export function readOptions(
     contenders: values.contenders === undefined ? usual : contenders,
     only: readNames("scenario", values.only, scenarios),
     json: values.json,
-    out: values.out,
     report: values.report,
     postgres: values.postgres ?? variables["HOLDFAST_BENCH_POSTGRES"],
     sleepers: readInteger("--sleepers", values.sleepers, 1),

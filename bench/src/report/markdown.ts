@@ -1,4 +1,4 @@
-/** Generates the tables in docs/internals/benchmarks.md from the results of one or more runs. */
+/** Generates the tables in docs/internals/benchmarks.md from the results of one run. */
 import { CONTENDER_NAMES, type ContenderName } from "../contenders/contender.ts";
 import { ratioText, shortNumber } from "./number-text.ts";
 import { figuresOf, scenarioLabel, type Figures, type Results, type ScenarioRecord } from "./results.ts";
@@ -20,30 +20,27 @@ const DETAIL_LABELS: Readonly<Record<string, string>> = {
 const IN_DETAIL = new Set(["empty @ 1", "empty @ 50", "steps-10 @ 1", "steps-10 @ 50", "payload @ 50"]);
 const BYTES_PER_MIB = 1024 * 1024;
 
-export function figuresMarkdown(allRuns: readonly Results[]): string {
-  // If several runs measured a scenario, the last one in the list replaces the others.
-  const latest = new Map(allRuns.flatMap((run) => run.scenarios).map((each) => [scenarioLabel(each), each]));
-  const scenarios = [...latest.values()];
-  const runs = allRuns
-    .map((run) => ({ ...run, scenarios: run.scenarios.filter((each) => scenarios.includes(each)) }))
-    .filter((run) => run.scenarios.length > 0);
+export function figuresMarkdown(run: Results): string {
   const isCluster = ({ name }: ScenarioRecord): boolean => name.startsWith("cluster-");
   const isGo = ({ name }: ScenarioRecord): boolean => name.startsWith("go-");
-  const go = scenarios.filter(isGo);
   const isCompared = ({ ratio }: ScenarioRecord): boolean => Object.keys(ratio).length > 0;
+  const section = (
+    title: string,
+    isIncluded: (scenario: ScenarioRecord) => boolean,
+    format: (scenarios: readonly ScenarioRecord[]) => string,
+  ): readonly string[] => {
+    const scenarios = run.scenarios.filter(isIncluded);
+    return scenarios.length === 0 ? [] : [`### ${title}`, format(scenarios)];
+  };
   return [
-    "### One server",
-    comparison(scenarios.filter((each) => isCompared(each) && !isCluster(each) && !isGo(each))),
-    "### Latency and cost per operation",
-    costs(scenarios.filter((each) => IN_DETAIL.has(scenarioLabel(each)))),
-    "### Three servers",
-    comparison(scenarios.filter((each) => isCompared(each) && isCluster(each))),
-    ...(go.length === 0 ? [] : ["### Go handlers", comparison(go), costs(go, { withMemory: true })]),
-    "### Holdfast-only scenarios",
-    details(scenarios.filter((each) => !isCompared(each) && !isGo(each))),
-    "### Machines and versions",
-    machines(runs),
-    versions(runs),
+    ...section("One server", (each) => isCompared(each) && !isCluster(each) && !isGo(each), comparison),
+    ...section("Latency and cost per operation", (each) => IN_DETAIL.has(scenarioLabel(each)), costs),
+    ...section("Three servers", (each) => isCompared(each) && isCluster(each), comparison),
+    ...section("Go handlers", isGo, (go) => `${comparison(go)}\n\n${costs(go, { withMemory: true })}`),
+    ...section("Holdfast-only scenarios", (each) => !isCompared(each) && !isGo(each), details),
+    "### Machine and versions",
+    runText(run),
+    versions(run),
   ].join("\n\n");
 }
 
@@ -102,28 +99,18 @@ function detailsText({ extra = {} }: Figures): string {
     .join(", ");
 }
 
-function machines(runs: readonly Results[]): string {
-  const byMachine = Map.groupBy(
-    runs,
-    ({ machine }) => `${machine.cpu}, ${machine.cores} cores, ${machine.fileSystem}, Node ${machine.node}`,
-  );
-  const rows = [...byMachine].map(([machine, group]) => [machine, group.map(runText).join("; ")]);
-  return table(["Machine", "Scenarios (rounds)"], rows);
+function runText({ machine, quick, rounds, durationMs }: Results): string {
+  const length = `${rounds} rounds of ${durationMs / 1_000} seconds${quick ? ", quick" : ""}`;
+  return `${machine.cpu}, ${machine.cores} cores, ${machine.fileSystem}, Node ${machine.node}, ${length}.`;
 }
 
-function runText({ quick, rounds, scenarios }: Results): string {
-  const names = new Set(scenarios.map(({ name }) => name));
-  return `${[...names].join(", ")} (${rounds}${quick ? ", quick" : ""})`;
-}
-
-function versions(runs: readonly Results[]): string {
-  const present = runs.flatMap(({ contenders }) =>
-    Object.entries(contenders).filter(([, each]) => each.present),
-  );
-  const rows = [...new Map(present)].map(([name, { version, settings }]) => {
-    const changed = Object.entries(settings).map(([setting, why]) => `\`${setting}\` (${why})`);
-    return [name, version, changed.join("; ")];
-  });
+function versions({ contenders }: Results): string {
+  const rows = Object.entries(contenders)
+    .filter(([, { present }]) => present)
+    .map(([name, { version, settings }]) => {
+      const changed = Object.entries(settings).map(([setting, why]) => `\`${setting}\` (${why})`);
+      return [name, version, changed.join("; ")];
+    });
   return table(["Contender", "Version", "Non-default settings"], rows);
 }
 

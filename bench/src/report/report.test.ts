@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 
@@ -11,25 +9,15 @@ import { figuresMarkdown } from "./markdown.ts";
 import { scenarioText } from "./table.ts";
 import { BENCHMARKS_PAGE, readResults } from "./write-report.ts";
 
-const RESULTS = fileURLToPath(new URL("../../results/", import.meta.url));
+const RESULTS = fileURLToPath(new URL("../../results.json", import.meta.url));
 
 describe("the report", () => {
-  it("in docs/internals/benchmarks.md matches the results in bench/results", () => {
-    const runs = readdirSync(RESULTS)
-      .toSorted()
-      .map((name) => readResults(join(RESULTS, name)));
-    const hint = "npm run bench -- --report bench/results writes the tables";
-    assert.equal(readSection("figures", BENCHMARKS_PAGE), figuresMarkdown(runs), hint);
+  it("in docs/internals/benchmarks.md matches bench/results.json", () => {
+    const hint = "npm run bench -- --report bench/results.json writes the tables";
+    assert.equal(readSection("figures", BENCHMARKS_PAGE), figuresMarkdown(readResults(RESULTS)), hint);
   });
 
-  it("shows only the last measurement of each scenario", () => {
-    const earlier = readResults(join(RESULTS, readdirSync(RESULTS)[0] ?? ""));
-    const later = { ...structuredClone(earlier), date: "2099-01-01" };
-    assert.equal(figuresMarkdown([earlier, later]), figuresMarkdown([later]));
-  });
-
-  it("adds the Go scenarios, with the peak memory of all rounds, and keeps the other rows", () => {
-    const earlier = readResults(join(RESULTS, "2026-12-20-amd-epyc-2-cores.json"));
+  it("shows the Go scenarios with the peak memory of all rounds, and omits empty sections", () => {
     const figures = combineRounds(
       [20, 21, 37].map((mebibytes, round) => ({ round, value: 9, handlersPeakBytes: mebibytes * 2 ** 20 })),
     );
@@ -43,11 +31,9 @@ describe("the report", () => {
       peers: { "holdfast-go": figures },
       ratio: {},
     } as const;
-    const [before = "", after = ""] = figuresMarkdown([earlier, { ...earlier, scenarios: [scenario] }]).split(
-      "### Go handlers",
-    );
-    assert.ok(figuresMarkdown([earlier]).startsWith(before));
-    assert.match(after, /\| go-empty @ 50 \| holdfast-go \|.* 37(\.0)? \|/);
+    const text = figuresMarkdown({ ...readResults(RESULTS), scenarios: [scenario] });
+    assert.deepEqual(text.match(/^### .*/gm), ["### Go handlers", "### Machine and versions"]);
+    assert.match(text, /\| go-empty @ 50 \| holdfast-go \|.* 37(\.0)? \|/);
   });
 
   it("prints absent contenders and failures", () => {

@@ -9,8 +9,8 @@ export interface Results {
   readonly machine: Machine;
   readonly date: string;
   readonly quick: boolean;
-  /** True if the contenders had no network interface other than loopback. Older results omit it. */
-  readonly loopbackOnly?: boolean;
+  /** True if the contenders had no network interface other than loopback. */
+  readonly loopbackOnly: boolean;
   readonly rounds: number;
   readonly durationMs: number;
   readonly floor: SyncBaseline;

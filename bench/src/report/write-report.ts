@@ -21,12 +21,6 @@ export function readResults(path: string): Results {
   return JSON.parse(readFileSync(path, "utf8")) as Results;
 }
 
-/** Returns a name such as "2026-03-01-amd-epyc-2-cores". */
-export function resultsName({ date, machine, quick }: Results): string {
-  const processor = machine.cpu.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
-  return `${date.slice(0, 10)}-${processor}-${machine.cores}-cores${quick ? "-quick" : ""}`;
-}
-
-export function writeReport(runs: readonly Results[]): void {
-  writeSection("figures", figuresMarkdown(runs), BENCHMARKS_PAGE);
+export function writeReport(run: Results): void {
+  writeSection("figures", figuresMarkdown(run), BENCHMARKS_PAGE);
 }

@@ -1,4 +1,4 @@
-/** Repeats two load scenarios with handlers in Go. They have their own names, so their results replace no others. */
+/** Repeats two load scenarios with handlers in Go. */
 import { peakResidentBytes } from "../machine/usage.ts";
 import type { Cell } from "./cell.ts";
 import { loadCells } from "./load-cells.ts";

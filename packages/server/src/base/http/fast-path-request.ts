@@ -4,7 +4,7 @@
  * passed to Node's parser with all of its bytes.
  *
  * This parser exists for speed: a request costs 70 µs of CPU in Node's server and 20 µs here, on the machine described in
- * docs/internals/benchmarks.md. The form is narrow for security: the two parsers must never interpret a request differently, so this
+ * docs/internals/measurements.md. The form is narrow for security: the two parsers must never interpret a request differently, so this
  * one declines every case in which they could.
  */
 
