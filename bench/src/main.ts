@@ -1,18 +1,15 @@
 /** The entry point of `npm run bench`. */
-import { execFileSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
 
 import { atExit, runCommand } from "@holdfast/testkit";
 
 import { installContenders, runBenchmark, scenarioNames, scenariosOf, type Absences } from "./benchmark.ts";
 import type { ContenderName } from "./contenders/contender.ts";
-import { usePackedProgram } from "./contenders/packed-program.ts";
+import { buildCheckout, usePackedProgram } from "./contenders/packed-program.ts";
 import { hasOnlyLoopback, restartInNetworkNamespace } from "./machine/network-namespace.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
 import { headerText, scenarioText } from "./report/table.ts";
 import { readResults, writeReport, writeResults } from "./report/write-report.ts";
 
-const BUILD = fileURLToPath(new URL("../../tools/package/library.mjs", import.meta.url));
 /** Set after the restart in a network namespace, where a failed installation cannot be retried. */
 const ABSENCES_VARIABLE = "HOLDFAST_BENCH_ABSENCES";
 
@@ -38,7 +35,7 @@ async function prepare(options: Options): Promise<Absences> {
     return installContenders(options, new Map(JSON.parse(inherited) as Array<[ContenderName, string]>));
   // Build first, because users run the compiled program. A checkout with modified sources would run those sources instead,
   // which takes more time and memory.
-  execFileSync(process.execPath, [BUILD], { stdio: ["ignore", "ignore", "inherit"] });
+  buildCheckout();
   const absent = await installContenders(options, new Map());
   if (hasOnlyLoopback()) return absent;
   const reason =

@@ -1,16 +1,14 @@
 /** Measures the cost of more servers, more partitions and a log in MySQL. bench/README.md describes the method. */
-import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 
 import { parseOptions, readInteger, readNames, runCommand, TemporaryDirectory } from "@holdfast/testkit";
 
+import { buildCheckout } from "../contenders/packed-program.ts";
 import { LoadGenerator } from "../load/load-generator.ts";
 import { COMPARISONS, comparisonText, type Comparison } from "./comparisons.ts";
 import { CALLERS, Installation } from "./installation.ts";
 import { measureRounds, type RoundPlan, type Sample } from "./rounds.ts";
 
-const BUILD = fileURLToPath(new URL("../../../tools/package/library.mjs", import.meta.url));
 const DEFAULTS: RoundPlan = { rounds: 5, workflows: 5_000, warmUp: 25_000 };
 const NAMES = COMPARISONS.map(({ name }) => name);
 const HELP = `Measures CPU time, disk space and appends for ten-step workflows from ${CALLERS} callers.
@@ -45,7 +43,7 @@ async function main(): Promise<number> {
     workflows: readInteger("--workflows", values.workflows, CALLERS) ?? DEFAULTS.workflows,
     warmUp: readInteger("--warm-up", values["warm-up"], CALLERS) ?? DEFAULTS.warmUp,
   };
-  execFileSync(process.execPath, [BUILD], { stdio: ["ignore", "ignore", "inherit"] });
+  buildCheckout();
   console.log(`Medians and ranges of ${plan.rounds} rounds of ${plan.workflows} workflows`);
   const samples: Record<string, Sample[][]> = {};
   for (const comparison of COMPARISONS.filter(({ name }) => selected.includes(name))) {

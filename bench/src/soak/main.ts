@@ -1,11 +1,10 @@
 /** Runs a mixed application with short retentions, and checks that its resources level off. */
-import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
 import { parseOptions, readInteger, runCommand, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { holdfastProcesses } from "../contenders/holdfast.ts";
-import { usePackedProgram } from "../contenders/packed-program.ts";
+import { buildCheckout, usePackedProgram } from "../contenders/packed-program.ts";
 import { RunningTwoProcesses } from "../contenders/two-processes.ts";
 import { LoadGenerator } from "../load/load-generator.ts";
 import { directoryBytes } from "../machine/directory-bytes.ts";
@@ -14,7 +13,6 @@ import { shortNumber } from "../report/number-text.ts";
 import { retentionVariables } from "../steady-state/setup.ts";
 import { levelOf } from "./levels.ts";
 
-const BUILD = fileURLToPath(new URL("../../../tools/package/library.mjs", import.meta.url));
 const HANDLERS = fileURLToPath(new URL("../handlers/holdfast-soak.ts", import.meta.url));
 const [SECONDS, ORDERS_PER_SECOND] = [45 * 60, 20];
 const RETENTION_MS = 60_000;
@@ -44,7 +42,7 @@ async function main(): Promise<number> {
   }
   const seconds = readInteger("--seconds", values.seconds, 3 * PERIOD_SECONDS) ?? SECONDS;
   const perSecond = readInteger("--rate", values.rate, 1) ?? ORDERS_PER_SECOND;
-  execFileSync(process.execPath, [BUILD], { stdio: ["ignore", "ignore", "inherit"] });
+  buildCheckout();
   usePackedProgram();
   using directory = new TemporaryDirectory();
   await using stack = new AsyncDisposableStack();

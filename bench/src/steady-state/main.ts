@@ -1,9 +1,9 @@
 /** Measures the costs of a running system. bench/README.md describes the method. */
-import { execFileSync } from "node:child_process";
-import { basename, join, resolve } from "node:path";
+import { basename, resolve } from "node:path";
 
 import { parseOptions, readInteger, readNames, runCommand, TemporaryDirectory } from "@holdfast/testkit";
 
+import { buildCheckout } from "../contenders/packed-program.ts";
 import { LoadGenerator } from "../load/load-generator.ts";
 import { workloadOf } from "../scenarios/load-cells.ts";
 import { measureAlternately, resultsTable } from "./alternating-rounds.ts";
@@ -51,8 +51,7 @@ async function main(): Promise<number> {
   const rounds = readInteger("--rounds", values.rounds, 1) ?? ROUNDS;
   const share = (readInteger("--percent", values.percent, 1) ?? 100) / 100;
   const checkouts = [...(values.against ?? []).map((path) => resolve(path)), ROOT];
-  for (const checkout of new Set(checkouts))
-    execFileSync(process.execPath, [join(checkout, "tools/package/library.mjs")], { stdio: "ignore" });
+  for (const checkout of new Set(checkouts)) buildCheckout(checkout);
   const options = checkouts.flatMap((checkout): SetupOptions[] => {
     const name = basename(checkout);
     const expiring = { name: `${name}, expiring`, checkout, retentionMs: RETENTION_MS };
