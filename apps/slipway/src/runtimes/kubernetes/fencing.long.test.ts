@@ -379,6 +379,6 @@ describe("a failover", { skip, concurrency: 4 }, () => {
     };
     const { outcome, reason } = await request(await startLeader(1, { images }));
     assert.deepEqual([outcome, await list("Job")], ["not_started", []]);
-    assert.match(reason, /shop:missing/);
+    assert.match(reason, /^its image cannot be pulled: .*shop:missing/);
   });
 });
