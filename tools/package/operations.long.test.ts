@@ -340,5 +340,27 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
     await until(async () => (await refunds()) === earlier + 1);
   });
 
+  it("checks running handlers against the invocations in flight", async () => {
+    const check = page.single("check URL", "URL", "http://localhost:9081");
+    assert.match(
+      await machine.run(`${page.single("set -a")}; ${check}`),
+      /in-flight invocations?: [1-9]\d* compatible, 0 incompatible/,
+    );
+  });
+
+  it("creates a Go project on a machine without Go or a network", async () => {
+    await machine.run(`mkdir /root/shop; cd /root/shop; ${page.single("init --go")}`);
+    assert.match(await machine.run("cat /root/shop/deploy.go"), /hf\.DiscardUndos\(/);
+  });
+
+  it("ignores the service's backup location in a development server", async () => {
+    const dev = `${page.single("holdfast dev")} http://localhost:9081 --ingress-port 0 --admin-port 0`;
+    const inherit = "--property EnvironmentFile=/etc/holdfast.env";
+    await machine.run(`systemd-run --quiet --unit dev --working-directory /root ${inherit} ${dev}`);
+    await until(async () => /orders/.test(await machine.run("journalctl --unit dev")));
+    assert.match(await machine.run("journalctl --unit dev"), /Ignoring these settings .*backup\.to/);
+    await machine.run("systemctl stop dev");
+  });
+
   it("has no untested commands", () => assert.deepEqual(page.left, []));
 });
