@@ -252,8 +252,8 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     region.apply({ generation: 1, instances: [] });
     const migrate = `sh -c "trap 'exit 0' TERM; kill -TERM $PPID; while :; do sleep 0.05; done"`;
     await assert.rejects(region.runOnce(await specOf("shop-1", ""), `${migrate} && echo seeded`, signal), {
-      name: "Error",
-      message: /stopped from outside Slipway/,
+      code: "release_failed",
+      message: /failed: it was stopped from outside Slipway/,
     });
   });
 });

@@ -185,11 +185,10 @@ export class LocalRegion implements Region {
       await Promise.race([this.#whenStartable(spec, options.name), whenAborted(signal)]);
       const { code, reason, wasAsked } = await runLocalOneOffCommand(spec, command, options, signal);
       // A service manager may signal the supervisor directly. A clean shutdown then exits with 0, but the work is not done.
-      if (code === 0 && wasAsked)
-        throw new Error(`The release command of ${deployment} was stopped from outside Slipway.`);
-      if (code === 0) return;
+      if (code === 0 && !wasAsked) return;
+      const cause = code === 0 ? "it was stopped from outside Slipway" : reason;
       throw new TerminalError(
-        `The release command "${stripEnvScript(command)}" of ${deployment} failed: ${reason}.`,
+        `The release command "${stripEnvScript(command)}" of ${deployment} failed: ${cause}.`,
         {
           code: "release_failed",
           status: 422,
