@@ -1,6 +1,7 @@
 import { parseDuration } from "@holdfast/sdk/v1";
 import type { Command } from "commander";
 
+import { requestsDeletionDelay } from "../../model/deletion-delay.ts";
 import { UsageError } from "../../platform/config.ts";
 import { formatRelative } from "../../text/format-time.ts";
 import type { EnvironmentTarget } from "../../web/api/client.ts";
@@ -79,7 +80,7 @@ async function removePreview(
   target: Required<EnvironmentTarget>,
   { after, reason, yes }: DeleteOptions,
 ): Promise<CliExitCode> {
-  if (after && after !== "0" && parseDuration(after) !== 0)
+  if (requestsDeletionDelay(after))
     throw new UsageError(
       "--after cannot delay the deletion of a preview. Nothing was deleted. To delete the preview immediately and permanently, omit --after.",
     );

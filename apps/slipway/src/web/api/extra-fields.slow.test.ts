@@ -33,3 +33,14 @@ it("the legacy rollback honors its environment and destination", async () => {
     [live, to],
   );
 });
+
+it("rejects a delay for the deletion of a preview, which is immediate and permanent", async () => {
+  await using api = await ApiHarness.open();
+  const remove = (after) => send(api, `DELETE /v1/projects/shop/environments/staging?after=${after}`);
+  await api.world.deploy({ environment: "staging" });
+  for (const after of ["3d", "72", "tomorrow"]) assert.equal(await remove(after), 400);
+  await api.world.advance("1m");
+  assert.equal(await remove("0s"), 204);
+  await api.world.advance("1m");
+  assert.equal(await remove("0s"), 404);
+});

@@ -1,5 +1,6 @@
 import { z } from "zod";
 
+import { requestsDeletionDelay } from "../../model/deletion-delay.ts";
 import {
   durationSchema,
   revisionRouteOptions,
@@ -158,11 +159,22 @@ export function previewRoutes({ views, environments }: ApiBackend): readonly Api
       summary: "Stops a preview environment and deletes all its data.",
       role: "deploy",
       scope: "project",
-      query: z.object({ reason: reasonSchema }),
-      status: 202,
+      query: z.object({
+        after: z
+          .string()
+          .refine(
+            (after) => !requestsDeletionDelay(after),
+            "The deletion of a preview cannot be delayed. Nothing was deleted. To delete the preview immediately and permanently, omit this parameter.",
+          )
+          .exactOptional()
+          .describe("Must be zero. Unlike a project, a preview is deleted immediately and permanently."),
+        reason: reasonSchema,
+      }),
+      status: 204,
       handle: async ({ params, query, actor, scope }) => {
+        const { after: _, ...options } = query;
         const environmentId = await resolveEnvironmentId(views, params, scope);
-        await environments.removePreview(environmentId, actor, query);
+        await environments.removePreview(environmentId, actor, options);
       },
     }),
   ];
