@@ -109,3 +109,25 @@ it("reads the remote callees of all kept calls with one request", async (t) => {
   const reads = calls.mock.calls.filter(({ arguments: [, { name }] }) => name === "read-invocations");
   assert.deepEqual([outcome, reads.length], ["done", 1]);
 });
+
+for (const partition of [0, 1])
+  it(`shows the warnings of a callee in ${partition === 0 ? "the same" : "another"} partition`, async (t) => {
+    const bank = object("bank", {
+      pay: async (ctx) => {
+        const { id } = ctx.awakeable("approval");
+        await ctx.run("ask", () => id);
+        throw new TerminalError("declined");
+      },
+    });
+    const shop = object("shop", { buy: (ctx, key: string) => ctx.call(bank.pay, key) });
+    const { adminUrl, clients, keyIn, servers } = await connectPartitions(t, [bank, shop]);
+    const { invocationId: id } = await clients[0].send(shop.buy, keyIn(0), keyIn(partition));
+    await until(() => servers[0].engine.tables.invocations.get(id).result);
+    const { plan } = await post(`${adminUrl}/invocations/${id}/restart`, {
+      fromCommand: "failed",
+      dryRun: true,
+    });
+    assert.deepEqual(plan.table.warnings, [
+      "signals and awakeable results that arrived after the failure were not delivered. If any were sent, send them again after the restart",
+    ]);
+  });

@@ -163,7 +163,7 @@ export class RestartAnswers {
 
   /** Adds the plan of a callee in another partition. */
   addCallee({ table, questions, questionCount }: RestartReview): void {
-    this.table.addTable({ ...table, warnings: [] }, 1);
+    this.table.addTable(table, 1);
     for (const question of questions) this.#addOpen(question);
     this.questionCount += questionCount - questions.length;
   }

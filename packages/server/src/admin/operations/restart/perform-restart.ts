@@ -237,7 +237,7 @@ export async function checkRestart(
   callers?: readonly string[],
 ): Promise<RestartCheck> {
   const { prepared, lists } = await planWithRemoteCallees(engine, function* (planner) {
-    const result = yield* prepareRestart(planner, id, request);
+    const result = yield* prepareRestart(planner, id, request, { isCallee: callers !== undefined });
     const root = "outcome" in result || result.plan instanceof UnsafeRestart ? undefined : result.plan.root;
     return {
       prepared: result,

@@ -55,6 +55,7 @@ export function* prepareRestart(
   engine: RestartEngineAccess,
   id: string,
   request: ActionRequest,
+  { isCallee = false }: { readonly isCallee?: boolean } = {},
 ): PausableWork<PreparedRestart | InvocationActionResponse> {
   const { tables } = engine;
   const found = tables.invocations.get(id);
@@ -73,10 +74,11 @@ export function* prepareRestart(
       field: "rereadState",
     });
   const choices = new RestartAnswers(request, request.fromCommand === "all-failed", row.id);
-  const planned = yield* planWithAllQuestions(
-    (answers) => planRestart(engine, row, request, { deployment, edit, choices: answers }),
-    choices,
-  );
+  const planned = yield* planWithAllQuestions((answers) => {
+    // The caller's partition plans the call to this invocation, and that call runs again.
+    answers.runsRecordedWork = isCallee;
+    return planRestart(engine, row, request, { deployment, edit, choices: answers });
+  }, choices);
   return { ...planned, changes: edit?.changes };
 }
 
