@@ -1,5 +1,6 @@
 /**
- * Decides which requests must wait for another leader, because the current one lacks code that the calling replica has.
+ * Decides which requests must wait for another leader, because the current one lacks code that the calling replica has. If that
+ * leader will not hand over, only events wait.
  *
  * A leader's definitions do not change during its term, and only that leader executes the requests of a link. The caller can
  * therefore decide from its own copy of the log, regardless of which replica leads and which version of Holdfast it runs.
