@@ -8,6 +8,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { bank, smtp } from "../sdk/outside.ts";
 import { fulfill, start } from "./dbos.ts";
 import { accepted, created, digest, invitation, mentioned } from "./inngest.ts";
+import { invoice } from "./job-table.ts";
 import { usage } from "./restate.ts";
 import { purchase } from "./temporal.ts";
 
@@ -99,9 +100,24 @@ test("Inngest example: the object sends the collected lines as one batch, and re
   );
 });
 
+test("job table example: a failed receipt does not repeat the charge", async (t) => {
+  const [charge, send] = [t.mock.method(bank, "charge"), t.mock.method(smtp, "send")];
+  send.mock.mockImplementationOnce(() => Promise.reject(new Error("the mail server is down")));
+  await using engine = await createTestEngine({ services: [invoice], replay: "always" });
+  await engine.workflow(invoice, order.id).submit(order);
+  await engine.advance("1m");
+  assert.deepEqual([charge.mock.callCount(), send.mock.callCount()], [1, 2]);
+});
+
+const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
+
+test("migrate-from-a-job-table.md shows this code", () => {
+  const [example] = /^export const invoice.*/ms.exec(read("./job-table.ts"));
+  assert.ok(read("../../../docs/guides/migrate-from-a-job-table.md").includes(example));
+});
+
 for (const product of ["restate", "temporal", "dbos", "inngest"])
   test(`migrate-from-${product}.md shows this code`, () => {
-    const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
     const code = read(`./${product}.ts`);
     const page = read(`../../../docs/guides/migrate-from-${product}.md`);
     // The first block is the other product's version. The pages import from the published package.
