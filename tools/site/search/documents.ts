@@ -11,7 +11,7 @@ const CATEGORIES: readonly (readonly [pattern: RegExp, category: string, weight:
   [/^docs\/internals\/decisions\//, "Internals", 0.55],
   [/^docs\/internals\//, "Internals", 0.65],
   [/^(docs|apps)\/slipway\//, "Slipway", 0.85],
-  [/^docs\/.*(restate|migrate-)/, "Other engines", 0.8],
+  [/^docs\/.*(restate|temporal|dbos|inngest)/, "Other engines", 0.8],
   [/^docs\/reference\/(protocol|known-defects)/, "Reference", 0.75],
   [/^docs\/(reference\/|errors)/, "Reference", 0.88],
   [/^docs\/operations\//, "Operations", 1],

@@ -8,6 +8,7 @@ export const SYNONYMS: Readonly<Record<string, string>> = {
   workflow: "invocation handler",
   activity: "step",
   function: "handler",
+  worker: "handler deployment",
   "actor, entity": "object",
   "trigger, kick off, launch, invoke": "start call send",
   "every night, every day, every morning, every hour, every week, every month, every minute, every monday":
@@ -57,6 +58,7 @@ export const SYNONYMS: Readonly<Record<string, string>> = {
   "store, save, persist, remember": "store state persistent",
   "remove, purge, erase, clean up, cleanup, prune, wipe": "delete remove purge erase retention",
   "keep, kept, retain, ttl": "retention keep",
+  "delete old, remove old, purge old, clean up old": "retention",
   "gdpr, pii, personal data, sensitive": "erase encrypt personal",
   "postgres, pg": "postgresql",
   "need a database, require a database, without a database, architecture": "topology architecture",
@@ -69,7 +71,8 @@ export const SYNONYMS: Readonly<Record<string, string>> = {
   "mock, fake, stub": "mock fake test",
   "fast-forward, fast forward, time travel": "skip advance clock",
   // Operations
-  "password, credential, api key, secret": "password credential token secret",
+  "password, credential, secret": "password credential token secret",
+  "api key": "token",
   "auth, authenticate, login, log in, sign in, protect, secure": "authentication token security",
   "permission, rbac, authorize, access control, read-only": "role permission",
   "rotate, renew": "rotate replace renew",
@@ -101,6 +104,6 @@ export const SYNONYMS: Readonly<Record<string, string>> = {
   "pr, pull request, merge request": "preview",
   "shell, ssh, exec": "shell one-off",
   "hostname, dns": "domain",
-  "blue-green, traffic split, gradual": "canary",
+  "blue-green, traffic split, gradual, percent of, percentage of": "canary",
   "volume, persistent storage": "persistent volume",
 };

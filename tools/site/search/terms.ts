@@ -6,6 +6,7 @@ export type Stem = (word: string) => string;
 const TOKEN = /[\p{L}\p{N}]+(?:[._-]+[\p{L}\p{N}]+)*/gu;
 const PART_BOUNDARY = /[._-]+|(?<=\p{Ll}{2})(?=\p{Lu})/u;
 const CONTRACTION = /n['’]t\b|['’](s|m|re|ve|ll|d)\b/gi;
+const PERCENT_SIGN = /(?<=\d) ?%/g;
 
 const STOP_WORDS = new Set(
   `a about also am an and any anything are as at be because been being but by ca can could did do does doing for from get gets
@@ -24,7 +25,8 @@ export interface Token {
 }
 
 export function tokenize(text: string, stem: Stem): Token[] {
-  return (text.replaceAll(CONTRACTION, "").match(TOKEN) ?? []).map((token) => {
+  const spelledOut = text.replaceAll(CONTRACTION, "").replaceAll(PERCENT_SIGN, " percent");
+  return (spelledOut.match(TOKEN) ?? []).map((token) => {
     const parts = token.split(PART_BOUNDARY).map((part) => part.toLowerCase());
     const stems = parts.filter((part) => !STOP_WORDS.has(part)).map((part) => stem(part));
     const whole = token.toLowerCase();
