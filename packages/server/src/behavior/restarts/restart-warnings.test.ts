@@ -1,4 +1,4 @@
-/** Tests the warnings about UUIDs and signals, whose use a restart cannot read from the journal. */
+/** Tests the warnings of a restart about UUIDs, signals and timers, whose use it cannot read from the journal. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -61,4 +61,20 @@ test("a restart does not warn about an awakeable that has its result", async () 
     await promise;
   };
   assert.equal(await warningsAfter(approve), "");
+});
+
+test("a warning with a callee's command number names the callee", async () => {
+  const shop = service("shop", {
+    order: async (ctx) => {
+      await ctx.sleep("1s");
+      throw new TerminalError("too late");
+    },
+    checkout: (ctx) => ctx.call(shop.order),
+  });
+  await using engine = await createTestEngine({ services: [shop], log: () => {} });
+  const { invocationId } = await engine.send(shop.checkout);
+  await engine.advance("1m");
+  const request = { ...FROM_FAILED, dryRun: true };
+  const { plan } = await runCallAction(engine.engine, rowOf(engine, invocationId), request);
+  assert.match(plan.table.warnings.join("\n"), /restart the invocation of shop\/order from command 0/);
 });

@@ -36,7 +36,7 @@ function followsFailure(step: Step, cause: CallFailureCause | undefined): boolea
   return cause !== undefined && step.index >= cause.end && !cause.failed.has(step);
 }
 
-function handlerOf({ row: { target } }: JournalAnalysis): string {
+export function handlerOf({ row: { target } }: JournalAnalysis): string {
   return `${target.service}/${target.handler}`;
 }
 

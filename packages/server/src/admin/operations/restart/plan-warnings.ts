@@ -5,6 +5,7 @@ import { FIRST_AWAKEABLE_INDEX, MessageType } from "@holdfast/protocol";
 import { truncateForList } from "../../../base/index.ts";
 import { callFailureOf, type JournalAnalysis } from "../journal/command-history.ts";
 import { hasStepSucceeded, mayOverrideEffect, stepLabel, type Step } from "../journal/journal-step.ts";
+import { handlerOf } from "./plan-rows.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
 import { undoneStepBefore, type RestartPlanContext } from "./step-decisions.ts";
 
@@ -48,7 +49,7 @@ export function addRestartPlanWarnings(
   ].filter((warning) => warning !== undefined);
   const others = [
     isExpired
-      ? `the last sleep or timeout remains expired. To wait again, restart from command ${last.index - 1}`
+      ? `the last sleep or timeout remains expired. To wait again, restart the invocation of ${handlerOf(decisions.history)} from command ${last.index - 1}`
       : undefined,
     unknown &&
       `${stepLabel(unknown)} may have taken effect with the old state, and keeps its idempotency key`,
