@@ -448,7 +448,7 @@ export class KubernetesRegion implements Region {
     if (this.#closing.signal.aborted) return Promise.resolve();
     this.#saveInBackground();
     this.#closing.abort();
-    this.#logs.keep([]);
+    this.#logs.close();
     for (const notify of this.#waiters) notify();
     return this.#options.state.flush();
   }

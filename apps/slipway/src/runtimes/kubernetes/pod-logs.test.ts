@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { Readable } from "node:stream";
+import { addAbortSignal, PassThrough, Readable } from "node:stream";
 import { it } from "node:test";
 
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { readAppLog } from "../local/log-reader.ts";
-import { PodLogCollector } from "./pod-logs.ts";
-import { CONTAINER } from "./resource-kinds.ts";
+import { LAST_LINES_MS, PodLogCollector } from "./pod-logs.ts";
+import { CONTAINER, K8S_LABELS } from "./resource-kinds.ts";
+
+const JOB_METADATA = { name: "job", uid: "1", labels: { [K8S_LABELS.program]: "job" } };
 
 it("a pod's lines keep the times that the node recorded", async (t) => {
   const path = join(temporaryDirectory(t), "fra.log");
@@ -16,7 +18,7 @@ it("a pod's lines keep the times that the node recorded", async (t) => {
   const output = "2026-01-02T03:04:05.678901234Z one\n2026-01-02T03:04:06.000000000Z two\n";
   const api = { stream: () => Promise.resolve(Readable.from([Buffer.from(output)])) };
   const logs = new PodLogCollector({ api, get: () => pod, pathOf: () => "" }, {});
-  t.after(() => logs.keep([]));
+  t.after(() => logs.close());
   logs.copy(pod, path);
   await until(() => readAppLog(path, 10).lines.length === 2);
   assert.deepEqual(
@@ -40,16 +42,16 @@ it("a new leader copies exactly the lines after the archived position, and repor
   const runLeader = async (state, count) => {
     const path = join(temporaryDirectory(t), "fra.log");
     const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state }] };
-    const pod = { metadata: { name: "job", uid: "1" }, status };
+    const pod = { metadata: JOB_METADATA, status };
     const api = { stream: async () => Readable.from([Buffer.from(lines.slice(0, count).join(""))]) };
     // The first line was copied before the installation moved to replicas.
     const imported = { 1: lines[0].split(" ")[0] };
     const logs = new PodLogCollector({ api, get: () => pod, pathOf: () => "" }, imported, archive);
-    t.after(() => logs.keep([]));
+    t.after(() => logs.close());
     logs.copy(pod, path);
-    await until(() => (state.running ? positions.size > 0 : logs.isWhole(pod)));
+    await until(() => (state.running ? positions.size > 0 : !logs.isDraining("job")));
     assert.deepEqual(logs.memory, imported);
-    logs.keep([]);
+    logs.close();
     return readAppLog(path, 10)
       .lines.map(({ text }) => text)
       .join();
@@ -57,4 +59,38 @@ it("a new leader copies exactly the lines after the archived position, and repor
   assert.equal(await runLeader({ running: {} }, 2), "two");
   assert.match(await runLeader({ terminated: { exitCode: 0 } }, 3), /^three,[^,]*job: /);
   assert.equal(await runLeader({ terminated: { exitCode: 0 } }, 3), "");
+});
+
+/** Removes a running pod while its log stream is open. */
+function removeStreamingPod(t) {
+  const path = join(temporaryDirectory(t), "fra.log");
+  const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state: { running: {} } }] };
+  const pods = [{ metadata: JOB_METADATA, status }];
+  const stream = new PassThrough().on("error", () => undefined);
+  const api = { stream: async (_, { signal }) => addAbortSignal(signal, stream) };
+  const logs = new PodLogCollector({ api, get: () => pods[0], pathOf: () => "" }, {});
+  t.after(() => logs.close());
+  logs.copy(pods[0], path);
+  assert.equal(logs.isDraining("job"), false);
+  pods.pop();
+  logs.keep(pods);
+  assert.deepEqual([logs.isDraining("job"), logs.isDraining("other")], [true, false]);
+  return { path, stream, logs };
+}
+
+it("copies the lines that arrive after their pod has been removed", async (t) => {
+  const { path, stream, logs } = removeStreamingPod(t);
+  stream.end("2026-01-02T03:04:05.000000000Z stopping\n2026-01-02T03:04:06.000000000Z stopped");
+  await until(() => !logs.isDraining("job"));
+  assert.deepEqual(
+    readAppLog(path, 10).lines.map(({ text }) => text),
+    ["stopping", "stopped"],
+  );
+});
+
+it("closes the stream of a removed pod if it does not end", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { stream, logs } = removeStreamingPod(t);
+  t.mock.timers.tick(LAST_LINES_MS);
+  assert.deepEqual([stream.destroyed, logs.isDraining("job")], [true, false]);
 });

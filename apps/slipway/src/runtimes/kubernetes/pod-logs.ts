@@ -6,9 +6,11 @@ import { RotatingLog } from "../../processes/rotating-log.ts";
 import { readResponseLines } from "./cluster-api.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
 import type { SavedRegionState } from "./region-state.ts";
-import { CONTAINER, appContainerStatus, type K8sObject } from "./resource-kinds.ts";
+import { CONTAINER, appContainerStatus, labelValue, type K8sObject } from "./resource-kinds.ts";
 import { lastAppExit, type PodContainerRef } from "./start-blockers.ts";
 
+/** How long to wait for a container's remaining log lines after it exits, in milliseconds. */
+export const LAST_LINES_MS = 5_000;
 const PAUSE_MS = 250;
 const PAUSE_MS_MAX = 8_000;
 /** An idle log stream is reopened after this many milliseconds, because it is indistinguishable from a lost connection. */
@@ -21,12 +23,16 @@ const TAIL = { tailLines: 100, limitBytes: LINE_BYTES_MAX };
 
 interface Copy {
   readonly uid: string;
+  readonly name: string;
+  readonly program: string;
   readonly path: string;
   readonly stop: AbortController;
   /** The timestamp of the last copied line. */
   cursor: string;
   /** The restart count of the latest container run that has exited and whose log is fully copied. */
   whole: number;
+  /** Set when the pod is gone. Stops the copy if its stream does not end. */
+  stopTimer?: NodeJS.Timeout;
 }
 
 /** Copies pod output into the deployments' logs. After an interruption, copying resumes after the last copied line. */
@@ -55,10 +61,13 @@ export class PodLogCollector {
   }
 
   /** Copies the pod's log to `path` until the pod is gone. Idempotent. */
-  copy({ metadata: { name, uid = "" } }: K8sObject, path: string): void {
+  copy(pod: K8sObject, path: string): void {
+    const { name, uid = "" } = pod.metadata;
     if (this.#copies.has(uid)) return;
     const copy = {
       uid,
+      name,
+      program: labelValue(pod, "program"),
       path,
       stop: new AbortController(),
       cursor: this.#remembered.get(uid) ?? "",
@@ -66,7 +75,7 @@ export class PodLogCollector {
     };
     this.#copies.set(uid, copy);
     if (!this.#files.has(path)) this.#files.set(path, new RotatingLog(path));
-    void this.#run(name, copy); // `#run` handles its own errors.
+    void this.#run(copy); // `#run` handles its own errors.
   }
 
   /** Appends the last lines of an init container or sidecar to its pod's log, if the node still has them. */
@@ -84,31 +93,47 @@ export class PodLogCollector {
     file?.write(Buffer.from(`${output.trimEnd()}\n`));
   }
 
-  isWhole(pod: K8sObject): boolean {
-    return this.#copies.get(pod.metadata.uid ?? "")?.whole === appContainerStatus(pod)?.restartCount;
+  /** Returns whether output may still arrive from a pod of this program that has exited or is gone. */
+  isDraining(program: string): boolean {
+    return [...this.#copies.values()].some((copy) => {
+      if (copy.program !== program) return false;
+      const pod = this.#namespace.get("Pod", copy.name);
+      const { state, restartCount = 0 } = appContainerStatus(pod) ?? {};
+      return (pod === undefined || state?.terminated !== undefined) && copy.whole < restartCount;
+    });
   }
 
-  /** Stops copying the logs of all pods that are not in `pods`. */
+  /**
+   * Finishes the copies of all pods that are not in `pods`. An open stream is read to its end, because Kubernetes can remove a
+   * pod before it has delivered the last lines.
+   */
   keep(pods: readonly K8sObject[]): void {
     const uids = new Set(pods.map(({ metadata }) => metadata.uid));
     for (const uid of this.#remembered.keys()) if (!uids.has(uid)) this.#remembered.delete(uid);
-    for (const [uid, { stop }] of this.#copies) {
-      if (uids.has(uid)) continue;
-      stop.abort();
-      this.#copies.delete(uid);
-    }
-    const paths = new Set([...this.#copies.values()].map(({ path }) => path));
-    for (const [path, file] of this.#files) {
-      if (paths.has(path)) continue;
-      file.close();
-      this.#files.delete(path);
-    }
+    for (const copy of this.#copies.values())
+      if (!uids.has(copy.uid)) copy.stopTimer ??= setTimeout(() => this.#stop(copy), LAST_LINES_MS);
   }
 
-  async #run(name: string, copy: Copy): Promise<void> {
+  /** Stops all copies immediately. */
+  close(): void {
+    for (const copy of this.#copies.values()) this.#stop(copy);
+  }
+
+  #stop({ uid, path, stop, stopTimer }: Copy): void {
+    if (stop.signal.aborted) return;
+    stop.abort();
+    clearTimeout(stopTimer);
+    this.#copies.delete(uid);
+    if ([...this.#copies.values()].some((other) => other.path === path)) return;
+    this.#files.get(path)?.close();
+    this.#files.delete(path);
+  }
+
+  async #run(copy: Copy): Promise<void> {
+    const { name } = copy;
     const { signal } = copy.stop;
     let isResumed = this.#archive === undefined;
-    for (let pauseMs = PAUSE_MS; !signal.aborted;) {
+    for (let pauseMs = PAUSE_MS; !signal.aborted && copy.stopTimer === undefined;) {
       const pod = this.#namespace.get("Pod", name);
       const { state, restartCount = 0 } = appContainerStatus(pod) ?? {};
       const exit = pod && state?.running === undefined ? lastAppExit(pod) : undefined;
@@ -119,7 +144,7 @@ export class PodLogCollector {
           isResumed = true;
         }
         if (state?.running !== undefined || (exit !== undefined && copy.whole < restartCount))
-          await this.#read(name, copy);
+          await this.#read(copy);
         if (exit !== undefined && copy.whole < restartCount) {
           copy.whole = restartCount;
           this.#files.get(copy.path)?.note(`${name}: ${exit.reason}`);
@@ -131,10 +156,11 @@ export class PodLogCollector {
       }
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
     }
+    this.#stop(copy);
   }
 
-  async #read(name: string, copy: Copy): Promise<void> {
-    const { cursor: from, stop } = copy;
+  async #read(copy: Copy): Promise<void> {
+    const { name, cursor: from, stop } = copy;
     const query = {
       container: CONTAINER,
       follow: true,

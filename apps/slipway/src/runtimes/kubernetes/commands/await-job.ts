@@ -2,15 +2,11 @@
 
 import type { K8sWorkload } from "../desired-objects.ts";
 import type { K8sNamespaceCache } from "../namespace-cache.ts";
-import type { PodLogCollector } from "../pod-logs.ts";
+import { LAST_LINES_MS, type PodLogCollector } from "../pod-logs.ts";
 import type { K8sReconciler } from "../reconciler.ts";
-import { appContainerStatus, type K8sObject } from "../resource-kinds.ts";
 import { lastAppExit, podExitReason } from "../start-blockers.ts";
 import { commandPodWaitReason, type PodWaitReason, type PodWaitTimer } from "../wait-reasons.ts";
 import type { CommandJobOutcomes } from "./job-outcomes.ts";
-
-/** How long to wait for a command's remaining log lines after it exits, in milliseconds. */
-const LAST_LINES_MS = 5_000;
 
 /** The parts of a region that observe its Jobs. */
 export interface CommandJobContext {
@@ -54,17 +50,23 @@ export async function awaitCommandJob(
     return reported;
   }
   const [pod] = namespace.listPods(name);
-  const latest = Date.now() + LAST_LINES_MS;
-  const isLogDone = (ended: K8sObject): boolean =>
-    logs.isWhole(ended) || namespace.listPods(name).length === 0 || Date.now() > latest;
-  if (pod !== undefined && appContainerStatus(pod)?.state?.terminated !== undefined)
-    await until(() => isLogDone(pod) || undefined, signal);
+  await awaitLastLines(context, name, signal);
   const outcome = await outcomes.confirm(name, reported, AbortSignal.any([signal, context.closing]));
   const exit = pod && lastAppExit(pod, spec.memoryBytes);
   const lastLines = exit?.lastLines ?? [];
   return outcome.kind === "exited"
     ? { exitCode: outcome.exitCode, reason: exit?.reason ?? podExitReason(outcome), lastLines }
     : { exitCode: undefined, reason: outcome.reason, lastLines };
+}
+
+/** Waits briefly for the rest of the output, if the command with this program name has exited. */
+export async function awaitLastLines(
+  { logs, until }: CommandJobContext,
+  name: string,
+  signal?: AbortSignal,
+): Promise<void> {
+  const latest = Date.now() + LAST_LINES_MS;
+  await until(() => !logs.isDraining(name) || Date.now() > latest || undefined, signal);
 }
 
 /** Returns what the command with this program name is waiting for, or undefined once it runs. */

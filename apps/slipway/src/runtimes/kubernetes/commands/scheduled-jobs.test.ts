@@ -79,7 +79,7 @@ for (const [outcome, situation, nodeName, first, state] of [
       namespace,
       reconciler: { hasLost: () => false, rejections: new Map() },
       outcomes: { outcomeOf: () => undefined },
-      logs: { copy: () => undefined },
+      logs: { copy: () => undefined, isDraining: () => false },
       newWaitTimer: () => ({ check: (wait) => wait?.reason }),
       logPath: () => folder.file("log"),
       programs: () => [],

@@ -34,7 +34,7 @@ import {
   type K8sObject,
 } from "../resource-kinds.ts";
 import { isPodStartPrevented } from "../start-blockers.ts";
-import { awaitCommandJob, commandWaitReason, type CommandJobContext } from "./await-job.ts";
+import { awaitCommandJob, awaitLastLines, commandWaitReason, type CommandJobContext } from "./await-job.ts";
 import { DELETED_JOB_REASON } from "./job-outcomes.ts";
 
 /** How long a run that must end waits for an unavailable cluster, in milliseconds. The Job's own deadline then stops it. */
@@ -221,6 +221,7 @@ export class K8sScheduledJobs {
       const isUnavailable = !namespace.isCurrent || reconciler.failure !== undefined;
       return isGone || (isUnavailable && Date.now() > latest) || undefined;
     });
+    await awaitLastLines(this.#options, name);
     return hasStarted;
   }
 }
