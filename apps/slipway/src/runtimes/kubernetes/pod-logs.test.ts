@@ -10,6 +10,7 @@ import { LAST_LINES_MS, PodLogCollector } from "./pod-logs.ts";
 import { CONTAINER, K8S_LABELS } from "./resource-kinds.ts";
 
 const JOB_METADATA = { name: "job", uid: "1", labels: { [K8S_LABELS.program]: "job" } };
+const namespaceWith = (pods, api) => ({ api, get: () => pods[0], listPods: () => pods, pathOf: () => "" });
 
 it("a pod's lines keep the times that the node recorded", async (t) => {
   const path = join(temporaryDirectory(t), "fra.log");
@@ -17,7 +18,7 @@ it("a pod's lines keep the times that the node recorded", async (t) => {
   const pod = { metadata: { name: "web", uid: "1" }, status };
   const output = "2026-01-02T03:04:05.678901234Z one\n2026-01-02T03:04:06.000000000Z two\n";
   const api = { stream: () => Promise.resolve(Readable.from([Buffer.from(output)])) };
-  const logs = new PodLogCollector({ api, get: () => pod, pathOf: () => "" }, {});
+  const logs = new PodLogCollector(namespaceWith([pod], api), {});
   t.after(() => logs.close());
   logs.copy(pod, path);
   await until(() => readAppLog(path, 10).lines.length === 2);
@@ -46,8 +47,9 @@ it("a new leader copies exactly the lines after the archived position, and repor
     const api = { stream: async () => Readable.from([Buffer.from(lines.slice(0, count).join(""))]) };
     // The first line was copied before the installation moved to replicas.
     const imported = { 1: lines[0].split(" ")[0] };
-    const logs = new PodLogCollector({ api, get: () => pod, pathOf: () => "" }, imported, archive);
+    const logs = new PodLogCollector(namespaceWith([pod], api), imported, archive);
     t.after(() => logs.close());
+    assert.equal(logs.isDraining("job"), !state.running, "an exited pod counts before its copy starts");
     logs.copy(pod, path);
     await until(() => (state.running ? positions.size > 0 : !logs.isDraining("job")));
     assert.deepEqual(logs.memory, imported);
@@ -68,7 +70,7 @@ function removeStreamingPod(t) {
   const pods = [{ metadata: JOB_METADATA, status }];
   const stream = new PassThrough().on("error", () => undefined);
   const api = { stream: async (_, { signal }) => addAbortSignal(signal, stream) };
-  const logs = new PodLogCollector({ api, get: () => pods[0], pathOf: () => "" }, {});
+  const logs = new PodLogCollector(namespaceWith(pods, api), {});
   t.after(() => logs.close());
   logs.copy(pods[0], path);
   assert.equal(logs.isDraining("job"), false);
@@ -93,4 +95,14 @@ it("closes the stream of a removed pod if it does not end", (t) => {
   const { stream, logs } = removeStreamingPod(t);
   t.mock.timers.tick(LAST_LINES_MS);
   assert.deepEqual([stream.destroyed, logs.isDraining("job")], [true, false]);
+});
+
+it("does not wait for a removed pod that has no open stream", (t) => {
+  const pods = [{ metadata: JOB_METADATA }];
+  const logs = new PodLogCollector(namespaceWith(pods), {});
+  t.after(() => logs.close());
+  logs.copy(pods[0], join(temporaryDirectory(t), "fra.log"));
+  pods.pop();
+  logs.keep(pods);
+  assert.equal(logs.isDraining("job"), false);
 });

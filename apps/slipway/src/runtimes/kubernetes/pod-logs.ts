@@ -23,7 +23,6 @@ const TAIL = { tailLines: 100, limitBytes: LINE_BYTES_MAX };
 
 interface Copy {
   readonly uid: string;
-  readonly name: string;
   readonly program: string;
   readonly path: string;
   readonly stop: AbortController;
@@ -31,7 +30,8 @@ interface Copy {
   cursor: string;
   /** The restart count of the latest container run that has exited and whose log is fully copied. */
   whole: number;
-  /** Set when the pod is gone. Stops the copy if its stream does not end. */
+  isReading: boolean;
+  /** Set if the pod was removed during a read. Stops the copy if that read does not end. */
   stopTimer?: NodeJS.Timeout;
 }
 
@@ -60,22 +60,22 @@ export class PodLogCollector {
     ]);
   }
 
-  /** Copies the pod's log to `path` until the pod is gone. Idempotent. */
+  /** Copies the pod's log to `path` until `keep` or `close` ends the copy. Idempotent. */
   copy(pod: K8sObject, path: string): void {
     const { name, uid = "" } = pod.metadata;
     if (this.#copies.has(uid)) return;
     const copy = {
       uid,
-      name,
       program: labelValue(pod, "program"),
       path,
       stop: new AbortController(),
       cursor: this.#remembered.get(uid) ?? "",
       whole: -1,
+      isReading: false,
     };
     this.#copies.set(uid, copy);
     if (!this.#files.has(path)) this.#files.set(path, new RotatingLog(path));
-    void this.#run(copy); // `#run` handles its own errors.
+    void this.#run(name, copy); // `#run` handles its own errors.
   }
 
   /** Appends the last lines of an init container or sidecar to its pod's log, if the node still has them. */
@@ -95,23 +95,29 @@ export class PodLogCollector {
 
   /** Returns whether output may still arrive from a pod of this program that has exited or is gone. */
   isDraining(program: string): boolean {
-    return [...this.#copies.values()].some((copy) => {
-      if (copy.program !== program) return false;
-      const pod = this.#namespace.get("Pod", copy.name);
-      const { state, restartCount = 0 } = appContainerStatus(pod) ?? {};
-      return (pod === undefined || state?.terminated !== undefined) && copy.whole < restartCount;
-    });
+    const isIncomplete = (pod: K8sObject): boolean => {
+      const { state, restartCount } = appContainerStatus(pod) ?? {};
+      const copy = this.#copies.get(pod.metadata.uid ?? "");
+      return state?.terminated !== undefined && copy?.whole !== restartCount;
+    };
+    return (
+      this.#namespace.listPods(program).some(isIncomplete) ||
+      [...this.#copies.values()].some((copy) => copy.program === program && copy.stopTimer !== undefined)
+    );
   }
 
   /**
-   * Finishes the copies of all pods that are not in `pods`. An open stream is read to its end, because Kubernetes can remove a
-   * pod before it has delivered the last lines.
+   * Finishes the copies of all pods that are not in `pods`. An open stream gets `LAST_LINES_MS` to end, because Kubernetes can
+   * remove a pod before it has delivered the last lines.
    */
   keep(pods: readonly K8sObject[]): void {
     const uids = new Set(pods.map(({ metadata }) => metadata.uid));
     for (const uid of this.#remembered.keys()) if (!uids.has(uid)) this.#remembered.delete(uid);
-    for (const copy of this.#copies.values())
-      if (!uids.has(copy.uid)) copy.stopTimer ??= setTimeout(() => this.#stop(copy), LAST_LINES_MS);
+    for (const copy of this.#copies.values()) {
+      if (uids.has(copy.uid)) continue;
+      if (copy.isReading) copy.stopTimer ??= setTimeout(() => this.#stop(copy), LAST_LINES_MS);
+      else this.#stop(copy);
+    }
   }
 
   /** Stops all copies immediately. */
@@ -129,11 +135,10 @@ export class PodLogCollector {
     this.#files.delete(path);
   }
 
-  async #run(copy: Copy): Promise<void> {
-    const { name } = copy;
+  async #run(name: string, copy: Copy): Promise<void> {
     const { signal } = copy.stop;
     let isResumed = this.#archive === undefined;
-    for (let pauseMs = PAUSE_MS; !signal.aborted && copy.stopTimer === undefined;) {
+    for (let pauseMs = PAUSE_MS; !signal.aborted;) {
       const pod = this.#namespace.get("Pod", name);
       const { state, restartCount = 0 } = appContainerStatus(pod) ?? {};
       const exit = pod && state?.running === undefined ? lastAppExit(pod) : undefined;
@@ -143,8 +148,8 @@ export class PodLogCollector {
           if (position !== undefined) [copy.cursor, copy.whole] = JSON.parse(position) as [string, number];
           isResumed = true;
         }
-        if (state?.running !== undefined || (exit !== undefined && copy.whole < restartCount))
-          await this.#read(copy);
+        copy.isReading = state?.running !== undefined || (exit !== undefined && copy.whole < restartCount);
+        if (copy.isReading) await this.#read(name, copy);
         if (exit !== undefined && copy.whole < restartCount) {
           copy.whole = restartCount;
           this.#files.get(copy.path)?.note(`${name}: ${exit.reason}`);
@@ -154,13 +159,14 @@ export class PodLogCollector {
       } catch {
         pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX); // The node retains the lines in the meantime.
       }
+      copy.isReading = false;
+      if (copy.stopTimer !== undefined) this.#stop(copy);
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
     }
-    this.#stop(copy);
   }
 
-  async #read(copy: Copy): Promise<void> {
-    const { name, cursor: from, stop } = copy;
+  async #read(name: string, copy: Copy): Promise<void> {
+    const { cursor: from, stop } = copy;
     const query = {
       container: CONTAINER,
       follow: true,
@@ -190,7 +196,9 @@ export class PodLogCollector {
     }
   }
 
-  #recordPosition({ path, uid, cursor, whole }: Copy): void {
+  #recordPosition({ path, uid, cursor, whole, stopTimer }: Copy): void {
+    // No leader resumes a removed pod, and its deployment's archive may already be deleted.
+    if (stopTimer !== undefined) return;
     this.#archive?.setPosition(path, uid, JSON.stringify([cursor, whole]));
   }
 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { existsSync, writeFileSync } from "node:fs";
 import { it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
@@ -79,15 +80,19 @@ for (const [outcome, situation, nodeName, first, state] of [
       namespace,
       reconciler: { hasLost: () => false, rejections: new Map() },
       outcomes: { outcomeOf: () => undefined },
-      logs: { copy: () => undefined, isDraining: () => false },
+      logs: { copy: () => undefined, isDraining: () => !existsSync(folder.file("log")) },
       newWaitTimer: () => ({ check: (wait) => wait?.reason }),
       logPath: () => folder.file("log"),
       programs: () => [],
-      // The pod reports its last state after the run has been stopped, and then disappears.
+      // The pod reports its last state after the run has been stopped, and then disappears. Its output arrives last.
       onChange: () => {
         if (!jobs.runs.wasStopped(run.id)) return;
         namespace.objects = { Pod: [podIn(state)] };
-        void setImmediate().then(() => (namespace.objects = {}));
+        void setImmediate().then(async () => {
+          namespace.objects = {};
+          await setImmediate();
+          writeFileSync(folder.file("log"), "late\n");
+        });
       },
       until: async (query, signal) => {
         for (let result = query(); ; result = query()) {
@@ -97,5 +102,6 @@ for (const [outcome, situation, nodeName, first, state] of [
       },
     });
     jobs.apply(desiredWithRun(1, run));
-    assert.equal((await jobs.runs.run(spec, run, new AbortController().signal)).outcome, outcome);
+    const result = await jobs.runs.run(spec, run, new AbortController().signal);
+    assert.deepEqual([result.outcome, result.lines], [outcome, ["late"]]);
   });
