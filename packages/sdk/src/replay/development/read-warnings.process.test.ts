@@ -145,7 +145,7 @@ it("does not throw the detector's errors into the handler", async (t) => {
 });
 
 it("notifies overlapping listeners from two copies of the package, and removes all wrappers", async () => {
-  const url = new URL("nondeterministic-reads.ts?copy", import.meta.resolve("@holdfast/protocol"));
+  const url = new URL("../../../../protocol/src/nondeterministic-reads.ts?copy", import.meta.url);
   const copy = await import(url.href);
   const { random } = Math;
   for (const watchers of [
