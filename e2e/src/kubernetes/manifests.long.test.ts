@@ -2,7 +2,9 @@
 // deploy/helm/slipway.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
@@ -18,7 +20,7 @@ import { K8S_PATCH_FILE } from "../../../apps/slipway/src/model/patch/kubernetes
 import { startCluster } from "../../../apps/slipway/src/runtimes/kubernetes/testing/cluster-harness.ts";
 import { TEAM_MANIFESTS } from "../../../apps/slipway/src/runtimes/kubernetes/testing/team-manifests.ts";
 import { REGISTRY_LOGIN } from "../../../apps/slipway/src/testing/docker-registry.ts";
-import { enterNetns } from "../servers/network-namespace.ts";
+import { enterNetns, HOST_ADDRESS } from "../servers/network-namespace.ts";
 
 const skip = missingPrograms().join("; ") || false;
 if (!skip) await enterNetns();
@@ -107,7 +109,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     assert.match(await log, /draining/);
   });
 
-  it("does not apply a shared document's server settings to the release command", async () => {
+  it("does not apply a shared document's server settings to the release command", async (t) => {
     const ports = [{ name: "http", containerPort: 8080, protocol: "TCP" }];
     const app = {
       name: "app",
@@ -122,12 +124,22 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
       securityContext: { runAsNonRoot: false },
     };
     const patch = podPatch({ containers: [app, proxy] }, { labels: { app: "pay" } });
-    const deployed = deploy("pay", { port: 8080, release: "/app spin spin spin spin" }, patch);
+    // The release command runs until this server responds, because the kubelet may never report a short one as started.
+    const gate = createServer().listen(0, HOST_ADDRESS);
+    t.after(() => gate.close().closeAllConnections());
+    await once(gate, "listening");
+    const release = `/app fetch=http://${HOST_ADDRESS}:${gate.address().port}`;
+    const deployed = deploy("pay", { port: 8080, release }, patch);
+    const [, held] = await Promise.race([
+      once(gate, "request"),
+      deployed.then(({ text }) => assert.fail(text)),
+    ]);
     const migration = await until(async () => {
       const [pod] = await list("pods", "app=pay,slipway/role=release");
       return pod?.status.containerStatuses?.[0].started && pod;
     }, "the release command");
     assert.equal(migration.status.conditions.find(({ type }) => type === "Ready").status, "False");
+    held.end();
     const { status, text } = await deployed;
     assert.equal(status, 0, text);
     assert.match(text, /Only the web process gets livenessProbe, ports, command.*metadata: \{ name: web \}/);
