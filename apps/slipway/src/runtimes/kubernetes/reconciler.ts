@@ -191,14 +191,14 @@ export class K8sReconciler {
       const size = this.#options.sizeOf(program);
       objects = buildK8sManifests(site, program, pull).map((object) => withK8sReplicaCount(object, size));
       const due = objects.filter((object) => this.#isDue(object));
-      const resizes = objects.flatMap((object) => this.#planResize(object, size) ?? []);
+      const resize = this.#planResize(objects, size);
       const inactive = objects.flatMap(({ kind, metadata }) => {
         const existing = namespace.get(kind, metadata.name);
         return existing && isInactive(existing) && !this.#isDuplicateJob(existing)
           ? [{ kind, existing }]
           : [];
       });
-      const isDone = due.length + resizes.length + inactive.length === 0;
+      const isDone = resize === undefined && due.length + inactive.length === 0;
       if (isDone) this.rejections.delete(name);
       const isPausing = Date.now() - (this.rejections.get(name)?.at ?? 0) < AGAIN_MS;
       if (isDone || isEarly || isPausing || !namespace.isCurrent) return objects;
@@ -207,7 +207,7 @@ export class K8sReconciler {
       this.placed.add(spec.deployment);
       if (!this.#recorded.has(spec.deployment)) await saveState();
       this.#recorded.add(spec.deployment);
-      for (const resize of resizes) await resize();
+      await resize?.();
       for (const object of due) await this.#apply(maskMissingK8sRefs(object, absent));
       for (const { kind, existing } of inactive) await this.#activate(kind, existing);
       this.rejections.delete(name);
@@ -227,18 +227,27 @@ export class K8sReconciler {
     return known.pull;
   }
 
-  /** Returns a function that resizes an existing object, if it needs resizing. */
-  #planResize(desired: DesiredK8sObject, size: WorkloadScale): (() => Promise<void>) | undefined {
+  /**
+   * Returns a function that resizes the next existing object, if one needs resizing. The Deployment waits until the watch shows
+   * the autoscaler's new minimum, because the autoscaler could otherwise remove pods just as they receive the traffic.
+   */
+  #planResize(objects: readonly DesiredK8sObject[], size: WorkloadScale): (() => Promise<void>) | undefined {
     const { namespace } = this.#options;
-    const { kind, metadata } = desired;
-    const existing = namespace.get(kind, metadata.name);
-    const body = existing && replicaCountPatch(desired, existing, size);
-    if (existing === undefined || body === undefined || this.#resized.has(existing)) return undefined;
+    const pending = objects.flatMap((desired) => {
+      const existing = namespace.get(desired.kind, desired.metadata.name);
+      const body = existing && replicaCountPatch(desired, existing, size);
+      return existing === undefined || body === undefined ? [] : [{ kind: desired.kind, existing, body }];
+    });
+    const next = pending.find(({ kind }) => kind === "HorizontalPodAutoscaler") ?? pending[0];
+    if (next === undefined || this.#resized.has(next.existing)) return undefined;
+    const { kind, existing, body } = next;
     const call = { method: "PATCH", isMerge: true, query: { fieldManager: FIELD_MANAGER }, body } as const;
     return async () => {
-      await namespace.api.call(namespace.pathOf(kind, metadata.name), call).catch((error: unknown) => {
-        if (!isK8sApiError(error, 404, 409)) throw error;
-      });
+      await namespace.api
+        .call(namespace.pathOf(kind, existing.metadata.name), call)
+        .catch((error: unknown) => {
+          if (!isK8sApiError(error, 404, 409)) throw error;
+        });
       this.#resized.add(existing);
     };
   }
