@@ -191,7 +191,7 @@ export class K8sReconciler {
       const size = this.#options.sizeOf(program);
       objects = buildK8sManifests(site, program, pull).map((object) => withK8sReplicaCount(object, size));
       const due = objects.filter((object) => this.#isDue(object));
-      const resize = this.#planResize(objects, size);
+      const resize = this.#planResize(name, objects, size);
       const inactive = objects.flatMap(({ kind, metadata }) => {
         const existing = namespace.get(kind, metadata.name);
         return existing && isInactive(existing) && !this.#isDuplicateJob(existing)
@@ -231,14 +231,20 @@ export class K8sReconciler {
    * Returns a function that resizes the next existing object, if one needs resizing. The Deployment waits until the watch shows
    * the autoscaler's new minimum, because the autoscaler could otherwise remove pods just as they receive the traffic.
    */
-  #planResize(objects: readonly DesiredK8sObject[], size: WorkloadScale): (() => Promise<void>) | undefined {
+  #planResize(
+    name: string,
+    objects: readonly DesiredK8sObject[],
+    size: WorkloadScale,
+  ): (() => Promise<void>) | undefined {
     const { namespace } = this.#options;
     const pending = objects.flatMap((desired) => {
       const existing = namespace.get(desired.kind, desired.metadata.name);
       const body = existing && replicaCountPatch(desired, existing, size);
       return existing === undefined || body === undefined ? [] : [{ kind: desired.kind, existing, body }];
     });
-    const next = pending.find(({ kind }) => kind === "HorizontalPodAutoscaler") ?? pending[0];
+    // An autoscaler that cannot be changed must not block a rollback.
+    const first = this.rejections.has(name) ? "Deployment" : "HorizontalPodAutoscaler";
+    const next = pending.find(({ kind }) => kind === first) ?? pending[0];
     if (next === undefined || this.#resized.has(next.existing)) return undefined;
     const { kind, existing, body } = next;
     const call = { method: "PATCH", isMerge: true, query: { fieldManager: FIELD_MANAGER }, body } as const;
