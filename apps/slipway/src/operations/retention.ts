@@ -30,7 +30,7 @@ export async function pruneDeployments(deps: OperationDeps): Promise<readonly st
       return false;
     const count = (retained.get(environmentId) ?? 0) + (liveAt === null ? 0 : 1);
     retained.set(environmentId, count);
-    if (removeAt !== null && removeAt <= now) return true;
+    if (removeAt !== null) return removeAt <= now;
     return (
       Math.max(createdAt, liveAt ?? 0) < now - RETENTION_MS && (liveAt === null || count > RETAINED_LIVE)
     );

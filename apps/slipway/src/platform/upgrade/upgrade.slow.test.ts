@@ -14,13 +14,16 @@ import { unpackGolden } from "./testing/golden.ts";
 import { upgradeLegacyDataDir } from "./upgrade.ts";
 
 const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
 const OLD_STORE_FORMAT = 3;
+/** Just before the first deployment in the golden data. Retention depends on its age, so the tests ignore the real date. */
+const WRITTEN_AT = Date.parse("2026-12-20T19:25:00Z");
 
 class OldData implements AsyncDisposable {
   readonly directory: string;
   readonly database: SlipwayDb;
   readonly store: BlobTreeStore;
-  now = Date.now();
+  now = WRITTEN_AT + HOUR_MS;
   readonly clock = { now: () => this.now, sleep: () => Promise.reject(new Error("Nothing sleeps here.")) };
 
   private constructor(directory: string, database: SlipwayDb, store: BlobTreeStore) {
@@ -45,6 +48,15 @@ class OldData implements AsyncDisposable {
       database,
       regions: [{ name: "fra" }, { name: "iad" }],
     });
+  }
+
+  /** Applies the retention rules at the given time, and returns the remaining deployments. */
+  async pruneAt(now: number): Promise<readonly string[]> {
+    this.now = now;
+    const workspace = { remove: () => Promise.resolve(), removeFiles: () => Promise.resolve() };
+    const { database, store, clock } = this;
+    await pruneDeployments({ database, store, clock, workspace });
+    return this.deployments();
   }
 
   /** Returns a summary of each deployment, such as "shop #1 stopped". */
@@ -133,25 +145,24 @@ test("if two applications share a name, the project belongs to the directory tha
   assert.match(origins, /^\["[^"]*\/b\/twin"\]$/);
 });
 
+const NOT_SCHEDULED = EVERYTHING.filter((line) => !/stopped|failed/.test(line));
+
 test("scheduled removals happen on time", async (t) => {
   await using data = await OldData.open(temporaryDirectory(t));
   await data.upgrade();
-  const { removeAt } = await data.database.read
-    .selectFrom("deployment")
-    .select(({ fn }) => fn.min("removeAt").as("removeAt"))
-    .executeTakeFirstOrThrow();
-  const workspace = { remove: () => Promise.resolve(), removeFiles: () => Promise.resolve() };
-  const { database, store, clock } = data;
-  const core = { database, store, clock, workspace } as unknown as Parameters<typeof pruneDeployments>[0];
-  data.now = Number(removeAt) - 1;
-  assert.deepEqual(await pruneDeployments(core), []);
-  data.now += HOUR_MS;
-  assert.equal((await pruneDeployments(core)).length, 4);
-  assert.deepEqual(
-    await data.deployments(),
-    EVERYTHING.filter((line) => !/stopped|failed/.test(line)),
-  );
+  assert.deepEqual(await data.pruneAt(WRITTEN_AT + 3 * DAY_MS), EVERYTHING);
+  assert.deepEqual(await data.pruneAt(WRITTEN_AT + 3 * DAY_MS + 60_000), NOT_SCHEDULED);
 });
+
+for (const days of [7, 365])
+  test(`overdue removals of ${days}-day-old deployments wait for one hour after the upgrade`, async (t) => {
+    await using data = await OldData.open(temporaryDirectory(t));
+    const upgradedAt = WRITTEN_AT + days * DAY_MS;
+    data.now = upgradedAt;
+    await data.upgrade();
+    assert.deepEqual(await data.pruneAt(upgradedAt + HOUR_MS - 1), EVERYTHING);
+    assert.deepEqual(await data.pruneAt(upgradedAt + HOUR_MS), NOT_SCHEDULED);
+  });
 
 test("an interrupted upgrade starts over, and a completed one is not repeated", async (t) => {
   await using data = await OldData.open(temporaryDirectory(t));
