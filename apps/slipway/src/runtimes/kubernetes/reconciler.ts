@@ -74,6 +74,13 @@ export interface K8sReconcilerOptions {
   readonly onWarning: (message: string) => void;
 }
 
+/** A merge patch that changes the size of an existing object. */
+interface Resize {
+  readonly kind: ManagedK8sKind;
+  readonly existing: K8sObject;
+  readonly body: object;
+}
+
 class NotGranted extends Error {}
 
 /**
@@ -191,14 +198,14 @@ export class K8sReconciler {
       const size = this.#options.sizeOf(program);
       objects = buildK8sManifests(site, program, pull).map((object) => withK8sReplicaCount(object, size));
       const due = objects.filter((object) => this.#isDue(object));
-      const resize = this.#planResize(name, objects, size);
+      const resizes = this.#planResizes(objects, size);
       const inactive = objects.flatMap(({ kind, metadata }) => {
         const existing = namespace.get(kind, metadata.name);
         return existing && isInactive(existing) && !this.#isDuplicateJob(existing)
           ? [{ kind, existing }]
           : [];
       });
-      const isDone = resize === undefined && due.length + inactive.length === 0;
+      const isDone = due.length + resizes.length + inactive.length === 0;
       if (isDone) this.rejections.delete(name);
       const isPausing = Date.now() - (this.rejections.get(name)?.at ?? 0) < AGAIN_MS;
       if (isDone || isEarly || isPausing || !namespace.isCurrent) return objects;
@@ -207,7 +214,7 @@ export class K8sReconciler {
       this.placed.add(spec.deployment);
       if (!this.#recorded.has(spec.deployment)) await saveState();
       this.#recorded.add(spec.deployment);
-      await resize?.();
+      await this.#resize(resizes);
       for (const object of due) await this.#apply(maskMissingK8sRefs(object, absent));
       for (const { kind, existing } of inactive) await this.#activate(kind, existing);
       this.rejections.delete(name);
@@ -227,35 +234,33 @@ export class K8sReconciler {
     return known.pull;
   }
 
-  /**
-   * Returns a function that resizes the next existing object, if one needs resizing. The Deployment waits until the watch shows
-   * the autoscaler's new minimum, because the autoscaler could otherwise remove pods just as they receive the traffic.
-   */
-  #planResize(
-    name: string,
-    objects: readonly DesiredK8sObject[],
-    size: WorkloadScale,
-  ): (() => Promise<void>) | undefined {
-    const { namespace } = this.#options;
-    const pending = objects.flatMap((desired) => {
-      const existing = namespace.get(desired.kind, desired.metadata.name);
-      const body = existing && replicaCountPatch(desired, existing, size);
-      return existing === undefined || body === undefined ? [] : [{ kind: desired.kind, existing, body }];
+  /** The autoscaler comes first, because it could otherwise remove the new pods just as they receive the traffic. */
+  #planResizes(objects: readonly DesiredK8sObject[], size: WorkloadScale): readonly Resize[] {
+    return (["HorizontalPodAutoscaler", "Deployment"] as const).flatMap((kind) => {
+      const desired = objects.find((object) => object.kind === kind);
+      const existing = desired && this.#options.namespace.get(kind, desired.metadata.name);
+      if (desired === undefined || existing === undefined || this.#resized.has(existing)) return [];
+      const body = replicaCountPatch(desired, existing, size);
+      return body === undefined ? [] : [{ kind, existing, body }];
     });
-    // An autoscaler that cannot be changed must not block a rollback.
-    const first = this.rejections.has(name) ? "Deployment" : "HorizontalPodAutoscaler";
-    const next = pending.find(({ kind }) => kind === first) ?? pending[0];
-    if (next === undefined || this.#resized.has(next.existing)) return undefined;
-    const { kind, existing, body } = next;
-    const call = { method: "PATCH", isMerge: true, query: { fieldManager: FIELD_MANAGER }, body } as const;
-    return async () => {
-      await namespace.api
-        .call(namespace.pathOf(kind, existing.metadata.name), call)
-        .catch((error: unknown) => {
-          if (!isK8sApiError(error, 404, 409)) throw error;
-        });
-      this.#resized.add(existing);
-    };
+  }
+
+  /** Sends the patches in order. If the autoscaler's patch fails, the Deployment is still scaled up before the error is thrown. */
+  async #resize(resizes: readonly Resize[]): Promise<void> {
+    const { namespace } = this.#options;
+    const call = { method: "PATCH", isMerge: true, query: { fieldManager: FIELD_MANAGER } } as const;
+    const failures: unknown[] = [];
+    for (const { kind, existing, body } of resizes) {
+      try {
+        await namespace.api.call(namespace.pathOf(kind, existing.metadata.name), { ...call, body });
+        this.#resized.add(existing);
+      } catch (error) {
+        // The cache is outdated. A later pass sends the remaining patches in the same order.
+        if (isK8sApiError(error, 404, 409)) break;
+        failures.push(error);
+      }
+    }
+    if (failures.length > 0) throw failures[0];
   }
 
   #isDue(desired: DesiredK8sObject): boolean {
