@@ -7,7 +7,7 @@ export { OptionError, parseOptions, readNames, readNumber, readInteger, runComma
 export { byDepth, type Depth, testDepth } from "./depth.ts";
 export { readSection, tableRows, writeSection } from "./document-section.ts";
 export { type EngineOptions, EngineProcess, EngineStartError, spawnEngine } from "./engine-process.ts";
-export { fetchWhenWritable } from "./fetch-when-writable.ts";
+export { fetchWhenWritable, isSlowLogRejection } from "./fetch-when-writable.ts";
 export { freePort } from "./free-port.ts";
 export { assertGenerated, IS_UPDATING } from "./generated.ts";
 export {
