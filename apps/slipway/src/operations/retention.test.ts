@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { updateRow } from "../database/queries.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { pruneDeployments } from "./retention.ts";
 
@@ -14,6 +15,20 @@ it("old deployments are deleted, except for the newest ones that were live", asy
   assert.deepEqual((await pruneDeployments(world.core)).toSorted(), ids.slice(0, 2).toSorted());
   assert.equal((await world.views.deployments()).length, 11);
   assert.deepEqual(world.deps.store.released.toSorted(), ids.slice(0, 2).toSorted());
+});
+
+it("a deployment that was in flight for weeks is kept for 14 days after its end", async () => {
+  await using world = await TestSlipway.open();
+  const id = await world.begin();
+  world.deps.regions[0].slow.add(id);
+  await world.advance("5s");
+  const createdAt = world.engine.clock.now() - 21 * 86_400_000;
+  await world.deps.database.change((change) => updateRow(change, "deployment", id, { createdAt }));
+  await world.deployments.cancel(id, "ada");
+  await world.advance("13d");
+  assert.deepEqual([await pruneDeployments(world.core), await world.statusOf(id)], [[], "cancelled"]);
+  await world.advance("2d");
+  assert.deepEqual(await pruneDeployments(world.core), [id]);
 });
 
 it("a scheduled removal happens unless the deployment goes live again first", async () => {

@@ -21,19 +21,18 @@ export async function pruneDeployments(deps: OperationDeps): Promise<readonly st
   const now = clock.now();
   const rows = await deploymentsWithEnvironment(database.read)
     .select(["deployment.id", "deployment.environmentId", "deployment.liveAt", "deployment.createdAt"])
-    .select(["deployment.status", "deployment.removeAt", "environment.liveId"])
+    .select(["deployment.status", "deployment.endedAt", "deployment.removeAt", "environment.liveId"])
     .orderBy("deployment.number", "desc")
     .execute();
   const retained = new Map<string, number>();
-  const old = rows.filter(({ id, environmentId, liveAt, createdAt, removeAt, status, liveId }) => {
+  const old = rows.filter(({ id, environmentId, liveAt, createdAt, endedAt, removeAt, status, liveId }) => {
     if (id === liveId || MUST_RUN_STATUSES.includes(status) || DEPLOYING_STATUSES.includes(status))
       return false;
     const count = (retained.get(environmentId) ?? 0) + (liveAt === null ? 0 : 1);
     retained.set(environmentId, count);
     if (removeAt !== null) return removeAt <= now;
-    return (
-      Math.max(createdAt, liveAt ?? 0) < now - RETENTION_MS && (liveAt === null || count > RETAINED_LIVE)
-    );
+    const lastChangeAt = Math.max(createdAt, endedAt ?? 0, liveAt ?? 0);
+    return lastChangeAt < now - RETENTION_MS && (liveAt === null || count > RETAINED_LIVE);
   });
   const inUse = await deploymentsWithOpenRuns(database.read);
   const deleted: string[] = [];
