@@ -106,8 +106,8 @@ export class K8sReconciler {
   readonly #applied = new Map<string, { readonly at: number; readonly wasThere: boolean }>();
   readonly #deleted = new WeakMap<K8sObject, number>();
   /**
-   * The cached objects for which a resize request has been sent. This prevents a second request until the watch delivers the
-   * updated object.
+   * The cached objects for which a resize request has been accepted. This prevents a second request until the watch delivers
+   * the updated object.
    */
   readonly #resized = new WeakSet<K8sObject>();
 
@@ -245,7 +245,7 @@ export class K8sReconciler {
     });
   }
 
-  /** Sends the patches in order. If the autoscaler's patch fails, the Deployment is still scaled up before the error is thrown. */
+  /** Sends the patches in order. If the cluster rejects the autoscaler's patch, scales the Deployment up and then throws. */
   async #resize(resizes: readonly Resize[]): Promise<void> {
     const { namespace } = this.#options;
     const call = { method: "PATCH", isMerge: true, query: { fieldManager: FIELD_MANAGER } } as const;

@@ -5,6 +5,7 @@
  *     node apps/slipway/src/platform/upgrade/testing/make-golden.ts ../old
  *
  * If a directory is given as the second argument, the data and sources are left there for manual testing instead.
+ * After replacing the archive, update `WRITTEN_AT` in `upgrade.slow.test.ts`.
  */
 
 import { execFileSync, spawn } from "node:child_process";
