@@ -8,7 +8,11 @@ import { fileURLToPath } from "node:url";
 
 import { isRunning, needsPosix, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { reconnectDetachedProcess, startDetachedProcess } from "./detached-process-socket.ts";
+import {
+  isDetachedProcessRunning,
+  reconnectDetachedProcess,
+  startDetachedProcess,
+} from "./detached-process-socket.ts";
 
 const PROGRAM = fileURLToPath(new URL("../testing/held-program.ts", import.meta.url));
 
@@ -127,10 +131,12 @@ it(
     const first = await start(folder.path);
     const pid = await pidFrom(first);
     const socket = socketIn(folder.path);
+    // The process reads this file only while it has no holder, so it cannot see a partial write.
+    writeFileSync(join(folder.path, "line"), socket);
     rmSync(dirname(socket), { recursive: true });
     first.destroy();
-    await until(() => existsSync(socket));
-    writeFileSync(join(folder.path, "line"), socket);
+    // The socket's file exists before the process listens on it.
+    await until(() => isDetachedProcessRunning(join(folder.path, "line")));
     const second = await reconnectDetachedProcess(join(folder.path, "line"));
     assert.equal(await pidFrom(second), pid);
     second.destroy();
