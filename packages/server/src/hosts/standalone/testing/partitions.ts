@@ -52,7 +52,11 @@ export async function servePartitions(t, services, settings = {}) {
   const leaders = numbers.map(() => ({ leader: undefined, epoch: 0 }));
   const [servers, peers, listeners, lines] = [[], [], [], []];
   const listen = async (number: number, name: string): Promise<number> => {
-    const server = createServer((socket) => listeners[number].adopt(name, socket)).listen(0, "127.0.0.1");
+    const server = createServer((socket) => {
+      // The port opens before its partition has started, and a client of its previous owner may still connect.
+      if (listeners[number] === undefined) socket.destroy();
+      else listeners[number].adopt(name, socket);
+    }).listen(0, "127.0.0.1");
     await once(server, "listening");
     opened.defer(() => void server.close());
     return server.address().port;
