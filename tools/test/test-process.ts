@@ -16,15 +16,17 @@ const FILE_TIMEOUT_MS = 3_600_000;
 /** The timeout for a unit or process test. On a busy machine, the slowest takes a few minutes. */
 const QUICK_TEST_TIMEOUT_MS = 600_000;
 /**
- * The time after which a process is killed if a unit test blocks the event loop, which prevents the test's own timeout from
- * firing.
+ * The time after which a process is killed if a unit or process test blocks the event loop, which prevents the test's own
+ * timeout from firing.
  */
 const BLOCKED_MS_MAX = 660_000;
 /**
- * The time after which a process is killed if its unit tests have finished but a timer, socket or child process is still
- * open. It allows for 40 servers to close one after another.
+ * The time after which a process is killed if its tests have finished but a timer, socket or child process is still open.
+ * It allows for 40 servers to close one after another.
  */
 const OPEN_MS_MAX = 300_000;
+/** The same limit for long and build tests. Between two of them, a hook may stop one cluster and start another. */
+const LONG_OPEN_MS_MAX = 900_000;
 /**
  * A larger young generation needs fewer collections, and helper threads only add overhead while all cores are busy. The memory
  * reducer would run full collections while tests wait. Unlike most V8 flags, these do not invalidate the compile cache.
@@ -57,11 +59,10 @@ export async function runTestProcess(files: readonly string[], isStrict: boolean
   const events = join(folder, "events.jsonl");
   const started = performance.now();
   try {
-    const isUnit = files.every((path) => kindOf(path) === "unit");
     const outcome = await runNode(
       testArguments(files, events, files.every(isQuick) ? QUICK_TEST_TIMEOUT_MS : FILE_TIMEOUT_MS),
       FILE_TIMEOUT_MS,
-      () => isUnit && hangs(events),
+      () => hangs(files, events),
     );
     const seconds = (performance.now() - started) / 1_000;
     // If the child died before its reporter opened the file, its exit code and output show why.
@@ -105,11 +106,13 @@ export function runningTests(events: string): readonly string[] {
 }
 
 /** Returns true if no test has started or finished for too long. */
-function hangs(events: string): boolean {
+export function hangs(files: readonly string[], events: string): boolean {
   const file = statSync(`${events}.running`, { throwIfNoEntry: false });
   // The file is empty until the first test starts.
   if (file === undefined || file.size === 0) return false;
-  return Date.now() - file.mtimeMs > (runningTests(events).length === 0 ? OPEN_MS_MAX : BLOCKED_MS_MAX);
+  const idleMs = Date.now() - file.mtimeMs;
+  if (runningTests(events).length > 0) return files.every(isQuick) && idleMs > BLOCKED_MS_MAX;
+  return idleMs > (files.every(isQuick) ? OPEN_MS_MAX : LONG_OPEN_MS_MAX);
 }
 
 export function parseReport(text: string): readonly TestLine[] {
