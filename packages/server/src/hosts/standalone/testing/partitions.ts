@@ -36,9 +36,15 @@ export async function growData(data: string, count: number): Promise<string[]> {
   return Object.keys(readLayoutFile(data).exceptions ?? {});
 }
 
-export async function servePartitions(t, services, settings = {}) {
+export function servePartitions(t, services, settings = {}) {
   const opened = new AsyncDisposableStack();
-  t.after(() => opened.disposeAsync());
+  const started = startPartitions(opened, services, settings);
+  // An uncaught error can end the test during the start.
+  t.after(() => Promise.allSettled([started]).then(() => opened.disposeAsync()));
+  return started;
+}
+
+async function startPartitions(opened: AsyncDisposableStack, services, settings) {
   const folder = opened.use(new TemporaryDirectory());
   const config = loadConfig({ arguments: { data: folder.path, "partitions.count": 3, ...settings } });
   // If `settings.data` names a directory with partitions, they are served, and no deployment is registered.
@@ -97,8 +103,13 @@ export async function servePartitions(t, services, settings = {}) {
     peers[number]?.close();
     announce(number, { ...leaders[number], leader: undefined });
   };
-  opened.defer(async () => void (await Promise.all(numbers.map(stop))));
-  await Promise.all(numbers.map(start));
+  const starts = numbers.map(start);
+  opened.defer(async () => {
+    // If one partition fails to start, the others may still be starting.
+    await Promise.allSettled(starts);
+    await Promise.all(numbers.map(stop));
+  });
+  await Promise.all(starts);
   const { adminUrl } = servers[0];
   const ingressUrls = servers.map(({ ingressUrl }) => ingressUrl);
   const adminToken = config.values["admin.token"] || undefined;
