@@ -332,6 +332,20 @@ describe("a failover", { skip, concurrency: 4 }, () => {
     await untilNothingRuns();
   });
 
+  it("reports the timeout of a scheduled command that the former leader stopped", async (t) => {
+    const { startLeader, request, untilNothingRuns } = await openRun(t, "idle");
+    const first = await startLeader(1);
+    void request(first);
+    await until(() => first.log().includes("started"));
+    await first.region.close();
+    const deadline = Date.now();
+    const second = await startLeader(2);
+    await request(second, { deadline });
+    await second.region.close(); // The result has not been recorded.
+    assert.equal((await request(await startLeader(3), { deadline })).outcome, "timed_out");
+    await untilNothingRuns();
+  });
+
   it("reports the timeout of a scheduled command whose Job expired without a leader", async (t) => {
     const { startLeader, list, request, kubectl, untilListed } = await openRun(t, "idle");
     const former = await startLeader(1);

@@ -139,7 +139,7 @@ export class KubernetesRegion implements Region {
     this.name = name;
     this.#options = options;
     const site = (this.#site = { region: name, identity, graceMs: STOP_GRACE_MS });
-    const { pods, instances, logs, placed, begun, jobUids, releases, capacity } = options.state.read();
+    const { pods, instances, logs, placed, begun, jobUids, releases, stops, capacity } = options.state.read();
     const api = new K8sApiClient(
       new K8sConfigLoader(options, environment, onWarning),
       this.#closing.signal,
@@ -192,6 +192,7 @@ export class KubernetesRegion implements Region {
     this.#scheduled = new K8sScheduledJobs({
       ...this.#jobs,
       site,
+      stops,
       logPath: options.logPath,
       logArchive: options.logArchive,
       programs: () => [...this.#programs, ...this.#commands.keys()].map(({ spec }) => spec),
@@ -671,6 +672,7 @@ export class KubernetesRegion implements Region {
       begun: Object.fromEntries(this.#reconciler.begun),
       jobUids: Object.fromEntries(this.#reconciler.jobUids),
       releases: this.#outcomes.memory,
+      stops: this.#scheduled.memory,
       capacity: this.#capacity.memory,
     });
   }

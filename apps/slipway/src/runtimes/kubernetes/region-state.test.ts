@@ -18,7 +18,7 @@ const FILE = {
   releases: { job: { uid: "2", exitCode: 0 } },
   capacity: { sizes: { "env web": { replicas: 4 } }, reservations: { web: { replicas: 4, required: 3 } } },
 };
-const STATE = { ...FILE, jobUids: {} };
+const STATE = { ...FILE, jobUids: {}, stops: {} };
 
 async function setUp(t) {
   const database = await SlipwayDb.open(openSqliteDialect(":memory:"));

@@ -11,6 +11,7 @@ import { basename, dirname, join } from "node:path";
 
 import type { SlipwayDb } from "../../database/database.ts";
 import { deleteRecord, listRecords, putRecord, type NamedRecord } from "../../database/named-records.ts";
+import type { ScheduledRunEnd } from "../local/scheduled-runs.ts";
 import type { PodCountsAndReservations } from "./capacity.ts";
 import type { PodInterruption } from "./pod-interruptions.ts";
 import type { K8sObject } from "./resource-kinds.ts";
@@ -47,6 +48,8 @@ export interface SavedRegionState {
   readonly jobUids: Readonly<Record<string, string>>;
   /** The results of release commands and scheduled commands, by Job name. */
   readonly releases: Readonly<Record<string, CommandJobRecord>>;
+  /** Why Slipway stopped each scheduled command whose result is not recorded yet, by Job name. */
+  readonly stops: Readonly<Record<string, ScheduledRunEnd>>;
   readonly capacity: PodCountsAndReservations;
 }
 
@@ -109,6 +112,7 @@ export class RegionStateStore {
       begun: section("begun"),
       jobUids: section("jobUids"),
       releases: section("releases"),
+      stops: section("stops"),
       capacity: { sizes: section("sizes"), reservations: section("reservations") },
       ...(this.#file !== undefined && readStateFile(this.#file)),
     };
@@ -133,12 +137,13 @@ export class RegionStateStore {
   }
 
   #saveRecords(state: SavedRegionState): Promise<void> {
-    const { pods, instances, logs, placed, begun, jobUids, releases, capacity } = state;
+    const { pods, instances, logs, placed, begun, jobUids, releases, stops, capacity } = state;
     const sections = {
       placed: Object.fromEntries(placed.map((deployment) => [deployment, true])),
       begun,
       jobUids,
       releases,
+      stops,
       ...capacity,
       ...(this.#file === undefined && {
         pods: Object.fromEntries(pods.map((pod) => [pod.metadata.name, toSavedPod(pod)])),

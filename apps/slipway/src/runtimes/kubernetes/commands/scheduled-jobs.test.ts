@@ -77,6 +77,7 @@ for (const [outcome, situation, nodeName, first, state] of [
     namespace.objects = { Job: [{ metadata }], Pod: [podIn(first)] };
     const jobs = new K8sScheduledJobs({
       site,
+      stops: {},
       namespace,
       reconciler: { hasLost: () => false, rejections: new Map() },
       outcomes: { outcomeOf: () => undefined },

@@ -26,6 +26,7 @@ import {
 } from "../desired-objects.ts";
 import { hasPodEnded } from "../namespace-cache.ts";
 import { k8sJobFailure } from "../pod-interruptions.ts";
+import type { SavedRegionState } from "../region-state.ts";
 import {
   appContainerStatus,
   k8sAnnotation,
@@ -47,6 +48,7 @@ const STARTED_LATE: ScheduledRunEnd = {
 
 interface ScheduledJobsOptions extends CommandJobContext {
   readonly site: K8sRegionConfig;
+  readonly stops: SavedRegionState["stops"];
   readonly logPath: (name: string, deployment: string) => string;
   readonly logArchive: LogArchive | undefined;
   /** Returns the region's other programs. */
@@ -59,10 +61,18 @@ export class K8sScheduledJobs {
   readonly #options: ScheduledJobsOptions;
   /** The UID for which each run in progress has claimed its start. */
   readonly #claims = new WeakMap<TrackedScheduledRun, string>();
-  #unrecorded: NonNullable<DesiredInstances["scheduled"]> = [];
+  /** See `SavedRegionState`. The reconciler saves it before it deletes a Job, so a new leader knows why the Job is gone. */
+  readonly #stops: Map<string, ScheduledRunEnd>;
+  /** Maps the Job name of each run whose result is not recorded yet to the run. */
+  #unrecorded: ReadonlyMap<string, { readonly id: string; readonly deployment: string }> = new Map();
 
   constructor(options: ScheduledJobsOptions) {
     this.#options = options;
+    this.#stops = new Map(Object.entries(options.stops));
+  }
+
+  get memory(): SavedRegionState["stops"] {
+    return Object.fromEntries(this.#stops);
   }
 
   /** The Jobs that the reconciler must create. */
@@ -72,15 +82,17 @@ export class K8sScheduledJobs {
 
   /** Maps the name of each Job that the reconciler must keep to its deployment. Deleting a Job stops its command. */
   get retained(): ReadonlyMap<string, string> {
-    const kept = this.#unrecorded.filter(({ id }) => !this.runs.wasStopped(id));
-    return new Map(
-      kept.map(({ id, deployment }) => [scheduledJobName(this.#options.site, deployment, id), deployment]),
-    );
+    const kept = [...this.#unrecorded].filter(([, { id }]) => !this.runs.wasStopped(id));
+    return new Map(kept.map(([name, { deployment }]) => [name, deployment]));
   }
 
   apply(desired: DesiredInstances): void {
-    this.#unrecorded = desired.scheduled ?? [];
+    const { site } = this.#options;
+    this.#unrecorded = new Map(
+      desired.scheduled?.map((run) => [scheduledJobName(site, run.deployment, run.id), run]),
+    );
     this.runs.apply(desired);
+    for (const name of this.#stops.keys()) if (!this.#unrecorded.has(name)) this.#stops.delete(name);
   }
 
   isClaimed({ metadata: { uid = "" } }: K8sObject): boolean {
@@ -116,6 +128,7 @@ export class K8sScheduledJobs {
     const { spec, run } = tracked;
     const program = this.#workloadOf(tracked);
     const log = logPath(scheduleLogName(run.name), spec.deployment);
+    tracked.signal.addEventListener("abort", () => this.#rememberStop(tracked, program));
     const over = new AbortController();
     const signal = AbortSignal.any([tracked.signal, over.signal]);
     onChange();
@@ -130,12 +143,19 @@ export class K8sScheduledJobs {
       .finally(() => over.abort());
     // The pod of a deleted Job may still be running.
     if (end.outcome === "interrupted") tracked.stop(end);
+    if (end.exitCode === undefined) end = this.#stops.get(program.name) ?? end;
     const hasStarted = tracked.signal.aborted && (await this.#whenStopped(program));
     if (end.outcome === "not_started" && hasStarted) end = STARTED_LATE;
     await logArchive?.position(log, run.id); // Downloads the output that earlier leaders have copied.
     const result = endScheduledRunLog(log, run.id, end, logArchive);
     await logArchive?.flush(log);
     return result;
+  }
+
+  /** Skips "not_started", which only a leader that has watched the pod until it was gone can report. */
+  #rememberStop({ stoppedAs }: TrackedScheduledRun, { name }: K8sWorkload): void {
+    if (stoppedAs === undefined || stoppedAs.outcome === "not_started" || this.#stops.has(name)) return;
+    this.#stops.set(name, stoppedAs);
   }
 
   /** Claims the start for the run's Job as soon as it exists. */
