@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { addAbortSignal, PassThrough, Readable } from "node:stream";
 import { it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
+import { SLIPWAY_LOG_PREFIX } from "../../processes/rotating-log.ts";
 import { readAppLog } from "../local/log-reader.ts";
 import { LAST_LINES_MS, PodLogCollector } from "./pod-logs.ts";
 import { CONTAINER, K8S_LABELS } from "./resource-kinds.ts";
@@ -63,8 +65,10 @@ it("a new leader copies exactly the lines after the archived position, and repor
   assert.equal(await runLeader({ terminated: { exitCode: 0 } }, 3), "");
 });
 
-/** Removes a running pod while its log stream is open. */
-function removeStreamingPod(t) {
+const textsIn = (path) => readAppLog(path, 10).lines.map(({ text }) => text);
+const INCOMPLETE = `${SLIPWAY_LOG_PREFIX}job: the end of its output did not arrive, so lines may be missing`;
+
+function startStreamingPod(t) {
   const path = join(temporaryDirectory(t), "fra.log");
   const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state: { running: {} } }] };
   const pods = [{ metadata: JOB_METADATA, status }];
@@ -74,6 +78,12 @@ function removeStreamingPod(t) {
   t.after(() => logs.close());
   logs.copy(pods[0], path);
   assert.equal(logs.isDraining("job"), false);
+  return { path, pods, stream, logs };
+}
+
+/** Removes a running pod while its log stream is open. */
+function removeStreamingPod(t) {
+  const { path, pods, stream, logs } = startStreamingPod(t);
   pods.pop();
   logs.keep(pods);
   assert.deepEqual([logs.isDraining("job"), logs.isDraining("other")], [true, false]);
@@ -84,17 +94,31 @@ it("copies the lines that arrive after their pod has been removed", async (t) =>
   const { path, stream, logs } = removeStreamingPod(t);
   stream.end("2026-01-02T03:04:05.000000000Z stopping\n2026-01-02T03:04:06.000000000Z stopped");
   await until(() => !logs.isDraining("job"));
-  assert.deepEqual(
-    readAppLog(path, 10).lines.map(({ text }) => text),
-    ["stopping", "stopped"],
-  );
+  assert.deepEqual(textsIn(path), ["stopping", "stopped"]);
 });
 
 it("closes the stream of a removed pod if it does not end", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const { stream, logs } = removeStreamingPod(t);
+  const { path, stream, logs } = removeStreamingPod(t);
   t.mock.timers.tick(LAST_LINES_MS);
-  assert.deepEqual([stream.destroyed, logs.isDraining("job")], [true, false]);
+  assert.deepEqual([stream.destroyed, logs.isDraining("job"), textsIn(path)], [true, false, [INCOMPLETE]]);
+});
+
+it("copies nothing after the end of a program, and remembers its position while the pod exists", async (t) => {
+  const { path, stream, logs } = startStreamingPod(t);
+  const time = "2026-01-02T03:04:05.000000000Z";
+  logs.end("other");
+  stream.write(`${time} early\n`);
+  await until(() => textsIn(path).length > 0);
+  stream.write("2026-01-02T03:04:06.000000000Z late\n");
+  logs.end("job");
+  await setImmediate();
+  assert.deepEqual(
+    [stream.destroyed, textsIn(path), logs.memory],
+    [true, ["early", INCOMPLETE], { 1: time }],
+  );
+  logs.keep([]);
+  assert.deepEqual(logs.memory, {});
 });
 
 it("does not wait for a removed pod that has no open stream", (t) => {

@@ -23,6 +23,7 @@ const TAIL = { tailLines: 100, limitBytes: LINE_BYTES_MAX };
 
 interface Copy {
   readonly uid: string;
+  readonly pod: string;
   readonly program: string;
   readonly path: string;
   readonly stop: AbortController;
@@ -60,12 +61,13 @@ export class PodLogCollector {
     ]);
   }
 
-  /** Copies the pod's log to `path` until `keep` or `close` ends the copy. Idempotent. */
+  /** Copies the pod's log to `path` until `keep`, `end` or `close` ends the copy. Idempotent. */
   copy(pod: K8sObject, path: string): void {
     const { name, uid = "" } = pod.metadata;
     if (this.#copies.has(uid)) return;
     const copy = {
       uid,
+      pod: name,
       program: labelValue(pod, "program"),
       path,
       stop: new AbortController(),
@@ -75,7 +77,7 @@ export class PodLogCollector {
     };
     this.#copies.set(uid, copy);
     if (!this.#files.has(path)) this.#files.set(path, new RotatingLog(path));
-    void this.#run(name, copy); // `#run` handles its own errors.
+    void this.#run(copy); // `#run` handles its own errors.
   }
 
   /** Appends the last lines of an init container or sidecar to its pod's log, if the node still has them. */
@@ -115,7 +117,19 @@ export class PodLogCollector {
     for (const uid of this.#remembered.keys()) if (!uids.has(uid)) this.#remembered.delete(uid);
     for (const copy of this.#copies.values()) {
       if (uids.has(copy.uid)) continue;
-      if (copy.isReading) copy.stopTimer ??= setTimeout(() => this.#stop(copy), LAST_LINES_MS);
+      if (copy.isReading) copy.stopTimer ??= setTimeout(() => this.#abandon(copy), LAST_LINES_MS);
+      else this.#stop(copy);
+    }
+  }
+
+  /** Stops the copies of a program's pods, so that no later line reaches the log. */
+  end(program: string): void {
+    const isDraining = this.isDraining(program);
+    for (const copy of this.#copies.values()) {
+      if (copy.program !== program) continue;
+      // A restart can resume this copy for as long as the pod exists.
+      if (this.#archive === undefined) this.#remembered.set(copy.uid, copy.cursor);
+      if (isDraining || copy.isReading) this.#abandon(copy);
       else this.#stop(copy);
     }
   }
@@ -123,6 +137,13 @@ export class PodLogCollector {
   /** Stops all copies immediately. */
   close(): void {
     for (const copy of this.#copies.values()) this.#stop(copy);
+  }
+
+  #abandon(copy: Copy): void {
+    this.#files
+      .get(copy.path)
+      ?.note(`${copy.pod}: the end of its output did not arrive, so lines may be missing`);
+    this.#stop(copy);
   }
 
   #stop({ uid, path, stop, stopTimer }: Copy): void {
@@ -135,11 +156,11 @@ export class PodLogCollector {
     this.#files.delete(path);
   }
 
-  async #run(name: string, copy: Copy): Promise<void> {
+  async #run(copy: Copy): Promise<void> {
     const { signal } = copy.stop;
     let isResumed = this.#archive === undefined;
     for (let pauseMs = PAUSE_MS; !signal.aborted;) {
-      const pod = this.#namespace.get("Pod", name);
+      const pod = this.#namespace.get("Pod", copy.pod);
       const { state, restartCount = 0 } = appContainerStatus(pod) ?? {};
       const exit = pod && state?.running === undefined ? lastAppExit(pod) : undefined;
       try {
@@ -149,10 +170,10 @@ export class PodLogCollector {
           isResumed = true;
         }
         copy.isReading = state?.running !== undefined || (exit !== undefined && copy.whole < restartCount);
-        if (copy.isReading) await this.#read(name, copy);
+        if (copy.isReading) await this.#read(copy);
         if (exit !== undefined && copy.whole < restartCount) {
           copy.whole = restartCount;
-          this.#files.get(copy.path)?.note(`${name}: ${exit.reason}`);
+          this.#files.get(copy.path)?.note(`${copy.pod}: ${exit.reason}`);
           this.#recordPosition(copy);
         }
         pauseMs = PAUSE_MS;
@@ -165,7 +186,7 @@ export class PodLogCollector {
     }
   }
 
-  async #read(name: string, copy: Copy): Promise<void> {
+  async #read(copy: Copy): Promise<void> {
     const { cursor: from, stop } = copy;
     const query = {
       container: CONTAINER,
@@ -173,7 +194,7 @@ export class PodLogCollector {
       timestamps: true,
       ...(from !== "" && { sinceTime: from }),
     };
-    const path = `${this.#namespace.pathOf("Pod", name)}/log`;
+    const path = `${this.#namespace.pathOf("Pod", copy.pod)}/log`;
     const response = await this.#namespace.api.stream(path, {
       query,
       idleMs: QUIET_MS,

@@ -75,13 +75,15 @@ for (const [outcome, situation, nodeName, first, state] of [
     });
     const namespace = new FakeNamespace();
     namespace.objects = { Job: [{ metadata }], Pod: [podIn(first)] };
+    const ended = [];
+    const end = (program) => ended.push(program);
     const jobs = new K8sScheduledJobs({
       site,
       stops: {},
       namespace,
       reconciler: { hasLost: () => false, rejections: new Map() },
       outcomes: { outcomeOf: () => undefined },
-      logs: { copy: () => undefined, isDraining: () => !existsSync(folder.file("log")) },
+      logs: { copy: () => undefined, isDraining: () => !existsSync(folder.file("log")), end },
       newWaitTimer: () => ({ check: (wait) => wait?.reason }),
       logPath: () => folder.file("log"),
       programs: () => [],
@@ -104,5 +106,5 @@ for (const [outcome, situation, nodeName, first, state] of [
     });
     jobs.apply(desiredWithRun(1, run));
     const result = await jobs.runs.run(spec, run, new AbortController().signal);
-    assert.deepEqual([result.outcome, result.lines], [outcome, ["late"]]);
+    assert.deepEqual([result.outcome, result.lines, ended], [outcome, ["late"], [name]]);
   });

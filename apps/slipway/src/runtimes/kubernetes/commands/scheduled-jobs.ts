@@ -124,7 +124,7 @@ export class K8sScheduledJobs {
   }
 
   async #execute(tracked: TrackedScheduledRun): Promise<ScheduledRunResult> {
-    const { logPath, logArchive, onChange } = this.#options;
+    const { logs, logPath, logArchive, onChange } = this.#options;
     const { spec, run } = tracked;
     const program = this.#workloadOf(tracked);
     const log = logPath(scheduleLogName(run.name), spec.deployment);
@@ -146,6 +146,7 @@ export class K8sScheduledJobs {
     if (end.exitCode === undefined) end = this.#stops.get(program.name) ?? end;
     const hasStarted = tracked.signal.aborted && (await this.#whenStopped(program));
     if (end.outcome === "not_started" && hasStarted) end = STARTED_LATE;
+    logs.end(program.name); // The next run writes to the same log.
     await logArchive?.position(log, run.id); // Downloads the output that earlier leaders have copied.
     const result = endScheduledRunLog(log, run.id, end, logArchive);
     await logArchive?.flush(log);
