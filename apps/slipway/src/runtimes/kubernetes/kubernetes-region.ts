@@ -276,6 +276,7 @@ export class KubernetesRegion implements Region {
   /** See `Region.whenStopped`. If the cluster is unreachable, waits for it only if the deployment might have objects in it. */
   async whenStopped(deployment: string): Promise<void> {
     await this.#until(() => (this.#desired === undefined || this.#isLeaving(deployment) ? undefined : true));
+    await this.#scheduled.whenStoppedRunsEnd(deployment);
   }
 
   list(): readonly AppInstance[] {

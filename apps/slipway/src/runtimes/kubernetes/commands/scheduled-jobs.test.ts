@@ -75,7 +75,7 @@ for (const [outcome, situation, nodeName, first, state] of [
     });
     const namespace = new FakeNamespace();
     namespace.objects = { Job: [{ metadata }], Pod: [podIn(first)] };
-    const ended = [];
+    const [stopped, ended] = [Promise.withResolvers(), []];
     const end = (program) => ended.push(program);
     const jobs = new K8sScheduledJobs({
       site,
@@ -90,6 +90,7 @@ for (const [outcome, situation, nodeName, first, state] of [
       // The pod reports its last state after the run has been stopped, and then disappears. Its output arrives last.
       onChange: () => {
         if (!jobs.runs.wasStopped(run.id)) return;
+        stopped.resolve();
         namespace.objects = { Pod: [podIn(state)] };
         void setImmediate().then(async () => {
           namespace.objects = {};
@@ -105,6 +106,12 @@ for (const [outcome, situation, nodeName, first, state] of [
       },
     });
     jobs.apply(desiredWithRun(1, run));
-    const result = await jobs.runs.run(spec, run, new AbortController().signal);
-    assert.deepEqual([result.outcome, result.lines, ended], [outcome, ["late"], [name]]);
+    const running = jobs.runs.run(spec, run, new AbortController().signal);
+    await stopped.promise;
+    await jobs.whenStoppedRunsEnd("shop-2");
+    assert.deepEqual(ended, []);
+    await jobs.whenStoppedRunsEnd("shop-1");
+    assert.deepEqual(ended, [name]);
+    const result = await running;
+    assert.deepEqual([result.outcome, result.lines], [outcome, ["late"]]);
   });

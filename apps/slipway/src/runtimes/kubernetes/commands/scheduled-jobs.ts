@@ -95,6 +95,14 @@ export class K8sScheduledJobs {
     for (const name of this.#stops.keys()) if (!this.#unrecorded.has(name)) this.#stops.delete(name);
   }
 
+  /** A stopped run still writes to its log after its pod is gone. */
+  async whenStoppedRunsEnd(deployment: string): Promise<void> {
+    const stopped = this.runs.inProgress.filter(
+      ({ spec, signal }) => spec.deployment === deployment && signal.aborted,
+    );
+    await Promise.all(stopped.map(({ ended }) => ended));
+  }
+
   isClaimed({ metadata: { uid = "" } }: K8sObject): boolean {
     return this.runs.inProgress.some((each) => !each.signal.aborted && this.#claims.get(each) === uid);
   }
