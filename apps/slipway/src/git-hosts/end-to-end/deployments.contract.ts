@@ -89,8 +89,12 @@ export function describeDeployments({ name, start, pullRequests, hasRateLimit, s
       repository.until(async () => (await slipway.page(domain)) === version);
 
     async function assertProblemInStatus(kind: string, expectedAction: RegExp): Promise<void> {
-      const { message, action } = await untilProblem(kind);
-      const text = await slipway.command(["status"]);
+      // A commit status and a sync describe the same problem in different words, and either can notice it first.
+      const { message, action, text } = await repository.until(async () => {
+        const problem = await untilProblem(kind);
+        const status = await slipway.command(["status"]);
+        return (await untilProblem(kind)).message === problem.message && { ...problem, text: status };
+      });
       assert.match(action, expectedAction);
       assert.ok(
         [message, action].every((part) => text.includes(JSON.stringify(part))),
