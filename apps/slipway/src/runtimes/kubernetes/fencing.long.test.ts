@@ -91,7 +91,8 @@ describe("a failover", { skip, concurrency: 4 }, () => {
       });
       const logPath = () => harness.logOf(`leader-${epoch}`);
       const log = () => (existsSync(logPath()) ? readFileSync(logPath(), "utf8") : "");
-      return { leadership, log, region: harness.openRegion({ leadership, state, logPath, ...options }) };
+      const region = harness.openRegion({ leadership, state, logPath, ...options });
+      return { leadership, state, log, region };
     }
     const untilListed = (kind, condition) =>
       until(async () => condition(await list(kind)), String(condition), POLLING);
@@ -343,6 +344,21 @@ describe("a failover", { skip, concurrency: 4 }, () => {
     await request(second, { deadline });
     await second.region.close(); // The result has not been recorded.
     assert.equal((await request(await startLeader(3), { deadline })).outcome, "timed_out");
+    await untilNothingRuns();
+  });
+
+  it("saves the reason for stopping a scheduled command before it deletes the Job", async (t) => {
+    const { startLeader, request, list, untilNothingRuns } = await openRun(t, "idle");
+    const first = await startLeader(1);
+    void request(first);
+    await until(() => first.log().includes("started"));
+    await first.region.close();
+    const second = await startLeader(2);
+    const frozen = second.leadership.freeze(() => Object.keys(second.state.read().stops).length > 0);
+    await Promise.race([frozen, request(second, { deadline: Date.now() })]);
+    assert.equal((await list("Job")).length, 1);
+    // The third leader's deadline is an hour away, so only the saved reason can stop the command.
+    assert.equal((await request(await startLeader(3))).outcome, "timed_out");
     await untilNothingRuns();
   });
 

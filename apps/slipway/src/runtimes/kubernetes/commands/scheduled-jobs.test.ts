@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { TemporaryDirectory, temporaryDirectory } from "@holdfast/testkit";
 
 import { toStoredK8sPatch } from "../../../model/patch/parse-kubernetes-patch.ts";
 import { desiredWithRun, scheduledRun } from "../../local/testing/scheduled-run.ts";
@@ -55,6 +56,51 @@ const CREATING = { waiting: { reason: "ContainerCreating" } };
 const NEVER_RAN = { terminated: { exitCode: 137, reason: "ContainerStatusUnknown", startedAt: null } };
 const RUNNING = { running: { startedAt: "2030-01-01T00:00:00Z" } };
 
+/** Requests a run from a new leader. The Job exists until the run is stopped. */
+async function takeOver(t, { run, job, stop, outcome }) {
+  const site = { region: "fra", identity: "secret", graceMs: 30_000 };
+  const [spec, folder] = [{ deployment: "shop-1", start: "/app" }, temporaryDirectory(t)];
+  const { name } = toScheduledWorkload(site, spec, run, 0);
+  const namespace = new FakeNamespace();
+  // A saved exit code is known before the cluster has responded.
+  namespace.isUnreachable = outcome !== undefined;
+  namespace.objects = { Job: [{ metadata: { name, labels: { [K8S_LABELS.program]: name }, ...job } }] };
+  const jobs = new K8sScheduledJobs({
+    site,
+    stops: stop === undefined ? {} : { [name]: stop },
+    namespace,
+    closing: t.signal,
+    reconciler: { hasLost: () => false, rejections: new Map() },
+    outcomes: { outcomeOf: () => outcome, confirm: async () => outcome },
+    logs: { isDraining: () => false, end: () => undefined },
+    newWaitTimer: () => ({ check: () => undefined }),
+    logPath: () => join(folder, "log"),
+    programs: () => [],
+    onChange: () => jobs.runs.wasStopped(run.id) && (namespace.objects = {}),
+    until: poll,
+  });
+  jobs.apply(desiredWithRun(1, run));
+  const result = await jobs.runs.run(spec, run, t.signal);
+  assert.deepEqual(Object.keys(jobs.memory), result.outcome === "not_started" ? [] : [name]);
+  jobs.apply({ generation: 2, instances: [] });
+  assert.deepEqual(jobs.memory, {});
+  return result;
+}
+
+async function poll(query, signal) {
+  for (let result = query(); ; result = query()) {
+    if (result !== undefined) return result;
+    await setImmediate(undefined, { signal });
+  }
+}
+
+for (const exitCode of [undefined, 0, 143])
+  it(`completes an earlier leader's stop of a run with the exit code ${exitCode}`, async (t) => {
+    const outcome = exitCode === undefined ? undefined : { kind: "exited", exitCode };
+    const stop = { outcome: "timed_out", reason: "it exceeded its timeout" };
+    assert.deepEqual(await takeOver(t, { run: scheduledRun("/app"), stop, outcome }), { ...stop, lines: [] });
+  });
+
 for (const [outcome, situation, nodeName, first, state] of [
   ["not_started", "gets no node", undefined, undefined, undefined],
   ["not_started", "gets no image", "node-1", NO_IMAGE, NEVER_RAN],
@@ -98,12 +144,7 @@ for (const [outcome, situation, nodeName, first, state] of [
           writeFileSync(folder.file("log"), "late\n");
         });
       },
-      until: async (query, signal) => {
-        for (let result = query(); ; result = query()) {
-          if (result !== undefined) return result;
-          await setImmediate(undefined, { signal });
-        }
-      },
+      until: poll,
     });
     jobs.apply(desiredWithRun(1, run));
     const running = jobs.runs.run(spec, run, new AbortController().signal);

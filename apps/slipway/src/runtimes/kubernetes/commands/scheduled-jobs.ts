@@ -151,7 +151,7 @@ export class K8sScheduledJobs {
       .finally(() => over.abort());
     // The pod of a deleted Job may still be running.
     if (end.outcome === "interrupted") tracked.stop(end);
-    if (end.exitCode === undefined) end = this.#stops.get(program.name) ?? end;
+    end = this.#stops.get(program.name) ?? end; // The first stop overrides the exit code, also after a takeover.
     const hasStarted = tracked.signal.aborted && (await this.#whenStopped(program));
     if (end.outcome === "not_started" && hasStarted) end = STARTED_LATE;
     logs.end(program.name); // The next run writes to the same log.
@@ -203,20 +203,23 @@ export class K8sScheduledJobs {
     const { namespace, reconciler, outcomes, logs, until, programs } = this.#options;
     const { name, spec, scheduled } = program;
     const { deadline } = tracked.run;
+    const { timedOut, replaced } = SCHEDULED_RUN_ENDS;
     const latest = Math.max(deadline, Date.now()) + OUTAGE_MS;
-    const cause = await until(() => {
+    const end = await until(() => {
       const [pod] = namespace.listPods(name);
       if (pod !== undefined) logs.copy(pod, log);
-      if (!namespace.isCurrent) return Date.now() > latest ? "timedOut" : undefined;
+      if (!namespace.isCurrent) return Date.now() > latest ? timedOut : undefined;
+      // An earlier leader may have saved its stop without deleting the Job.
+      if (this.#stops.has(name)) return this.#stops.get(name);
       if (appContainerStatus(pod)?.state?.terminated !== undefined) return undefined;
       if (outcomes.outcomeOf(name, reconciler.hasLost(program), Date.now()) !== undefined) return undefined;
-      if (scheduled?.keepsFiles === true && isVersionReplaced(spec, programs())) return "replaced";
-      return Date.now() >= deadline ? "timedOut" : undefined;
+      if (scheduled?.keepsFiles === true && isVersionReplaced(spec, programs())) return replaced;
+      return Date.now() >= deadline ? timedOut : undefined;
     }, signal);
-    const wait = cause === "timedOut" ? commandWaitReason(this.#options, name) : undefined;
+    const wait = end === timedOut ? commandWaitReason(this.#options, name) : undefined;
     if (wait !== undefined) return this.#giveUp(tracked, program, wait.reason);
-    tracked.stop(SCHEDULED_RUN_ENDS[cause]);
-    return SCHEDULED_RUN_ENDS[cause];
+    tracked.stop(end);
+    return end;
   }
 
   /** Stops a run whose pod cannot start or cannot be observed. */
