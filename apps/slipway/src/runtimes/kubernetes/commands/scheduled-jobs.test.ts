@@ -9,7 +9,7 @@ import { TemporaryDirectory, temporaryDirectory } from "@holdfast/testkit";
 import { toStoredK8sPatch } from "../../../model/patch/parse-kubernetes-patch.ts";
 import { desiredWithRun, scheduledRun } from "../../local/testing/scheduled-run.ts";
 import { buildK8sManifests, toK8sWorkload, toScheduledWorkload } from "../desired-objects.ts";
-import { K8S_LABELS } from "../resource-kinds.ts";
+import { K8S_ANNOTATIONS, K8S_LABELS } from "../resource-kinds.ts";
 import { FakeNamespace } from "../testing/fake-namespace.ts";
 import { K8sScheduledJobs } from "./scheduled-jobs.ts";
 
@@ -99,6 +99,16 @@ for (const exitCode of [undefined, 0, 143])
     const outcome = exitCode === undefined ? undefined : { kind: "exited", exitCode };
     const stop = { outcome: "timed_out", reason: "it exceeded its timeout" };
     assert.deepEqual(await takeOver(t, { run: scheduledRun("/app"), stop, outcome }), { ...stop, lines: [] });
+  });
+
+for (const [outcome, attempt] of [
+  ["not_started", "this Job"],
+  ["interrupted", "a deleted Job"],
+])
+  it(`reports an overdue run with a suspended Job as ${outcome} if ${attempt} has claimed its start`, async (t) => {
+    const job = { uid: "this Job", annotations: { [K8S_ANNOTATIONS.inactive]: "true" } };
+    const run = scheduledRun("/app", { deadline: 0, claimStart: (uid) => setImmediate(uid === attempt) });
+    assert.equal((await takeOver(t, { run, job })).outcome, outcome);
   });
 
 for (const [outcome, situation, nodeName, first, state] of [

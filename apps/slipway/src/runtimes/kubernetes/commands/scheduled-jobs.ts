@@ -230,9 +230,10 @@ export class K8sScheduledJobs {
   ): Promise<ScheduledRunEnd> {
     const { namespace } = this.#options;
     const job = namespace.isCurrent ? namespace.get("Job", name) : undefined;
+    // A suspended Job may replace a deleted one that has run.
     const mayHaveStarted =
-      job === undefined
-        ? !(await tracked.run.claimStart(randomUUID()))
+      job === undefined || isInactive(job)
+        ? !(await tracked.run.claimStart(job?.metadata.uid ?? randomUUID()))
         : namespace.listPods(name).some((pod) => hasCommandStarted(pod) || !isPodStartPrevented(pod));
     const end: ScheduledRunEnd = mayHaveStarted
       ? { outcome: "interrupted", reason: `its result is unknown: ${reason}` }
