@@ -8,6 +8,7 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { SLIPWAY_LOG_PREFIX } from "../../processes/rotating-log.ts";
 import { readAppLog } from "../local/log-reader.ts";
+import { ApiError } from "./cluster-api.ts";
 import { LAST_LINES_MS, PodLogCollector } from "./pod-logs.ts";
 import { CONTAINER, K8S_LABELS } from "./resource-kinds.ts";
 
@@ -120,6 +121,37 @@ it("copies nothing after the end of a program, and remembers its position while 
   logs.keep([]);
   assert.deepEqual(logs.memory, {});
 });
+
+it("notes that lines may be missing if the stream of a removed pod breaks", async (t) => {
+  const { path, stream, logs } = removeStreamingPod(t);
+  stream.destroy(new Error("connection reset"));
+  await until(() => !logs.isDraining("job"));
+  assert.deepEqual(textsIn(path), [INCOMPLETE]);
+});
+
+for (const [code, streams, expected] of [
+  [500, [], [INCOMPLETE]],
+  [500, [[]], [INCOMPLETE]],
+  [404, [[]], []],
+  [400, [], []],
+])
+  it(`notes only a possible loss if a pod is removed after ${streams.length} streams and status ${code}`, async (t) => {
+    const path = join(temporaryDirectory(t), "fra.log");
+    const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state: { running: {} } }] };
+    const [pod, failed] = [{ metadata: JOB_METADATA, status }, Promise.withResolvers()];
+    const stream = async () => {
+      if (streams.length > 0) return Readable.from(streams.shift());
+      failed.resolve();
+      throw new ApiError(code, "no log");
+    };
+    const logs = new PodLogCollector(namespaceWith([pod], { stream }), {});
+    t.after(() => logs.close());
+    logs.copy(pod, path);
+    await failed.promise;
+    await setImmediate();
+    logs.keep([]);
+    assert.deepEqual([logs.isDraining("job"), textsIn(path)], [false, expected]);
+  });
 
 it("does not wait for a removed pod that has no open stream", (t) => {
   const pods = [{ metadata: JOB_METADATA }];

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { LogArchive } from "../../model/interfaces/log-archive.ts";
 import { RotatingLog } from "../../processes/rotating-log.ts";
-import { readResponseLines } from "./cluster-api.ts";
+import { isK8sApiError, readResponseLines } from "./cluster-api.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
 import type { SavedRegionState } from "./region-state.ts";
 import { CONTAINER, appContainerStatus, labelValue, type K8sObject } from "./resource-kinds.ts";
@@ -32,6 +32,8 @@ interface Copy {
   /** The restart count of the latest container run that has exited and whose log is fully copied. */
   whole: number;
   isReading: boolean;
+  /** True from a failed attempt until a stream has been read to its end. */
+  hasFailed: boolean;
   /** Set if the pod was removed during a read. Stops the copy if that read does not end. */
   stopTimer?: NodeJS.Timeout;
 }
@@ -74,6 +76,7 @@ export class PodLogCollector {
       cursor: this.#remembered.get(uid) ?? "",
       whole: -1,
       isReading: false,
+      hasFailed: false,
     };
     this.#copies.set(uid, copy);
     if (!this.#files.has(path)) this.#files.set(path, new RotatingLog(path));
@@ -117,20 +120,18 @@ export class PodLogCollector {
     for (const uid of this.#remembered.keys()) if (!uids.has(uid)) this.#remembered.delete(uid);
     for (const copy of this.#copies.values()) {
       if (uids.has(copy.uid)) continue;
-      if (copy.isReading) copy.stopTimer ??= setTimeout(() => this.#abandon(copy), LAST_LINES_MS);
-      else this.#stop(copy);
+      if (copy.isReading) copy.stopTimer ??= setTimeout(() => this.#finish(copy), LAST_LINES_MS);
+      else this.#finish(copy);
     }
   }
 
   /** Stops the copies of a program's pods, so that no later line reaches the log. */
   end(program: string): void {
-    const isDraining = this.isDraining(program);
     for (const copy of this.#copies.values()) {
       if (copy.program !== program) continue;
       // A restart can resume this copy for as long as the pod exists.
       if (this.#archive === undefined) this.#remembered.set(copy.uid, copy.cursor);
-      if (isDraining || copy.isReading) this.#abandon(copy);
-      else this.#stop(copy);
+      this.#finish(copy);
     }
   }
 
@@ -139,10 +140,11 @@ export class PodLogCollector {
     for (const copy of this.#copies.values()) this.#stop(copy);
   }
 
-  #abandon(copy: Copy): void {
-    this.#files
-      .get(copy.path)
-      ?.note(`${copy.pod}: the end of its output did not arrive, so lines may be missing`);
+  #finish(copy: Copy): void {
+    if ((copy.isReading || copy.hasFailed) && !copy.stop.signal.aborted)
+      this.#files
+        .get(copy.path)
+        ?.note(`${copy.pod}: the end of its output did not arrive, so lines may be missing`);
     this.#stop(copy);
   }
 
@@ -177,11 +179,13 @@ export class PodLogCollector {
           this.#recordPosition(copy);
         }
         pauseMs = PAUSE_MS;
-      } catch {
+      } catch (error) {
+        // These statuses mean that the container never ran, or that the pod is gone.
+        if (!isK8sApiError(error, 400, 404)) copy.hasFailed = true;
         pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX); // The node retains the lines in the meantime.
       }
       copy.isReading = false;
-      if (copy.stopTimer !== undefined) this.#stop(copy);
+      if (copy.stopTimer !== undefined) this.#finish(copy);
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
     }
   }
@@ -215,6 +219,7 @@ export class PodLogCollector {
         ?.write(content.at(-1) === 10 ? content : Buffer.concat([content, Buffer.from("\n")]), at);
       this.#recordPosition(copy);
     }
+    copy.hasFailed = false;
   }
 
   #recordPosition({ path, uid, cursor, whole, stopTimer }: Copy): void {
