@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { addAbortSignal, PassThrough, Readable } from "node:stream";
 import { it } from "node:test";
@@ -152,6 +153,25 @@ for (const [code, streams, expected] of [
     logs.keep([]);
     assert.deepEqual([logs.isDraining("job"), textsIn(path)], [false, expected]);
   });
+
+it("reopens the stream of a quiet pod promptly, however often it has timed out", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  syncBuiltinESMExports();
+  t.after(() => (t.mock.timers.reset(), syncBuiltinESMExports()));
+  const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state: { running: {} } }] };
+  const pod = { metadata: JOB_METADATA, status };
+  const stream = t.mock.fn(async () =>
+    new PassThrough().on("error", () => undefined).destroy(new Error("idle")),
+  );
+  const logs = new PodLogCollector(namespaceWith([pod], { stream }), {});
+  t.after(() => logs.close());
+  logs.copy(pod, join(temporaryDirectory(t), "fra.log"));
+  for (let count = 1; count < 10; count++) {
+    await setImmediate();
+    assert.equal(stream.mock.callCount(), count);
+    t.mock.timers.tick(1_000);
+  }
+});
 
 it("does not wait for a removed pod that has no open stream", (t) => {
   const pods = [{ metadata: JOB_METADATA }];

@@ -34,6 +34,8 @@ interface Copy {
   isReading: boolean;
   /** True from a failed attempt until a stream has been read to its end. */
   hasFailed: boolean;
+  /** The pause before the next attempt. It grows only while requests fail, because an idle stream also ends with an error. */
+  pauseMs: number;
   /** Set if the pod was removed during a read. Stops the copy if that read does not end. */
   stopTimer?: NodeJS.Timeout;
 }
@@ -77,6 +79,7 @@ export class PodLogCollector {
       whole: -1,
       isReading: false,
       hasFailed: false,
+      pauseMs: PAUSE_MS,
     };
     this.#copies.set(uid, copy);
     if (!this.#files.has(path)) this.#files.set(path, new RotatingLog(path));
@@ -161,7 +164,7 @@ export class PodLogCollector {
   async #run(copy: Copy): Promise<void> {
     const { signal } = copy.stop;
     let isResumed = this.#archive === undefined;
-    for (let pauseMs = PAUSE_MS; !signal.aborted;) {
+    while (!signal.aborted) {
       const pod = this.#namespace.get("Pod", copy.pod);
       const { state, restartCount = 0 } = appContainerStatus(pod) ?? {};
       const exit = pod && state?.running === undefined ? lastAppExit(pod) : undefined;
@@ -178,15 +181,15 @@ export class PodLogCollector {
           this.#files.get(copy.path)?.note(`${copy.pod}: ${exit.reason}`);
           this.#recordPosition(copy);
         }
-        pauseMs = PAUSE_MS;
+        copy.pauseMs = PAUSE_MS;
       } catch (error) {
         // These statuses mean that the container never ran, or that the pod is gone.
         if (!isK8sApiError(error, 400, 404)) copy.hasFailed = true;
-        pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX); // The node retains the lines in the meantime.
+        copy.pauseMs = Math.min(2 * copy.pauseMs, PAUSE_MS_MAX); // The node retains the lines in the meantime.
       }
       copy.isReading = false;
       if (copy.stopTimer !== undefined) this.#finish(copy);
-      await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
+      await sleep(copy.pauseMs, undefined, { signal }).catch(() => undefined);
     }
   }
 
@@ -204,6 +207,7 @@ export class PodLogCollector {
       idleMs: QUIET_MS,
       signal: stop.signal,
     });
+    copy.pauseMs = PAUSE_MS;
     // `sinceTime` has one-second resolution, so skip lines that were already copied. Skip only at the start, because stdout
     // and stderr timestamps can be out of order.
     let isNew = false;
