@@ -67,6 +67,7 @@ it("a new leader copies exactly the lines after the archived position, and repor
   assert.equal(await runLeader({ terminated: { exitCode: 0 } }, 3), "");
 });
 
+const brokenStream = () => new PassThrough().on("error", () => undefined).destroy(new Error("idle"));
 const textsIn = (path) => readAppLog(path, 10).lines.map(({ text }) => text);
 const INCOMPLETE = `${SLIPWAY_LOG_PREFIX}job: the end of its output did not arrive, so lines may be missing`;
 
@@ -134,8 +135,9 @@ for (const [code, streams, expected] of [
   [500, [], [INCOMPLETE]],
   [500, [[]], [INCOMPLETE]],
   [404, [[]], []],
+  [404, [brokenStream(), []], []],
   [400, [], []],
-])
+] as const)
   it(`notes only a possible loss if a pod is removed after ${streams.length} streams and status ${code}`, async (t) => {
     const path = join(temporaryDirectory(t), "fra.log");
     const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state: { running: {} } }] };
@@ -154,24 +156,47 @@ for (const [code, streams, expected] of [
     assert.deepEqual([logs.isDraining("job"), textsIn(path)], [false, expected]);
   });
 
-it("reopens the stream of a quiet pod promptly, however often it has timed out", async (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout"] });
-  syncBuiltinESMExports();
-  t.after(() => (t.mock.timers.reset(), syncBuiltinESMExports()));
-  const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state: { running: {} } }] };
-  const pod = { metadata: JOB_METADATA, status };
-  const stream = t.mock.fn(async () =>
-    new PassThrough().on("error", () => undefined).destroy(new Error("idle")),
+it("notes that lines may be missing if a program ends before the output of its exited pod was read", (t) => {
+  const path = join(temporaryDirectory(t), "fra.log");
+  const state = { terminated: { exitCode: 0 } };
+  const pod = {
+    metadata: JOB_METADATA,
+    status: { containerStatuses: [{ name: CONTAINER, restartCount: 0, state }] },
+  };
+  const logs = new PodLogCollector(
+    namespaceWith([pod]),
+    {},
+    { position: () => new Promise(() => undefined) },
   );
-  const logs = new PodLogCollector(namespaceWith([pod], { stream }), {});
-  t.after(() => logs.close());
-  logs.copy(pod, join(temporaryDirectory(t), "fra.log"));
-  for (let count = 1; count < 10; count++) {
-    await setImmediate();
-    assert.equal(stream.mock.callCount(), count);
-    t.mock.timers.tick(1_000);
-  }
+  logs.copy(pod, path);
+  logs.end("job");
+  assert.deepEqual(textsIn(path), [INCOMPLETE]);
 });
+
+for (const [name, respond, requests] of [
+  [
+    "reopens the stream of a quiet pod promptly, however often it has timed out",
+    async () => brokenStream(),
+    10,
+  ],
+  ["pauses longer after each failed log request", () => Promise.reject(new ApiError(500, "no log")), 5],
+])
+  it(name, async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    syncBuiltinESMExports();
+    t.after(() => (t.mock.timers.reset(), syncBuiltinESMExports()));
+    const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state: { running: {} } }] };
+    const [pod, stream] = [{ metadata: JOB_METADATA, status }, t.mock.fn(respond)];
+    const logs = new PodLogCollector(namespaceWith([pod], { stream }), {});
+    t.after(() => logs.close());
+    logs.copy(pod, join(temporaryDirectory(t), "fra.log"));
+    for (let second = 0; second < 9; second++) {
+      await setImmediate();
+      t.mock.timers.tick(1_000);
+    }
+    await setImmediate();
+    assert.equal(stream.mock.callCount(), requests);
+  });
 
 it("does not wait for a removed pod that has no open stream", (t) => {
   const pods = [{ metadata: JOB_METADATA }];

@@ -130,10 +130,12 @@ export class PodLogCollector {
 
   /** Stops the copies of a program's pods, so that no later line reaches the log. */
   end(program: string): void {
+    const isDraining = this.isDraining(program);
     for (const copy of this.#copies.values()) {
       if (copy.program !== program) continue;
       // A restart can resume this copy for as long as the pod exists.
       if (this.#archive === undefined) this.#remembered.set(copy.uid, copy.cursor);
+      copy.hasFailed ||= isDraining;
       this.#finish(copy);
     }
   }
@@ -183,7 +185,7 @@ export class PodLogCollector {
         }
         copy.pauseMs = PAUSE_MS;
       } catch (error) {
-        // These statuses mean that the container never ran, or that the pod is gone.
+        // These statuses usually mean that the container never ran, or that the pod is gone.
         if (!isK8sApiError(error, 400, 404)) copy.hasFailed = true;
         copy.pauseMs = Math.min(2 * copy.pauseMs, PAUSE_MS_MAX); // The node retains the lines in the meantime.
       }
