@@ -155,7 +155,12 @@ class Generator {
     const behaviors = this.chance(0.2) ? (["terminal", "ok"] as const) : (["ok"] as const);
     const second = this.#controlStep({ behaviors, releases: held, ...this.#scriptedFault(0.2, behaviors) });
     const awaits = names.map((name): Operation => ({ op: "await", of: [name], ...this.#catch("failures") }));
-    return [...members, ...(this.chance(0.6) ? [timer, first, race] : [first]), second, ...awaits];
+    return [
+      ...members,
+      ...(this.chance(0.6) ? [...this.#withTimer(timer, first), race] : [first]),
+      second,
+      ...awaits,
+    ];
   }
 
   #wait(depth: number): Operation[] {
@@ -175,11 +180,21 @@ class Generator {
     });
     if (timerMs === undefined) return [wait, step, { op: "await", of: [name], ...this.#catch("all") }];
     const timer = this.#timer(timerMs);
-    return [wait, timer, step, { op: "race", of: [name, timer.name as string], ...this.#catch("all") }];
+    return [
+      wait,
+      ...this.#withTimer(timer, step),
+      { op: "race", of: [name, timer.name as string], ...this.#catch("all") },
+    ];
   }
 
   #timer(ms: number): Operation {
     return { op: "sleep", name: this.#name("t"), ms, isBackground: true };
+  }
+
+  #withTimer(timer: Operation, step: Operation): Operation[] {
+    const name = step.name as string;
+    this.scripts[name] = { ...(this.scripts[name] as Script), awaitsTimer: timer.ms !== NEVER_MS };
+    return [timer, step];
   }
 
   #addStep(options: Partial<Operation>, script: Script, undo: Script = { behaviors: ["ok"] }): Operation {

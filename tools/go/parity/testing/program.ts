@@ -76,6 +76,8 @@ export type Script = {
   readonly isHeld?: boolean;
   /** The held steps that complete, in this order, before this step succeeds. */
   readonly releases?: readonly string[];
+  /** The step gets a response only after the timer directly before it has fired, which fixes the order of their results. */
+  readonly awaitsTimer?: boolean;
   /** The wait that is settled after this step has succeeded. Its fault happens once, before that. */
   readonly settles?: {
     readonly kind: WaitKind;

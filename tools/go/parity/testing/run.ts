@@ -166,6 +166,7 @@ export class Run {
     this.#phase.effects.push(effect);
     const script = this.#scenario.scripts[name] as Script;
     if (script.isHeld === true) return;
+    if (script.awaitsTimer === true) await this.#untilTimerFired(effect);
     const { fault, releases, settles } = script;
     const isFaulty = fault?.at === (this.#responseCounts.get(name) ?? 0) && !this.#injected.has(name);
     if (isFaulty || releases !== undefined) await this.#untilQuiet(effect);
@@ -206,6 +207,13 @@ export class Run {
       const pending = journal.filter(({ type, completed }) => ["Run", "Call"].includes(type) && !completed);
       if (!pending.some((entry) => entry.name === name)) return false;
       return releases === undefined || pending.length === this.#open.size;
+    });
+  }
+
+  async #untilTimerFired({ invocationId, name }: Effect): Promise<void> {
+    await this.#untilInvocation(invocationId, `the timer before ${name}`, ({ journal }) => {
+      const index = journal.findIndex((entry) => entry.name === name);
+      return index > 0 && journal.slice(0, index).findLast(({ type }) => type === "Sleep").completed;
     });
   }
 
