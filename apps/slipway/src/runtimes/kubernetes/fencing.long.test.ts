@@ -297,6 +297,16 @@ describe("a failover", { skip, concurrency: 4 }, () => {
     return { ...harness, request };
   }
 
+  /** Like `openRun`, but the first leader has started the command and then closed its region. */
+  async function openAbandonedRun(t, steps) {
+    const harness = await openRun(t, steps);
+    const former = await harness.startLeader(1);
+    void harness.request(former);
+    await until(() => former.log().includes("started"));
+    await former.region.close();
+    return harness;
+  }
+
   for (const [step, kind, count] of [
     ["creating", "Secret", 2],
     ["activating", "Job", 1],
@@ -322,11 +332,10 @@ describe("a failover", { skip, concurrency: 4 }, () => {
     });
 
   it("reattaches to a scheduled command, and stops it at its timeout", async (t) => {
-    const { startLeader, request, untilNothingRuns } = await openRun(t, "log-signals=/dev/stdout idle");
-    const former = await startLeader(1);
-    void request(former);
-    await until(() => former.log().includes("started"));
-    await former.region.close();
+    const { startLeader, request, untilNothingRuns } = await openAbandonedRun(
+      t,
+      "log-signals=/dev/stdout idle",
+    );
     const { outcome, lines } = await request(await startLeader(2), { deadline: Date.now() });
     assert.equal(outcome, "timed_out");
     assert.match(lines.at(-1), /^terminated/);
@@ -334,11 +343,7 @@ describe("a failover", { skip, concurrency: 4 }, () => {
   });
 
   it("reports the timeout of a scheduled command that the former leader stopped", async (t) => {
-    const { startLeader, request, untilNothingRuns } = await openRun(t, "idle");
-    const first = await startLeader(1);
-    void request(first);
-    await until(() => first.log().includes("started"));
-    await first.region.close();
+    const { startLeader, request, untilNothingRuns } = await openAbandonedRun(t, "idle");
     const deadline = Date.now();
     const second = await startLeader(2);
     await request(second, { deadline });
@@ -348,11 +353,7 @@ describe("a failover", { skip, concurrency: 4 }, () => {
   });
 
   it("saves the reason for stopping a scheduled command before it deletes the Job", async (t) => {
-    const { startLeader, request, list, untilNothingRuns } = await openRun(t, "idle");
-    const first = await startLeader(1);
-    void request(first);
-    await until(() => first.log().includes("started"));
-    await first.region.close();
+    const { startLeader, request, list, untilNothingRuns } = await openAbandonedRun(t, "idle");
     const second = await startLeader(2);
     const frozen = second.leadership.freeze(() => Object.keys(second.state.read().stops).length > 0);
     await Promise.race([frozen, request(second, { deadline: Date.now() })]);
@@ -363,11 +364,7 @@ describe("a failover", { skip, concurrency: 4 }, () => {
   });
 
   it("reports the timeout of a scheduled command whose Job expired without a leader", async (t) => {
-    const { startLeader, list, request, kubectl, untilListed } = await openRun(t, "idle");
-    const former = await startLeader(1);
-    void request(former);
-    await until(() => former.log().includes("started"));
-    await former.region.close();
+    const { startLeader, list, request, kubectl, untilListed } = await openAbandonedRun(t, "idle");
     await kubectl(
       `patch job ${(await list("Job"))[0].metadata.name} --patch={"spec":{"activeDeadlineSeconds":1}}`,
     );
@@ -389,11 +386,7 @@ describe("a failover", { skip, concurrency: 4 }, () => {
   };
   for (const [name, lose] of Object.entries(losses))
     it(`does not repeat a scheduled command after ${name}`, async (t) => {
-      const harness = await openRun(t, "append-on-term=/dev/null idle");
-      const former = await harness.startLeader(1);
-      void harness.request(former);
-      await until(() => former.log().includes("started"));
-      await former.region.close();
+      const harness = await openAbandonedRun(t, "append-on-term=/dev/null idle");
       await lose(harness);
       assert.equal((await harness.request(await harness.startLeader(3))).outcome, "interrupted");
       assert.equal((await harness.kubectl("get events")).match(/SuccessfulCreate/g).length, 1);
