@@ -15,7 +15,7 @@ import (
 	"holdfast/internal/value"
 )
 
-const sdkName = "holdfast-sdk-go/0.6.0"
+const sdkName = "holdfast-sdk-go/0.7.0"
 
 // endpointManifest is the document that the server reads from /discover. See packages/protocol/src/wire/manifest.ts.
 type endpointManifest struct {

@@ -1,7 +1,7 @@
 /** Identifies this release of Holdfast. */
 
 /** Generated from the root package.json by tools/release/version.test.ts. */
-export const HOLDFAST_VERSION: string = "0.6.0";
+export const HOLDFAST_VERSION: string = "0.7.0";
 
 /** Defined by the bundler. */
 declare const BUNDLED_BUILD_ID: string | undefined;
