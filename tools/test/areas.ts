@@ -4,8 +4,6 @@ export interface Area {
   readonly name: string;
   /** The path prefixes of the area's sources and tests. A file belongs to the area with the longest matching prefix. */
   readonly paths: readonly string[];
-  /** True if the tests need all cores at full depth, so that no other file may run concurrently. */
-  readonly runsAlone?: boolean;
 }
 
 const SERVER = "packages/server/src/";
@@ -32,8 +30,8 @@ export const AREAS: readonly Area[] = [
     ],
   },
   { name: "cluster-faults", paths: ["fault-tests/src/cluster."] },
-  { name: "partition-faults", paths: ["fault-tests/src/partitions"], runsAlone: true },
-  { name: "partition-faults-mysql", paths: ["fault-tests/src/partitions-mysql."], runsAlone: true },
+  { name: "partition-faults", paths: ["fault-tests/src/partitions"] },
+  { name: "partition-faults-mysql", paths: ["fault-tests/src/partitions-mysql."] },
   { name: "partial-replication", paths: ["packages/cli/src/cluster.replicas."] },
   {
     name: "log-repair",

@@ -8,8 +8,10 @@ import { test } from "node:test";
 import { listSourceFiles, ROOT } from "../source-files.ts";
 import { areaOf, AREAS } from "./areas.ts";
 import { FULL_RUN_AREAS, GATE_FILES } from "./gate.ts";
+import { HEAVY_FILES } from "./heavy-files.ts";
 import { isPermittedSkip, PERMITTED_SKIPS } from "./permitted-skips.ts";
 import { PROGRAM_USERS, requiredPrograms } from "./required-programs.ts";
+import { SHARED_PROCESSES } from "./shared-processes.ts";
 
 const files = listSourceFiles();
 const longTests = files.filter((path) => /\.(long|build)\.test\.ts$/.test(path));
@@ -30,6 +32,14 @@ test("every listed path and area exists", () => {
       );
     for (const name of areas) assert.ok(areaNames.includes(name), name);
   }
+});
+
+test("the heavy files and the files that share a process are long tests", () => {
+  for (const prefix of [...HEAVY_FILES, ...SHARED_PROCESSES.flat()])
+    assert.ok(
+      longTests.some((path) => path.startsWith(prefix)),
+      prefix,
+    );
 });
 
 test("the gate lists existing long tests, each once", () => {
