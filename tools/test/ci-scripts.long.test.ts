@@ -83,6 +83,26 @@ describe(".ci/run", { skip }, () => {
     assert.match(stdout, /exited with code 0 before its tests had finished[^]*\n1 passed, 1 failed/);
   });
 
+  it("keeps the logs of a failed file, and of no other", async (t) => {
+    const body = `const { runProgram, temporaryDirectory } = await import("@holdfast/testkit");
+      const directory = temporaryDirectory(t);
+      fs.mkdirSync(directory + "/data");
+      fs.writeFileSync(directory + "/data/server.log", "from a file");
+      fs.writeFileSync(directory + "/data/table", "rows");
+      await runProgram("sh", ["-c", "echo from a $0 >&2", "child"]);`;
+    const repository = new SmallRepository(t, {
+      "packages/storage/a.build.test.ts": testFile("a", body),
+      "packages/storage/b.build.test.ts": testFile("b", `${body} throw new Error("wrong total");`),
+    });
+    const { stdout } = await repository.start(".ci/run", "storage").ended;
+    const [, logs] = /^FAILED .*b\.build\.test\.ts, logs in (.+)$/m.exec(stdout);
+    const read = (pattern) => globSync(join(logs, pattern)).map((path) => readFileSync(path, "utf8"));
+    assert.deepEqual(read("*/data/*"), ["from a file"]);
+    assert.match(read("sh-*.log").join(), /^from a child$[^]*exited with code 0/m);
+    assert.match(read("failures.txt").join(), /wrong total/);
+    assert.deepEqual(globSync(join(repository.home, "holdfast-test-*")), [logs]);
+  });
+
   it("retries an installation, and then names the missing program and runs no test", async (t) => {
     const repository = new SmallRepository(t, {
       "packages/storage/a.build.test.ts": testFile("a"),

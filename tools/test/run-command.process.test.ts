@@ -5,6 +5,8 @@ import { test } from "node:test";
 
 import { Child, isRunning, needsPosix, temporaryDirectory, until } from "@holdfast/testkit";
 
+import { runNode } from "./run-command.ts";
+
 const PROGRAM = `
   import { runNode, stopChildrenOnSignal } from ${JSON.stringify(new URL("run-command.ts", import.meta.url).href)};
   stopChildrenOnSignal();
@@ -30,5 +32,17 @@ test(
     await parent.exited;
     await until(() => !isRunning(pid));
     assert.equal(parent.exit?.code, 143);
+  },
+);
+
+test(
+  "a hanging child can clean up before it ends",
+  { skip: needsPosix("signals between processes") },
+  async (t) => {
+    const file = join(temporaryDirectory(t), "started");
+    const program =
+      "process.on('SIGTERM', () => { console.log('cleaned up'); process.exit(1); }); fs.writeFileSync(process.argv[1], ''); setInterval(() => {}, 1000)";
+    const outcome = await runNode(["--eval", program, file], 600_000, { hangs: () => existsSync(file) });
+    assert.deepEqual(outcome, { exitCode: 1, output: "cleaned up\n", timedOut: true });
   },
 );

@@ -6,6 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { ROOT } from "../source-files.ts";
 
 const STOP_GRACE_MS = 1_000;
+const TIMEOUT_GRACE_MS = 30_000;
 const POLL_MS = 2_000;
 const OUTPUT_CHARS_MAX = 4_000_000;
 
@@ -20,16 +21,22 @@ export interface CommandOutcome {
 const running = new Set<ChildProcess>();
 let isStopping = false;
 
-/**
- * Runs the current Node binary with `args`. `hangs` is polled, and the child is killed before the timeout if it returns
- * true.
- */
+export interface NodeOptions {
+  /** Is polled. If it returns true, the child is terminated before the timeout. */
+  readonly hangs?: () => boolean;
+  /** The time that a terminated child has to save its logs and remove its files, before it is killed. */
+  readonly graceMs?: number;
+  /** Additional environment variables. */
+  readonly environment?: Readonly<NodeJS.ProcessEnv>;
+}
+
+/** Runs the current Node binary with `args`. */
 export function runNode(
   args: readonly string[],
   timeoutMs: number,
-  hangs: () => boolean = () => false,
+  { hangs = () => false, graceMs = TIMEOUT_GRACE_MS, environment }: NodeOptions = {},
 ): Promise<CommandOutcome> {
-  const env: NodeJS.ProcessEnv = { ...process.env, FORCE_COLOR: "0" };
+  const env: NodeJS.ProcessEnv = { ...process.env, ...environment, FORCE_COLOR: "0" };
   delete env["NODE_TEST_CONTEXT"];
   // The SDK would report the commit of a CI run as the release name of every endpoint.
   for (const name of ["GITHUB_SHA", "CI_COMMIT_SHA", "GIT_COMMIT"]) delete env[name];
@@ -49,12 +56,13 @@ export function runNode(
   child.stdout.setEncoding("utf8").on("data", collect);
   child.stderr.setEncoding("utf8").on("data", collect);
 
-  const deadline = performance.now() + timeoutMs;
+  let deadline = performance.now() + timeoutMs;
   const timer = setInterval(
     () => {
-      if (performance.now() < deadline && !hangs()) return;
+      if (performance.now() < deadline && (timedOut || !hangs())) return;
+      signalGroup(child, timedOut ? "SIGKILL" : "SIGTERM");
       timedOut = true;
-      signalGroup(child, "SIGKILL");
+      deadline = performance.now() + graceMs;
     },
     Math.min(POLL_MS, timeoutMs),
   );

@@ -21,7 +21,10 @@ test("a test that blocks its process is identified by name after the process is 
   );
   const events = join(folder, "events.jsonl");
   const isBlocked = () => runningTests(events).some((name) => name.endsWith("a loop > does not end"));
-  const outcome = await runNode(testArguments([file], events, 60_000), 60_000, isBlocked);
+  const outcome = await runNode(testArguments([file], events, 60_000), 60_000, {
+    hangs: isBlocked,
+    graceMs: 0,
+  });
   assert.equal(outcome.timedOut, true, outcome.output);
   assert.equal(isBlocked(), true);
 });

@@ -30,7 +30,7 @@ export async function runTestFiles(
   let finishedFiles = files.length - remaining.length;
   const work = async (queue: (readonly string[])[]): Promise<void> => {
     for (let group = queue.shift(); group !== undefined; group = queue.shift()) {
-      const result = await runTestProcess(group, isStrict);
+      const result = await runTestProcess(group, { isStrict });
       results.push(result);
       record?.append(result);
       finishedFiles += group.length;
@@ -61,7 +61,7 @@ export async function runTestFiles(
   };
 }
 
-export function describeProcess({ files, seconds, failures }: ProcessResult): string {
+export function describeProcess({ files, seconds, failures, logs }: ProcessResult): string {
   const others = files.length === 1 ? "" : ` and ${files.length - 1} more`;
-  return `${failures.length === 0 ? "ok    " : "FAILED"} ${seconds.toFixed(0).padStart(4)} s  ${files[0]}${others}`;
+  return `${failures.length === 0 ? "ok    " : "FAILED"} ${seconds.toFixed(0).padStart(4)} s  ${files[0]}${others}${logs === undefined ? "" : `, logs in ${logs}`}`;
 }

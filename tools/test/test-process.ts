@@ -1,6 +1,6 @@
 // Runs test files in one child process with node:test, and determines the result from its events and its exit.
 
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -43,6 +43,8 @@ export interface ProcessResult {
   readonly skips: readonly string[];
   readonly failures: readonly string[];
   readonly tests: readonly FinishedTest[];
+  /** The directory with the logs, if the process failed. */
+  readonly logs?: string;
 }
 
 type TestOutcome = CommandOutcome & {
@@ -53,29 +55,38 @@ type TestOutcome = CommandOutcome & {
 
 type Summary = Omit<ProcessResult, "files" | "seconds">;
 
-/** Runs the files without isolation between them. If `isStrict` is true, a skip fails unless it is permitted. */
-export async function runTestProcess(files: readonly string[], isStrict: boolean): Promise<ProcessResult> {
-  const folder = mkdtempSync(join(tmpdir(), "holdfast-test-"));
+export interface ProcessOptions {
+  /** If true, a skip fails unless it is permitted. */
+  readonly isStrict: boolean;
+}
+
+/** Runs the files without isolation between them. The directory with the report and the logs is kept if they fail. */
+export async function runTestProcess(
+  files: readonly string[],
+  { isStrict }: ProcessOptions,
+): Promise<ProcessResult> {
+  const folder = mkdtempSync(join(tmpdir(), "holdfast-test-logs-"));
+  const removeFolder = (): void => rmSync(folder, { recursive: true, force: true });
+  process.once("exit", removeFolder);
   const events = join(folder, "events.jsonl");
   const started = performance.now();
-  try {
-    const outcome = await runNode(
-      testArguments(files, events, files.every(isQuick) ? QUICK_TEST_TIMEOUT_MS : FILE_TIMEOUT_MS),
-      FILE_TIMEOUT_MS,
-      () => hangs(files, events),
-    );
-    const seconds = (performance.now() - started) / 1_000;
-    // If the child died before its reporter opened the file, its exit code and output show why.
-    const report = existsSync(events) ? readFileSync(events, "utf8") : "";
-    const end = { ...outcome, running: runningTests(events), isReportComplete: report.endsWith(END_LINE) };
-    return {
-      ...summarize(files, parseReport(report), end, isStrict),
-      files,
-      seconds,
-    };
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
+  const outcome = await runNode(
+    testArguments(files, events, files.every(isQuick) ? QUICK_TEST_TIMEOUT_MS : FILE_TIMEOUT_MS),
+    FILE_TIMEOUT_MS,
+    { hangs: () => hangs(files, events), environment: { HOLDFAST_TEST_LOG_DIRECTORY: folder } },
+  );
+  const seconds = (performance.now() - started) / 1_000;
+  // If the child died before its reporter opened the file, its exit code and output show why.
+  const report = existsSync(events) ? readFileSync(events, "utf8") : "";
+  const end = { ...outcome, running: runningTests(events), isReportComplete: report.endsWith(END_LINE) };
+  const result = { ...summarize(files, parseReport(report), end, isStrict), files, seconds };
+  process.off("exit", removeFolder);
+  if (result.failures.length === 0) {
+    removeFolder();
+    return result;
   }
+  writeFileSync(join(folder, "failures.txt"), result.failures.join("\n\n"));
+  return { ...result, logs: folder };
 }
 
 /** Returns the Node arguments that run the files and write the test events to `events`. */

@@ -1,7 +1,9 @@
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
+import { basename } from "node:path";
 
 import { atExit } from "./at-exit.ts";
+import { appendTestLog } from "./test-logs.ts";
 
 export type ChildOptions = {
   readonly command: string;
@@ -55,15 +57,19 @@ export class Child implements AsyncDisposable {
     this.#logFile = options.logFile;
     this.#process = start(options);
     const { stdin, stdout, stderr } = this.#process;
+    const log = (text: string): void => appendTestLog(`${basename(options.command)}-${this.pid}`, text);
+    log(`${new Date().toISOString()} ${[options.command, ...options.args].join(" ")}\n`);
     // A program may exit without reading its stdin.
     stdin?.on("error", () => undefined).end(options.stdin);
     if (options.closeOutput === true) stdout?.destroy();
     stdout?.setEncoding("utf8").on("data", (text: string) => {
       this.#stdout += text;
+      log(text);
       this.#notifyWaiters();
     });
     stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.#stderr += text;
+      log(text);
       this.#notifyWaiters();
     });
     const forget = atExit(() => this.signalAll("SIGKILL"));
@@ -81,6 +87,7 @@ export class Child implements AsyncDisposable {
     });
     this.ended = new Promise((resolve) => {
       this.#process.once("close", (code, signal) => {
+        log(`\n${new Date().toISOString()} exited with ${signal ?? `code ${code}`}\n`);
         this.#hasEnded = true;
         this.#notifyWaiters();
         resolve({ code, signal, stdout: this.#stdout, stderr: this.#stderr });

@@ -3,14 +3,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { atExit } from "./at-exit.ts";
+import { keepLogFiles } from "./test-logs.ts";
 
 /** Removal is retried because a process that was just killed may still be writing. */
 const REMOVAL = { recursive: true, force: true, maxRetries: 20, retryDelay: 50 };
 
-/** A directory that is deleted when it is disposed of, or else when this process exits. */
+/** A directory that is deleted when it is disposed of, or else when this process exits. A failed test file keeps its `*.log` files. */
 export class TemporaryDirectory implements Disposable {
   readonly path: string;
-  readonly #forget = atExit(() => rmSync(this.path, REMOVAL));
+  readonly #forget: () => void = atExit(() => this[Symbol.dispose]());
 
   constructor(parent: string = tmpdir()) {
     // Programs report resolved paths. The parent is a link on macOS, and can have a short name on Windows.
@@ -29,6 +30,7 @@ export class TemporaryDirectory implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    keepLogFiles(this.path);
     rmSync(this.path, REMOVAL);
     this.#forget();
   }
