@@ -2,7 +2,7 @@
 // installs the locked dependencies, and then hands over to the Node version that this repository pins. It is plain
 // JavaScript without dependencies because it runs before any are installed.
 //
-//   node tools/bootstrap.mjs start|test|package|package-slipway|release|docs|bench|sim|fault-tests|outcome|fuzz|interop [arguments]
+//   node tools/bootstrap.mjs ENTRY [arguments]
 
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -22,6 +22,7 @@ const PROGRESS_MS = 5_000;
 const ENTRIES = {
   start: "apps/slipway/src/main.ts",
   test: "tools/test/main.ts",
+  "test-record": "tools/test/record/main.ts",
   package: "tools/package/main.ts",
   "package-slipway": "tools/package/slipway/main.ts",
   release: "tools/release/main.ts",

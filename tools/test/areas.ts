@@ -4,6 +4,8 @@ export interface Area {
   readonly name: string;
   /** The path prefixes of the area's sources and tests. A file belongs to the area with the longest matching prefix. */
   readonly paths: readonly string[];
+  /** If set, only a change in this directory invalidates a recorded result of the area. */
+  readonly dependsOnlyOn?: string;
 }
 
 const SERVER = "packages/server/src/";
@@ -13,6 +15,12 @@ export const AREAS: readonly Area[] = [
   {
     name: "simulator",
     paths: ["packages/simulator/", "packages/engine/", "packages/sdk/", "packages/protocol/"],
+  },
+  // The seeded bugs test the simulator, and not the product.
+  {
+    name: "seeded-bugs",
+    paths: ["packages/simulator/src/mutants/mutation-testing.long."],
+    dependsOnlyOn: "packages/simulator/",
   },
   { name: "fault-tests", paths: ["fault-tests/"] },
   { name: "outcome", paths: ["fault-tests/src/outcome/"] },

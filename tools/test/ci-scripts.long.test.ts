@@ -21,7 +21,6 @@ describe(".ci/run", { skip }, () => {
       ),
       "d.build.test.ts": testFile("d"),
     });
-    const tree = repository.git("rev-parse", "HEAD^{tree}");
     await using first = repository.start(".ci/run", "all");
     const [, commit] = await first.says(/run: \.ci\/run all (\w+)\n/);
     await first.says(/FAILED build: b\.build\.test\.ts: b\nError: disk full/);
@@ -30,31 +29,56 @@ describe(".ci/run", { skip }, () => {
     first.signal("SIGTERM");
     assert.equal((await first.ended).code, 143);
     await until(() => !isRunning(Number(pidFile.slice("pid-".length))));
-    assert.deepEqual(
-      repository.records.map((run) => [run.tree, ...run.files, run.result, typeof run.seconds]),
-      [
-        [tree, "a.build.test.ts", "passed", "number"],
-        [tree, "b.build.test.ts", "failed", "number"],
-      ],
-    );
 
     repository.commit({ "d.build.test.ts": testFile("new d", 'throw new Error("regression");') });
     writeFileSync(join(repository.home, "repaired"), "");
     const resumed = await repository.start(".ci/run", "all", commit).ended;
     assert.equal(resumed.code, 1, "a failure that does not repeat still counts");
-    assert.match(resumed.stdout, /Error: disk full[^]*\n4 passed, 1 failed, 0 skipped\n$/);
+    assert.match(resumed.stdout, /b\.build\.test\.ts: b \(logs in [^]*\n3 passed, 1 failed, 0 skipped\n$/);
     const [, record] = /^FLAKY.*delete its line from (.+), and/m.exec(resumed.stdout);
-    writeFileSync(record, readFileSync(record, "utf8").replace(/.*disk full.*\n/, ""));
+    writeFileSync(record, readFileSync(record, "utf8").replace(/^failed .*\n/m, ""));
     const accepted = await repository.start(".ci/run", "all", commit).ended;
     assert.equal(accepted.code, 0, accepted.stdout);
-    assert.match(accepted.stdout, /\n4 passed, 0 failed, 0 skipped\n$/);
-    assert.deepEqual(repository.started, ["a", "b", "c", "c", "d", "b"]);
+    assert.match(accepted.stdout, /4 files, 4 passed earlier[^]*passed every test/);
+    assert.deepEqual(repository.started, ["a", "b", "c", "b", "c", "d"]);
 
     const newer = await repository.start(".ci/run", "all").ended;
     assert.equal(newer.code, 1);
-    assert.match(newer.stdout, /\n3 passed, 1 failed, 0 skipped\n$/);
-    assert.deepEqual(repository.started.slice(6), ["a", "b", "c", "new d"]);
+    assert.match(newer.stdout, /\n0 passed, 1 failed, 0 skipped\n$/);
+    assert.deepEqual(repository.started.slice(6), ["new d"]);
     assert.equal(repository.git("status", "--porcelain", "--ignored"), "");
+  });
+
+  it("runs one part, repeats only what a commit affects, and continues on another machine", async (t) => {
+    const files = {
+      "packages/storage/a.build.test.ts": testFile("a"),
+      "packages/storage/b.build.test.ts": testFile("b", 'fs.readFileSync("docs/b.md");'),
+      "tools/platforms/c.build.test.ts": testFile("c"),
+      "tools/test/durations.json": JSON.stringify({ "packages/storage/b.build.test.ts": 500 }),
+      "docs/b.md": "Read by b.",
+    };
+    const [first, second] = [new SmallRepository(t, files), new SmallRepository(t, files)];
+    assert.deepEqual((await first.run("part", "core")).started, ["b", "a"]);
+    assert.match((await first.run("part", "cor")).stderr, /Unknown part "cor"/);
+    writeFileSync(join(second.home, "results.txt"), (await first.run("export")).stdout);
+
+    assert.match((await second.run("import", "docs/b.md")).stderr, /contains no results/);
+    const { stdout } = await second.run("import", "../results.txt");
+    assert.match(stdout, /^core +2 of 2 files passed$[^]*^release +0 of 1 files passed, about 1 min left$/m);
+    const repeatedAfter = async (change) => {
+      second.commit(change);
+      const { code, stdout: output, started } = await second.run("all");
+      assert.equal(code, 0, output);
+      return started;
+    };
+    assert.deepEqual(await repeatedAfter({ "docs/other.md": "New." }), ["c"]);
+    assert.deepEqual(await repeatedAfter({ "docs/b.md": "Changed." }), ["b"]);
+    assert.deepEqual(await repeatedAfter({ "packages/storage/log.ts": "" }), ["b", "a", "c"]);
+
+    await second.run("durations");
+    const durations = JSON.parse(readFileSync(join(second.path, "tools/test/durations.json"), "utf8"));
+    assert.deepEqual(Object.keys(durations), Object.keys(files).slice(0, 3));
+    assert.deepEqual(await repeatedAfter({}), []);
   });
 
   it("fails on a skip that the test command alone accepts", async (t) => {

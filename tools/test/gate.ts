@@ -1,6 +1,6 @@
 // The long tests that every commit runs, at the depth "sample". CONTRIBUTING.md#the-gate states the time budget.
 
-/** The files start in this order, so the slowest of each phase come first. */
+/** The heavy files start first, and then the others in this order, so the slowest of each phase come first. */
 export const GATE_FILES: readonly string[] = [
   "packages/cli/src/init/supported-nodes.build.test.ts",
   "tools/go/module.build.test.ts",
@@ -59,6 +59,7 @@ export const FULL_RUN_AREAS: readonly string[] = [
   "platforms",
   "real-projects",
   "release",
+  "seeded-bugs",
   "slipway-build-jobs",
   "slipway-builders",
   "slipway-containers",

@@ -7,9 +7,13 @@ import { test } from "node:test";
 
 import { listSourceFiles, ROOT } from "../source-files.ts";
 import { areaOf, AREAS } from "./areas.ts";
+import { readDurations } from "./durations.ts";
+import { kindOf } from "./file-kinds.ts";
 import { FULL_RUN_AREAS, GATE_FILES } from "./gate.ts";
 import { HEAVY_FILES } from "./heavy-files.ts";
+import { expectedMinutes, PART_AREAS, PART_MINUTES_MAX, partOf, PARTS } from "./parts.ts";
 import { isPermittedSkip, PERMITTED_SKIPS } from "./permitted-skips.ts";
+import { DECLARED_INPUTS } from "./record/inputs.ts";
 import { PROGRAM_USERS, requiredPrograms } from "./required-programs.ts";
 import { SHARED_PROCESSES } from "./shared-processes.ts";
 
@@ -34,12 +38,25 @@ test("every listed path and area exists", () => {
   }
 });
 
-test("the heavy files and the files that share a process are long tests", () => {
-  for (const prefix of [...HEAVY_FILES, ...SHARED_PROCESSES.flat()])
+test("the lists of heavy files, shared processes and declared inputs name long tests", () => {
+  for (const prefix of [...HEAVY_FILES, ...SHARED_PROCESSES.flat(), ...Object.keys(DECLARED_INPUTS)])
     assert.ok(
       longTests.some((path) => path.startsWith(prefix)),
       prefix,
     );
+});
+
+test("every test belongs to one part of the full run, and no part is expected to exceed its limit", () => {
+  assert.deepEqual(Object.values(PART_AREAS).flat().toSorted(), areaNames.toSorted());
+  const parts = Map.groupBy(files.filter(kindOf), partOf);
+  assert.deepEqual(new Set(parts.keys()), new Set(PARTS));
+  for (const [part, tests] of parts) {
+    const minutes = expectedMinutes(tests, readDurations());
+    assert.ok(
+      minutes <= PART_MINUTES_MAX,
+      `The part ${part} takes ${minutes} minutes. Move an area to another part.`,
+    );
+  }
 });
 
 test("the gate lists existing long tests, each once", () => {

@@ -12,10 +12,12 @@ import { areaOf, AREAS } from "./areas.ts";
 import { isQuick, phaseOf, type TestPhase } from "./file-kinds.ts";
 import { GATE_FILES, NPM_RELEASES_BEFORE } from "./gate.ts";
 import { HELP, type Options, type Phase, readOptions } from "./options.ts";
+import { partOf, QUICK_PART } from "./parts.ts";
 import { type PhaseReport, printFailures } from "./phase.ts";
+import { Fingerprints, readCommitFiles } from "./record/fingerprints.ts";
+import { RunRecord } from "./record/run-record.ts";
 import { requiredPrograms } from "./required-programs.ts";
 import { stopChildrenOnSignal } from "./run-command.ts";
-import { RunRecord } from "./run-record.ts";
 import { checkFormat, checkLint, checkTidy, checkTypes } from "./static-checks.ts";
 import { describeProcess, type RunOptions, runTestFiles } from "./test-files.ts";
 import type { ProcessResult } from "./test-process.ts";
@@ -27,16 +29,20 @@ const SLOW_TESTS_SHOWN = 10;
 await runCommand(HELP, async () => {
   const options = readOptions(process.argv.slice(2));
   process.env["HOLDFAST_TEST_DEPTH"] = options.gate ? "sample" : testDepth();
+  const files = selectFiles(options);
+  const record = options.record === undefined ? undefined : openRecord(options.record);
   if (options.help) console.log(HELP);
   else if (options.list) console.log(AREAS.map(({ name }) => name).join("\n"));
-  else if (options["list-programs"]) console.log(requiredPrograms(selectFiles(options)).join("\n"));
-  else return await runPhases(options);
+  else if (options["list-programs"])
+    console.log(requiredPrograms(record?.remaining(files) ?? files).join("\n"));
+  else return await runPhases(options, files, record);
   return 0;
 });
 
-function selectFiles({ phases, only, areas, gate }: Options): string[] {
+function selectFiles({ phases, only, areas, parts, gate }: Options): string[] {
   return (gate ? [...listSourceFiles().filter(isQuick), ...GATE_FILES] : listSourceFiles())
     .filter((path) => phases.some((phase) => phase === phaseOf(path)))
+    .filter((path) => parts === undefined || parts.some((part) => part === partOf(path)))
     .filter((path) => only.length === 0 || only.some((text) => path.includes(text)))
     .filter(
       (path) => isQuick(path) || areas === undefined || areas.some((name) => name === areaOf(path)?.name),
@@ -44,18 +50,18 @@ function selectFiles({ phases, only, areas, gate }: Options): string[] {
 }
 
 /** Resolves with the exit code. */
-async function runPhases(options: Options): Promise<number> {
+async function runPhases(
+  options: Options,
+  files: readonly string[],
+  record: RunRecord | undefined,
+): Promise<number> {
   if (testDepth() === "sample") process.env["npm_config_before"] = NPM_RELEASES_BEFORE;
-  const record =
-    options.record === undefined
-      ? undefined
-      : new RunRecord(options.record, { tree: committedTree(), depth: testDepth() });
   stopChildrenOnSignal();
   process.env["HOLDFAST_TEST_RUN_DIRECTORY"] = createRunDirectory();
 
-  const files = selectFiles(options);
+  const hasChecks = options.parts?.includes(QUICK_PART) ?? true;
   const reports: PhaseReport[] = [];
-  for (const phase of options.phases) {
+  for (const phase of options.phases.filter((each) => hasChecks || isTestPhase(each))) {
     const started = performance.now();
     const report = await runPhase(phase, files, { record, isStrict: options.strict || record !== undefined });
     printPhase(phase, report, ((performance.now() - started) / 1_000).toFixed(1));
@@ -68,12 +74,14 @@ async function runPhases(options: Options): Promise<number> {
   const total = (count: "passed" | "failed" | "skipped"): number =>
     reports.reduce((sum, report) => sum + report[count], 0);
   const skipped = total("skipped") > 0 ? `, ${total("skipped")} skipped` : "";
-  if (total("passed") + total("failed") + total("skipped") === 0)
+  const isEmpty = files.length === 0 && total("passed") + total("failed") + total("skipped") === 0;
+  if (isEmpty)
     console.log(
       `No matching tests in these phases: ${options.phases.join(", ")}. To run the long tests, use: npm run test:long`,
     );
   console.log(`${total("passed")} passed, ${total("failed")} failed${skipped}`);
-  return total("failed") > 0 || total("passed") === 0 ? 1 : 0;
+  const hasEarlierResults = record !== undefined && !isEmpty;
+  return total("failed") === 0 && (total("passed") > 0 || hasEarlierResults) ? 0 : 1;
 }
 
 async function runPhase(phase: Phase, files: readonly string[], options: RunOptions): Promise<PhaseReport> {
@@ -97,13 +105,12 @@ function createRunDirectory(): string {
   return path;
 }
 
-function committedTree(): string {
-  const git = (...args: string[]): string =>
-    execFileSync("git", args, { cwd: ROOT, encoding: "utf8" }).trimEnd();
-  const changes = git("status", "--porcelain", "--untracked-files=normal");
+function openRecord(path: string): RunRecord {
+  const status = ["status", "--porcelain", "--untracked-files=normal"];
+  const changes = execFileSync("git", status, { cwd: ROOT, encoding: "utf8" }).trimEnd();
   if (changes !== "")
     throw new OptionError(`--record needs a committed tree. Commit or remove these changes:\n${changes}`);
-  return git("rev-parse", "HEAD^{tree}");
+  return new RunRecord(path, new Fingerprints(readCommitFiles("HEAD"), testDepth()));
 }
 
 function writeResults(path: string, processes: readonly ProcessResult[]): void {

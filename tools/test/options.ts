@@ -3,6 +3,7 @@
 import { OptionError, parseOptions, readNames } from "@holdfast/testkit";
 
 import { AREAS } from "./areas.ts";
+import { PARTS } from "./parts.ts";
 
 export const HELP = `Runs the checks and tests. The last line of output shows the totals.
 
@@ -16,9 +17,10 @@ Options, after "--":
   --phase NAME         run this phase (repeatable)
   --only TEXT          only files whose path contains the text (repeatable); npm test then includes slow files
   --area NAME          only the long tests of this area (repeatable)
+  --part NAME          only the tests of this part of the full run (repeatable)
   --gate               only the long tests of the gate, at the depth "sample"
   --strict             fail on a skip that tools/test/permitted-skips.ts does not list
-  --record FILE        append each file's result to FILE, and omit files that passed on this tree; implies --strict
+  --record FILE        append each file's result to FILE, and omit files whose result is still valid; implies --strict
   --results FILE       print timings, and write one JSON line per test to FILE
   --list               list the areas
   --list-programs      list the programs that the selected tests need
@@ -32,13 +34,14 @@ export type Phase = (typeof PHASES)[number];
 export type Options = ReturnType<typeof readOptions>;
 
 export function readOptions(args: readonly string[]) {
-  const { phase, area, ...values } = parseOptions(args, {
+  const { phase, area, part, ...values } = parseOptions(args, {
     area: { type: "string", multiple: true },
     gate: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
     list: { type: "boolean", default: false },
     "list-programs": { type: "boolean", default: false },
     only: { type: "string", multiple: true, default: [] },
+    part: { type: "string", multiple: true },
     phase: { type: "string", multiple: true },
     record: { type: "string" },
     results: { type: "string" },
@@ -52,5 +55,6 @@ export function readOptions(args: readonly string[]) {
     ...values,
     phases: readNames("phase", phase ?? defaultPhases, PHASES),
     areas: area && readNames("area", area, areaNames),
+    parts: part && readNames("part", part, PARTS),
   };
 }

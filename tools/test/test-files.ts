@@ -5,7 +5,7 @@ import { testDepth } from "@holdfast/testkit";
 import { readDurations } from "./durations.ts";
 import { isQuick, type TestPhase } from "./file-kinds.ts";
 import { type PhaseReport, printFailures } from "./phase.ts";
-import type { RunRecord } from "./run-record.ts";
+import type { RunRecord } from "./record/run-record.ts";
 import { schedule } from "./schedule.ts";
 import { type ProcessResult, runTestProcess } from "./test-process.ts";
 import { buildWorkerBundles } from "./worker-bundles.ts";
@@ -22,15 +22,15 @@ export async function runTestFiles(
   files: readonly string[],
   { isStrict, record }: RunOptions,
 ): Promise<PhaseReport> {
-  const earlier = record?.passedRuns(files) ?? [];
   const remaining = record?.remaining(files) ?? files;
   if (remaining.some(isQuick)) await buildWorkerBundles();
 
   const results: ProcessResult[] = [];
-  let finishedFiles = files.length - remaining.length;
+  const earlier = files.length - remaining.length;
+  let finishedFiles = earlier;
   const work = async (queue: (readonly string[])[]): Promise<void> => {
     for (let group = queue.shift(); group !== undefined; group = queue.shift()) {
-      const result = await runTestProcess(group, { isStrict });
+      const result = await runTestProcess(group, { isStrict, tracesReads: record !== undefined });
       results.push(result);
       record?.append(result);
       finishedFiles += group.length;
@@ -45,16 +45,15 @@ export async function runTestFiles(
     await Promise.all(Array.from({ length: concurrency }, () => work(queue)));
   }
 
-  const all = [...earlier, ...results];
-  const skips = all.flatMap((result) => result.skips);
+  const skips = results.flatMap((result) => result.skips);
   const flaky = record?.unrepeatedFailures(files) ?? [];
   printFailures(phase, flaky);
   const failures = [...results.flatMap((result) => result.failures), ...flaky];
   return {
-    passed: all.reduce((sum, result) => sum + result.passed, 0),
+    passed: results.reduce((sum, result) => sum + result.passed, 0),
     failed: failures.length,
     skipped: skips.length,
-    extent: `${files.length} files${earlier.length === 0 ? "" : `, ${files.length - remaining.length} passed earlier`}`,
+    extent: `${files.length} files${earlier === 0 ? "" : `, ${earlier} passed earlier`}`,
     failures,
     processes: results,
     ...(skips.length === 0 ? {} : { notes: skips.map((skip) => `SKIPPED: ${skip}`).join("\n") }),

@@ -32,6 +32,7 @@ const LONG_OPEN_MS_MAX = 900_000;
  * reducer would run full collections while tests wait. Unlike most V8 flags, these do not invalidate the compile cache.
  */
 const UNIT_V8_FLAGS = ["--min-semi-space-size=32", "--single-threaded-gc", "--no-memory-reducer"];
+const TRACE_READS = `--import=${new URL("record/trace-reads.ts", import.meta.url).href}`;
 const SKIP_ADVICE =
   "Add the missing program to tools/test/required-programs.ts, or the skip to tools/test/permitted-skips.ts.";
 
@@ -43,6 +44,8 @@ export interface ProcessResult {
   readonly skips: readonly string[];
   readonly failures: readonly string[];
   readonly tests: readonly FinishedTest[];
+  /** The inputs that the process read, if they were traced. */
+  readonly reads: readonly string[];
   /** The directory with the logs, if the process failed. */
   readonly logs?: string;
 }
@@ -53,33 +56,40 @@ type TestOutcome = CommandOutcome & {
   readonly isReportComplete: boolean;
 };
 
-type Summary = Omit<ProcessResult, "files" | "seconds">;
+type Summary = Omit<ProcessResult, "files" | "seconds" | "reads">;
 
 export interface ProcessOptions {
   /** If true, a skip fails unless it is permitted. */
   readonly isStrict: boolean;
+  /** If true, the result lists the inputs that the process read. */
+  readonly tracesReads: boolean;
 }
 
 /** Runs the files without isolation between them. The directory with the report and the logs is kept if they fail. */
 export async function runTestProcess(
   files: readonly string[],
-  { isStrict }: ProcessOptions,
+  { isStrict, tracesReads }: ProcessOptions,
 ): Promise<ProcessResult> {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-test-logs-"));
   const removeFolder = (): void => rmSync(folder, { recursive: true, force: true });
   process.once("exit", removeFolder);
   const events = join(folder, "events.jsonl");
   const started = performance.now();
-  const outcome = await runNode(
-    testArguments(files, events, files.every(isQuick) ? QUICK_TEST_TIMEOUT_MS : FILE_TIMEOUT_MS),
-    FILE_TIMEOUT_MS,
-    { hangs: () => hangs(files, events), environment: { HOLDFAST_TEST_LOG_DIRECTORY: folder } },
-  );
+  const args = testArguments(files, events, files.every(isQuick) ? QUICK_TEST_TIMEOUT_MS : FILE_TIMEOUT_MS);
+  const outcome = await runNode(tracesReads ? [TRACE_READS, ...args] : args, FILE_TIMEOUT_MS, {
+    hangs: () => hangs(files, events),
+    environment: { HOLDFAST_TEST_LOG_DIRECTORY: folder },
+  });
   const seconds = (performance.now() - started) / 1_000;
   // If the child died before its reporter opened the file, its exit code and output show why.
   const report = existsSync(events) ? readFileSync(events, "utf8") : "";
   const end = { ...outcome, running: runningTests(events), isReportComplete: report.endsWith(END_LINE) };
-  const result = { ...summarize(files, parseReport(report), end, isStrict), files, seconds };
+  const result = {
+    ...summarize(files, parseReport(report), end, isStrict),
+    files,
+    seconds,
+    reads: readLines(join(folder, "reads.txt")),
+  };
   process.off("exit", removeFolder);
   if (result.failures.length === 0) {
     removeFolder();
@@ -112,7 +122,10 @@ export function testArguments(files: readonly string[], events: string, testTime
 
 /** Returns the names that `running-tests.ts` last wrote. */
 export function runningTests(events: string): readonly string[] {
-  const path = `${events}.running`;
+  return readLines(`${events}.running`);
+}
+
+function readLines(path: string): string[] {
   return existsSync(path) ? readFileSync(path, "utf8").split("\n").filter(Boolean) : [];
 }
 

@@ -1,14 +1,17 @@
 /** A Git repository with the real CI scripts and test runner, and a few given test files. */
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { Child, temporaryDirectory } from "@holdfast/testkit";
+import { Child, type ChildResult, temporaryDirectory } from "@holdfast/testkit";
 
 import { isTestFile, listSourceFiles, ROOT } from "../../source-files.ts";
 
 const COPIED = [".ci/", "tools/test/", "tools/source-files.ts", "packages/testkit/src/loopback-only.ts"];
+
+/** Installs nothing, and starts only the entry that `.ci/run` uses without an npm script. */
+const BOOTSTRAP = `if (process.argv.splice(2, 1)[0] === "test-record") await import("./test/record/main.ts");`;
 
 /** Returns a test file that reports each of its runs to `SmallRepository.started`. */
 export function testFile(name: string, body: string = ""): string {
@@ -33,7 +36,7 @@ export class SmallRepository {
     const runner = "node tools/test/main.ts --phase build";
     const manifest = { type: "module", scripts: { "test:all": runner, "test:long": runner } };
     this.git("init", "--quiet");
-    this.commit({ "package.json": JSON.stringify(manifest), "tools/bootstrap.mjs": "", ...files });
+    this.commit({ "package.json": JSON.stringify(manifest), "tools/bootstrap.mjs": BOOTSTRAP, ...files });
   }
 
   git(...args: string[]): string {
@@ -71,9 +74,11 @@ export class SmallRepository {
     return readLines(join(this.home, "started"));
   }
 
-  get records(): unknown[] {
-    const files = globSync(join(this.home, ".cache/holdfast/full-runs/*"));
-    return files.flatMap(readLines).map((line) => JSON.parse(line));
+  /** Runs `.ci/run` to its end, and also returns the names of the tests that it started. */
+  async run(...args: string[]): Promise<ChildResult & { started: string[] }> {
+    const earlier = this.started.length;
+    const result = await this.start(".ci/run", ...args).ended;
+    return { ...result, started: this.started.slice(earlier) };
   }
 }
 

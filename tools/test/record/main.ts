@@ -1,0 +1,63 @@
+// The commands of `.ci/run` that show, move and use the record of the full run. They run no test.
+
+import { readFileSync } from "node:fs";
+
+import { OptionError, runCommand, testDepth } from "@holdfast/testkit";
+
+import { readDurations, writeDurations } from "../durations.ts";
+import { isQuick, kindOf } from "../file-kinds.ts";
+import { expectedMinutes, partOf, PARTS } from "../parts.ts";
+import { Fingerprints, readCommitFiles } from "./fingerprints.ts";
+import { parseRuns, RunRecord } from "./run-record.ts";
+
+const HELP = "Usage: node tools/test/record/main.ts status|export|import|durations RECORD COMMIT [FILE]";
+
+await runCommand(HELP, () => {
+  const [command, path, commit, imported] = process.argv.slice(2);
+  if (path === undefined || commit === undefined) throw new OptionError("Name a record and a commit.");
+  const files = readCommitFiles(commit);
+  const tests = [...files.keys()].filter((file) => kindOf(file) !== undefined);
+  const record = new RunRecord(path, new Fingerprints(files, command === "durations" ? "full" : testDepth()));
+
+  if (command === "export") process.stdout.write(record.export());
+  else if (command === "durations") updateDurations(record, tests);
+  else if (command === "status") printStatus(record, tests);
+  else if (command === "import" && imported !== undefined) {
+    const runs = parseRuns(readFileSync(imported, "utf8"));
+    if (runs.length === 0) {
+      console.error('The file contains no results. Write it with ".ci/run export > FILE", as UTF-8.');
+      return 1;
+    }
+    record.appendRuns(runs);
+    printStatus(record, tests);
+  } else throw new OptionError(`Unknown command "${command}".`);
+  return 0;
+});
+
+function printStatus(record: RunRecord, tests: readonly string[]): void {
+  const durations = readDurations();
+  const width = Math.max(...PARTS.map(({ length }) => length));
+  for (const part of PARTS) {
+    const files = tests.filter((path) => partOf(path) === part);
+    const remaining = record.remaining(files);
+    const failures = new Set(files.flatMap((path) => record.latest(path, "failed") ?? []));
+    const minutes = Math.ceil(expectedMinutes(remaining, durations));
+    const left = remaining.length === 0 ? "" : `, about ${minutes} min left`;
+    console.log(
+      `${part.padEnd(width)}  ${files.length - remaining.length} of ${files.length} files passed${left}`,
+    );
+    for (const { comment } of failures) console.log(`  FAILED ${comment}`);
+  }
+}
+
+/** The files of one process share its duration equally. A file that has not passed keeps its earlier figure. */
+function updateDurations(record: RunRecord, tests: readonly string[]): void {
+  const earlier = readDurations();
+  const entries = tests.flatMap((path) => {
+    const run = record.latest(path, "passed");
+    const seconds = run === undefined ? earlier[path] : Math.ceil(run.seconds / run.ids.length);
+    return isQuick(path) || seconds === undefined ? [] : [[path, seconds] as const];
+  });
+  writeDurations(Object.fromEntries(entries));
+  console.log(`tools/test/durations.json has the durations of ${entries.length} files.`);
+}
