@@ -1,4 +1,5 @@
 import { partitionsOnMysql } from "./experiments/partitioned-clusters.ts";
+import { partitionRounds } from "./testing/partition-rotation.ts";
 import { testShortRun } from "./testing/short-run.ts";
 
-testShortRun(partitionsOnMysql, { sample: 3 });
+testShortRun(partitionsOnMysql, partitionRounds(partitionsOnMysql));

@@ -1,5 +1,6 @@
 import { partitions, partitionsOnNats } from "./experiments/partitioned-clusters.ts";
+import { partitionRounds } from "./testing/partition-rotation.ts";
 import { testShortRun } from "./testing/short-run.ts";
 
-testShortRun(partitions, { sample: 3 });
-testShortRun(partitionsOnNats, { sample: 3 });
+testShortRun(partitions, partitionRounds(partitions));
+testShortRun(partitionsOnNats, partitionRounds(partitionsOnNats));
