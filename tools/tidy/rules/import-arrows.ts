@@ -60,7 +60,7 @@ const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
   "packages/cli/src/init/go/checkout-sources.ts": ["tools"],
   "packages/cli/src/init/go/module-path.ts": ["tools"],
   "tools/go/testing/go-checks.ts": ["fault-tests"],
-  "tools/package/embed-threads.mjs": ["packages/cli"],
+  "tools/package/embed-threads.mjs": ["packages/cli", "packages/server"],
   "tools/package/entry-points.mjs": ["packages/cli"],
   "tools/package/older-node.mjs": ["packages/cli"],
 };

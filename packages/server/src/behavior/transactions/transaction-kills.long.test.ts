@@ -5,17 +5,19 @@ import { fileURLToPath } from "node:url";
 
 import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
+import { bundleProgram } from "./testing/bundle-program.ts";
 import { MARIADB, POSTGRES, SQLITE } from "./testing/user-databases.ts";
 import { openPool } from "./testing/user-pool.ts";
 
-const PROGRAM = fileURLToPath(new URL("./testing/dying-program.ts", import.meta.url));
+const build = new TemporaryDirectory();
+const PROGRAM = build.file("dying-program.mjs");
+await bundleProgram(fileURLToPath(new URL("./testing/dying-program.ts", import.meta.url)), PROGRAM);
 
 for (const kind of [SQLITE, POSTGRES, MARIADB]) {
   describe(kind.name, { skip: kind.skip }, () => {
-    const cache = new TemporaryDirectory();
     let server;
     before(async () => (server = await kind.start()));
-    after(() => server.stop().then(() => cache[Symbol.dispose]()));
+    after(() => server.stop());
 
     /** Kills the program at each point in turn until it survives, and resolves with the bookings of each order. */
     async function killEverywhere(t, what) {
@@ -26,7 +28,7 @@ for (const kind of [SQLITE, POSTGRES, MARIADB]) {
       await run("CREATE TABLE ledger (name varchar(20), cents int)");
       for (let point = 1; ; point++) {
         const args = [PROGRAM, url, folder.path, what, String(point)];
-        const environment = { NODE_COMPILE_CACHE: cache.path };
+        const environment = { NODE_COMPILE_CACHE: build.file("cache") };
         const { code, signal, stderr } = await new Child({ command: process.execPath, args, environment })
           .ended;
         if (signal === "SIGKILL") continue;
