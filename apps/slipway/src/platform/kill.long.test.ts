@@ -5,7 +5,7 @@ import { buildsStarted, killDeployments } from "../testing/kill-deployments.ts";
 import { TestData, untilNothingRuns } from "../testing/slipway-process.ts";
 
 describe("a deployment under kill -9", () => {
-  // Kill after short intervals, to get many kills per deployment. kill.slow.process.test.ts uses long intervals, which also hit
+  // Kill after short intervals, to get many kills per deployment. The demo `crash-in-deployment` kills Slipway during the
   // slow steps.
   for (const { name, ...scenario } of [
     { name: "after every few steps", eventsMax: 2, lateMsMax: 8, isSecond: false },
