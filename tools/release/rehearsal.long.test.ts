@@ -15,7 +15,6 @@ import { unzipSync } from "fflate";
 import { imagePackagesMissing, writeNodeImage } from "../../e2e/src/kubernetes/build-tools.ts";
 import { RegistryServer } from "../../e2e/src/servers/registry-server.ts";
 import { followGoTutorial } from "../go/testing/follow-tutorial.ts";
-import { followTutorial } from "../package/testing/follow-tutorial.ts";
 import { hostNpm } from "../platforms/testing/emulator.ts";
 import { NEEDS_QEMU } from "../platforms/testing/qemu.ts";
 import { NEEDS_WINE, Wine } from "../platforms/testing/wine.ts";
@@ -159,8 +158,20 @@ describe("a published release", { skip }, () => {
     assert.equal(await run(home.file("global/bin/slipway"), ["--version"]), `${version}\n`);
   });
 
-  it("supports the tutorial", (t) =>
-    followTutorial(t, `holdfast@${version}`, { npm_config_registry: npm.url }));
+  // Only the installation differs from tools/package/tutorial.long.test.ts, which follows the whole tutorial.
+  it("has a package holdfast whose CLI sets up a project, and completes a workflow", async () => {
+    const directory = home.make("deployer");
+    await shell(
+      `npm init --yes; npm pkg set type=module; npm install holdfast@${version}; npx --no-install holdfast init`,
+      directory,
+      { npm_config_registry: npm.url },
+    );
+    const args = [join(directory, "node_modules/.bin/holdfast"), "serve", "--data", home.file("npm-data")];
+    await assertWorkflowSurvivesKill(
+      directory,
+      (variables) => new Child({ command: process.execPath, args, environment: variables }),
+    );
+  });
 
   it("supports the Go tutorial", async (t) => {
     const [proxy, cache] = (await runProgram("go", ["env", "GOPROXY", "GOMODCACHE"])).split("\n");

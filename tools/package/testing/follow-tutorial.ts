@@ -1,6 +1,6 @@
 /**
  * Follows docs/start/tutorial.md with the packed product in an empty directory. The commands run as printed, except that they
- * use free ports, the given package and a local alert receiver.
+ * use free ports, the given tarball and a local alert receiver.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -15,8 +15,7 @@ import { ROOT } from "../../source-files.ts";
 
 const PAGE = readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8");
 
-/** `specifier` replaces the path of the tarball. */
-export async function followTutorial(t, specifier, variables = {}) {
+export async function followTutorial(t, tarball) {
   using home = new TemporaryDirectory();
   const alerts = [];
   const receiver = createServer((request, response) => {
@@ -33,7 +32,7 @@ export async function followTutorial(t, specifier, variables = {}) {
     language,
     text: text
       .replaceAll(/\b(8080|9070|9080)\b/g, (port) => ports[port])
-      .replace(/\/path\/to\/\S+\.tgz/, specifier)
+      .replace(/\/path\/to\/\S+\.tgz/, tarball)
       .replace("https://hooks.example.com", `http://127.0.0.1:${receiver.address().port}`),
   }));
   const next = (language) => {
@@ -43,7 +42,6 @@ export async function followTutorial(t, specifier, variables = {}) {
   };
   const project = home.file("deployer");
   const environment = {
-    ...variables,
     // The tutorial must work with the machine's own Node, not with the one of this repository.
     PATH: process.env.PATH.split(delimiter)
       .filter((directory) => !directory.includes("node_modules"))
