@@ -51,6 +51,8 @@ export interface Config extends PublicAddress, StartupSecrets {
   readonly advertiseHost: string | undefined;
   readonly peerPort: number;
   readonly takeOverMs: number;
+  /** Undefined selects the engine's default. */
+  readonly sharedLogSlowAfterMs: number | undefined;
   readonly sampleDirectory: string;
   readonly edgePort: number;
   readonly edge: EdgeNetworkSettings;
@@ -205,6 +207,11 @@ export const SLIPWAY_SETTINGS = {
     "time without a heartbeat from the leader after which another replica takes over; default: 4s",
     '"10s"',
   ),
+  sharedLogSlowAfter: durationSetting(
+    "--shared-log-slow-after TIME",
+    "time after which a pending write to the shared log makes the leader reject new work; default: 2s",
+    '"10s"',
+  ),
   registry: textSetting(
     "--registry NAME",
     "registry for images that Slipway builds, such as registry.example/team; default: the built-in registry",
@@ -339,6 +346,7 @@ export function readSlipwayConfig(input: SettingFlags, environment: EnvVars, cwd
     sharedLog,
     peerPort: value("peerPort"),
     takeOverMs: value("takeOverAfter") ?? TAKE_OVER_MS,
+    sharedLogSlowAfterMs: value("sharedLogSlowAfter"),
     advertiseHost: value("advertiseHost"),
     sampleDirectory: SAMPLE_APP_DIR,
     edgePort: value("edgePort"),

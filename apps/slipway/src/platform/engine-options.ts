@@ -11,10 +11,10 @@ type EngineOptions = Pick<
   "limits" | "drainTimeout" | "log" | "onWarning"
 >;
 
-/** Returns the options that do not depend on where the engine stores its log. */
-export function engineOptions(onWarning: (message: string) => void): EngineOptions {
+/** Returns the options other than the location of the engine's log. */
+export function engineOptions(onWarning: (message: string) => void, logSlowAfterMs?: number): EngineOptions {
   return {
-    limits: { crashesMax: CRASHES_MAX },
+    limits: { crashesMax: CRASHES_MAX, ...(logSlowAfterMs === undefined ? {} : { logSlowAfterMs }) },
     // Do not wait for running steps on shutdown. Steps are safe to repeat, and builds can take a long time.
     drainTimeout: 0,
     log: ({ service, key, message, errorCode }) => {

@@ -32,7 +32,12 @@ export {
   type SettingOverrides,
   warnOfMissingUnits,
 } from "./engine/engine-settings.ts";
-export { defaultEngineLimits, type EngineLimits, type EngineOptions } from "./engine/engine-options.ts";
+export {
+  defaultEngineLimits,
+  type EngineLimits,
+  type EngineOptions,
+  LOG_SLOW_AFTER_MS_MIN,
+} from "./engine/engine-options.ts";
 export { Engine, rejectedRecordError } from "./engine/engine.ts";
 export { removeEventMarkers } from "./engine/expired-events.ts";
 export { attemptFailureInfo, failureInfo } from "./engine/failure-info.ts";

@@ -36,6 +36,7 @@ const PREREQUISITES = [
   ["acmeServer", "acmeEmail"],
   ["advertiseHost", "sharedLog"],
   ["takeOverAfter", "sharedLog"],
+  ["sharedLogSlowAfter", "sharedLog"],
   ["peerPort", "sharedLog"],
 ] as const;
 

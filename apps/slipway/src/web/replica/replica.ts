@@ -197,7 +197,7 @@ export class Replica {
     await import("../../runtimes/kubernetes/kubernetes-region.ts");
     if (this.#config.builds !== undefined) await import("../../build-jobs/job-builder.ts");
     return Holdfast.open({
-      ...engineOptions(this.#options.onWarning),
+      ...engineOptions(this.#options.onWarning, this.#config.sharedLogSlowAfterMs),
       dir,
       services: () => this.#services,
       cluster: {

@@ -129,6 +129,7 @@ for (const [what, key, value, expected] of [
   ["a port beyond the last", "ingress.port", 65_536, /expected a number from 0 to 65535/],
   ["a negative size", "ingress.bodyBytesMax", -1, /a number of bytes \(minimum 1/],
   ["an invalid duration", "retention.journal", "soon", /expected a duration such as "10m"/],
+  ["a duration below the minimum", "log.slowAfter", "99ms", /minimum 100/],
   ["an unknown enum value", "retry.onMaxAttempts", "explode", /expected one of pause, kill/],
   ["a number for text", "data", 5, /expected a string/],
   ["an object for a list", "ingress.corsOrigins", {}, /expected a list of strings/],

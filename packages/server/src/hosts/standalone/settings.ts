@@ -20,6 +20,7 @@ import {
 import {
   checkpointDefaults as checkpoint,
   defaultEngineLimits as engine,
+  LOG_SLOW_AFTER_MS_MIN,
   RESTATE_PROTOCOL_DEFAULT,
   RESTATE_PROTOCOL_MAX,
   RESTATE_PROTOCOL_MIN,
@@ -344,6 +345,14 @@ export const settings = {
     ),
   ),
   "log.segmentBytes": bytes(SEGMENT_BYTES_DEFAULT, "Size of a log segment"),
+  "log.slowAfter": allowInfinity(
+    durationSetting(
+      engine.logSlowAfterMs,
+      "Time after which a pending write to the log is reported as a health problem. With a shared log, new calls are then rejected " +
+        "until the write completes (docs/operations/high-availability.md#use-a-slow-or-distant-backend)",
+      LOG_SLOW_AFTER_MS_MIN,
+    ),
+  ),
   "batch.bytesMax": bytes(
     engine.batchBytesMax,
     "Size at which a batch of records is written without waiting for more records",

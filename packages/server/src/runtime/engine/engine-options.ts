@@ -22,6 +22,11 @@ export type EngineLimits = {
   readonly batchBytesMax: number;
   /** The maximum number of bytes that are accepted but not yet durable. Further proposals are rejected as overload. */
   readonly pendingBytesMax: number;
+  /**
+   * The log counts as slow while a write has been pending for longer than this, in ms. The engine's health is then degraded, and
+   * the leader of a shared log rejects new calls.
+   */
+  readonly logSlowAfterMs: number;
   readonly messageBytesMax: number;
   readonly attemptsMax: number;
   /** The total size of the large journals in flight at which further attempts with a large journal wait, in bytes. */
@@ -37,9 +42,14 @@ export type EngineLimits = {
   readonly crashHoldMs: number;
 };
 
+/** Below this value, the ordinary writes of a healthy log would count as slow. */
+export const LOG_SLOW_AFTER_MS_MIN = 100;
+
 export const defaultEngineLimits: EngineLimits = {
   batchBytesMax: 1024 * 1024,
   pendingBytesMax: 64 * 1024 * 1024,
+  // A healthy disk syncs in milliseconds, and a busy one in tenths of a second.
+  logSlowAfterMs: 2_000,
   messageBytesMax: 32 * 1024 * 1024,
   attemptsMax: 100_000,
   journalBudgetBytes: 256 * 1024 * 1024,

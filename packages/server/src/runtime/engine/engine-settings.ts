@@ -15,7 +15,7 @@ import {
 
 import { RESTATE_PROTOCOL_MAX, RESTATE_PROTOCOL_MIN } from "../invoker/restate/protocol-versions.ts";
 import { checkpointDefaults, type CheckpointThresholds } from "../processor/checkpointer.ts";
-import { defaultEngineLimits, type EngineLimits } from "./engine-options.ts";
+import { defaultEngineLimits, type EngineLimits, LOG_SLOW_AFTER_MS_MIN } from "./engine-options.ts";
 
 /** The settings as a program writes them. Each one that is absent has its default. */
 export type SettingOverrides = Partial<Omit<ApplySettings, "retryPolicy" | "explicitRetentions">> & {
@@ -68,6 +68,7 @@ const RULES = {
   limits: group<EngineLimits>({
     batchBytesMax: SIZE,
     pendingBytesMax: SIZE,
+    logSlowAfterMs: { ...DURATION, min: LOG_SLOW_AFTER_MS_MIN },
     messageBytesMax: { ...SIZE, min: 1 },
     attemptsMax: { ...COUNT, min: 1 },
     journalBudgetBytes: SIZE,
@@ -102,6 +103,7 @@ export const SERVER_SETTING_KEYS = {
   limits: {
     batchBytesMax: "batch.bytesMax",
     pendingBytesMax: "batch.pendingBytesMax",
+    logSlowAfterMs: "log.slowAfter",
     messageBytesMax: "session.messageBytesMax",
     attemptsMax: "session.attemptsMax",
     diskBudgetBytes: "retention.diskBudgetBytes",

@@ -210,6 +210,7 @@ export class Engine implements EngineAccess {
       checkpoints,
       batchBytesMax: limits.batchBytesMax,
       pendingBytesMax: limits.pendingBytesMax,
+      logSlowAfterMs: limits.logSlowAfterMs,
       diskSpace: () => localDiskSpace(options),
       ...(options.completions === undefined ? {} : { completions: options.completions }),
       onReplayed: options.onReplayed,
@@ -708,7 +709,7 @@ function engineHealth(
   invoker: Invoker,
   transports: ReadonlyMap<string, { readonly transport: DeploymentLink }>,
 ): EngineHealth {
-  const { failure, isFull, isSlow, logProblem, checkpointFailure } = processor;
+  const { failure, isFull, slowAppend, logProblem, checkpointFailure } = processor;
   const rejection = processor.rejectionOf();
   const slow =
     logProblem === undefined
@@ -723,8 +724,8 @@ function engineHealth(
   }
   const problem = isFull
     ? "The disk or the shared log is full, or the process has too many open files: new work is rejected"
-    : isSlow
-      ? `${slow}: recent writes have been pending for several seconds`
+    : slowAppend !== undefined
+      ? `${slow}: ${slowAppend}`
       : checkpointFailure !== undefined
         ? `The checkpoint could not be written and will be retried: ${checkpointFailure}`
         : undefined;

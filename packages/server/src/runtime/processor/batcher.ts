@@ -34,11 +34,6 @@ const DEFERRABLE_MS = 1;
 const EXPECTED_STEPS_MIN = 4;
 const EXPECTED_MS = 3;
 /**
- * An append that takes longer than this is reported as stuck. A healthy disk syncs in milliseconds, and a busy one in tenths
- * of a second.
- */
-const SLOW_APPEND_MS = 2_000;
-/**
  * No other server can take over a shared log within this time after the start of a successful append, because
  * `cluster.takeOverAfter` is at least one second.
  */
@@ -81,6 +76,7 @@ export type RecordBatcherDeps = {
   readonly clock: Clock;
   readonly log: PartitionLog;
   readonly batchBytesMax: number;
+  readonly logSlowAfterMs: number;
   /** Runs at the end of a tick, before the batch is closed. Records proposed here still join the batch. */
   readonly beforeClose: () => void;
   /** Called when a batch is durable, in position order. */
@@ -165,10 +161,10 @@ export class RecordBatcher {
     return this.#full;
   }
 
-  /** True if the disk is slow enough for the health check to report it. */
+  /** True if the oldest append has been pending for longer than `logSlowAfterMs`. */
   get isSlow(): boolean {
     const since = this.#closed[0]?.appendedAt;
-    return since !== undefined && this.#deps.clock.elapsed() - since > SLOW_APPEND_MS;
+    return since !== undefined && this.#deps.clock.elapsed() - since > this.#deps.logSlowAfterMs;
   }
 
   /** True if no other server can have taken over yet. */

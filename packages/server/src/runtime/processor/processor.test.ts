@@ -214,12 +214,12 @@ describe("a disk that takes seconds for an append", () => {
     harness.propose([harness.invoke()]);
     await waitTicks();
     clock.now = () => clock.elapsed() + 3_600_000;
-    assert.equal(processor.isSlow, false);
+    assert.equal(processor.slowAppend, undefined);
     clock.step(clock.elapsed() + 2_001);
-    assert.equal(processor.isSlow, true);
+    assert.match(processor.slowAppend, /more than 2s/);
     log.resume();
     await waitTicks();
-    assert.equal(processor.isSlow, false);
+    assert.equal(processor.slowAppend, undefined);
   });
 });
 

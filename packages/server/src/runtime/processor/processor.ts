@@ -20,7 +20,7 @@ import {
   Tables,
   type ApplySettings,
 } from "@holdfast/engine";
-import { HoldfastError, type Result } from "@holdfast/protocol";
+import { formatDuration, HoldfastError, type Result } from "@holdfast/protocol";
 import { storeRowReader, type LogBatch, type CheckpointStore, type PartitionLog } from "@holdfast/storage";
 
 import { HandlerMeters, type MetricSample, toSample, type Clock } from "../../base/index.ts";
@@ -110,6 +110,7 @@ export class PartitionProcessor {
       clock: options.clock,
       log: options.log,
       batchBytesMax: options.batchBytesMax,
+      logSlowAfterMs: options.logSlowAfterMs,
       beforeClose: () => (this.#reserve.holdsAttempts ? undefined : this.#attempts?.flush()),
       onDurable: (batch) => this.#onDurable(batch),
       onClosed: ({ bytes }) => {
@@ -271,8 +272,10 @@ export class PartitionProcessor {
     return this.#checkpointer.commitFailure;
   }
 
-  get isSlow(): boolean {
-    return this.#batcher.isSlow;
+  /** Describes an append that has been pending for too long. Undefined unless the log is slow. */
+  get slowAppend(): string | undefined {
+    if (!this.#batcher.isSlow) return undefined;
+    return `a write has been pending for more than ${formatDuration(this.#options.logSlowAfterMs)} (log.slowAfter)`;
   }
 
   /** A shared log's own explanation of why it is slow. */
@@ -342,8 +345,9 @@ export class PartitionProcessor {
     const { pendingBytes } = this.#batcher;
     // Reject if a shared log is slow, because another server may be the leader by now and could respond immediately.
     // Before `start`, only the engine's own startup proposes records. It must wait, because a rejection would fail the server.
-    if (log.isShared === true && this.#batcher.isSlow && this.#attempts !== undefined) {
-      const cause = log.trouble ?? "it has not responded for several seconds";
+    const slowAppend = log.isShared === true && this.#attempts !== undefined ? this.slowAppend : undefined;
+    if (slowAppend !== undefined) {
+      const cause = log.trouble === undefined ? slowAppend : `${slowAppend}. Last error: ${log.trouble}`;
       return new HoldfastError("not-ready", { reason: `the shared log is not accepting writes: ${cause}` });
     }
     const reason =
@@ -675,6 +679,8 @@ export type PartitionProcessorOptions = {
   readonly batchBytesMax: number;
   /** External proposals are rejected while more than this many bytes are accepted but not yet durable. */
   readonly pendingBytesMax: number;
+  /** The log counts as slow while an append has been pending for longer than this, in ms. */
+  readonly logSlowAfterMs: number;
   /** How to treat invocations that may have crashed the previous process. */
   readonly afterCrash: EngineCrashPolicy;
   /** Reads the space on the disk that holds the log and the store. See `DiskReserve`. */

@@ -218,6 +218,7 @@ export class PartitionHarness {
       checkpoints: checkpointDefaults,
       batchBytesMax: 1024 * 1024,
       pendingBytesMax: 64 * 1024 * 1024,
+      logSlowAfterMs: 2_000,
       afterCrash: { crashesMax: 20, holdMs: 30_000 },
       onFailed: (reason) => harness.failures.push(reason),
       onWarning: (message) => harness.warnings.push(message),
