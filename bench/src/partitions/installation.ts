@@ -61,7 +61,7 @@ export class Installation {
         "partitions.count": setup.partitions,
         ...(log && { "log.url": log.url, "cluster.name": `server-${index}` }),
       };
-      const process = opened.use(await EngineProcess.start({ data, settings }));
+      const process = opened.use(await EngineProcess.start({ data, settings, detectsSlowLog: true }));
       installation.#servers.push({ process, data });
       if (index > 0) continue;
       const ports = { ingressPort: portOf(process.ingressUrl), adminPort: portOf(process.adminUrl) };

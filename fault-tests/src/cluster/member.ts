@@ -69,6 +69,7 @@ export class ClusterMember {
     this.#engine = await EngineProcess.start({
       data,
       wrapper: machine.wrapper,
+      detectsSlowLog: true,
       settings: {
         ...SETTINGS,
         "ingress.host": own,

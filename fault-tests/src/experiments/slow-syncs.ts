@@ -51,7 +51,12 @@ async function run(scope: RunContext): Promise<Finding> {
       when: `${FIRST_SLOW}+`,
     };
     const wrapper = watchingTracer(scope.directory.file(`slow-${delayMs}.trace`), ["fdatasync"], [injection]);
-    const engine = await EngineProcess.start({ data: testbed.data, settings: SETTINGS, wrapper });
+    const engine = await EngineProcess.start({
+      data: testbed.data,
+      settings: SETTINGS,
+      wrapper,
+      detectsSlowLog: true,
+    });
     try {
       const flood = new Flood({ ...floodOf(testbed, engine), callers: 200, bodyBytes: 64 * 1024 });
       const seen = await watch(engine, Math.max(3_000, delayMs * 1.2));

@@ -4,7 +4,13 @@ import { test } from "node:test";
 
 import { type Context, event, handler, service } from "@holdfast/sdk/v1";
 import { Holdfast } from "@holdfast/server";
-import { postgresPrograms, PostgresServer, TemporaryDirectory, until } from "@holdfast/testkit";
+import {
+  BUSY_MACHINE_LIMITS,
+  postgresPrograms,
+  PostgresServer,
+  TemporaryDirectory,
+  until,
+} from "@holdfast/testkit";
 
 /** The entries by idempotency key. */
 const books = new Map<string, string>();
@@ -104,6 +110,7 @@ test("a rollout to embedded replicas and its rollback lose and double nothing", 
       services: RELEASES[release],
       release,
       cluster,
+      limits: BUSY_MACHINE_LIMITS,
     });
     resources.defer(() => engine.close());
     await until(() => engine.cluster?.notReadyReason === undefined);

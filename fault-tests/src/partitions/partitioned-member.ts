@@ -116,7 +116,7 @@ export class PartitionedMember implements AsyncDisposable {
       "cluster.takeOverAfter": `${takeOverMs}ms`,
       ...storage.settings,
     };
-    this.#processes.push(spawnEngine({ ...storage, data, settings }));
+    this.#processes.push(spawnEngine({ ...storage, data, settings, detectsSlowLog: true }));
   }
 
   async whenReady(): Promise<void> {

@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import { after, before, describe, it } from "node:test";
 
 import { object } from "@holdfast/sdk";
-import { EngineProcess, fetchWhenWritable, TemporaryDirectory, until } from "@holdfast/testkit";
+import { EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { openEntries } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
@@ -22,7 +22,7 @@ const counter = object("counter", {
 });
 
 async function add({ ingressUrl }: EngineProcess): Promise<unknown> {
-  return (await fetchWhenWritable(`${ingressUrl}/counter/a/add`, { method: "POST" })).json();
+  return (await fetch(`${ingressUrl}/counter/a/add`, { method: "POST" })).json();
 }
 
 for (const { name, skip, start: startBackend } of LOG_BACKENDS)

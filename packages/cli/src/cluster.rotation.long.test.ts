@@ -94,7 +94,14 @@ async function rotateUnderLoad(
   const [servers, replicas] = [[], []];
   for (const name of ["leader", "follower"]) {
     servers.push(
-      stack.use(await EngineProcess.start({ data: folder.file(name), settings, environment: aws[identity] })),
+      stack.use(
+        await EngineProcess.start({
+          data: folder.file(name),
+          settings,
+          environment: aws[identity],
+          detectsSlowLog: true,
+        }),
+      ),
     );
     replicas.push(
       stack.use(

@@ -67,6 +67,7 @@ for (const { name, skip, start: startBackend } of LOG_BACKENDS)
         await EngineProcess.start({
           data: folder.file(directory),
           settings: { "log.url": url, "cluster.takeOverAfter": "2s" },
+          detectsSlowLog: true,
         }),
       );
     before(async () => {

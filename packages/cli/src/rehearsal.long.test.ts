@@ -11,7 +11,7 @@ import { it } from "node:test";
 
 import { object, service } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
-import { EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
+import { BUSY_MACHINE_SETTINGS, EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { openEntries } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import {
@@ -34,7 +34,7 @@ const rehearsal = (settings) => [
 ];
 
 async function start(settings, services = []) {
-  const config = loadConfig({ arguments: { ...PORTS, ...settings } });
+  const config = loadConfig({ arguments: { ...PORTS, ...BUSY_MACHINE_SETTINGS, ...settings } });
   const server = await startServer({ config, services, onLog: () => {} });
   return Object.assign(server, {
     cli: commandsWith(() => addressesOf(server)),

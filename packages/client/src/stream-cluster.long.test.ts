@@ -9,6 +9,7 @@ import { it } from "node:test";
 import { serve } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
 import {
+  BUSY_MACHINE_SETTINGS,
   makeCertificate,
   postgresPrograms,
   PostgresServer,
@@ -20,7 +21,9 @@ import { connect } from "./index.ts";
 import { paid, take, writer } from "./testing/stream-server.ts";
 
 function start(data, settings) {
-  const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0, ...settings } });
+  const config = loadConfig({
+    arguments: { data, "ingress.port": 0, "admin.port": 0, ...BUSY_MACHINE_SETTINGS, ...settings },
+  });
   return startServer({ config, onLog: () => {} });
 }
 

@@ -1,12 +1,14 @@
+import { BUSY_MACHINE_SETTINGS } from "./busy-machine.ts";
 import { killProcess, type Exit } from "./child.ts";
-import { fetchWhenWritable } from "./fetch-when-writable.ts";
-import { HoldfastProcess, type HoldfastOptions } from "./holdfast-process.ts";
+import { HOLDFAST, HoldfastProcess, type HoldfastOptions } from "./holdfast-process.ts";
 
 export type EngineOptions = HoldfastOptions & {
   /** The data directory. */
   readonly data: string;
   /** Settings that override the defaults, as `--set KEY=VALUE` does. */
   readonly settings?: Readonly<Record<string, string | number>>;
+  /** Omits `BUSY_MACHINE_SETTINGS`. For benchmarks, and for tests of a slow or unreachable log. */
+  readonly detectsSlowLog?: boolean;
 };
 
 type Ready = {
@@ -74,11 +76,7 @@ export class EngineProcess implements AsyncDisposable {
   async register(url: string): Promise<void> {
     const headers = { "content-type": "application/json" };
     const body = JSON.stringify({ url });
-    const response = await fetchWhenWritable(`${this.adminUrl}/deployments`, {
-      method: "POST",
-      headers,
-      body,
-    });
+    const response = await fetch(`${this.adminUrl}/deployments`, { method: "POST", headers, body });
     const text = await response.text();
     if (!response.ok) throw new Error(`cannot register ${url}: ${response.status} ${text}`);
   }
@@ -122,8 +120,15 @@ export class EngineStartError extends Error {
 }
 
 /** Spawns a server without waiting for it, for tests in which it may fail to start. */
-export function spawnEngine({ data, settings = {}, ...options }: EngineOptions): HoldfastProcess {
-  const sets = Object.entries(settings).flatMap(([key, value]) => ["--set", `${key}=${value}`]);
+export function spawnEngine({
+  data,
+  settings,
+  detectsSlowLog = false,
+  ...options
+}: EngineOptions): HoldfastProcess {
+  const isThisCheckout = (options.program ?? HOLDFAST) === HOLDFAST;
+  const all = { ...(isThisCheckout && !detectsSlowLog ? BUSY_MACHINE_SETTINGS : {}), ...settings };
+  const sets = Object.entries(all).flatMap(([key, value]) => ["--set", `${key}=${value}`]);
   const ports = ["--ingress-port", "0", "--admin-port", "0"];
   return new HoldfastProcess(["serve", "--data", data, ...ports, "--json", ...sets], options);
 }

@@ -1,4 +1,5 @@
 export { atExit } from "./at-exit.ts";
+export { BUSY_MACHINE_LIMITS, BUSY_MACHINE_SETTINGS } from "./busy-machine.ts";
 export { cachedBuild } from "./cached-build.ts";
 export { type CertificateOptions, makeCertificate, type TestCertificate } from "./certificate.ts";
 export { Child, type ChildOptions, type ChildResult, type Exit, killProcess } from "./child.ts";
@@ -7,7 +8,6 @@ export { OptionError, parseOptions, readNames, readNumber, readInteger, runComma
 export { byDepth, type Depth, testDepth } from "./depth.ts";
 export { readSection, tableRows, writeSection } from "./document-section.ts";
 export { type EngineOptions, EngineProcess, EngineStartError, spawnEngine } from "./engine-process.ts";
-export { fetchWhenWritable, isSlowLogRejection } from "./fetch-when-writable.ts";
 export { freePort } from "./free-port.ts";
 export { assertGenerated, IS_UPDATING } from "./generated.ts";
 export {

@@ -10,9 +10,7 @@ import { serve, type Servable, type ServedEndpoint } from "@holdfast/sdk";
 import {
   freePort,
   EngineProcess,
-  isSlowLogRejection,
   TemporaryDirectory,
-  until,
   type EngineOptions,
   type Json,
 } from "@holdfast/testkit";
@@ -28,13 +26,9 @@ export function addressesOf({ ingressUrl, adminUrl }: { ingressUrl: string; admi
 /** Returns helpers that run commands. `variables` is called for each command, because a restarted server has different ports. */
 export function commandsWith(variables: () => Variables = () => ({})) {
   const run = (...argv: readonly string[]) => runInProcess(argv, { variables: variables(), now: Date.now });
-  /** Runs a command, asserts that it succeeds, and returns its stdout. Repeats it while the shared log is slow. */
+  /** Runs a command, asserts that it succeeds, and returns its stdout. */
   const text = async (...argv: readonly string[]): Promise<string> => {
-    const { code, stdout, stderr } = await until(
-      () => run(...argv).then((ended) => (ended.code === 0 || !isSlowLogRejection(ended.stderr)) && ended),
-      "the shared log to respond",
-      { pauseMs: 100 },
-    );
+    const { code, stdout, stderr } = await run(...argv);
     assert.equal(code, 0, `${argv.join(" ")}: ${stdout}${stderr}`);
     return stdout;
   };

@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { event, handler, object, serve, service, type Context, type ValueCodec } from "@holdfast/sdk";
 import { loadConfig, startServer, type RunningServer } from "@holdfast/server";
-import { freePort, TemporaryDirectory } from "@holdfast/testkit";
+import { BUSY_MACHINE_SETTINGS, freePort, TemporaryDirectory } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { connect, type Client, type StreamEvent } from "../index.ts";
@@ -58,7 +58,9 @@ export async function startStreamServer(settings: object = {}, codec?: ValueCode
   const directory = new TemporaryDirectory();
   const logged: unknown[] = [];
   const ports = { "ingress.port": await freePort(), "admin.port": await freePort() };
-  const config = loadConfig({ arguments: { data: join(directory.path, "data"), ...ports, ...settings } });
+  const config = loadConfig({
+    arguments: { data: join(directory.path, "data"), ...ports, ...BUSY_MACHINE_SETTINGS, ...settings },
+  });
   const start = (): Promise<RunningServer> => startServer({ config, onLog: (line) => logged.push(line) });
   const endpoint = await serve({
     services: [writer, ledger],

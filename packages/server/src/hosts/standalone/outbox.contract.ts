@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
 import { object, service, workflow } from "@holdfast/sdk";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { BUSY_MACHINE_SETTINGS, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { PASSWORD } from "../../behavior/transactions/testing/user-databases.ts";
 import { openPool } from "../../behavior/transactions/testing/user-pool.ts";
@@ -26,6 +26,7 @@ export async function serveOutbox(t, settings, calls = [], more = []) {
     "ingress.port": 0,
     "admin.port": 0,
     "outbox.interval": "5ms",
+    ...BUSY_MACHINE_SETTINGS,
     ...settings,
   };
   const lines = [];

@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 
 import { service, TerminalError } from "@holdfast/sdk";
 import {
+  BUSY_MACHINE_SETTINGS,
   Child,
   freePort,
   postgresPrograms,
@@ -83,6 +84,7 @@ describe("Prometheus", { skip: needs }, () => {
             // The first backup is taken shortly after startup.
             "backup.to": join(directory, "backups"),
             ...clusterAt(broker),
+            ...BUSY_MACHINE_SETTINGS,
             "log.url": database.url(),
           },
         }),

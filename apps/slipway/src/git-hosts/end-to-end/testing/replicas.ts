@@ -9,7 +9,7 @@ import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 
-import { Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
+import { BUSY_MACHINE_SETTINGS, Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { MariadbServer } from "@holdfast/testkit/mariadb";
 
 import { KubernetesCluster } from "../../../../../../e2e/src/servers/kubernetes-cluster.ts";
@@ -102,6 +102,7 @@ async function startServices(resources: AsyncDisposableStack) {
   const config = {
     database: await database.createDatabase("secret", "metadata"),
     sharedLog: await database.createDatabase("secret", "log"),
+    sharedLogSlowAfter: BUSY_MACHINE_SETTINGS["log.slowAfter"],
     store: "s3://slipway/test",
     storeEndpoint: store.url,
     storeCredentialsFile: "credentials",

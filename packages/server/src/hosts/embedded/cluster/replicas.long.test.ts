@@ -8,7 +8,14 @@ import { after, before, describe, it, type TestContext } from "node:test";
 
 import { event, handler, object, raw, service, TerminalError, workflow } from "@holdfast/sdk";
 import { SharedLog } from "@holdfast/storage/shared";
-import { MockAws, postgresPrograms, PostgresServer, TemporaryDirectory, until } from "@holdfast/testkit";
+import {
+  BUSY_MACHINE_LIMITS,
+  MockAws,
+  postgresPrograms,
+  PostgresServer,
+  TemporaryDirectory,
+  until,
+} from "@holdfast/testkit";
 import { z } from "zod";
 
 import { systemClock } from "../../../base/index.ts";
@@ -86,6 +93,7 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
       dir: folder.file(`replica-${count++}`),
       services,
       cluster: { takeOverAfter: "1m", ...cluster },
+      limits: BUSY_MACHINE_LIMITS,
       log() {},
       onWarning() {},
       ...options,

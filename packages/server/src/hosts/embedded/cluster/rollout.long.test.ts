@@ -9,7 +9,13 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { event, handler, object, raw, service, verifyGitHub, workflow } from "@holdfast/sdk";
-import { postgresPrograms, PostgresServer, TemporaryDirectory, until } from "@holdfast/testkit";
+import {
+  BUSY_MACHINE_LIMITS,
+  postgresPrograms,
+  PostgresServer,
+  TemporaryDirectory,
+  until,
+} from "@holdfast/testkit";
 import { z } from "zod";
 
 import { Holdfast } from "../../../index.ts";
@@ -50,6 +56,7 @@ describe(
           dir: folder.file(`replica-${count++}`),
           services,
           cluster: { log, takeOverAfter: "1m", ...cluster },
+          limits: BUSY_MACHINE_LIMITS,
           log() {},
           onWarning() {},
           ...options,

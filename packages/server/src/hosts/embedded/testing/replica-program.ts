@@ -3,6 +3,7 @@
 import { once } from "node:events";
 
 import { object } from "@holdfast/sdk";
+import { BUSY_MACHINE_LIMITS } from "@holdfast/testkit";
 
 import { Holdfast } from "../holdfast.ts";
 
@@ -20,6 +21,7 @@ const engine = await Holdfast.open({
   services: [counter],
   // No completed invocation remains, so only the log can tell whether a call has run.
   settings: { journalRetentionMs: 0 },
+  limits: BUSY_MACHINE_LIMITS,
   cluster: {
     log,
     takeOverAfter: "3s",

@@ -1,6 +1,7 @@
 /** Two releases of a service. As a program, this runs a replica of the second one. */
 
 import { event, handler, service } from "@holdfast/sdk";
+import { BUSY_MACHINE_LIMITS } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { Holdfast } from "../holdfast.ts";
@@ -20,5 +21,5 @@ export const v2 = service("shop", {
 if (import.meta.main) {
   const [dir = "", log = ""] = process.argv.slice(2);
   process.once("disconnect", () => process.exit());
-  await Holdfast.open({ dir, services: [v2], cluster: { log }, onWarning() {} });
+  await Holdfast.open({ dir, services: [v2], cluster: { log }, limits: BUSY_MACHINE_LIMITS, onWarning() {} });
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 
 import { object, service, workflow } from "@holdfast/sdk";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { BUSY_MACHINE_SETTINGS, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig } from "../config.ts";
 import { startServer } from "../server.ts";
@@ -20,7 +20,15 @@ export async function serveKafka(t, settings = {}, more = []) {
   ];
   const lines = [];
   const server = await startServer({
-    config: loadConfig({ arguments: { data: folder.path, "ingress.port": 0, "admin.port": 0, ...settings } }),
+    config: loadConfig({
+      arguments: {
+        data: folder.path,
+        "ingress.port": 0,
+        "admin.port": 0,
+        ...BUSY_MACHINE_SETTINGS,
+        ...settings,
+      },
+    }),
     services,
     onLog: (line) => lines.push(line),
   });

@@ -11,7 +11,7 @@ import { evenLayout, partitionOfId, routeToPartition, streamKey } from "@holdfas
 import { serve } from "@holdfast/sdk";
 import { createPartitionLayout, partitionDirectory, readLayoutFile } from "@holdfast/storage/data-directory";
 import { growPartitionCount } from "@holdfast/storage/growth";
-import { freePort, TemporaryDirectory } from "@holdfast/testkit";
+import { BUSY_MACHINE_SETTINGS, freePort, TemporaryDirectory } from "@holdfast/testkit";
 
 import { systemClock } from "../../../base/clock.ts";
 import { PartitionPeers } from "../../../cluster/partition-peers.ts";
@@ -46,7 +46,9 @@ export function servePartitions(t, services, settings = {}) {
 
 async function startPartitions(opened: AsyncDisposableStack, services, settings) {
   const folder = opened.use(new TemporaryDirectory());
-  const config = loadConfig({ arguments: { data: folder.path, "partitions.count": 3, ...settings } });
+  const config = loadConfig({
+    arguments: { data: folder.path, "partitions.count": 3, ...BUSY_MACHINE_SETTINGS, ...settings },
+  });
   // If `settings.data` names a directory with partitions, they are served, and no deployment is registered.
   const { generation, ...layout } =
     readLayoutFile(config.values.data) ??

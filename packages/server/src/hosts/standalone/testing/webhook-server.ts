@@ -5,7 +5,7 @@ import { createHmac } from "node:crypto";
 import type { TestContext } from "node:test";
 
 import { serve } from "@holdfast/sdk";
-import { freePort, TemporaryDirectory, type Json } from "@holdfast/testkit";
+import { BUSY_MACHINE_SETTINGS, freePort, TemporaryDirectory, type Json } from "@holdfast/testkit";
 
 import { loadConfig } from "../config.ts";
 import { startServer } from "../server.ts";
@@ -33,7 +33,13 @@ export async function startWebhookServer(t: TestContext, services, settings = {}
   const directory = new TemporaryDirectory();
   const port = await freePort();
   const config = loadConfig({
-    arguments: { data: directory.path, "ingress.port": 0, "admin.port": 0, ...settings },
+    arguments: {
+      data: directory.path,
+      "ingress.port": 0,
+      "admin.port": 0,
+      ...BUSY_MACHINE_SETTINGS,
+      ...settings,
+    },
   });
   const start = () => startServer({ config, onLog: () => {} });
   let endpoint;

@@ -1,0 +1,15 @@
+/**
+ * On a busy machine, a write to the log can take several seconds. With the default limit, an engine would then reject calls and
+ * report a health problem. Harnesses use these values for all tests that are not about a slow or unreachable log.
+ */
+
+/** Longer than any wait in a test. */
+const LOG_SLOW_AFTER_MS = 600_000;
+
+/** Settings for a server. Earlier releases reject them. */
+export const BUSY_MACHINE_SETTINGS: { readonly "log.slowAfter": string } = {
+  "log.slowAfter": `${LOG_SLOW_AFTER_MS}ms`,
+};
+
+/** The `limits` of an embedded engine. */
+export const BUSY_MACHINE_LIMITS: { readonly logSlowAfterMs: number } = { logSlowAfterMs: LOG_SLOW_AFTER_MS };
