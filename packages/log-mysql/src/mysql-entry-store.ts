@@ -13,6 +13,8 @@
 import { hash } from "node:crypto";
 
 import {
+  APPEND_TIMEOUT_OPTIONS,
+  parseAppendTimeout,
   scanForGaps,
   type LogPositionRange,
   type SharedLogStore,
@@ -40,7 +42,11 @@ import {
 } from "./tables.ts";
 import { mysqlTlsWarning } from "./tls-options.ts";
 
-const OPTIONS = ["prefix=NAME", ...REPLICATION_POLICIES.map((policy) => `replication=${policy}`)];
+const OPTIONS = [
+  "prefix=NAME",
+  ...REPLICATION_POLICIES.map((policy) => `replication=${policy}`),
+  ...APPEND_TIMEOUT_OPTIONS.map((name) => `${name}=SECONDS`),
+];
 /** The name of the value that holds the position of the first entry. */
 const FIRST = "first position";
 /** The maximum number of entries and bytes in one response. Its last entry can exceed the byte limit. Vitess allows 16 MiB. */
@@ -66,12 +72,14 @@ export async function openMysqlLogStore(
   const policy = REPLICATION_POLICIES.find((each) => each === replication);
   if (policy === undefined)
     throw new Error('the option "replication" must be "unconfirmed", "required" or "optional"');
+  const appendTimeoutMs = parseAppendTimeout(options);
   const driver = await loadMysqlDriver();
   const proof = `INSERT INTO ${tables.proof} SELECT 1, 1 FROM DUAL WHERE ${IS_WRITABLE_SQL} ON DUPLICATE KEY UPDATE count = count + 1`;
   const store = new MysqlEntryStore(
     `${servers[0]?.database}.${prefix}`,
     tables,
     mysqlTlsWarning(options),
+    appendTimeoutMs,
     (onCaution) => new MysqlLogConnection({ driver, policy, proof, onCaution }, servers),
   );
   await store.open(prefix, suffix === "", inspect).catch(async (error: unknown) => {
@@ -86,6 +94,8 @@ class MysqlEntryStore implements SharedLogStore {
   readonly location: string;
   readonly #warnings: Partial<Record<"tls" | "login" | "proxy" | "server", string | undefined>>;
   readonly #tables: LogTableNames;
+  /** The timeout for each part of an entry. Undefined selects that of other requests. */
+  readonly #appendTimeoutMs: number | undefined;
   readonly #writer: MysqlLogConnection;
   readonly #reader: MysqlLogConnection;
   /** An SQL expression for the position of the very first entry. */
@@ -95,12 +105,14 @@ class MysqlEntryStore implements SharedLogStore {
     location: string,
     tables: LogTableNames,
     tls: string | undefined,
+    appendTimeoutMs: number | undefined,
     connect: (onCaution: (caution: string | undefined) => void) => MysqlLogConnection,
   ) {
     const onCaution = (caution: string | undefined): void => void (this.#warnings.server = caution);
     this.#warnings = { tls };
     this.location = location;
     this.#tables = tables;
+    this.#appendTimeoutMs = appendTimeoutMs;
     this.#writer = connect(onCaution);
     this.#reader = connect(onCaution);
     this.#beginning = `COALESCE((SELECT CAST(value AS SIGNED) FROM ${tables.value} WHERE name = '${FIRST}'), 1)`;
@@ -170,6 +182,7 @@ class MysqlEntryStore implements SharedLogStore {
         await this.#writer.write(
           `INSERT INTO ${entry_part} VALUES (?, ?, ?, ?) ON DUPLICATE KEY UPDATE part = part`,
           [position, content, part, bytes.subarray(part * BLOB_PART_BYTES, (part + 1) * BLOB_PART_BYTES)],
+          this.#appendTimeoutMs,
         );
       // The database rejects a null position. `INSERT … SELECT` would copy the bytes to a temporary table.
       const insert = `INSERT INTO ${entry} VALUES (IF((${isNext}) AND ${IS_WRITABLE_SQL}, ?, NULL), ?, ?)`;
@@ -183,7 +196,7 @@ class MysqlEntryStore implements SharedLogStore {
           await session.prove();
           return "refused";
         }
-      });
+      }, this.#appendTimeoutMs);
     } catch (error) {
       const number = mysqlErrno(error);
       if (number === DISK_FULL || number === TABLE_FULL) return "full";

@@ -3,12 +3,11 @@ import { randomBytes } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
 import { SharedLog } from "@holdfast/storage/shared";
-import { until } from "@holdfast/testkit";
+import { until, withLongTimeouts } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/shared-log-store.contract.ts";
 import { openMysqlLogStore } from "./mysql-entry-store.ts";
-import { TimeoutError } from "./timeout.ts";
 
 /** Defaults that would break the log if its sessions used them. */
 const ADVERSE = [
@@ -20,13 +19,6 @@ const ADVERSE = [
   "--init-connect=SET sql_safe_updates = 1, sql_select_limit = 1",
 ];
 
-/** On a busy machine, writing a part can time out. `SharedLog` then repeats the put, and so does this function. */
-function putLarge(store, position: number, bytes: Uint8Array): Promise<string> {
-  return until(() =>
-    store.put(position, bytes).catch((error) => assert.ok(error instanceof TimeoutError, error)),
-  );
-}
-
 for (const flavor of ["MySQL", "MariaDB"] as const)
   describe(`with ${flavor} and a replica`, { skip: lacksMysql(flavor) }, () => {
     let pair: MysqlPair;
@@ -34,7 +26,7 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
     after(() => pair[Symbol.asyncDispose]());
 
     const open = async (t, prefix: string, url = pair.url(`prefix=${prefix}`)) => {
-      const store = await openMysqlLogStore(url);
+      const store = await openMysqlLogStore(withLongTimeouts(url));
       t.after(() => store.close());
       return store;
     };
@@ -46,7 +38,7 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       await pair.primary.query(`SET GLOBAL ${name} = ?`, [value]);
     };
 
-    testSharedLogIn(flavor, (name) => openMysqlLogStore(pair.url(`prefix=${name}`)));
+    testSharedLogIn(flavor, (name) => openMysqlLogStore(withLongTimeouts(pair.url(`prefix=${name}`))));
 
     it("an append is one commit, and a follower commits nothing", async (t) => {
       const logOn = async (writer: string) =>
@@ -87,10 +79,10 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
     it("competing entries that exceed the packet limit are not mixed, and trimming removes all of their parts", async (t) => {
       const stores = [await open(t, "large"), await open(t, "large")];
       const contents = stores.map(() => randomBytes(9_000_000));
-      const outcomes = await Promise.all(stores.map((store, index) => putLarge(store, 1, contents[index])));
+      const outcomes = await Promise.all(stores.map((store, index) => store.put(1, contents[index])));
       assert.deepEqual(outcomes.toSorted(), ["refused", "stored"]);
       const [store] = stores;
-      await putLarge(store, 2, contents[0]);
+      await store.put(2, contents[0]);
       await store.put(3, Buffer.from("small"));
       const read = await store.read(1);
       assert.deepEqual(
@@ -195,6 +187,14 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
     it("a server that does not sync each commit causes a warning", async (t) => {
       await setting(t, "sync_binlog", 0);
       assert.match((await open(t, "hasty")).caution, /^MySQL is running with sync_binlog = 0 instead of 1/);
+    });
+
+    it("append_timeout limits a write", async (t) => {
+      const store = await openMysqlLogStore(pair.url("prefix=frozen&append_timeout=2&connect_timeout=60"));
+      t.after(() => store.close());
+      pair.primary.signal("SIGSTOP");
+      t.after(() => pair.primary.signal("SIGCONT"));
+      await assert.rejects(store.put(1, Buffer.from("a")), /timed out after 2000 ms/);
     });
 
     it("appends continue after the primary is killed and restarted", async (t) => {

@@ -29,7 +29,7 @@ import { openNatsStreams, NATS_NO_STREAM_CODE, type NatsStreamNames } from "./st
 const FULL = new Set([10_077, 10_002, 10_023, 10_047]);
 
 /**
- * The base timeout of a write, in milliseconds. A leader change silently drops in-flight writes, so it stalls writes for
+ * The default base timeout of a write, in milliseconds. A leader change silently drops in-flight writes, so it stalls writes for
  * this long.
  */
 const PUT_MS = 1_000;
@@ -66,7 +66,13 @@ export async function openNatsLogStore(
   const writer = await NatsClient.open(driver, where);
   try {
     const { names, bytesMax } = await openNatsStreams(writer, where, inspect);
-    return new NatsEntryStore(writer, await NatsClient.open(driver, where), names, bytesMax);
+    return new NatsEntryStore(
+      writer,
+      await NatsClient.open(driver, where),
+      names,
+      bytesMax,
+      where.appendTimeoutMs,
+    );
   } catch (error) {
     await writer.close();
     throw error;
@@ -94,12 +100,20 @@ class NatsEntryStore implements SharedLogStore {
   readonly #reader: NatsClient;
   readonly #names: NatsStreamNames;
   readonly #chunks: NatsChunkStore;
+  readonly #appendTimeoutMs: number;
   /** The last result of `#readFirst`. */
   #first = 1;
   /** The servers whose replica is missing entries and that were already asked to step down. */
   readonly #dismissed = new Set<string>();
 
-  constructor(writer: NatsClient, reader: NatsClient, names: NatsStreamNames, bytesMax: number | undefined) {
+  constructor(
+    writer: NatsClient,
+    reader: NatsClient,
+    names: NatsStreamNames,
+    bytesMax: number | undefined,
+    appendTimeoutMs: number = PUT_MS,
+  ) {
+    this.#appendTimeoutMs = appendTimeoutMs;
     this.bytesMax = bytesMax;
     this.#writer = writer;
     this.#reader = reader;
@@ -195,7 +209,7 @@ class NatsEntryStore implements SharedLogStore {
       const { rest, location } = await this.#split(position, bytes);
       const seq = await this.#writer.publish(this.#names.entrySubject, rest, {
         expect: { lastSequence: position - 1 },
-        timeout: PUT_MS + rest.length / PUT_BYTES_PER_MS,
+        timeout: this.#appendTimeoutMs + rest.length / PUT_BYTES_PER_MS,
         retries: 1,
         ...(location === undefined ? {} : { headers: this.#writer.header(PIECES, location) }),
       });

@@ -14,6 +14,7 @@ import {
   NatsServers,
   temporaryDirectory,
   until,
+  withLongTimeouts,
 } from "@holdfast/testkit";
 import { jetstreamManager, type JetStreamManager } from "@nats-io/jetstream";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
@@ -67,7 +68,7 @@ if (natsProgram() === undefined) {
         await servers.stop();
       });
 
-      testSharedLogIn("NATS JetStream", (name) => openNatsLogStore(servers.url(name)));
+      testSharedLogIn("NATS JetStream", (name) => openNatsLogStore(withLongTimeouts(servers.url(name))));
 
       it("a log has as many copies as there are servers", async (t) => {
         await openFor(t, servers.url("copies"));
@@ -152,7 +153,7 @@ if (natsProgram() === undefined) {
       });
 
       it("appends continue after the stream's leader is killed", async (t) => {
-        const store = await openFor(t, servers.url("killed"));
+        const store = await openFor(t, servers.url("killed"), { stopsServer: true });
         const log = await leading(store);
         const killed = await leaderOf("killed-entries");
         await appendTo(log);
@@ -179,7 +180,7 @@ if (natsProgram() === undefined) {
 
       it("a server that is partitioned from the others is not trusted", async (t) => {
         const leader = await leaderOf("copies-entries");
-        const store = await openFor(t, `nats://127.0.0.1:${leader.port}/copies`);
+        const store = await openFor(t, `nats://127.0.0.1:${leader.port}/copies`, { stopsServer: true });
         const others = servers.all.filter((server) => server !== leader);
         for (const server of others) server.signal("SIGSTOP");
         await until(() =>
@@ -222,7 +223,7 @@ if (natsProgram() === undefined) {
       ] as const) {
         it(`the whole log is readable when the leader is a replica ${damage}`, async (t) => {
           const stream = `${harm.name}-entries`;
-          const store = await openFor(t, servers.url(harm.name));
+          const store = await openFor(t, servers.url(harm.name), { stopsServer: true });
           const log = await leading(store);
           // These fill two files.
           for (let entry = 0; entry < 100; entry++) await appendTo(log, 100_000);
@@ -235,7 +236,7 @@ if (natsProgram() === undefined) {
           assert.notEqual(await lostBy(damaged, stream, 101), 0);
 
           assert.equal(await appendTo(log), "ok");
-          const other = await openFor(t, servers.url(harm.name));
+          const other = await openFor(t, servers.url(harm.name), { stopsServer: true });
           // The damaged leader must step down, or other replicas would lose the same entries when they catch up from it.
           if (harm !== changeBit) {
             assert.deepEqual(await other.range(), { first: 1, last: 102 });
@@ -282,6 +283,18 @@ if (natsProgram() === undefined) {
     await assert.rejects(openNatsLogStore(`tls://me:a%40b@${host}`), /certificate/);
   });
 
+  it("append-timeout lets a write outlast the default timeout", async (t) => {
+    const servers = await NatsServers.start(1);
+    t.after(() => servers.stop());
+    const patient = await openFor(t, servers.url("patient"));
+    const standard = await openFor(t, servers.url("standard"), { stopsServer: true });
+    servers.all[0].signal("SIGSTOP");
+    const stored = patient.put(1, Buffer.from("entry"));
+    await assert.rejects(standard.put(1, Buffer.from("entry")), /timeout|timed out/i);
+    servers.all[0].signal("SIGCONT");
+    assert.equal(await stored, "stored");
+  });
+
   it("the local address is correct behind a proxy", async (t) => {
     const servers = await NatsServers.start(1);
     t.after(() => servers.stop());
@@ -321,8 +334,9 @@ it("old servers are rejected with a suggested fix", async (t) => {
   );
 });
 
-async function openFor(t: TestContext, url: string): Promise<SharedLogStore> {
-  const store = await openNatsLogStore(url);
+/** A test that stops a server needs the default timeouts, because NATS then drops writes silently. */
+async function openFor(t: TestContext, url: string, { stopsServer = false } = {}): Promise<SharedLogStore> {
+  const store = await openNatsLogStore(stopsServer ? url : withLongTimeouts(url));
   t.after(() => store.close());
   return store;
 }

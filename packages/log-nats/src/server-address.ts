@@ -3,8 +3,10 @@
 import { resolve } from "node:path";
 
 import {
+  APPEND_TIMEOUT_OPTIONS,
   type DatabasePasswordProvider,
   isDatabaseLoginOption,
+  parseAppendTimeout,
   parseDatabaseLogin,
 } from "@holdfast/storage/shared";
 import type { ConnectionOptions } from "@nats-io/transport-node";
@@ -19,6 +21,7 @@ export type ParsedNatsUrl = {
   readonly bytesMax: number;
   /** The storage limit for the checkpoints and large entries of a new log, in bytes. */
   readonly filesBytesMax?: number;
+  readonly appendTimeoutMs?: number;
   readonly credsFile?: string;
   readonly readPassword?: DatabasePasswordProvider;
   /** Allows servers that are known to lose entries, for tests. */
@@ -40,6 +43,7 @@ const OPTIONS = [
   "creds",
   "password-file",
   "connect-timeout",
+  ...APPEND_TIMEOUT_OPTIONS,
 ];
 
 /** Parses an address. Errors describe the problem without revealing the password. */
@@ -68,7 +72,10 @@ export function parseNatsUrl(text: string, password?: DatabasePasswordProvider):
   if (credsFile !== null && (login ?? readPassword) !== undefined)
     throw new Error('Option "creds" in the NATS URL cannot be combined with a user, password or token');
   // The default for a database is too long, because even a single NATS server can advertise others to fail over to.
-  const hasTimeout = [...options.keys()].some((option) => /timeout$/i.test(option));
+  const hasTimeout = [...options.keys()].some(
+    (option) => isDatabaseLoginOption(option) && /timeout$/i.test(option),
+  );
+  const appendTimeoutMs = parseAppendTimeout(options);
   const filesBytesMax = numberOption(options, "files-bytes-max");
   return {
     connection: {
@@ -82,6 +89,7 @@ export function parseNatsUrl(text: string, password?: DatabasePasswordProvider):
     replicas: numberOption(options, "replicas"),
     bytesMax: numberOption(options, "bytes-max") ?? -1,
     ...(filesBytesMax !== undefined && { filesBytesMax }),
+    ...(appendTimeoutMs !== undefined && { appendTimeoutMs }),
     ...(credsFile !== null && { credsFile: resolve(credsFile) }),
     ...(readPassword && { readPassword }),
     allowOldServers: options.has("allow-old-servers"),

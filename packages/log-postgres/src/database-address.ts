@@ -9,8 +9,10 @@ import { getCACertificates, type ConnectionOptions } from "node:tls";
 
 import { closestName } from "@holdfast/protocol";
 import {
+  APPEND_TIMEOUT_OPTIONS,
   type DatabaseLogin,
   type DatabasePasswordProvider,
+  parseAppendTimeout,
   parseDatabaseLogin,
 } from "@holdfast/storage/shared";
 
@@ -21,6 +23,7 @@ export type ParsedPostgresUrl = {
   readonly schema: string;
   /** Set for `sslrootcert=system`, which the driver would treat as a file name. The driver handles all other options itself. */
   readonly tls?: ConnectionOptions;
+  readonly appendTimeoutMs?: number;
 };
 
 const PARTS = /^(postgres(?:ql)?:\/\/)([^@/]*@)?([^/?]*)([^?]*)(?:\?(.*))?$/i;
@@ -54,10 +57,16 @@ export function parsePostgresUrl(text: string, suffix = ""): ParsedPostgresUrl {
     throw new Error(
       `Invalid schema name "${schema}": use only lowercase letters, digits and underscores, and at most 63 of them`,
     );
-  for (const ours of ["schema", "target_session_attrs"]) options.delete(ours);
+  const appendTimeoutMs = parseAppendTimeout(options);
+  for (const ours of ["schema", "target_session_attrs", ...APPEND_TIMEOUT_OPTIONS]) options.delete(ours);
   const trust = options.get("sslrootcert") === "system" ? { tls: takeSystemTls(options) } : {};
   const rest = options.size === 0 ? "" : `?${options}`;
-  return { schema, urls: hosts.split(",").map((host) => `${scheme}${user}${host}${path}${rest}`), ...trust };
+  return {
+    schema,
+    urls: hosts.split(",").map((host) => `${scheme}${user}${host}${path}${rest}`),
+    ...trust,
+    ...(appendTimeoutMs !== undefined && { appendTimeoutMs }),
+  };
 }
 
 export function parsePostgresLogin(text: string, password?: DatabasePasswordProvider): DatabaseLogin {

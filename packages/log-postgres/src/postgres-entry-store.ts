@@ -74,7 +74,7 @@ export async function openPostgresLogStore(
       await sharedSchemaWarning(reader, where.schema.slice(0, where.schema.length - suffix.length)),
     ];
     const caution = warnings.filter(Boolean).join(". ") || undefined;
-    return new PostgresEntryStore(writer, reader, String(database), schema, caution);
+    return new PostgresEntryStore(writer, reader, String(database), schema, caution, where.appendTimeoutMs);
   } catch (error) {
     await Promise.all([writer.close(), reader.close()]);
     throw error;
@@ -182,6 +182,7 @@ class PostgresEntryStore implements SharedLogStore {
   readonly #writer: PgConnection;
   readonly #reader: PgConnection;
   readonly #schema: string;
+  readonly #appendTimeoutMs: number;
   /**
    * An SQL expression that locks the proof row. Statements passed to `#proven` must select it as their last column. The
    * database evaluates it only if the statement returns a row.
@@ -194,7 +195,9 @@ class PostgresEntryStore implements SharedLogStore {
     database: string,
     schema: string,
     caution: string | undefined,
+    appendTimeoutMs: number = POSTGRES_REQUEST_TIMEOUT_MS,
   ) {
+    this.#appendTimeoutMs = appendTimeoutMs;
     this.location = `${database}.${schema}`;
     this.caution = caution;
     this.#writer = writer;
@@ -260,7 +263,7 @@ class PostgresEntryStore implements SharedLogStore {
       const rows = await this.#writer.query(
         `INSERT INTO ${schema}.entry SELECT $1::bigint, $2::bytea WHERE ${condition} RETURNING true`,
         [position, bytes],
-        POSTGRES_REQUEST_TIMEOUT_MS + Math.floor(bytes.length / PUT_BYTES_PER_MS),
+        this.#appendTimeoutMs + Math.floor(bytes.length / PUT_BYTES_PER_MS),
       );
       return rows.length === 1 ? "stored" : "refused";
     } catch (error) {

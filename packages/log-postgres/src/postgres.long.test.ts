@@ -1,11 +1,21 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it, test } from "node:test";
 
-import { PgBouncer, pgBouncerProgram, postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
+import {
+  PgBouncer,
+  pgBouncerProgram,
+  postgresPrograms,
+  PostgresServer,
+  until,
+  withLongTimeouts,
+} from "@holdfast/testkit";
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/shared-log-store.contract.ts";
 import { parsePostgresUrl } from "./database-address.ts";
 import { openPostgresLogStore } from "./postgres-entry-store.ts";
+
+const open: typeof openPostgresLogStore = (url, ...rest) =>
+  openPostgresLogStore(withLongTimeouts(url), ...rest);
 
 test("an address may have several hosts, and a schema", () => {
   assert.deepEqual(parsePostgresUrl("postgres://me:a%40b@one:1,two:2/db?schema=mine&sslmode=require"), {
@@ -32,6 +42,12 @@ test("an address may have several hosts, and a schema", () => {
   const known =
     "&sslcert=a&sslkey=b&sslcrl=c&sslcrldir=d&sslsni=1&sslcertmode=allow&sslpassword=e&sslnegotiation=direct&service=f";
   assert.deepEqual(parsePostgresUrl(provided + known).urls, [provided + known]);
+  for (const wrong of ["", "0", "1.5", "10s", "3601"])
+    assert.throws(
+      () => parsePostgresUrl(`postgres://one/db?append_timeout=${wrong}`),
+      /from 1 to 3600/,
+      wrong,
+    );
   for (const password of ["se@cret", "se/cret", "se?cret", "se#cret"])
     assert.throws(() => parsePostgresUrl(`postgres://me:${password}@one/db`), /percent-encoded/, password);
 });
@@ -57,22 +73,19 @@ if (postgresPrograms() === undefined) {
     });
     after(() => server.stop());
 
-    testSharedLogIn("PostgreSQL", (name) => openPostgresLogStore(server.url(name)));
+    testSharedLogIn("PostgreSQL", (name) => open(server.url(name)));
 
     it("a read-only database is rejected", async () => {
       const url = server.url("ro");
-      await (await openPostgresLogStore(url)).close();
+      await (await open(url)).close();
       const readOnly = `${url}${url.includes("?") ? "&" : "?"}options=-cdefault_transaction_read_only%3Don`;
-      await assert.rejects(
-        openPostgresLogStore(readOnly),
-        /does not accept writes: it is a standby or is set to read-only/,
-      );
+      await assert.rejects(open(readOnly), /does not accept writes: it is a standby or is set to read-only/);
     });
 
     it("a schema name may be an SQL keyword, and an existing schema needs no privilege to create schemas", async () => {
       server.query('CREATE ROLE tenant LOGIN; CREATE SCHEMA "order" AUTHORIZATION tenant');
       for (const url of [server.url("user"), server.url("order").replace("postgres@", "tenant@")]) {
-        const store = await openPostgresLogStore(url);
+        const store = await open(url);
         assert.equal(await store.put(1, Buffer.from("a")), "stored");
         assert.deepEqual(await store.range(), { first: 1, last: 1 });
         assert.deepEqual(await store.files.list(), []);
@@ -81,7 +94,7 @@ if (postgresPrograms() === undefined) {
     });
 
     it("a scan for gaps finds a gap anywhere in a long log, and lets other requests run meanwhile", async (t) => {
-      const store = await openPostgresLogStore(server.url("long"));
+      const store = await open(server.url("long"));
       t.after(() => store.close());
       server.query("INSERT INTO long.entry SELECT generate_series(1, 25000), ''");
       const scan = store.hasGaps();
@@ -99,24 +112,23 @@ if (postgresPrograms() === undefined) {
     it("an existing log needs no access to pg_namespace", async (t) => {
       server.query('CREATE ROLE limited LOGIN; CREATE SCHEMA "table" AUTHORIZATION limited');
       const url = server.url("table").replace("postgres@", "limited@");
-      for (const suffix of ["_p0", "s"])
-        await (await openPostgresLogStore(server.url("table"), suffix)).close();
-      await (await openPostgresLogStore(url)).close();
+      for (const suffix of ["_p0", "s"]) await (await open(server.url("table"), suffix)).close();
+      await (await open(url)).close();
       server.query("REVOKE SELECT ON pg_namespace FROM PUBLIC");
       t.after(() => server.query("GRANT SELECT ON pg_namespace TO PUBLIC"));
       let found;
-      await (await openPostgresLogStore(url, "", (suffixes) => (found = suffixes.toSorted()))).close();
+      await (await open(url, "", (suffixes) => (found = suffixes.toSorted()))).close();
       assert.deepEqual(found, ["", "_p0", "s"]);
     });
 
     it("tables of another program are left alone", async () => {
       server.query("CREATE SCHEMA shop; CREATE TABLE shop.file (name text)");
-      await assert.rejects(openPostgresLogStore(server.url("shop")), /names conflict .*\(file\)/);
+      await assert.rejects(open(server.url("shop")), /names conflict .*\(file\)/);
     });
 
     it("concurrent writers get definite results regardless of the default isolation level", async () => {
       const url = `${server.url("strict")}&options=-cdefault_transaction_isolation%3Dserializable`;
-      const stores = await Promise.all([1, 2, 3, 4].map(() => openPostgresLogStore(url)));
+      const stores = await Promise.all([1, 2, 3, 4].map(() => open(url)));
       for (let position = 1; position <= 20; position++) {
         const outcomes = await Promise.all(stores.map((store) => store.put(position, Buffer.from("a"))));
         assert.deepEqual(outcomes.toSorted(), ["refused", "refused", "refused", "stored"]);
@@ -127,11 +139,11 @@ if (postgresPrograms() === undefined) {
 
     it("with sslrootcert=system, a server without TLS is not used", async () => {
       const url = `${server.url("plain")}&sslrootcert=system`;
-      await assert.rejects(openPostgresLogStore(url), /does not support SSL/);
+      await assert.rejects(open(url), /does not support SSL/);
     });
 
     it("large entries are read a few at a time", async () => {
-      const store = await openPostgresLogStore(server.url("large"));
+      const store = await open(server.url("large"));
       const sizes = [7_000_000, 7_000_000, 7_000_000, 20_000_000, 1];
       for (const [index, size] of sizes.entries()) await store.put(index + 1, new Uint8Array(size));
       const read = async (from: number) => (await store.read(from)).map(({ position }) => position);
@@ -144,8 +156,16 @@ if (postgresPrograms() === undefined) {
       await store.close();
     });
 
+    it("append_timeout limits a write", async (t) => {
+      const store = await openPostgresLogStore(`${server.url("frozen")}&append_timeout=2&connect_timeout=60`);
+      t.after(() => store.close());
+      server.signal("SIGSTOP");
+      t.after(() => server.signal("SIGCONT"));
+      await assert.rejects(store.put(1, Buffer.from("a")), /2000 ms/);
+    });
+
     it("appends continue after the server is killed and restarted", async () => {
-      const store = await openPostgresLogStore(server.url("killed"));
+      const store = await open(server.url("killed"));
       const log = await leading(store);
       const append = () => log.append({ position: log.tail() + 1, payload: new Uint8Array(100) }, log.tail());
       assert.equal(await append(), "ok");
@@ -176,7 +196,7 @@ if (postgresPrograms() === undefined) {
           "PostgreSQL is running with fsync = off and full_page_writes = off, so it can lose committed writes",
         ],
       ] as const) {
-        const store = await openPostgresLogStore(url);
+        const store = await open(url);
         assert.equal(store.caution, caution);
         await store.close();
       }
@@ -197,6 +217,6 @@ describe(
     });
     after(() => pooler.stop().then(() => server.stop()));
 
-    testSharedLogIn("pooled PostgreSQL", (name) => openPostgresLogStore(pooler.url(server.url(name))));
+    testSharedLogIn("pooled PostgreSQL", (name) => open(pooler.url(server.url(name))));
   },
 );

@@ -13,3 +13,11 @@ export const BUSY_MACHINE_SETTINGS: { readonly "log.slowAfter": string } = {
 
 /** The `limits` of an embedded engine. */
 export const BUSY_MACHINE_LIMITS: { readonly logSlowAfterMs: number } = { logSlowAfterMs: LOG_SLOW_AFTER_MS };
+
+/**
+ * Raises the timeouts in the URL of a shared log. For tests that use a backend's store directly, where nothing repeats a write
+ * or a login that has timed out.
+ */
+export function withLongTimeouts(url: string): string {
+  return `${url}${url.includes("?") ? "&" : "?"}append_timeout=60&connect_timeout=60`;
+}

@@ -1,5 +1,5 @@
 export { atExit } from "./at-exit.ts";
-export { BUSY_MACHINE_LIMITS, BUSY_MACHINE_SETTINGS } from "./busy-machine.ts";
+export { BUSY_MACHINE_LIMITS, BUSY_MACHINE_SETTINGS, withLongTimeouts } from "./busy-machine.ts";
 export { cachedBuild } from "./cached-build.ts";
 export { type CertificateOptions, makeCertificate, type TestCertificate } from "./certificate.ts";
 export { Child, type ChildOptions, type ChildResult, type Exit, killProcess } from "./child.ts";

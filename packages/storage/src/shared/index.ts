@@ -27,6 +27,7 @@ export {
   isDatabaseLoginOption,
   parseDatabaseLogin,
 } from "./database-login.ts";
+export { APPEND_TIMEOUT_OPTIONS, parseAppendTimeout } from "./append-timeout.ts";
 export { connectToAnyHost } from "./host-selection.ts";
 export { rechunk } from "./rechunk.ts";
 export { scanForGaps } from "./scan-for-gaps.ts";
