@@ -4,27 +4,12 @@ import { describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
 
 import { systemClock } from "@holdfast/server/internals";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 
 import { serveOverHttp1, serveOverHttp2 } from "./restate-endpoint.ts";
 import { ran, services } from "./scenarios.ts";
 import { fresh, keyedRef, ref, World } from "./world.ts";
-
-/** Blocks all callers until it is opened, and none afterwards. */
-class Gate {
-  arrivals = 0;
-  readonly #opened = Promise.withResolvers<void>();
-
-  pass(): Promise<void> {
-    this.arrivals += 1;
-    return this.#opened.promise;
-  }
-
-  open(): void {
-    this.#opened.resolve();
-  }
-}
 
 const THREE = ["one", "two", "three"];
 /** The interval at which a draining engine checks its attempts. */

@@ -16,10 +16,9 @@ import {
   type Context,
 } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { Gate, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { listen } from "../../server/src/base/http/testing/loopback.ts";
-import { Gate } from "../../server/src/hosts/embedded/testing/semantics-harness.ts";
 import { connect, type Client } from "./index.ts";
 
 const quiet = () => {};

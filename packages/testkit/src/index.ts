@@ -9,6 +9,7 @@ export { byDepth, type Depth, testDepth } from "./depth.ts";
 export { readSection, tableRows, writeSection } from "./document-section.ts";
 export { type EngineOptions, EngineProcess, EngineStartError, spawnEngine } from "./engine-process.ts";
 export { freePort } from "./free-port.ts";
+export { Gate } from "./gate.ts";
 export { assertGenerated, IS_UPDATING } from "./generated.ts";
 export {
   type Event,

@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { event, handler, object, OutcomeUnknownError, service, TerminalError, workflow } from "@holdfast/sdk";
+import { Gate } from "@holdfast/testkit";
 
 import { readJournalSteps } from "../../admin/index.ts";
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import { questionsOf, restart } from "../../hosts/embedded/testing/bank.ts";
-import { Gate, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 const withdrawn = event("withdrawn", { key: (key) => key });
 

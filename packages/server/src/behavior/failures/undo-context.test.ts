@@ -4,11 +4,12 @@ import { describe, it } from "node:test";
 
 import { CancelledError, object, OutcomeUnknownError, service, TerminalError } from "@holdfast/sdk";
 import * as v1 from "@holdfast/sdk/v1";
+import { Gate } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import { Bank, questionsOf, restart } from "../../hosts/embedded/testing/bank.ts";
 import { Outage } from "../../hosts/embedded/testing/outage.ts";
-import { Gate, rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 async function start(go, options = {}) {
   const flow = service("flow", { cancellation: "strict", undoIfUnknown: true, ...options }, { go });

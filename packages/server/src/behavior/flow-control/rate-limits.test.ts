@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { object, service } from "@holdfast/sdk";
+import { Gate } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 import { waitReason } from "../../runtime/engine/wait-reasons.ts";
 
 /** Opens an engine with a `mail` service whose handlers record when they start and then run `work`. */

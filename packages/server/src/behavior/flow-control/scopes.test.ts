@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { object, service, workflow } from "@holdfast/sdk";
+import { Gate } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, rowOf, start, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { rowOf, start, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 const who = service("who", { asks: async ({ scope, limitKey }) => [scope ?? "none", limitKey ?? "none"] });
 

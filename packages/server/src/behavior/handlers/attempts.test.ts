@@ -5,11 +5,11 @@ import { describe, it } from "node:test";
 
 import { MessageType } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
+import { Gate } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import {
   eventsOf,
-  Gate,
   journalOf,
   request,
   rowOf,

@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { object, service, shared, TerminalError, workflow } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 describe("an untyped caller", () => {
   const greeter = service("greeter", { greet: async () => "hello" });

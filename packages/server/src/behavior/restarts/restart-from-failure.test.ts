@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { handler, service, TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import type { ActionRequest } from "../../admin/operations/invocations/action-request.ts";
 import { createTestEngine, type TestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 const FAILED: ActionRequest = { action: "restart", fromCommand: "failed" };
 const NO = new TerminalError("no");

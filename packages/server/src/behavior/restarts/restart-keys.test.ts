@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 
 import { latestRestartId } from "@holdfast/engine";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
+import { Gate } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
@@ -16,7 +17,7 @@ import {
   restartKeepingLaterWork,
   restartFailures,
 } from "../../hosts/embedded/testing/bank.ts";
-import { Gate, request, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { request, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 const ALL = ["a", "b", "c", "d"];
 const undo = () => {};

@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { handler, object, service, TerminalError, type Context } from "@holdfast/sdk";
+import { Gate } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, request, start, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { request, start, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 /** Returns an object whose steps ignore their abort signals, and record when they start and end. */
 function stubborn() {

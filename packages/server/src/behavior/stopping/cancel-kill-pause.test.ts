@@ -8,13 +8,12 @@ import { describe, it } from "node:test";
 
 import { verifyTables, defaultApplySettings } from "@holdfast/engine";
 import { CancelledError, handler, object, service, type Context } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import { restart } from "../../hosts/embedded/testing/bank.ts";
 import {
   CANCELLED,
-  Gate,
   request,
   rowOf,
   start,

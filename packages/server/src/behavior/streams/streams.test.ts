@@ -5,9 +5,10 @@ import { describe, it } from "node:test";
 
 import { StreamItems } from "@holdfast/protocol";
 import { handler, service, TerminalError, type Context } from "@holdfast/sdk";
+import { Gate } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, request, rowOf, start } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { request, rowOf, start } from "../../hosts/embedded/testing/semantics-harness.ts";
 import {
   drain,
   leftovers,

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { serve, service, TerminalError, type Context, type Servable } from "@holdfast/sdk";
-import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
+import { freePort, Gate, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { systemClock } from "../../base/clock.ts";
 import {
@@ -15,7 +15,6 @@ import {
 } from "../../runtime/invoker/testing/session-harness.ts";
 import { Holdfast } from "../embedded/holdfast.ts";
 import { LocalClient } from "../embedded/local-client.ts";
-import { Gate } from "../embedded/testing/semantics-harness.ts";
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";
 

@@ -5,10 +5,10 @@ import { describe, it } from "node:test";
 
 import { MessageType } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 import { frameOf, ScriptedRestate, type ScriptedAttempt } from "./restate/testing/scripted-restate.ts";
 import { script } from "./testing/scripted-endpoint.ts";
 import { inProcess, overSocket, SessionWorld } from "./testing/session-harness.ts";

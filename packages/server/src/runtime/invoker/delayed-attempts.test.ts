@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { service } from "@holdfast/sdk";
+import { Gate } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 it("an attempt that is cancelled while it waits for attemptsMax runs no step", async () => {
   const gate = new Gate();

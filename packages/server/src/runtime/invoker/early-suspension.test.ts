@@ -3,10 +3,10 @@ import { describe, it } from "node:test";
 
 import { verifyTables, timerDueAt } from "@holdfast/engine";
 import { handler, serve, service, type Context } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 import { inProcess, SessionWorld } from "./testing/session-harness.ts";
 
 const times = (length, make) => Promise.all(Array.from({ length }, (_, n) => make(n)));

@@ -3,10 +3,9 @@ import { createServer, type ServerResponse } from "node:http";
 import { test } from "node:test";
 
 import { fetchHandler, service, TerminalError, toNodeHandler, type Servable } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
 import { listen } from "../../base/http/testing/loopback.ts";
-import { Gate } from "../../hosts/embedded/testing/semantics-harness.ts";
 import { sessionContract } from "./session.contract.ts";
 import {
   overRequests,

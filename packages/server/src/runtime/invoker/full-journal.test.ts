@@ -4,9 +4,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { object, TerminalError } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
-import { Gate } from "../../hosts/embedded/testing/semantics-harness.ts";
 import { waitTicks } from "../processor/testing/partition-harness.ts";
 import { inProcess, overRequests, overSocket, SessionWorld, settle } from "./testing/session-harness.ts";
 

@@ -4,10 +4,10 @@ import { describe, it } from "node:test";
 import { verifyTables } from "@holdfast/engine";
 import { FIRST_AWAKEABLE_INDEX } from "@holdfast/protocol";
 import { handler, service, type Context } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, request, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { request, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 describe("attempts in excess of attemptsMax", () => {
   it("wait in the order in which they became due", async () => {

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { service, type Context } from "@holdfast/sdk";
+import { Gate } from "@holdfast/testkit";
 
 import { createTestEngine, type TestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Gate, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 const LARGE = "x".repeat(1_100_000);
 /** Two large journals exhaust this budget. */

@@ -6,9 +6,8 @@ import { describe, it } from "node:test";
 import { hasUnstoredResult } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 import { CancelledError, handler, object, service, type Context } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
-import { Gate } from "../../hosts/embedded/testing/semantics-harness.ts";
 import { checkOutcomes } from "./step-outcomes.contract.ts";
 import {
   quickRetries,

@@ -12,9 +12,8 @@ import {
   stepStartNoteKey,
 } from "@holdfast/protocol";
 import { handler, service, TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
-import { Gate } from "../../hosts/embedded/testing/semantics-harness.ts";
 import type { CheckSession, Open, SessionWorld } from "./testing/session-harness.ts";
 
 function outcomesOf(world: SessionWorld, id: string): string[] {

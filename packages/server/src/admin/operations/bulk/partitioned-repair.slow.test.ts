@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { handler, object, service } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { Gate, until } from "@holdfast/testkit";
 
 import { Outage } from "../../../hosts/embedded/testing/outage.ts";
-import { Gate } from "../../../hosts/embedded/testing/semantics-harness.ts";
 import { partitionedAdmin } from "../../testing/partitioned-admin.ts";
 
 it("holds restarts for failure handlers in other partitions, and serves repeated HTTP calls from them", async (t) => {

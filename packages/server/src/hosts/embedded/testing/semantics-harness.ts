@@ -35,31 +35,6 @@ export async function request(engine: TestEngine, body: RecordBody): Promise<App
   return outcome.detail ?? {};
 }
 
-/** Blocks steps until the test opens it. */
-export class Gate {
-  readonly #promise: Promise<void>;
-  readonly open: () => void;
-  arrivals = 0;
-
-  constructor() {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#promise = promise;
-    this.open = resolve;
-  }
-
-  /** Waits for the gate to open. Rejects if `signal` aborts. */
-  pass(signal?: AbortSignal): Promise<void> {
-    this.arrivals += 1;
-    if (signal === undefined) return this.#promise;
-    return Promise.race([
-      this.#promise,
-      new Promise<never>((_resolve, reject) => {
-        signal.addEventListener("abort", () => reject(signal.reason as Error));
-      }),
-    ]);
-  }
-}
-
 /** An engine with one invocation, whose handler the test provides. */
 export type Started = AsyncDisposable & {
   readonly engine: TestEngine;
