@@ -104,7 +104,7 @@ export class MariadbServer implements AsyncDisposable {
     return this.#process?.pid ?? 0;
   }
 
-  /** Restarts the server with the same files and port. Resolves when it accepts connections. */
+  /** Restarts the server with the same files and port. Resolves when it has responded to a query. */
   async restart(more: readonly string[] = []): Promise<void> {
     await this.kill();
     const [command = "", ...args] = [...this.#command, ...more];
@@ -117,6 +117,7 @@ export class MariadbServer implements AsyncDisposable {
         if ((log = `${log}${text}`.slice(-10_000)).includes("ready for connections")) resolve();
       });
     });
+    await this.query("SELECT 1");
   }
 
   /**

@@ -1,6 +1,8 @@
 /** Runs PgBouncer in transaction mode in front of a test's PostgreSQL server. */
 
+import { once } from "node:events";
 import { chmodSync, existsSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { delimiter, join } from "node:path";
 
 import { Child } from "./child.ts";
@@ -56,6 +58,7 @@ export class PgBouncer {
     ];
     const child = new Child({ command, args });
     await child.says(/process up/);
+    await requestTls(port);
     return new PgBouncer(port, child, folder);
   }
 
@@ -67,5 +70,16 @@ export class PgBouncer {
   async stop(): Promise<void> {
     await this.#child.kill();
     this.#folder[Symbol.dispose]();
+  }
+}
+
+/** Sends the first request of PostgreSQL's protocol, which needs neither a password nor a database, and awaits the response. */
+async function requestTls(port: number): Promise<void> {
+  const socket = connect(port, "127.0.0.1");
+  try {
+    socket.write(Buffer.from("0000000804d2162f", "hex"));
+    await once(socket, "data", { signal: AbortSignal.timeout(180_000) });
+  } finally {
+    socket.destroy();
   }
 }

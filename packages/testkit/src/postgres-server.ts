@@ -163,14 +163,19 @@ export class PostgresServer {
     this.#server?.signalAll(signal);
   }
 
+  /** Starts the process, also after `kill`, and waits until it has responded to a client. */
   async start(): Promise<void> {
     this.#server = new Child(this.#asUser("postgres", ["-D", this.folder]));
     await this.#server.says(/ready to accept (read-only )?connections/);
+    // Unlike a query, this request needs no password.
+    this.#run("pg_isready", ["-h", this.host, "-p", String(this.port), "-U", "postgres", "--timeout=180"]);
   }
 
   /** Kills the server to simulate a crash. */
   async kill(): Promise<void> {
     await this.#server?.kill();
+    // A new server refuses to start while a process of this one still uses the shared memory. Each holds the output open.
+    await this.#server?.ended;
   }
 
   /** Returns the connection URL. `schema` overrides the default schema of the log's tables. */
