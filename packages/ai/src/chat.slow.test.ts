@@ -18,7 +18,7 @@ const inputSchema = z.object({ order: z.number().optional() });
 
 function shows(tab: Tab, expected: readonly string[], status = "ready"): Promise<unknown> {
   const actual = () => JSON.stringify([tab.shown, tab.status, tab.error?.message]);
-  return until(() => actual() === JSON.stringify([expected, status, undefined]), actual, { msMax: 20_000 });
+  return until(() => actual() === JSON.stringify([expected, status, undefined]), actual);
 }
 
 /** Checks the tab, and that a reload shows the same. */

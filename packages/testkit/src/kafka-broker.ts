@@ -16,6 +16,8 @@ import { until } from "./until.ts";
 
 const VERSION = "4.1.0";
 const JVM = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+/** The client's defaults of five seconds are too short for a broker on a busy machine. */
+const CLIENT_TIMEOUTS = { timeout: 60_000, connectTimeout: 60_000 };
 const POM = `<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>holdfast</groupId><artifactId>kafka-broker</artifactId><version>1</version>
@@ -143,7 +145,7 @@ export class KafkaBroker {
       clientId: "test",
       bootstrapBrokers: [this.address],
       retries: 0,
-      timeout: 60_000,
+      ...CLIENT_TIMEOUTS,
     });
     try {
       return await use(admin);
@@ -182,7 +184,12 @@ export class KafkaBroker {
 
   /** Returns a producer, which the caller must close. */
   producer(options: Partial<ProducerOptions<Buffer, Buffer, Buffer, Buffer>> = {}): BytesProducer {
-    return new Producer({ clientId: "test", bootstrapBrokers: [this.address], ...options });
+    return new Producer({
+      clientId: "test",
+      bootstrapBrokers: [this.address],
+      ...CLIENT_TIMEOUTS,
+      ...options,
+    });
   }
 
   async produce(topic: string, records: readonly TestRecord[]): Promise<void> {

@@ -63,7 +63,7 @@ export class TestData implements AsyncDisposable {
   #query(text: string, ...values: readonly string[]): readonly Record<string, unknown>[] {
     const path = join(this.directory, "slipway.db");
     if (!existsSync(path)) return [];
-    const database = new DatabaseSync(path, { timeout: 1_000 });
+    const database = new DatabaseSync(path, { timeout: WAIT_TIMEOUT_MS });
     try {
       return database.prepare(text).all(...values);
     } catch (error) {

@@ -8,7 +8,8 @@ import { parseResponses, exchangeRaw } from "../base/http/testing/raw-http.ts";
 import { assertProblem, IngressHarness, type HarnessRequest } from "./testing/ingress-harness.ts";
 
 const harness = await IngressHarness.start();
-after(() => harness.close());
+const impatient = await IngressHarness.start(undefined, { requestTimeoutMs: 1_000 });
+after(() => Promise.all([harness.close(), impatient.close()]));
 
 describe("the ingress rejects invalid requests in one format", () => {
   const GET = { method: "GET" };
@@ -265,7 +266,8 @@ describe("the ingress reports parser errors in the same format", { concurrency: 
   ];
   for (const [what, text, status, error] of rows) {
     it(`${what}: ${status} ${error}`, async () => {
-      const response = await exchangeRaw(harness.server.port, Buffer.from(text));
+      const { server } = error === "request-timeout" ? impatient : harness;
+      const response = await exchangeRaw(server.port, Buffer.from(text));
       const [head = "", body = ""] = response.split("\r\n\r\n");
       assert.match(head, new RegExp(`^HTTP/1.1 ${status} `));
       assert.match(head, /content-type: application\/json/i);

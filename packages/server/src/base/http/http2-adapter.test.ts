@@ -17,7 +17,7 @@ import { sendError, sendJson } from "./response.ts";
 
 const BODY_BYTES_MAX = 500_000;
 // Use a long timeout, so that it cannot hide a request that is aborted late.
-const options = { ...listenOptions(echo), requestTimeoutMs: 60_000 };
+const options = listenOptions(echo);
 /** The paths of all requests, and the bodies that were received completely. */
 const seen: string[] = [];
 const bodies: string[] = [];

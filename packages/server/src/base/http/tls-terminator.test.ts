@@ -26,7 +26,7 @@ function keyPair() {
   return { cert: cert + between.cert, key, validFrom: 0, validUntil: 0 };
 }
 
-const options = { ...listenOptions(echo), requestTimeoutMs: 60_000 };
+const options = listenOptions(echo);
 const certificate = { current: keyPair() };
 const tls = { certificate, minVersion: "TLSv1.2" } as const;
 /** The requests that get no response, and whether their client has disconnected. */

@@ -64,7 +64,7 @@ async function startAll({ settings = {}, isMounted = false, options = {} }) {
   const { path: data } = opened.use(new TemporaryDirectory());
   const ports = { "ingress.port": 0, "admin.port": 0 };
   const config = loadConfig({
-    arguments: { data, ...ports, "ingress.verificationWait": "100ms", ...settings },
+    arguments: { data, ...ports, "ingress.verificationWait": "1m", ...settings },
   });
   const server = opened.adopt(await startServer({ config, onLog: () => {} }), (each) => each.close());
   const served = { log: () => {}, identityKeys: [server.engine.identityKey], ...options };
@@ -285,15 +285,17 @@ for (const [name, setup] of Object.entries({
     }
 
     it("asks the provider to retry while the handlers are down, and stores nothing", async () => {
-      const stored = await all.count();
-      await all.stopHandlers();
-      const { status, json, headers } = await all.post("/hooks/signed/send", signed('{"id":"late"}'));
+      const settings = { ...setup.settings, "ingress.verificationWait": "100ms" };
+      await using own = await startAll({ ...setup, settings });
+      const stored = await own.count();
+      await own.stopHandlers();
+      const { status, json, headers } = await own.post("/hooks/signed/send", signed('{"id":"late"}'));
       assert.deepEqual(
         [status, json.error, headers.has("retry-after")],
         [503, "verification-unavailable", true],
       );
       assert.doesNotMatch(json.message, /127\.0\.0\.1/);
-      assert.equal(await all.count(), stored);
+      assert.equal(await own.count(), stored);
     });
   });
 }

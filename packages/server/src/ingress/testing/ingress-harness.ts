@@ -99,15 +99,20 @@ export class IngressHarness {
 
   /**
    * Starts the harness. `change` returns the settings to override. It receives the engine, so that settings can use the
-   * engine's clock.
+   * engine's clock. `listening` overrides the options of the HTTP server.
    */
   static async start(
     change: (engine: FakeEngine) => Partial<IngressSettings> = () => ({}),
+    listening: Partial<HttpServerOptions> = {},
   ): Promise<IngressHarness> {
     const engine = await startEngine();
     const defects: unknown[] = [];
     const handler = createIngress(engine, { ...settings, ...change(engine) }, (error) => defects.push(error));
-    return new IngressHarness(engine, await HttpServer.listen(listenOptions(handler)), defects);
+    return new IngressHarness(
+      engine,
+      await HttpServer.listen({ ...listenOptions(handler), ...listening }),
+      defects,
+    );
   }
 
   /** Closes the server and asserts that no request or defect is left. */
@@ -196,8 +201,8 @@ export function listenOptions(handler: HttpHandler): HttpServerOptions {
     connectionsMax: 50,
     bodyBytesMax: settings.bodyBytesMax,
     budget: settings.budget,
-    requestTimeoutMs: 1_000,
-    idleTimeoutMs: 5_000,
+    requestTimeoutMs: 180_000,
+    idleTimeoutMs: 180_000,
     onInternalError: (error) => {
       throw error;
     },
