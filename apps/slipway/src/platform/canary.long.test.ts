@@ -1,5 +1,6 @@
 // Canary releases with real processes and the real edge proxy. A slow machine only makes the steps last longer, because a
-// step ends only when it has enough data.
+// step ends only when it has enough data. Measured latency decides nothing here: workflows/canary.slow.test.ts and
+// model/canary-verdict.test.ts test those verdicts with supplied samples.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -13,27 +14,24 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { apiUrl, startLive, TestData } from "../testing/slipway-process.ts";
 import { SlipwayClient } from "../web/api/client.ts";
 
-const RELEASES = 20;
 const WAIT_OPTIONS = { msMax: 600_000, pauseMs: 100 };
-/**
- * The application's latency. The default limit tolerates half as much again, which must exceed the scheduling delays of a busy
- * machine, because a canary that is short of CPU time really is slower.
- */
-const LATENCY_MS = 1_000;
-const CLIENTS = 800;
+const LATENCY_MS = 100;
+/** A canary that is short of CPU time really is slower, so this limit tolerates 100 seconds. */
+const LATENCY_FACTOR = 1_000;
+const CLIENTS = 80;
 const STEPS = [
   { percent: 5, duration: "1s" },
   { percent: 50, duration: "1s" },
 ];
 
 /** Returns a server that waits for the milliseconds in the path, and fails every `failsEvery`th of those requests. */
-function server({ failsEvery = 200, slowdown = 1 } = {}): string {
+function server({ failsEvery = 200 } = {}): string {
   return `
     let count = 0;
     require("node:http").createServer((request, response) => {
       const ms = Number(request.url.slice(1)) || 0;
       if (ms > 0 && ++count % ${failsEvery} === ${failsEvery / 2}) response.statusCode = 500;
-      setTimeout(() => response.end(process.env.DEPLOYMENT), ms * ${slowdown});
+      setTimeout(() => response.end(process.env.DEPLOYMENT), ms);
     }).listen(process.env.PORT, process.env.HOST);`;
 }
 
@@ -63,9 +61,14 @@ function startLoad(port: number, clients: number, ms: number) {
   return { served: (id) => served.get(id) ?? 0, failures, [Symbol.asyncDispose]: stop };
 }
 
-async function open(data: TestData, more = {}) {
+async function open(data: TestData, { steps = STEPS, ...more } = {}) {
   const folder = new TemporaryDirectory();
-  const settings = { name: "shop", start: "node server.cjs", balance: "request", canary: { steps: STEPS } };
+  const settings = {
+    name: "shop",
+    start: "node server.cjs",
+    balance: "request",
+    canary: { steps, latencyFactor: LATENCY_FACTOR },
+  };
   writeFileSync(folder.file("slipway.json"), JSON.stringify({ ...settings, ...more }));
   const write = (options?) => writeFileSync(folder.file("server.cjs"), server(options));
   write();
@@ -83,21 +86,11 @@ async function open(data: TestData, more = {}) {
   return { folder, write, client, when, ended, ...(await startLive(data, folder.path)) };
 }
 
-it("rolls back 10% failures and tripled latency during the first step", async () => {
+it("rolls back 10% failures during the first step", async () => {
   await using data = new TestData();
   const { folder, write, client, ended, port } = await open(data);
   const [live] = data.deployments();
   await using load = startLoad(port, CLIENTS, LATENCY_MS);
-  const assertRolledBack = async (reason) => {
-    const { status, failure, canary } = await ended(data.deployments().at(-1));
-    assert.deepEqual([status, failure?.code], ["failed", "canary_failed"]);
-    assert.match(failure.message, reason);
-    assert.deepEqual(
-      canary.steps.map((step) => step.status),
-      ["ended", "pending"],
-    );
-    assert.equal((await client().deployment(live)).isLive, true);
-  };
 
   write({ failsEvery: 10 });
   const git = (...args) =>
@@ -111,21 +104,21 @@ it("rolls back 10% failures and tripled latency during the first step", async ()
     code: 1,
     stderr: /The canary was rolled back[^]*canary +\d+ requests, [\d.]+% server errors/,
   });
-  await assertRolledBack(/server errors/);
-
-  write({ slowdown: 3 });
-  await client().deploy({ directory: folder.path });
-  await assertRolledBack(/took more than/);
+  const { status, failure, canary } = await ended(data.deployments().at(-1));
+  assert.deepEqual([status, failure?.code], ["failed", "canary_failed"]);
+  assert.match(failure.message, /server errors/);
+  assert.deepEqual(
+    canary.steps.map((step) => step.status),
+    ["ended", "pending"],
+  );
+  assert.equal((await client().deployment(live)).isLive, true);
   assert.deepEqual(load.failures, []);
 });
 
 it("counts no errors for restarts of Slipway, and rolls back a canary that cannot start without traffic", async () => {
   await using data = new TestData();
   const steps = [{ percent: 50, duration: "1h" }];
-  const { folder, client, when, ended, port, ...first } = await open(data, {
-    instances: 3,
-    canary: { steps },
-  });
+  const { folder, client, when, ended, port, ...first } = await open(data, { instances: 3, steps });
   let { slipway } = first;
   const marker = JSON.stringify(new TemporaryDirectory().file("broken"));
   const exit = `if (require("node:fs").existsSync(${marker})) process.exit(1);`;
@@ -153,23 +146,20 @@ it("counts no errors for restarts of Slipway, and rolls back a canary that canno
   assert.match((await ended(id)).failure.message, /rolled back.*keep failing/);
 });
 
-it(`completes ${RELEASES} healthy releases, although Slipway is killed during two of them`, async (test) => {
+it("completes a healthy release, whichever step Slipway is killed in", async (test) => {
   await using data = new TestData();
   const { folder, client, when, ended, port, ...first } = await open(data);
   let { slipway } = first;
   await using load = startLoad(port, CLIENTS, LATENCY_MS);
-  for (let release = 0; release < RELEASES; release++) {
+  for (const step of STEPS.keys()) {
     const { id } = await client().deploy({ directory: folder.path });
-    if (release < STEPS.length) {
-      const before = await when(id, ({ canary }) => canary?.steps[release]?.evidence.length > 0);
-      await slipway.kill();
-      const served = load.served(id);
-      await until(() => load.served(id) > served + 10, "the canary to serve without Slipway", WAIT_OPTIONS);
-      ({ slipway } = await startLive(data));
-      const { canary } = await ended(id);
-      assert.equal(canary.steps[release].startedAt, before.canary.steps[release].startedAt);
-    }
+    const before = await when(id, ({ canary }) => canary?.steps[step]?.evidence.length > 0);
+    await slipway.kill();
+    const served = load.served(id);
+    await until(() => load.served(id) > served + 10, "the canary to serve without Slipway", WAIT_OPTIONS);
+    ({ slipway } = await startLive(data));
     const { isLive, canary } = await ended(id);
+    assert.equal(canary.steps[step].startedAt, before.canary.steps[step].startedAt);
     assert.deepEqual([isLive, canary.state], [true, "passed"], JSON.stringify(canary));
     const [small, half] = canary.steps.map(({ evidence: [{ canary: own, live }] }) => ({
       requests: own.requests,

@@ -22,6 +22,8 @@ export interface CanaryLoad {
   readonly requests?: number;
   /** The canary's server errors, by region. */
   readonly errors?: Readonly<Record<string, number>>;
+  /** How many times as long as the live version the canary takes to respond. */
+  readonly slowdown?: number;
 }
 
 export class CanaryHarness {
@@ -61,7 +63,7 @@ export class CanaryHarness {
   }
 
   /** Returns the samples that the edge proxy would report for the current route. */
-  samples({ requests = 500, errors = {} }: CanaryLoad = {}): readonly TrafficSample[] {
+  samples({ requests = 500, errors = {}, slowdown = 1 }: CanaryLoad = {}): readonly TrafficSample[] {
     const { split, live = "" } = this;
     if (split === undefined) return [];
     return Object.keys(split.percent).flatMap((region) =>
@@ -74,7 +76,7 @@ export class CanaryHarness {
         };
         const failures = deployment === live ? 0 : (errors[region] ?? 0);
         for (let index = 0; index < requests; index++)
-          addToTrafficCounts(sample, index < failures ? 500 : 200, 20);
+          addToTrafficCounts(sample, index < failures ? 500 : 200, deployment === live ? 20 : 20 * slowdown);
         return sample;
       }),
     );

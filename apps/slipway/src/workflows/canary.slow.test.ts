@@ -59,6 +59,19 @@ describe("a canary rollout", () => {
     assert.equal((await copy.views.deployment(next)).canary.steps[0].evidence[0].canary.serverErrors, 50);
   });
 
+  it("rolls back tripled latency during the first step", async () => {
+    await using test = await openRollout();
+    const { world, own, live, next } = test;
+    await own.serve(3, { slowdown: 3 });
+    const { status, failure, canary } = await world.views.deployment(next);
+    assert.deepEqual([status, failure.code, own.live], ["failed", "canary_failed", live]);
+    assert.match(failure.message, /took more than/);
+    assert.deepEqual(
+      canary.steps.slice(0, 2).map((step) => step.status),
+      ["ended", "pending"],
+    );
+  });
+
   it("keeps comparing a region that has completed its steps", async () => {
     await using test = await openRollout({ regions: ["fra", "iad"] });
     await test.own.serve(6);
