@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
+import { logOutput } from "@holdfast/testkit";
+
 import { DEPLOYING_STATUSES } from "../src/model/deployment-status.ts";
 import { PRODUCTION } from "../src/model/environment-names.ts";
 import type { DeploymentDetail, EnvironmentView } from "../src/operations/views.ts";
@@ -104,6 +106,7 @@ export class DemoHarness implements AsyncDisposable {
       },
     });
     this.#slipway = slipway;
+    logOutput("slipway", slipway);
     for (const stream of [slipway.stdout, slipway.stderr])
       stream.setEncoding("utf8").on("data", (text: string) => (this.#output += text));
     await this.until("Slipway has started.", () => {

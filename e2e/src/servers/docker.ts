@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
+import { logOutput } from "@holdfast/testkit";
+
 import { DockerApiClient } from "../../../apps/slipway/src/runtimes/container-engine/docker-api-client.ts";
 import { isInNetns, netnsMissing } from "./network-namespace.ts";
 import type { Podman } from "./podman.ts";
@@ -46,6 +48,7 @@ export async function startDocker(): Promise<Docker> {
     env,
     stdio: ["ignore", "ignore", "pipe"],
   });
+  logOutput("dockerd", daemon);
   let errors = "";
   daemon.stderr.on("data", (data) => (errors = `${errors}${data}`.slice(-2_000)));
   const stop = async (): Promise<void> => {

@@ -14,12 +14,14 @@ import {
   readdirSync,
   readFileSync,
   rmdirSync,
+  watch,
   writeFileSync,
+  type FSWatcher,
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { freePort } from "@holdfast/testkit";
+import { freePort, linkTestLog } from "@holdfast/testkit";
 
 import {
   isInstalled,
@@ -42,6 +44,7 @@ const REMOVE_MS = 50;
  */
 const START = `set -e
 for folder in /run /var/lib /var/log; do mount -t tmpfs tmpfs $folder; done
+mkdir /var/log/containers; mount --bind containers /var/log/containers
 for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \\
   kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
   file=$(mktemp -p /run); echo \${setting#*=} > $file; mount --bind $file /proc/sys/\${setting%=*}
@@ -70,6 +73,7 @@ export class KubernetesNode implements AsyncDisposable {
   readonly #cgroup = `slipway-node-${randomBytes(4).toString("hex")}`;
   readonly #number = ++nodesStarted;
   readonly #server = new ServerProcess();
+  #logWatcher: FSWatcher | undefined = undefined;
 
   private constructor(cluster: KubernetesCluster, name: string) {
     this.name = name;
@@ -97,9 +101,10 @@ export class KubernetesNode implements AsyncDisposable {
     writeFileSync(join(folder, "containerd.toml"), containerdSettings(folder));
     writeFileSync(
       join(folder, "kubelet.json"),
-      JSON.stringify(kubeletSettings(this.#cgroup, await freePort())),
+      JSON.stringify(kubeletSettings(folder, this.#cgroup, await freePort())),
     );
     writePauseImage(folder);
+    this.#logWatcher = keepContainerLogs(join(folder, "containers"));
     for (const hierarchy of hierarchies()) createCgroup(join(hierarchy, this.#cgroup));
     const unshareFlags = [
       "--mount",
@@ -117,6 +122,7 @@ export class KubernetesNode implements AsyncDisposable {
       `--root-dir=${join(folder, "kubelet")}`,
     ];
     await this.#server.start({
+      name: `kubelet-${this.name}`,
       command: "unshare",
       args: [...unshareFlags, "catatonit", "--", "sh", "-c", START, "sh", ...flags],
       environment: { PATH: KUBERNETES_PATH, SSL_CERT_FILE: this.#cluster.certificateFile },
@@ -149,6 +155,7 @@ export class KubernetesNode implements AsyncDisposable {
   /** Simulates a power loss. The cluster is not notified. */
   async kill(): Promise<void> {
     await this.#server.kill();
+    this.#logWatcher?.close();
     for (const hierarchy of hierarchies()) await removeCgroup(join(hierarchy, this.#cgroup));
   }
 
@@ -172,6 +179,15 @@ export async function startKubeProxy(cluster: KubernetesCluster, node: Kubernete
   });
 }
 
+/**
+ * The kubelet deletes a container's log with the container, so a hard link preserves it. `folder` is the node's
+ * /var/log/containers, where the kubelet adds a symbolic link to the log of each container that it starts.
+ */
+function keepContainerLogs(folder: string): FSWatcher {
+  mkdirSync(folder, { recursive: true });
+  return watch(folder, { persistent: false }, (_event, name) => linkTestLog(join(folder, name ?? "")));
+}
+
 function nodeNetwork(number: number) {
   const ipam = { type: "host-local", subnet: `10.201.${number}.0/24`, routes: [{ dst: "0.0.0.0/0" }] };
   const bridge = { type: "bridge", bridge: `pods${number}`, isGateway: true, hairpinMode: true, ipam };
@@ -193,7 +209,7 @@ conf_dir = "${folder}/cni"
 `;
 }
 
-function kubeletSettings(cgroup: string, port: number) {
+function kubeletSettings(folder: string, cgroup: string, port: number) {
   return {
     apiVersion: "kubelet.config.k8s.io/v1beta1",
     kind: "KubeletConfiguration",
@@ -210,6 +226,7 @@ function kubeletSettings(cgroup: string, port: number) {
     clusterDNS: [HOST_ADDRESS],
     clusterDomain: "cluster.local",
     volumePluginDir: "/var/lib/volume-plugins",
+    podLogsDir: join(folder, "pod-logs"),
     nodeLeaseDurationSeconds: 8,
     // Never evict pods or delete images, however full the machine's disk is.
     evictionHard: { "memory.available": "0%" },

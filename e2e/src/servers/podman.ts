@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
+import { logOutput } from "@holdfast/testkit";
+
 import { DockerApiClient } from "../../../apps/slipway/src/runtimes/container-engine/docker-api-client.ts";
 
 const START_MS_MAX = 60_000;
@@ -66,6 +68,7 @@ export async function startPodman({ bridge = false }: { readonly bridge?: boolea
       stdio: ["ignore", "ignore", "pipe"],
     });
     service = started;
+    logOutput("podman", started);
     let output = "";
     started.stderr.on("data", (data) => (output = `${output}${data}`.slice(-2_000)));
     const engine = new DockerApiClient(socket);

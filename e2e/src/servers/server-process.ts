@@ -2,12 +2,16 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 
+import { logOutput } from "@holdfast/testkit";
+
 const START_MS_MAX = 180_000;
 const POLL_MS = 50;
 const OUTPUT_TAIL_LENGTH = 4_000;
 
 export interface ServerCommand {
   readonly command: string;
+  /** The name in errors and of the log. Defaults to the command. */
+  readonly name?: string;
   readonly args: readonly string[];
   /** The server's entire environment, apart from PATH. */
   readonly environment?: Readonly<Record<string, string>>;
@@ -27,7 +31,8 @@ process.once("exit", () => {
 export class ServerProcess {
   #child: ChildProcess | undefined = undefined;
 
-  async start({ command, args, environment, health, user, directory }: ServerCommand): Promise<void> {
+  async start(options: ServerCommand): Promise<void> {
+    const { command, name = command, args, environment, health, user, directory } = options;
     await this.kill();
     const child = spawn(command, args, {
       ...user,
@@ -35,6 +40,7 @@ export class ServerProcess {
       env: { PATH: process.env["PATH"], ...environment },
     });
     this.#child = child;
+    logOutput(name, child);
     running.add(child.once("exit", () => running.delete(child)));
     let outputTail = "";
     const append = (text: unknown): void =>
@@ -47,7 +53,7 @@ export class ServerProcess {
     while (!(await isUp().catch((error: unknown) => void (failure = String(error))))) {
       if ((child.exitCode ?? child.signalCode) !== null || performance.now() > deadline) {
         await this.kill();
-        throw new Error(`${command} did not start:\n${outputTail}\n${failure}`);
+        throw new Error(`${name} did not start:\n${outputTail}\n${failure}`);
       }
       await delay(POLL_MS);
     }

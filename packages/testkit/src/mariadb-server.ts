@@ -13,6 +13,7 @@ import { promisify } from "node:util";
 import { createConnection } from "mysql2/promise";
 
 import { freePort } from "./free-port.ts";
+import { logOutput } from "./test-logs.ts";
 
 const MYSQLD = process.env["SLIPWAY_TEST_MYSQLD"];
 const MARIADBD = "mariadbd";
@@ -110,6 +111,7 @@ export class MariadbServer implements AsyncDisposable {
     const [command = "", ...args] = [...this.#command, ...more];
     const child = (this.#process = spawn(command, args, { env, stdio: ["ignore", "ignore", "pipe"] }));
     process.once("exit", this.#killAtExit);
+    logOutput(this.#program, child);
     let log = "";
     await new Promise<void>((resolve, reject) => {
       child.once("error", reject).once("close", () => reject(new Error(`${this.#program} exited:\n${log}`)));

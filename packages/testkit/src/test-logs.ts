@@ -2,7 +2,8 @@
  * Collects logs in the directory that the test runner provides for each test process. The runner keeps that directory if the
  * process fails. Without the runner, these functions do nothing.
  */
-import { appendFileSync, cpSync, readdirSync } from "node:fs";
+import type { ChildProcess } from "node:child_process";
+import { appendFileSync, cpSync, linkSync, readdirSync, realpathSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 
 const LOG_DIRECTORY = process.env["HOLDFAST_TEST_LOG_DIRECTORY"];
@@ -14,6 +15,22 @@ export function appendTestLog(name: string, text: string): void {
     appendFileSync(join(LOG_DIRECTORY, `${name}.log`), text);
   } catch {
     // A missing log must not change the result of a test.
+  }
+}
+
+/** Logs the piped output of a process that is not a `Child`. */
+export function logOutput(name: string, { pid, stdout, stderr }: ChildProcess): void {
+  for (const stream of [stdout, stderr])
+    stream?.on("data", (data: unknown) => appendTestLog(`${basename(name)}-${pid}`, String(data)));
+}
+
+/** Keeps a log that another program writes and later deletes. A hard link also receives the lines that follow. */
+export function linkTestLog(path: string): void {
+  if (LOG_DIRECTORY === undefined) return;
+  try {
+    linkSync(realpathSync(path), join(LOG_DIRECTORY, basename(path)));
+  } catch {
+    // The program may already have deleted the log.
   }
 }
 

@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
+import { logOutput, TemporaryDirectory } from "@holdfast/testkit";
 import { PROGRAMS } from "@holdfast/testkit/mysql-pair";
 
 import type { DemoHarness } from "../../../../apps/slipway/demos/demo-harness.ts";
@@ -39,7 +40,7 @@ export async function startFailoverSite(harness: DemoHarness) {
   ]);
   const { cluster, database, pusher, store, tls } = services;
   const token = randomBytes(32).toString("hex");
-  const accessLog = join(harness.folder, "access.log");
+  const accessLog = new TemporaryDirectory().file("access.log");
   const startIngress = (namespaces: string) =>
     harness.own(() =>
       startIngressController(cluster, [
@@ -180,6 +181,7 @@ export function startCommand(
   void harness.own(() =>
     Promise.resolve({ [Symbol.asyncDispose]: () => Promise.resolve(void child.kill("SIGKILL")) }),
   );
+  logOutput(`slipway-${args[0]}`, child);
   const command: RunningCommand = { text: "" };
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding("utf8").on("data", (chunk: string) => (command.text += chunk));
