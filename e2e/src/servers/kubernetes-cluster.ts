@@ -13,7 +13,7 @@ import { createInterface } from "node:readline";
 
 import { freePort } from "@holdfast/testkit";
 
-import { ServerProcess } from "./server-process.ts";
+import { ServerProcess, type ServerCommand } from "./server-process.ts";
 
 const FOLDER = ".cache/slipway/kubernetes";
 /** The directory for Helm, Traefik and CoreDNS, relative to the home directory. */
@@ -173,18 +173,28 @@ export class KubernetesCluster implements AsyncDisposable {
       "node-monitor-grace-period": "20s",
       "flex-volume-plugin-dir": join(this.folder, "volume-plugins"),
     };
+    const schedulerUrl = new URL("/readyz", this.url);
+    schedulerUrl.port = String(await freePort());
+    const scheduler = {
+      ...standaloneFlags,
+      "bind-address": "127.0.0.1",
+      "secure-port": schedulerUrl.port,
+      "tls-cert-file": this.certificateFile,
+      "tls-private-key-file": join(this.folder, "apiserver.key"),
+    };
+    const isSchedulerReady = async () => (await this.#get(schedulerUrl.href, {})) !== undefined;
     const hasAccount = () => this.has("/api/v1/namespaces/default/serviceaccounts/default");
     await Promise.all([
-      this.#scheduler.start(toCommand("kube-scheduler", standaloneFlags)),
+      this.#scheduler.start({ ...toCommand("kube-scheduler", scheduler), health: isSchedulerReady }),
       this.#controllers.start({ ...toCommand("kube-controller-manager", controllers), health: hasAccount }),
     ]);
   }
 
   /** Starts another Kubernetes program, which stops with the cluster. */
-  run(program: string, flags: Flags): Promise<void> {
+  run(program: string, flags: Flags, health: ServerCommand["health"]): Promise<void> {
     const server = new ServerProcess();
     this.#others.push(server);
-    return server.start(toCommand(program, flags));
+    return server.start({ ...toCommand(program, flags), health });
   }
 
   /** Returns true if the API server responds to this path with 200. */
@@ -194,9 +204,12 @@ export class KubernetesCluster implements AsyncDisposable {
 
   /** Returns the API server's response for this path, or undefined unless the status is 200. Much faster than `kubectl`. */
   read(path: string): Promise<string | undefined> {
-    const headers = { authorization: `Bearer ${this.token}` };
+    return this.#get(`${this.url}${path}`, { authorization: `Bearer ${this.token}` });
+  }
+
+  #get(url: string, headers: Readonly<Record<string, string>>): Promise<string | undefined> {
     return new Promise((resolve, reject) => {
-      get(`${this.url}${path}`, { ca: readFileSync(this.certificateFile), headers }, (response) => {
+      get(url, { ca: readFileSync(this.certificateFile), headers }, (response) => {
         let text = "";
         response.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
         response.on("error", reject).on("end", () => resolve(response.statusCode === 200 ? text : undefined));
@@ -273,8 +286,7 @@ export function buildKubeconfig(
 
 type Flags = Readonly<Record<string, string | number | boolean>>;
 
-/** Builds a command that counts as started immediately. */
 function toCommand(command: string, flags: Flags) {
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  return { command, args, environment: { PATH: KUBERNETES_PATH }, health: () => Promise.resolve(true) };
+  return { command, args, environment: { PATH: KUBERNETES_PATH } };
 }

@@ -50,7 +50,7 @@ for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/p
   file=$(mktemp -p /run); echo \${setting#*=} > $file; mount --bind $file /proc/sys/\${setting%=*}
 done
 containerd --config containerd.toml --log-level warn &
-until [ -S /run/containerd/containerd.sock ]; do kill -0 $!; sleep 0.1; done
+until [ -S /run/containerd/containerd.sock ] && ctr version > /dev/null; do kill -0 $!; sleep 0.1; done
 ctr --namespace k8s.io images import pause.tar
 exec kubelet --config kubelet.json "$@"`;
 
@@ -127,7 +127,10 @@ export class KubernetesNode implements AsyncDisposable {
       args: [...unshareFlags, "catatonit", "--", "sh", "-c", START, "sh", ...flags],
       environment: { PATH: KUBERNETES_PATH, SSL_CERT_FILE: this.#cluster.certificateFile },
       health: async () => {
-        const node = (await this.#cluster.read(`/api/v1/nodes/${this.name}`)) ?? "";
+        const path = `/api/v1/nodes/${this.name}`;
+        // The status can be that of an earlier node with the same name, so this node's kubelet must respond first.
+        if (!(await this.#cluster.has(`${path}/proxy/healthz`))) return false;
+        const node = (await this.#cluster.read(path)) ?? "";
         return node.includes('"KubeletReady"') && !node.includes('"NoSchedule"');
       },
     });
@@ -171,11 +174,18 @@ export class KubernetesNode implements AsyncDisposable {
 export async function startKubeProxy(cluster: KubernetesCluster, node: KubernetesNode): Promise<void> {
   // Zero values keep kube-proxy from changing kernel-wide settings.
   const untouched = { "conntrack-max-per-core": 0, "oom-score-adj": 0 };
-  await cluster.run("kube-proxy", {
+  const metricsAddress = `127.0.0.1:${await freePort()}`;
+  const flags = {
+    "metrics-bind-address": metricsAddress,
     kubeconfig: cluster.kubeconfig,
     "hostname-override": node.name,
     "nodeport-addresses": "127.0.0.0/8",
     ...untouched,
+  };
+  await cluster.run("kube-proxy", flags, async () => {
+    // kube-proxy's health endpoint succeeds even before it has written its first rules.
+    const metrics = await (await fetch(`http://${metricsAddress}/metrics`)).text();
+    return /^kubeproxy_sync_proxy_rules_last_timestamp_seconds\{ip_family="IPv4"\} [1-9]/m.test(metrics);
   });
 }
 

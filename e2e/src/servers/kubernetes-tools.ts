@@ -61,7 +61,7 @@ export async function startDns(cluster: KubernetesCluster): Promise<AsyncDisposa
     command: "coredns",
     args: ["-conf", file],
     environment: { PATH: KUBERNETES_PATH },
-    health: async () => (await fetch(`http://${ready}/ready`)).ok,
+    health: `http://${ready}/ready`,
   });
   return { [Symbol.asyncDispose]: () => server.kill() };
 }
@@ -76,19 +76,21 @@ export async function startIngressController(
   cluster: KubernetesCluster,
   flags: readonly string[] = [],
 ): Promise<IngressController> {
-  const port = await freePort();
+  const [port, pingAddress] = [await freePort(), `127.0.0.1:${await freePort()}`];
   const server = new ServerProcess();
   await server.start({
     command: "traefik",
     args: [
       `--entrypoints.web.address=127.0.0.1:${port}`,
+      `--entrypoints.traefik.address=${pingAddress}`,
+      "--ping=true",
       "--providers.kubernetesingress=true",
       "--global.checknewversion=false",
       "--global.sendanonymoususage=false",
       ...flags,
     ],
     environment: { PATH: KUBERNETES_PATH, KUBECONFIG: cluster.kubeconfig },
-    health: `http://127.0.0.1:${port}/`,
+    health: `http://${pingAddress}/ping`,
   });
   return { port, [Symbol.asyncDispose]: () => server.kill() };
 }

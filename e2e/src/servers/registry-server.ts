@@ -60,7 +60,8 @@ export class RegistryServer implements AsyncDisposable {
   /** Starts the registry with the same files and port. */
   restart(): Promise<void> {
     const args = ["serve", this.#settingsFile];
-    return this.#server.start({ command: "docker-registry", args, health: `http://${this.host}/v2/` });
+    // Only the root path needs no login.
+    return this.#server.start({ command: "docker-registry", args, health: `http://${this.host}/` });
   }
 
   kill(): Promise<void> {

@@ -18,7 +18,7 @@ export interface ServerCommand {
   readonly user?: { readonly uid: number; readonly gid: number } | undefined;
   /** The working directory. */
   readonly directory?: string;
-  /** The server counts as started when this URL returns any response, or when this function returns true. */
+  /** The server counts as started when a GET request for this URL succeeds, or when this function returns true. */
   readonly health: string | (() => Promise<boolean>);
 }
 
@@ -48,7 +48,7 @@ export class ServerProcess {
     child.on("error", append);
     for (const output of [child.stdout, child.stderr]) output.on("data", append);
     const deadline = performance.now() + START_MS_MAX;
-    const isUp = typeof health === "string" ? () => fetch(health, { method: "HEAD" }) : health;
+    const isUp = typeof health === "string" ? () => requireSuccess(health) : health;
     let failure = "";
     while (!(await isUp().catch((error: unknown) => void (failure = String(error))))) {
       if ((child.exitCode ?? child.signalCode) !== null || performance.now() > deadline) {
@@ -64,4 +64,12 @@ export class ServerProcess {
     const child = this.#child;
     if (child?.kill("SIGKILL") === true) await once(child, "exit");
   }
+}
+
+/** Throws unless the request succeeds, so that the error of a server that does not start includes its last response. */
+async function requireSuccess(url: string): Promise<true> {
+  const response = await fetch(url, { signal: AbortSignal.timeout(START_MS_MAX) });
+  const body = await response.text();
+  if (!response.ok) throw new Error(`${url} responded with ${response.status}: ${body}`);
+  return true;
 }

@@ -5,6 +5,8 @@ import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
+import { until } from "@holdfast/testkit";
+
 import { buildKubeconfig, KubernetesCluster } from "../../../../e2e/src/servers/kubernetes-cluster.ts";
 import { KubernetesNode, nodeMissing } from "../../../../e2e/src/servers/kubernetes-node.ts";
 import { helm, toolMissing } from "../../../../e2e/src/servers/kubernetes-tools.ts";
@@ -60,6 +62,8 @@ export async function makeNamespace({ cluster, namespace }: DemoNamespace): Prom
   const objects = await helm(["template", ACCOUNT, SLIPWAY_CHART, `--namespace=${ACCOUNT}`], { values });
   const home = JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata: { name: ACCOUNT } });
   await cluster.kubectl(["apply", "--filename=-"], `---\n${home}\n${objects}`);
+  // The cluster rejects pods until a controller has created this account.
+  await until(() => cluster.has(`/api/v1/namespaces/${namespace}/serviceaccounts/default`));
 }
 
 /** Configures Slipway with these regions and the registry. Returns the contents of the configuration file. */
