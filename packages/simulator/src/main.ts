@@ -22,7 +22,7 @@ const HELP = `Runs Holdfast in a deterministic simulation and reports invariant 
 
   --mutants       check that each seeded bug is detected (npm run sim:mutants)
   --only NAME     check only mutants whose name contains NAME
-  --write         record the seed that detected each mutant, so that the next run starts with it
+  --write         save a new plan for each mutant that its saved plan no longer detects
   --mutant NAME   apply one mutant before running any of the other commands
 
 Exits with code 1 if an invariant was violated, or if coverage was too low for a meaningful result.`;

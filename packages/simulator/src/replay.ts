@@ -27,7 +27,7 @@ export type SavedPlan = { readonly seed: string; readonly plan: Plan };
 
 export async function replay(options: ReplayOptions): Promise<number> {
   const { seed, plan } = options.plan === undefined ? fromSeed(options.seed ?? "") : readPlan(options.plan);
-  const result = await runTrapped(seed, plan, options.trace);
+  const result = await runTrapped(seed, plan, { traced: options.trace });
   for (const line of result.trace.lines) console.log(line);
   console.log(describeResult(result));
   if (result.failure === undefined) return 0;
@@ -44,7 +44,7 @@ function fromSeed(seed: string): SavedPlan {
  * Upgrades a plan to the newest edition, which is the only one that the reference model implements. Settings that are newer
  * than the plan get their defaults.
  */
-function inNewestEdition({ tuning, ...plan }: Plan): Plan {
+export function inNewestEdition({ tuning, ...plan }: Plan): Plan {
   const settings = { ...MODELED_SETTINGS, ...tuning.fold, edition: MODELED_SETTINGS.edition };
   return { ...plan, tuning: { ...tuning, fold: settings } };
 }

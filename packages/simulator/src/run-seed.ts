@@ -9,7 +9,7 @@ import { VerbCoverage } from "./programs/coverage.ts";
 import { generateProgram } from "./programs/generate.ts";
 import type { Verb } from "./programs/verbs.ts";
 import { createRandom } from "./random.ts";
-import { isUnstable, run, type Observer, type RunResult } from "./run.ts";
+import { isUnstable, run, type Observer, type RunOptions, type RunResult } from "./run.ts";
 import { themeOf } from "./themes.ts";
 import { Trace } from "./trace.ts";
 import { CLUSTER_PREFIX, withServers } from "./world/cluster/cluster-plan.ts";
@@ -71,7 +71,16 @@ function impossibleIn(plan: Plan): string[] {
   return ["protocol-violation", ...(isUnstable(plan) ? [] : ["journal-mismatch"])];
 }
 
-export async function runSeed(seed: string, plan: Plan = planOf(seed), traced = false): Promise<SeedResult> {
+export type SeedOptions = Pick<RunOptions, "eventBudget"> & {
+  /** If true, the trace keeps a line for each event. */
+  readonly traced?: boolean;
+};
+
+export async function runSeed(
+  seed: string,
+  plan: Plan = planOf(seed),
+  { traced = false, eventBudget }: SeedOptions = {},
+): Promise<SeedResult> {
   const trace = new Trace(traced);
   const coverage = new VerbCoverage();
   let markers: Markers | undefined;
@@ -93,6 +102,7 @@ export async function runSeed(seed: string, plan: Plan = planOf(seed), traced = 
     seed,
     plan,
     observers,
+    eventBudget,
     onVerb: (invocation, attempt, verb) => coverage.note(invocation, attempt, verb as Verb),
     accountOf: (invocation) => invariants.account(invocation),
   });

@@ -68,6 +68,8 @@ export type RunOptions = {
   readonly seed: string;
   readonly plan: Plan;
   readonly observers: readonly Observer[];
+  /** Replaces the default event budget of the whole run. */
+  readonly eventBudget?: number | undefined;
   readonly onVerb: (invocation: string, attempt: number, verb: string) => void;
   readonly accountOf: (invocation: string) => object | undefined;
 };
@@ -115,7 +117,7 @@ export async function run(options: RunOptions): Promise<RunResult> {
       await world.scheduler.run(healedAt + AGREED_MS, EVENTS_MAX);
       world.cluster.requireAgreement();
     }
-    if (world.cluster?.hasForgotten !== true) await settle(world, observers, plan);
+    if (world.cluster?.hasForgotten !== true) await settle(world, options);
   } catch (error) {
     world.fail(error);
   } finally {
@@ -136,7 +138,8 @@ export function isUnstable({ operations }: Plan): boolean {
 }
 
 /** Advances time until no work is left, then checks the final invariants. */
-async function settle(world: World, observers: readonly Observer[], plan: Plan): Promise<void> {
+async function settle(world: World, options: RunOptions): Promise<void> {
+  const { observers, plan, eventBudget = EVENTS_TOTAL_MAX } = options;
   const { attemptsMax } = plan.tuning.limits;
   const resumesMax = isUnstable(plan) ? RESUMES_MAX : Number.POSITIVE_INFINITY;
   const resumes = new Map<string, number>();
@@ -151,7 +154,7 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
     if (world.failure !== undefined) return;
     // Invocations that retry while a lock is held for weeks can exhaust the event budget. In that case, skip the liveness
     // check.
-    if (world.scheduler.events > EVENTS_TOTAL_MAX) return;
+    if (world.scheduler.events > eventBudget) return;
     if (end === "events")
       throw new Error(`INV-1: the limit of ${EVENTS_MAX} events was reached within ${lookMs} ms`);
     const all = tablesOf(world);

@@ -10,8 +10,8 @@ import { shrink } from "./shrink.ts";
 
 const REGRESSIONS = new URL("../regressions/", import.meta.url);
 /**
- * Each plan is named after the seeded bug that reproduces the original defect. `detectMutant.ts` checks that the plan fails with
- * that bug.
+ * Each plan is named after the seeded bug that reproduces the original defect. `mutation-testing.long.test.ts` runs the
+ * plan with that bug.
  */
 const PLANS = readdirSync(REGRESSIONS).filter((file) => file.endsWith(".json"));
 

@@ -1,7 +1,7 @@
 /** The process that runs one share of a batch. It runs every `step`th seed from `first` until it reaches `end` or times out. */
 
 import { setTraps } from "../determinism-traps.ts";
-import { planOf, runSeed, type SeedResult } from "../run-seed.ts";
+import { planOf, runSeed, type SeedOptions, type SeedResult } from "../run-seed.ts";
 import {
   addSeed,
   emptyReport,
@@ -58,10 +58,14 @@ export async function runShard(
   return plainReport(report);
 }
 
-export async function runTrapped(seed: string, plan = planOf(seed), traced = false): Promise<SeedResult> {
+export async function runTrapped(
+  seed: string,
+  plan = planOf(seed),
+  options: SeedOptions = {},
+): Promise<SeedResult> {
   const release = setTraps();
   try {
-    return await runSeed(seed, plan, traced);
+    return await runSeed(seed, plan, options);
   } finally {
     release();
   }

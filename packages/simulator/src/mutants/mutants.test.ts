@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 
 import { parseSync } from "oxc-parser";
 
 import { mutate } from "./apply-mutant.ts";
 import { mutants } from "./mutants.ts";
+import { MUTANT_PLANS } from "./saved-plans.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
 
@@ -23,6 +24,14 @@ describe("the seeded bugs", () => {
       assert.deepEqual(parseErrors(mutant.file, mutated), []);
     });
   }
+
+  it("leave no saved plan behind when they are removed", () => {
+    const files = new Set(mutants.map(({ name }) => `${name}.json`));
+    assert.deepEqual(
+      readdirSync(MUTANT_PLANS).filter((file) => !files.has(file)),
+      [],
+    );
+  });
 
   it("are rejected if they contain a syntax error or an undeclared private name", () => {
     assert.equal(parseErrors("a.ts", "class A { #a = 1; b() { return this.#a; } }").length, 0);

@@ -1,5 +1,7 @@
 /** The seeded bugs that test the simulator itself. Each is a mistake that a developer could plausibly make. */
 
+import { OptionError } from "@holdfast/testkit";
+
 import type { Mutant } from "./mutant.ts";
 import { backlogMutants } from "./mutants-backlog.ts";
 import { bucketMutants } from "./mutants-buckets.ts";
@@ -30,3 +32,9 @@ export const mutants: readonly Mutant[] = [
   ...STREAM_MUTANTS,
   ...PARTITION_MUTANTS,
 ];
+
+export function mutantNamed(name: string): Mutant {
+  const mutant = mutants.find((each) => each.name === name);
+  if (mutant === undefined) throw new OptionError(`Unknown mutant "${name}"`);
+  return mutant;
+}

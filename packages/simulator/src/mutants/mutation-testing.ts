@@ -1,47 +1,32 @@
 /**
- * Implements `npm run sim:mutants`, which injects each seeded bug into the product in turn and runs seeds until one fails.
- *
- * The search starts with the bug's plan in `regressions/`, or else with the seed that last detected it (`first-seeds.json`),
- * so it usually takes one run. If that run passes because the product or the generators have changed, the search continues
- * with the following seeds. A state machine bug that has neither a plan nor a seed is first tested against random histories,
- * which are much cheaper than seeds.
+ * Implements `npm run sim:mutants`, which injects each seeded bug into the product in turn. A bug is detected by a run that
+ * fails with it and passes without it. That is normally its saved plan. If the plan is outdated, a search replaces it.
  */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 import { Child, OptionError } from "@holdfast/testkit";
 
-import { runBatch } from "../batch/batch.ts";
-import { MAIN } from "../batch/simulate.ts";
-import { runTrapped } from "../batch/worker.ts";
-import { failureOfHistory } from "../model/histories.ts";
-import { CLUSTER_PREFIX } from "../world/cluster/cluster-plan.ts";
+import type { MutantRequest, MutantResponse } from "./mutant-worker.ts";
 import type { Mutant } from "./mutant.ts";
-import { clusterMutants } from "./mutants-cluster.ts";
 import { mutants } from "./mutants.ts";
+import { readReproduction, writeReproduction, type Reproduction } from "./saved-plans.ts";
+import { failureOfReproduction } from "./search.ts";
 
-/** A bug counts as undetected after this many seeds have passed. */
-const SEEDS_MAX = 500;
-/** A bug counts as rare if detecting it took more seeds than this. */
-const SEEDS_OF_COMMON_MAX = 20;
-const HISTORIES_MAX = 200;
-const STATE_MACHINE = /^packages\/engine\/src\/(rules|records)\//;
-const VERDICT = /^(?:all invariants held|FAILED (.*))$/;
-const FIRST_SEEDS = new URL("first-seeds.json", import.meta.url);
-const REGRESSIONS = new URL("../../regressions/", import.meta.url);
+const WORKER = fileURLToPath(new URL("mutant-worker.ts", import.meta.url));
 
 export type MutationOptions = {
   /** Selects only the bugs whose name contains this string. */
   readonly only?: string | undefined;
-  /** If true, records the seed that detected each bug in `first-seeds.json`. */
+  /** If true, saves each plan that a search finds. */
   readonly write?: boolean;
 };
 
 export type Detection = {
-  /** The number of the seed, or `undefined` if a plan or a history detected the bug. */
-  readonly number: number | undefined;
-  /** The failing run and the first line of its message. */
+  readonly reproduction: Reproduction;
+  /** False if a search was necessary. */
+  readonly isSaved: boolean;
+  /** The first line of the failure, and the reason for the search if there was one. */
   readonly text: string;
 };
 
@@ -49,94 +34,58 @@ export async function testMutants({ only = "", write = false }: MutationOptions)
   const chosen = mutants.filter(({ name }) => name.includes(only));
   if (chosen.length === 0) throw new OptionError(`No mutant has a name that contains "${only}"`);
   let count = 0;
+  let searched = 0;
   for (const mutant of chosen) {
-    const found = await detectMutant(mutant);
+    const found = await detectMutant(mutant, readReproduction(mutant));
     console.log(`${mutant.name}: ${found?.text ?? `NOT FOUND. ${mutant.breaks}`}`);
-    if (found !== undefined) count += 1;
-    if (write && found?.number !== undefined) recordFirstSeed(mutant, found.number);
+    if (found === undefined) continue;
+    count += 1;
+    if (found.isSaved) continue;
+    searched += 1;
+    if (write) writeReproduction(mutant, found.reproduction);
   }
-  console.log(`${count} of ${chosen.length} found`);
+  console.log(`${count} of ${chosen.length} found, ${searched} of them by a search`);
+  if (searched > 0) console.log(write ? "Saved the new plans." : "To save the new plans, add --write.");
   return count === chosen.length ? 0 : 1;
 }
 
-export async function detectMutant(mutant: Mutant): Promise<Detection | undefined> {
-  return (await byPlan(mutant)) ?? (await byHistories(mutant)) ?? (await bySeeds(mutant));
-}
-
-/**
- * Returns true if it takes many seeds to detect the bug. If a code change alters the random sequence, the search for such a
- * bug takes minutes and can fail by chance.
- */
-export function isRare({ name }: Mutant): boolean {
-  return (firstSeeds()[name] ?? 0) > SEEDS_OF_COMMON_MAX;
-}
-
-/** Tries to detect a bug with its regression plan. `simulator.slow.process.test.ts` checks that the plans pass without their bugs. */
-async function byPlan({ name }: Mutant): Promise<Detection | undefined> {
-  const file = fileURLToPath(new URL(`${name}.json`, REGRESSIONS));
-  if (!existsSync(file)) return undefined;
-  const message = await failureWith(name, ["--plan", file, "--trace"]);
-  return message === undefined ? undefined : { number: undefined, text: `regression plan: ${message}` };
-}
-
-async function byHistories({ name, file, theme }: Mutant): Promise<Detection | undefined> {
-  if (!STATE_MACHINE.test(file) || name in firstSeeds()) return undefined;
-  // Histories have one partition, and are compared with the model, which has no slices.
-  if (["slices", "backlog", "partitions"].includes(theme ?? "")) return undefined;
-  const themed = theme === undefined ? [] : ["--theme", theme];
-  const text = await failureWith(name, ["--histories", String(HISTORIES_MAX), ...themed]);
-  if (text === undefined) return undefined;
-  const number = Number(/\d+/.exec(text)?.[0]);
-  const without = failureOfHistory(number, theme);
-  if (without !== undefined) throw new Error(`History ${number} fails without a seeded bug: ${without}`);
-  return { number: undefined, text };
-}
-
-/** Runs the simulator with a bug injected. Returns the first line of the failure, or undefined if the run passes. */
-async function failureWith(name: string, options: readonly string[]): Promise<string | undefined> {
-  await using run = new Child({ command: process.execPath, args: [MAIN, "--mutant", name, ...options] });
-  const [, message] = await run.line("its verdict", (line) => VERDICT.exec(line) ?? undefined, Infinity);
-  return message;
-}
-
-async function bySeeds(mutant: Mutant): Promise<Detection | undefined> {
-  // Cluster bugs can be detected only by seeds with several servers.
-  const themed = mutant.theme === undefined ? "mutants" : `${mutant.theme}-mutants`;
-  const base = clusterMutants.includes(mutant) ? `${CLUSTER_PREFIX}mutants` : themed;
-  const first = firstSeeds()[mutant.name] ?? 0;
-  const share = { main: MAIN, base, seeds: first + SEEDS_MAX, seconds: Number.MAX_SAFE_INTEGER, jobs: 1 };
-  const { failures } = await runBatch({
-    ...share,
-    first,
-    failuresMax: 1,
-    mutant: mutant.name,
-    onFailure() {},
+export async function detectMutant(
+  mutant: Mutant,
+  saved: Reproduction | undefined,
+): Promise<Detection | undefined> {
+  // A saved run that fails anyway proves nothing about the bug. Its format may be outdated, so this is not an error.
+  const savedFailure = saved === undefined ? undefined : await failureOfReproduction(saved);
+  const { finding, isSaved } = await runWorker({
+    name: mutant.name,
+    saved: savedFailure === undefined ? saved : undefined,
   });
-  if (failures[0] === undefined) return undefined;
-  const { seed, message } = failures[0];
-  await requirePassing(seed);
-  return { number: Number(seed.slice(base.length + 1)), text: `${seed}: ${message.split("\n", 1)[0] ?? ""}` };
+  if (finding === undefined) return undefined;
+  const { reproduction, message } = finding;
+  if (isSaved) return { reproduction, isSaved, text: firstLine(message) };
+  await requirePassing(reproduction);
+  const reason =
+    savedFailure === undefined
+      ? "no saved plan detects the bug"
+      : `the saved plan fails without the bug: ${firstLine(savedFailure)}`;
+  return { reproduction, isSaved, text: `${firstLine(message)} (found by a search, because ${reason})` };
 }
 
-const passing = new Set<string>();
-
-/**
- * Checks that a seed passes without the seeded bug. A seed that fails anyway has found a real bug, and proves nothing about
- * the seeded one.
- */
-async function requirePassing(seed: string): Promise<void> {
-  if (passing.has(seed)) return;
-  const { failure } = await runTrapped(seed);
-  if (failure !== undefined) throw new Error(`Seed ${seed} fails without a seeded bug: ${failure.message}`);
-  passing.add(seed);
+async function runWorker(request: MutantRequest): Promise<MutantResponse> {
+  await using worker = new Child({
+    command: process.execPath,
+    args: [WORKER],
+    stdin: JSON.stringify(request),
+  });
+  return await worker.line("its response", (line) => JSON.parse(line) as MutantResponse, Infinity);
 }
 
-function firstSeeds(): Record<string, number> {
-  return JSON.parse(readFileSync(FIRST_SEEDS, "utf8")) as Record<string, number>;
+/** A newly generated run that also fails without the seeded bug has found a real one. */
+async function requirePassing(reproduction: Reproduction): Promise<void> {
+  const message = await failureOfReproduction(reproduction);
+  if (message !== undefined)
+    throw new Error(`This run fails without a seeded bug: ${message}\n${JSON.stringify(reproduction)}`);
 }
 
-function recordFirstSeed(mutant: Mutant, number: number): void {
-  const seeds = { ...firstSeeds(), [mutant.name]: number };
-  const inOrder = Object.fromEntries(mutants.map(({ name }) => [name, seeds[name]]));
-  writeFileSync(FIRST_SEEDS, `${JSON.stringify(inOrder, undefined, 2)}\n`);
+function firstLine(text: string): string {
+  return text.split("\n", 1)[0] ?? "";
 }

@@ -21,7 +21,7 @@ for (const base of ["partitions-1", "growth-1"])
   it(`the seeds of ${base} register their services first, and make calls between partitions`, async () => {
     const idle = [];
     for (const seed of shortSeeds(base)) {
-      const { failure, checks, trace } = await runTrapped(seed, planOf(seed), true);
+      const { failure, checks, trace } = await runTrapped(seed, planOf(seed), { traced: true });
       assert.equal(failure, undefined, `${seed}: ${failure?.message}`);
       const rejected = trace.lines.find((line) => line.includes("service-not-found"));
       assert.equal(rejected, undefined, `${seed}: ${rejected}`);
