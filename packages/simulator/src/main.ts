@@ -6,10 +6,11 @@ const HELP = `Runs Holdfast in a deterministic simulation and reports invariant 
 
   npm run sim -- [options]
 
-  --seeds N       stop after N seeds
+  --seeds N       run N seeds without a theme, and check their coverage; by default, the batch includes every theme
   --minutes M     stop after M minutes; default 1, or no limit with --seeds
   --jobs N        number of processes; default one per CPU, at most 2
   --base TEXT     use the seeds TEXT-0, TEXT-1 and so on; the default is based on the current time
+                  if TEXT starts with "cluster-" or the name of a theme, run only that kind of seed
 
   --seed SEED     run one seed; if it fails, shrink its plan to a minimal reproduction
   --plan FILE     run the plan in FILE, for example one from packages/simulator/regressions
@@ -35,11 +36,9 @@ await runCommand(HELP, async () => {
 });
 
 async function installMutant(name: string): Promise<void> {
-  const { mutants } = await import("./mutants/mutants.ts");
+  const { mutantNamed } = await import("./mutants/mutants.ts");
   const { applyMutant } = await import("./mutants/apply-mutant.ts");
-  const mutant = mutants.find((each) => each.name === name);
-  if (mutant === undefined) throw new OptionError(`Unknown mutant "${name}"`);
-  applyMutant(mutant);
+  applyMutant(mutantNamed(name));
 }
 
 async function execute(values: ReturnType<typeof readOptions>): Promise<number> {
@@ -51,7 +50,7 @@ async function execute(values: ReturnType<typeof readOptions>): Promise<number> 
     const { runShard } = await import("./batch/worker.ts");
     const print = (line: object): void => void process.stdout.write(`${JSON.stringify(line)}\n`);
     const share = JSON.parse(values.worker) as Parameters<typeof runShard>[0];
-    print({ report: await runShard(share, (failure) => print({ failure })) });
+    await runShard(share, print);
     return 0;
   }
   if (values.histories !== undefined) {
@@ -90,7 +89,9 @@ async function execute(values: ReturnType<typeof readOptions>): Promise<number> 
     return replay(values);
   }
   const { simulate } = await import("./batch/simulate.ts");
-  return simulate(values);
+  const problems = await simulate(values);
+  for (const problem of problems) console.log(`PROBLEM ${problem}`);
+  return problems.length === 0 ? 0 : 1;
 }
 
 function readOptions() {

@@ -1,45 +1,37 @@
 /** Runs a batch of seeds across several processes. */
 
+import { fileURLToPath } from "node:url";
+
 import { Child } from "@holdfast/testkit";
 
 import {
   addReports,
+  describeFailure,
   emptyReport,
   type BatchReport,
   type FoundFailure,
   type PlainReport,
 } from "./seed-report.ts";
-import type { SeedShard } from "./worker.ts";
+import type { SeedShard, WorkerLine } from "./worker.ts";
 
-export type BatchOptions = {
-  /** The program that runs one share of the batch. See `main.ts`. */
-  readonly main: string;
-  readonly base: string;
-  /** The number of the first seed. Defaults to 0. */
-  readonly first?: number;
-  /** The exclusive upper bound of the seed numbers. */
-  readonly seeds: number;
-  readonly seconds: number;
+export const MAIN: string = fileURLToPath(new URL("../main.ts", import.meta.url));
+
+export type BatchOptions = Omit<SeedShard, "first" | "step"> & {
   readonly jobs: number;
-  readonly failuresMax: number;
   /** A seeded bug to inject into the product before the run. */
-  readonly mutant?: string;
+  readonly mutant?: string | undefined;
   readonly onFailure: (found: FoundFailure) => void;
 };
 
-/** A line that a worker prints. */
-export type WorkerLine = { readonly failure: FoundFailure } | { readonly report: PlainReport };
-
 export async function runBatch(options: BatchOptions): Promise<BatchReport> {
-  const { first = 0 } = options;
-  const shares = Array.from({ length: options.jobs }, (_, job): SeedShard => ({
-    base: options.base,
-    first: first + job,
-    step: options.jobs,
-    end: options.seeds,
-    seconds: options.seconds,
-    failuresMax: options.failuresMax,
-    repeats: options.mutant === undefined,
+  const { rotation, end, seconds, failuresMax, jobs } = options;
+  const shares = Array.from({ length: jobs }, (_, first): SeedShard => ({
+    rotation,
+    first,
+    step: jobs,
+    end,
+    seconds,
+    failuresMax,
   }));
   const whole = emptyReport();
   for (const report of await Promise.all(shares.map((share) => runWorker(share, options))))
@@ -47,15 +39,22 @@ export async function runBatch(options: BatchOptions): Promise<BatchReport> {
   return whole;
 }
 
-async function runWorker(share: SeedShard, { main, mutant, onFailure }: BatchOptions): Promise<PlainReport> {
+async function runWorker(share: SeedShard, { mutant, onFailure }: BatchOptions): Promise<PlainReport> {
   const seededBug = mutant === undefined ? [] : ["--mutant", mutant];
-  const args = [main, "--worker", JSON.stringify(share), ...seededBug];
+  const args = [MAIN, "--worker", JSON.stringify(share), ...seededBug];
   await using worker = new Child({ command: process.execPath, args });
+  let seed: string | undefined;
   const read = (text: string): PlainReport | undefined => {
     const line = JSON.parse(text) as WorkerLine;
     if ("report" in line) return line.report;
-    onFailure(line.failure);
+    if ("started" in line) seed = line.started;
+    else onFailure(line.failure);
     return undefined;
   };
-  return await worker.line("its report", read, Infinity);
+  try {
+    return await worker.line("its report", read, Infinity);
+  } catch (error) {
+    if (seed === undefined) throw error;
+    throw new Error(describeFailure({ seed, message: (error as Error).message }, mutant), { cause: error });
+  }
 }

@@ -12,6 +12,8 @@ export type FoundFailure = {
 
 export type BatchReport = {
   seeds: number;
+  /** The number of seeds of each base. */
+  bases: Record<string, number>;
   virtualMs: number;
   /** The part of `virtualMs` before all faults were resolved. The remaining time is mostly idle. */
   busyMs: number;
@@ -32,6 +34,7 @@ export type PlainReport = Omit<BatchReport, "coverage"> & { readonly coverage: C
 export function emptyReport(): BatchReport {
   return {
     seeds: 0,
+    bases: {},
     virtualMs: 0,
     busyMs: 0,
     cpuMs: 0,
@@ -64,6 +67,12 @@ export function failureOf(seed: string, failure: Error): FoundFailure {
   return { seed, id, message: failure.message };
 }
 
+/** Formats a failure with the command that repeats it. `mutant` is the seeded bug of the batch, if it has one. */
+export function describeFailure({ seed, message }: Omit<FoundFailure, "id">, mutant?: string): string {
+  const seededBug = mutant === undefined ? "" : ` --mutant ${mutant}`;
+  return `seed ${seed}: ${message}\n  to reproduce: npm run sim -- --seed ${seed}${seededBug}`;
+}
+
 export function plainReport(report: BatchReport): PlainReport {
   return { ...report, coverage: report.coverage.counts() };
 }
@@ -77,7 +86,7 @@ export function addReports(into: BatchReport, other: PlainReport): void {
   into.events += other.events;
   into.repeated += other.repeated;
   into.failures.push(...other.failures);
-  for (const name of ["markers", "checks", "faults"] as const)
+  for (const name of ["bases", "markers", "checks", "faults"] as const)
     addCounts(into[name], new Map(Object.entries(other[name])));
   into.coverage.merge(VerbCoverage.of(other.coverage));
 }

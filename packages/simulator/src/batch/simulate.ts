@@ -1,22 +1,17 @@
-/** Implements `npm run sim`, which runs new seeds on all CPUs and reports the results. */
+/** Implements `npm run sim`, which runs a batch of seeds and reports the results. */
 
 import { availableParallelism } from "node:os";
-import { fileURLToPath } from "node:url";
 
 import { readNumber } from "@holdfast/testkit";
 
-import { themeOf } from "../themes.ts";
-import { CLUSTER_PREFIX } from "../world/cluster/cluster-plan.ts";
 import { runBatch } from "./batch.ts";
-import { addReports, plainReport, type BatchReport } from "./seed-report.ts";
-import { problemsOf, summaryOf } from "./summary.ts";
+import { rotationOf } from "./rotation.ts";
+import { describeFailure } from "./seed-report.ts";
+import { coverageProblems, summaryOf } from "./summary.ts";
 
-export const MAIN: string = fileURLToPath(new URL("../main.ts", import.meta.url));
 const MINUTES = 1;
 const JOBS_MAX = 2;
 const FAILURES_MAX = 5;
-/** The fraction of the seeds and of the time that is spent on multi-server simulations. */
-const CLUSTER_SHARE = 0.2;
 const NAME_WIDTH = 14;
 
 export type SimulateOptions = {
@@ -24,34 +19,38 @@ export type SimulateOptions = {
   readonly minutes?: string | undefined;
   readonly jobs?: string | undefined;
   readonly base?: string | undefined;
+  readonly mutant?: string | undefined;
 };
 
-export async function simulate(options: SimulateOptions): Promise<number> {
-  const seeds = readNumber("--seeds", options.seeds) ?? Number.MAX_SAFE_INTEGER;
-  const minutes =
-    readNumber("--minutes", options.minutes) ?? (options.seeds === undefined ? MINUTES : 24 * 60);
+/**
+ * Runs a batch, and returns the reasons why it fails. A batch with a number of seeds must reach the coverage that its size
+ * requires. A batch with only a time limit includes every theme, and its coverage is not checked, because that depends on the
+ * speed of the machine.
+ */
+export async function simulate(options: SimulateOptions): Promise<string[]> {
+  const seeds = readNumber("--seeds", options.seeds);
+  const isTimed = seeds === undefined;
+  const minutes = readNumber("--minutes", options.minutes) ?? (isTimed ? MINUTES : 24 * 60);
   const jobs = readNumber("--jobs", options.jobs) ?? Math.min(JOBS_MAX, availableParallelism());
   // Use fresh seeds on each run. Passing the same base reproduces all of them.
-  const base = options.base ?? Date.now().toString(36);
-  const run = (part: { readonly base: string; readonly share: number }): Promise<BatchReport> =>
-    runBatch({
-      main: MAIN,
-      base: part.base,
-      seeds: Math.ceil(seeds * part.share),
-      seconds: minutes * 60 * part.share,
-      jobs,
-      failuresMax: FAILURES_MAX,
-      onFailure: ({ seed, message }) => {
-        console.log(`FAILED ${message}\n  to reproduce: npm run sim -- --seed ${seed}`);
-      },
-    });
-  const isOfOneKind = base.startsWith(CLUSTER_PREFIX) || themeOf(`${base}-`) !== undefined;
-  const report = await run({ base, share: isOfOneKind ? 1 : 1 - CLUSTER_SHARE });
-  if (!isOfOneKind)
-    addReports(report, plainReport(await run({ base: `${CLUSTER_PREFIX}${base}`, share: CLUSTER_SHARE })));
-  const summary = summaryOf(report, base);
-  for (const [name, what] of summary) console.log(`${name.padEnd(NAME_WIDTH)}${what}`);
-  const problems = problemsOf(report);
-  for (const problem of problems) console.log(`PROBLEM ${problem}`);
-  return problems.length > 0 ? 1 : 0;
+  const { base = Date.now().toString(36), mutant } = options;
+  const print = (name: string, what: string): void => console.log(`${name.padEnd(NAME_WIDTH - 1)} ${what}`);
+  print("base", base);
+  const rotation = rotationOf(base, { withThemes: isTimed });
+  const report = await runBatch({
+    rotation,
+    end: seeds ?? Number.MAX_SAFE_INTEGER,
+    seconds: minutes * 60,
+    jobs,
+    failuresMax: FAILURES_MAX,
+    mutant,
+    onFailure: (found) => console.log(`FAILED ${describeFailure(found, mutant)}`),
+  });
+  for (const [name, what] of summaryOf(report, { checksCoverage: !isTimed })) print(name, what);
+  const omitted = [...new Set(rotation.slice(0, seeds))].filter((each) => report.bases[each] === undefined);
+  return [
+    ...report.failures.map((found) => describeFailure(found, mutant)),
+    ...(omitted.length === 0 ? [] : [`no seed was run with these bases: ${omitted.join(", ")}`]),
+    ...(isTimed ? [] : coverageProblems(report)),
+  ];
 }

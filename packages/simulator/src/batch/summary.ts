@@ -10,11 +10,15 @@ const SEEDS_FOR_VERBS = 100;
 const PAIR_PERCENT_MIN = 95;
 const SPEED_MIN = 100;
 const HOUR_MS = 3_600_000;
+const UNCHECKED = `marker and pair coverage, which requires --seeds ${SEEDS_FOR_COVERAGE} or more`;
 
 /** The rows of a summary, as pairs of label and value. */
 export type Summary = ReadonlyArray<readonly [name: string, what: string]>;
 
-export function summaryOf(report: BatchReport, base: string): Summary {
+export function summaryOf(
+  report: BatchReport,
+  { checksCoverage }: { readonly checksCoverage: boolean },
+): Summary {
   const coverage = report.coverage.report();
   const unreached = missing(report);
   const checks = Object.values(report.checks).reduce((sum, count) => sum + count, 0);
@@ -23,8 +27,9 @@ export function summaryOf(report: BatchReport, base: string): Summary {
   const pairs = `${coverage.pairsSeen} of ${coverage.pairs}: ${coverage.percent.toFixed(1)} %`;
   const speed = `${Math.round(speedOf(report))} hours per CPU hour`;
   const busySpeed = report.cpuMs === 0 ? 0 : Math.round(report.busyMs / report.cpuMs);
+  const isChecked = checksCoverage && report.seeds >= SEEDS_FOR_COVERAGE;
   return [
-    ["seeds", `${report.seeds} with base ${base}, ${report.repeated} of them run twice`],
+    ["seeds", `${report.seeds}, ${report.repeated} of them run twice: ${counts(report.bases)}`],
     ["simulated", `${hours(report.virtualMs)} hours in ${hours(report.cpuMs)} CPU hours: ${speed}`],
     ["until recovery", `${hours(report.busyMs)} of these hours: ${busySpeed} per CPU hour`],
     ["events", `${report.events}, ${Math.round(report.events / (report.cpuMs / 1_000))} per CPU second`],
@@ -34,15 +39,14 @@ export function summaryOf(report: BatchReport, base: string): Summary {
     ...(unreached.length === 0 ? [] : [["not reached", unreached.join("; ")] as const]),
     ["verbs", `${coverage.verbsSeen} of ${verbs}`],
     ["pairs", pairs],
-    ...(report.seeds < SEEDS_FOR_COVERAGE ? [["not checked", describeUnchecked(report)] as const] : []),
+    ...(isChecked ? [] : [["not checked", UNCHECKED] as const]),
     ["violations", String(report.failures.length)],
   ];
 }
 
-/** Returns the reasons why the batch fails. Insufficient coverage also counts as a failure. */
-export function problemsOf(report: BatchReport): string[] {
-  const problems = report.failures.map(({ seed, message }) => `seed ${seed}: ${message}`);
-  if (report.seeds === 0) problems.push("no seed was run");
+/** Returns the ways in which a batch tested too little for its size. */
+export function coverageProblems(report: BatchReport): string[] {
+  const problems: string[] = [];
   if (speedOf(report) < SPEED_MIN)
     problems.push(
       `the speed of ${Math.round(speedOf(report))} simulated hours per CPU hour is below the minimum of ${SPEED_MIN}`,
@@ -61,10 +65,6 @@ export function problemsOf(report: BatchReport): string[] {
   if (coverage.messagesMissing.length > 0)
     problems.push(`journal messages never recorded: ${coverage.messagesMissing.join(", ")}`);
   return problems;
-}
-
-function describeUnchecked({ seeds }: BatchReport): string {
-  return `marker and pair coverage, which requires at least ${SEEDS_FOR_COVERAGE} seeds (${seeds} were run)`;
 }
 
 function missing({ markers }: BatchReport): string[] {

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { byDepth } from "@holdfast/testkit";
+import { byDepth, Child } from "@holdfast/testkit";
 
+import { MAIN } from "../batch/batch.ts";
+import { simulate } from "../batch/simulate.ts";
 import { planOf } from "../run-seed.ts";
 import { mutantNamed, mutants } from "./mutants.ts";
 import { detectMutant } from "./mutation-testing.ts";
@@ -46,4 +48,18 @@ describe("a search replaces a saved plan", () => {
     assert.equal(found?.isSaved, false);
     assert.match(found.text, /^LOG-7.*the saved plan fails without the bug/);
   });
+});
+
+it("a failed batch names a command that repeats the failure", async () => {
+  const [problem = ""] = await simulate({ base: "command", minutes: "0.01", mutant: COMMON.name });
+  const [, message = "", options = ""] =
+    /^seed \S+: (.*)\n {2}to reproduce: npm run sim -- (.*)$/s.exec(problem) ?? [];
+  assert.match(message, /^LOG-7/, problem);
+  await using repeated = new Child({
+    command: process.execPath,
+    args: [MAIN, ...options.split(" "), "--trace"],
+  });
+  const { code, stdout } = await repeated.ended;
+  assert.equal(code, 1);
+  assert.ok(stdout.includes(`FAILED ${message}`), stdout.slice(-2_000));
 });
