@@ -17,9 +17,19 @@ const TARGETS = ["{service}/{handler}", "{object}/{key}/{handler}"];
 
 /** Add new ingress routes here. A request uses each parameter's name as its value. */
 const INGRESS_ROUTES = [
-  ...TARGETS.flatMap((target) => [`GET /${target}`, `POST /${target}`, `POST /${target}/send`]),
+  ...TARGETS.flatMap((target) => [
+    `GET /${target}`,
+    `POST /${target}`,
+    `GET /${target}/send`,
+    `POST /${target}/send`,
+  ]),
   ...["/restate", "/restate/scope/{scope}"].flatMap((prefix) => [
-    ...TARGETS.flatMap((target) => [`POST ${prefix}/call/${target}`, `POST ${prefix}/send/${target}`]),
+    ...["GET", "POST"].flatMap((method) =>
+      TARGETS.flatMap((target) => [
+        `${method} ${prefix}/call/${target}`,
+        `${method} ${prefix}/send/${target}`,
+      ]),
+    ),
     `POST ${prefix}/call/{workflow}/{key}/run`,
     ...RESULTS.map((result) => `GET ${prefix}/workflow/{workflow}/{key}/${result}`),
     `GET ${prefix}/promises/{workflow}/{key}/{name}`,
