@@ -1,7 +1,7 @@
 /**
  * Tests upgrading and downgrading a server. Each `packages/storage/src/fixtures/data-format-N-served` directory was left by
  * a server that was killed with work in flight. That server was the first version to write format N, and its handlers ran in
- * a separate process. Release 0.4 wrote `8-released`, and release 0.5 wrote `9-released`.
+ * a separate process. Release 0.4 wrote `8-released`, 0.5 wrote `9-released`, and 0.6.0 wrote `10-released`.
  */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";
@@ -20,7 +20,7 @@ function copyOf(format: number | string, directory: string): void {
   cpSync(fileURLToPath(new URL(fixture, import.meta.url)), directory, { recursive: true });
 }
 
-for (const format of [3, 4, 5, 6, 7, 8, "8-released", 9, "9-released", 10]) {
+for (const format of [3, 4, 5, 6, 7, 8, "8-released", 9, "9-released", 10, "10-released"]) {
   test(`a server resumes the work in a format ${format} directory without repeating a step`, async () => {
     using data = new TemporaryDirectory();
     copyOf(format, data.path);

@@ -1,9 +1,10 @@
 /**
- * `packages/storage/src/fixtures/data-format-9-partitions` has two partitions with work that is stopping or can be stopped: a
+ * `packages/storage/src/fixtures/data-format-N-partitions` has two partitions with work that is stopping or can be stopped: a
  * cancelled caller that waits for the cleanup of its remote callee, deadlines, a failure handler, replaceable calls, and a
  * `cancelOn` event in an outbox. Partition 0 was copied while it was running, and partition 1 was stopped.
  *
- * `UPDATE=1` creates the fixture if it is missing. The committed fixture is authoritative.
+ * Release 0.6.0 wrote the directory of format 10. `UPDATE=1` creates the last fixture in `FORMATS` if it is missing. The
+ * committed fixtures are authoritative.
  */
 import assert from "node:assert/strict";
 import { cpSync, existsSync } from "node:fs";
@@ -16,14 +17,14 @@ import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 import { createData } from "../../../server/src/hosts/standalone/testing/partitions.ts";
 import { connectPartitions } from "../testing/partitions.ts";
 
-const FIXTURE = fileURLToPath(
-  new URL("../../../storage/src/fixtures/data-format-9-partitions", import.meta.url),
-);
+const FORMATS = [9, 10];
+const fixture = (format: number) =>
+  fileURLToPath(new URL(`../../../storage/src/fixtures/data-format-${format}-partitions`, import.meta.url));
 const CENTURY = "36500d";
 const executed: string[] = [];
 const note = (ctx, name: string) => ctx.run(name, () => void executed.push(name));
 
-// Do not change these handlers. Their commands are recorded in the fixture.
+// Do not change these handlers. Their commands are recorded in the fixtures.
 const STRICT = { inactivityTimeout: 0, cancellation: "strict" } as const;
 const removed = event<string>("removed", { key: (key) => key });
 const drained = event<string>("drained", { key: (key) => key });
@@ -62,7 +63,7 @@ function inFlight(servers) {
   return rows.map(([, row]) => row).filter(({ status }) => status !== "completed");
 }
 
-if (IS_UPDATING && !existsSync(FIXTURE))
+if (IS_UPDATING && !existsSync(fixture(FORMATS.at(-1))))
   it("creates the fixture", async (t) => {
     const data = new TemporaryDirectory();
     createData(data.path, 2);
@@ -86,32 +87,33 @@ if (IS_UPDATING && !existsSync(FIXTURE))
       await client.send(posts.publish, keyIn(1, name), name, { delay: CENTURY, singleton: "replace" });
     await stop(1);
     await assert.rejects(client.emit(removed, keyIn(1, "in-outbox")), { code: "outcome-unknown" });
-    cpSync(data.path, FIXTURE, {
+    cpSync(data.path, fixture(FORMATS.at(-1)), {
       recursive: true,
       filter: (path) => !/lock\.[\w-]+$|-shm$|\.spare$/.test(path),
     });
   });
 
-it("finishes stopping the work in the partitions of a format 9 directory", async (t) => {
-  const data = new TemporaryDirectory();
-  cpSync(FIXTURE, data.path, { recursive: true });
-  executed.length = 0;
-  const {
-    clients: [client],
-    servers,
-    handlers,
-    keyIn,
-  } = await connectPartitions(t, services, { data: data.path });
-  t.after(() => data[Symbol.dispose]());
-  // The handlers have a different port than when the directory was created.
-  const [[id]] = servers[0].engine.tables.deployments.all();
-  await client.admin.deployments.move(id, handlers.url);
-  await client.emit(removed, keyIn(1, "removed"));
-  await client.call(posts.publish, keyIn(1, "replaced"), "corrected", { singleton: "replace" });
-  await client.emit(drained, "all");
-  await until(
-    () => executed.includes("alert") && inFlight(servers).length === 0,
-    () => executed.join(),
-  );
-  assert.deepEqual(executed, ["corrected", "release", "undo", "alert"]);
-});
+for (const format of FORMATS)
+  it(`finishes stopping the work in the partitions of a format ${format} directory`, async (t) => {
+    const data = new TemporaryDirectory();
+    cpSync(fixture(format), data.path, { recursive: true });
+    executed.length = 0;
+    const {
+      clients: [client],
+      servers,
+      handlers,
+      keyIn,
+    } = await connectPartitions(t, services, { data: data.path });
+    t.after(() => data[Symbol.dispose]());
+    // The handlers have a different port than when the directory was created.
+    const [[id]] = servers[0].engine.tables.deployments.all();
+    await client.admin.deployments.move(id, handlers.url);
+    await client.emit(removed, keyIn(1, "removed"));
+    await client.call(posts.publish, keyIn(1, "replaced"), "corrected", { singleton: "replace" });
+    await client.emit(drained, "all");
+    await until(
+      () => executed.includes("alert") && inFlight(servers).length === 0,
+      () => executed.join(),
+    );
+    assert.deepEqual(executed, ["corrected", "release", "undo", "alert"]);
+  });
