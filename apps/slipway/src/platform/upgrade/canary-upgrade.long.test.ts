@@ -9,9 +9,15 @@ import { unpackGolden } from "./testing/golden.ts";
 
 const WAIT_OPTIONS = { msMax: 300_000, pauseMs: 20 };
 
-test("canaries that were in flight in release 0.4 finish after the upgrade", async () => {
+test("canaries that were in flight in release 0.4 finish after the upgrade", () =>
+  finishCanaries("canary-golden"));
+
+test("canaries that were in flight in release 0.6.0 finish after the upgrade", () =>
+  finishCanaries("canary-golden-0.6.0"));
+
+async function finishCanaries(golden) {
   await using data = new TestData();
-  await unpackGolden(data.directory, "canary-golden");
+  await unpackGolden(data.directory, golden);
   const [, shop, , replaced, blog] = data.deployments();
   const [, port] = await data.start("serve").says(/traffic on port (\d+)/);
   const client = () => new SlipwayClient({ url: apiUrl(data) });
@@ -56,4 +62,4 @@ test("canaries that were in flight in release 0.4 finish after the upgrade", asy
   ])
     await until(async () => (await read(id)).status === status, `${id} to be ${status}`, WAIT_OPTIONS);
   for (let count = 0; count < 20; count++) assert.equal(await serves("blog"), "one");
-});
+}

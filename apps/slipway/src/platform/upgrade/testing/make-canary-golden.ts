@@ -1,9 +1,10 @@
 /**
- * Creates `canary-golden.tar.gz`, the data directory of a Slipway of release 0.4 that was killed during two canary rollouts.
+ * Creates `NAME.tar.gz`, the data directory of a released Slipway that was killed during two canary rollouts. Release 0.4 wrote
+ * `canary-golden`, and release 0.6.0 wrote `canary-golden-0.6.0`.
  * In "shop", #2 is a canary. In "blog", the canary #2 has yielded to the canary #3. Both running rollouts are paused.
  *
- *     git worktree add ../old 70532345 && (cd ../old && npm ci)
- *     node apps/slipway/src/platform/upgrade/testing/make-canary-golden.ts ../old
+ *     git worktree add ../old COMMIT && (cd ../old && npm ci)
+ *     node apps/slipway/src/platform/upgrade/testing/make-canary-golden.ts ../old NAME
  */
 
 import { execFileSync, spawn } from "node:child_process";
@@ -24,7 +25,9 @@ const STEPS = [
   { percent: 50, duration: "1s" },
 ];
 
-const checkout = resolve(process.argv[2] ?? "");
+const [, , path, name] = process.argv;
+if (path === undefined || name === undefined) throw new Error("Usage: make-canary-golden.ts CHECKOUT NAME");
+const checkout = resolve(path);
 const root = mkdtempSync(join(tmpdir(), "slipway-golden-"));
 const data = join(root, "data");
 const node = join(checkout, "node_modules/.bin/node");
@@ -47,9 +50,9 @@ slipway.kill("SIGKILL");
 await once(slipway, "exit");
 execFileSync(node, [...main, "end-apps"]);
 
-const golden = fileURLToPath(new URL("canary-golden.tar.gz", import.meta.url));
+const golden = fileURLToPath(new URL(`${name}.tar.gz`, import.meta.url));
 const omitted = ["engine/lock.json", "run.json", "work", "store/incoming"].map(
-  (path) => `--exclude=./${path}`,
+  (each) => `--exclude=./${each}`,
 );
 execFileSync("tar", [
   "-czf",
