@@ -4,6 +4,8 @@ package types
 import (
 	"bytes"
 	"encoding/json"
+	"io"
+	"net/url"
 	"os"
 	"reflect"
 	"testing"
@@ -86,10 +88,27 @@ var samples = map[string]sample{
 	"inside any":        sampleOf([]any{&otlp.AnyValue{}}),
 }
 
-// Release 0.5 wrote the file from these samples, with the same codec. Never regenerate it with a later release.
+type download struct {
+	Source *url.URL
+	Body   io.Reader
+}
+
+// These values have forms that release 0.5 could not write.
+var samplesSince060 = map[string]sample{
+	"wrapped message":   sampleOf([]*otlp.KeyValue{attribute(1e18), {Key: "plain"}}),
+	"wrapped in a map":  sampleOf(map[string]*otlp.AnyValue{"eu": attribute(0).Value}),
+	"URL and interface": sampleOf(download{Source: &url.URL{Scheme: "https", User: url.UserPassword("ada", "p@ss"), Host: "files.example"}}),
+}
+
+// Each release wrote its file from the samples, with the same codec. Never regenerate a file with a later release.
 func TestValuesKeepTheirRecordedEncoding(t *testing.T) {
+	expectRecorded(t, "testdata/release-0.5.json", samples)
+	expectRecorded(t, "testdata/release-0.6.0.json", samplesSince060)
+}
+
+func expectRecorded(t *testing.T, path string, samples map[string]sample) {
 	var recorded map[string]struct{ Value, Schema string }
-	file, err := os.ReadFile("testdata/release-0.5.json")
+	file, err := os.ReadFile(path)
 	if err != nil || json.Unmarshal(file, &recorded) != nil {
 		t.Fatalf("cannot read the recorded values: %v", err)
 	}
