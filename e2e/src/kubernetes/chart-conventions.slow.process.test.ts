@@ -13,8 +13,16 @@ import { FakeApiServer } from "./fake-api-server.ts";
 
 const CHARTS = join(import.meta.dirname, "../../../deploy/helm");
 const NAMES = ["holdfast", "slipway"];
-/** The default values of both charts in release 0.4, and the objects that they rendered. */
-const RELEASED = JSON.parse(readFileSync(join(import.meta.dirname, "fixtures/charts-70532345.json"), "utf8"));
+const readFixture = (name) => JSON.parse(readFileSync(join(import.meta.dirname, "fixtures", name), "utf8"));
+/** Each fixture has the default values of both charts in a release, and the objects that they rendered. */
+const RELEASES = [
+  { release: "0.4", charts: readFixture("charts-70532345.json"), comparable: withoutChanges },
+  {
+    release: "0.6.0",
+    charts: readFixture("charts-eef7216f1.json"),
+    comparable: (_chart, objects) => withoutVersion(objects),
+  },
+];
 const skip = toolMissing("helm");
 
 async function renderAll(path, values) {
@@ -37,13 +45,18 @@ function podsOf(objects) {
   return Object.values(objects).flatMap(({ spec }) => spec?.template ?? []);
 }
 
-/** Removes what this version of the charts changes on purpose. */
-function withoutChanges(chart, objects) {
+function withoutVersion(objects) {
   const result = byKey(structuredClone(objects));
+  for (const { metadata } of Object.values(result)) delete metadata.labels?.["helm.sh/chart"];
+  return result;
+}
+
+/** Removes what the charts have changed on purpose since release 0.4. */
+function withoutChanges(chart, objects) {
+  const result = withoutVersion(objects);
   delete result["ConfigMap/prod-region-lock"];
   for (const object of Object.values(result)) {
     const { kind, metadata, spec } = object;
-    delete metadata.labels?.["helm.sh/chart"];
     delete metadata.annotations?.["argocd.argoproj.io/sync-options"];
     if (kind === "Role")
       object.rules = object.rules.filter(({ resources }) => resources[0] !== "limitranges");
@@ -58,18 +71,16 @@ function withoutChanges(chart, objects) {
 
 for (const chart of NAMES)
   describe(`the chart ${chart}`, { skip }, () => {
-    it("renders the released objects, also with the defaults that --reuse-values keeps", async () => {
-      const { defaults, renderings } = RELEASED[chart];
-      using reused = new TemporaryDirectory();
-      cpSync(join(CHARTS, chart), reused.path, { recursive: true });
-      writeFileSync(reused.file("values.yaml"), JSON.stringify(defaults));
-      for (const path of [join(CHARTS, chart), reused.path])
-        for (const { values, objects } of renderings)
-          assert.deepEqual(
-            withoutChanges(chart, await renderAll(path, values)),
-            withoutChanges(chart, objects),
-          );
-    });
+    for (const { release, charts, comparable } of RELEASES)
+      it(`renders the objects of release ${release}, also with the defaults that --reuse-values keeps`, async () => {
+        const { defaults, renderings } = charts[chart];
+        using reused = new TemporaryDirectory();
+        cpSync(join(CHARTS, chart), reused.path, { recursive: true });
+        writeFileSync(reused.file("values.yaml"), JSON.stringify(defaults));
+        for (const path of [join(CHARTS, chart), reused.path])
+          for (const { values, objects } of renderings)
+            assert.deepEqual(comparable(chart, await renderAll(path, values)), comparable(chart, objects));
+      });
 
     it("accepts the values that helm create generates", async () => {
       using folder = new TemporaryDirectory();
@@ -178,7 +189,7 @@ for (const chart of NAMES)
     });
 
     it("rejects an upgrade that would leave the volume behind", async () => {
-      await using server = await FakeApiServer.start(RELEASED[chart].renderings[0].objects);
+      await using server = await FakeApiServer.start(RELEASES[0].charts[chart].renderings[0].objects);
       const upgrade = (values) =>
         server.render("prod", join(CHARTS, chart), "platform", values, "--is-upgrade");
       await upgrade({ image: "image:2", fullnameOverride: "prod" });
