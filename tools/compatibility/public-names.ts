@@ -1,5 +1,6 @@
 import { commands } from "./names/commands.ts";
 import { errorCodes } from "./names/error-codes.ts";
+import { goldenData } from "./names/golden-data.ts";
 import { npmExports } from "./names/npm-exports.ts";
 import { routes } from "./names/routes.ts";
 import { settings } from "./names/settings.ts";
@@ -11,4 +12,5 @@ export const PUBLIC_NAMES: Readonly<Record<string, () => Promise<string[]>>> = {
   routes,
   settings,
   "error-codes": errorCodes,
+  "golden-data": goldenData,
 };

@@ -1,4 +1,4 @@
-// Adds the current public names to the released ones, and never removes a name. Run it for each release. It needs Go.
+// Adds the current public names and golden data to the released ones, and removes nothing. Run it for each release. It needs Go.
 //
 //   node_modules/.bin/node tools/compatibility/record-release.ts
 
