@@ -22,6 +22,7 @@ export const AREAS: readonly Area[] = [
     paths: ["packages/simulator/src/mutants/mutation-testing.long."],
     dependsOnlyOn: "packages/simulator/",
   },
+  { name: "fresh-seeds", paths: ["packages/simulator/src/batch/fresh-seeds.long."] },
   { name: "fault-tests", paths: ["fault-tests/"] },
   { name: "outcome", paths: ["fault-tests/src/outcome/"] },
   { name: "storage", paths: ["packages/storage/"] },

@@ -50,6 +50,7 @@ export const GATE_FILES: readonly string[] = [
 
 /** The areas that do not fit into the gate, and belong only to the full run. */
 export const FULL_RUN_AREAS: readonly string[] = [
+  "fresh-seeds",
   "interop-go-python",
   "interop-jvm-rust",
   "log-repair",

@@ -41,6 +41,7 @@ export const PART_AREAS = {
   kubernetes: ["slipway-kubernetes", "slipway-production", "slipway-build-jobs", "slipway-failover"],
   release: ["release", "package", "slipway-package", "platforms", "real-projects", "site", "compatibility"],
   "seeded-bugs": ["seeded-bugs"],
+  "fresh-seeds": ["fresh-seeds"],
 } as const;
 
 export type Part = keyof typeof PART_AREAS;
