@@ -16,13 +16,9 @@ const PATHS_MAX = 8;
 
 const MANUAL = ["*.md", "docs/"];
 
-/**
- * The inputs of tests by path prefix, as far as `trace-reads.ts` cannot see them: files that another program reads, and test
- * files that a test imports.
- */
+/** The inputs of tests by path prefix, as far as `trace-reads.ts` cannot see them: the files that another program reads. */
 export const DECLARED_INPUTS: Readonly<Record<string, readonly string[]>> = {
   "examples/src/go.long.": ["examples/go/"],
-  "examples/src/warnings/examples.long.": ["examples/"],
   "tools/compatibility/go-exports.": ["sdks/go/"],
   "tools/go/": ["sdks/go/"],
   "tools/go/module.": ["docs/reference/"],
@@ -48,8 +44,7 @@ export function inputsOf(files: readonly string[], reads: readonly string[]): st
   const declared = Object.entries(DECLARED_INPUTS).flatMap(([prefix, inputs]) =>
     files.some((path) => path.startsWith(prefix)) ? inputs : [],
   );
-  // In a process with several files, one file may have read another.
-  const others = [...new Set(reads)].filter((path) => files.length > 1 || path !== files[0]);
+  const others = [...new Set(reads)];
   const suffixes = SEPARATE_SUFFIXES.filter(
     (suffix) => others.filter((path) => includes(suffix, path)).length > PATHS_MAX,
   );

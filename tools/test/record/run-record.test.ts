@@ -31,7 +31,7 @@ function recordIn(t) {
 
 test("a change repeats only the tests that depend on it", (t) => {
   const { open } = recordIn(t);
-  open().append(passed([A], [A, PAGES[0]]));
+  open().append(passed([A], [PAGES[0]]));
   open().append(passed([B], [FILE_NAMES]));
   open().append(passed([C], PAGES.slice(2)));
   open().append(passed([GO]));

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { runProgram, temporaryDirectory } from "@holdfast/testkit";
 
 import { ROOT } from "../../source-files.ts";
+import { runTestProcess } from "../test-process.ts";
 
 const PROGRAM = `
   import fs, { readFileSync } from "node:fs";
@@ -40,4 +41,10 @@ test("the trace lists each page and directory that a process reads, and notes a 
     readFileSync(join(logs, "reads.txt"), "utf8"),
     "README.md\nCHANGELOG.md\nSECURITY.md\nCONTRIBUTING.md\nfile-names\ndocs/start/\n",
   );
+});
+
+test("the files of a process are not inputs of each other", async () => {
+  const files = ["tools/test/type-errors.test.ts", "tools/test/event-reporter.test.ts"];
+  const { failures, reads } = await runTestProcess(files, { isStrict: true, tracesReads: true });
+  assert.deepEqual({ failures, reads }, { failures: [], reads: [] });
 });

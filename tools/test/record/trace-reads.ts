@@ -11,12 +11,14 @@ import { FILE_NAMES, isSeparate } from "./inputs.ts";
 
 const LOG_DIRECTORY = process.env["HOLDFAST_TEST_LOG_DIRECTORY"];
 const { appendFileSync, statSync } = fs;
+/** The test files of this process. */
+const OWN_FILES = new Set(process.argv.slice(1).map(sourcePath));
 const traced = new Set<string>();
 
 type Call = (...args: unknown[]) => unknown;
 
 if (LOG_DIRECTORY !== undefined) {
-  intercept(["readFile", "open", "createReadStream", "copyFile"], ([path]) => separateFile(path));
+  intercept(["readFile", "open", "createReadStream", "copyFile"], ([path]) => readInput(path));
   intercept(["cp"], ([path]) => directory(path) ?? separateFile(path));
   intercept(["exists", "access", "stat", "lstat"], ([path]) => separateFile(path) && FILE_NAMES);
   intercept(["readdir", "opendir"], ([path]) => directory(path) && FILE_NAMES);
@@ -42,6 +44,16 @@ function intercept(names: readonly string[], inputOf: (args: unknown[]) => strin
       const original = functions[name];
       if (original !== undefined) functions[name] = new Proxy(original, { apply });
     }
+}
+
+/** Loading a test file does not make it an input of the other files in the process. */
+function readInput(argument: unknown): string | undefined {
+  const path = separateFile(argument);
+  const isLoad =
+    path !== undefined &&
+    OWN_FILES.has(path) &&
+    new Error().stack?.includes("(node:internal/modules/esm/load:");
+  return isLoad === true ? undefined : path;
 }
 
 function separateFile(argument: unknown): string | undefined {
