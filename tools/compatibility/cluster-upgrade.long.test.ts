@@ -1,4 +1,4 @@
-/** Upgrades a cluster of the previous release under load, as docs/operations/high-availability.md#upgrade-a-cluster describes. */
+/** Upgrades a cluster of an earlier release under load, as docs/operations/high-availability.md#upgrade-a-cluster describes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -6,19 +6,22 @@ import { type EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit
 
 import { LOG_BACKENDS } from "../../packages/cli/src/testing/log-backends.ts";
 import { ROOT } from "../source-files.ts";
-import { installRelease, lacksRelease, PREVIOUS_RELEASE } from "./testing/releases.ts";
+import { BASELINE_RELEASES, installRelease, lacksRelease } from "./testing/releases.ts";
 import { ACCOUNTS, ShopLoad } from "./testing/shop-load.ts";
 import { type Execution, request, startHandlers, startServer, untilReady } from "./testing/shop.ts";
 
 const NAMES = ["one", "two", "three"];
+const UPGRADES = BASELINE_RELEASES.flatMap((release) =>
+  LOG_BACKENDS.map((backend) => ({ release, backend })),
+);
 
-for (const backend of LOG_BACKENDS) {
-  const skip = lacksRelease(PREVIOUS_RELEASE) ?? backend.skip;
+for (const { release, backend } of UPGRADES) {
+  const skip = lacksRelease(release.commit) ?? backend.skip;
   test(
-    `each acknowledged request takes effect once during an upgrade on ${backend.name}`,
+    `each acknowledged request takes effect once during an upgrade from ${release.name} on ${backend.name}`,
     { skip },
     async (t) => {
-      const previous = await installRelease(PREVIOUS_RELEASE);
+      const previous = await installRelease(release.commit);
       await using resources = new AsyncDisposableStack();
       const work = resources.use(new TemporaryDirectory());
       const logUrl = (await backend.start(resources)).url("shop");

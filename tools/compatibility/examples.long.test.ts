@@ -1,4 +1,4 @@
-/** Compiles `examples/` of the previous release against the packed product, and runs it with that release's own tests. */
+/** Compiles `examples/` of earlier releases against the packed product, and runs it with each release's own tests. */
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -7,13 +7,23 @@ import { test, type TestContext } from "node:test";
 import { Child, runProgram, temporaryDirectory } from "@holdfast/testkit";
 
 import { createExamplesProject } from "./testing/examples-project.ts";
-import { lacksRelease, PREVIOUS_RELEASE } from "./testing/releases.ts";
+import { BASELINE_RELEASES, lacksRelease, type Release } from "./testing/releases.ts";
 
-/** The files that do not run, with the reason. All paths are relative to `examples/`. */
-const NOT_RUN: Readonly<Record<string, string>> = {
+const NEVER_RUN = {
   "src/sdk/reference.test.ts": "compares the release's manual with its sources, and runs no example",
   "src/interceptors/tracing.process.test.ts": "needs the server's internals, so TRACED_CALL replaces it",
   "src/transactions/driver-types.ts": "only asserts types, which the compiler checks",
+};
+/** For each release, the files that do not run, with the reason. All paths are relative to `examples/`. */
+const NOT_RUN: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  "0.5": NEVER_RUN,
+  "0.6.0": {
+    ...NEVER_RUN,
+    "src/warnings/examples.long.test.ts":
+      "repeats other tests to find warnings, which a later release may add",
+    "src/warnings/libraries.long.test.ts": "tests the text of warnings, which is not guaranteed",
+    "src/warnings/testing/print-warnings.ts": "belongs to the tests of the warnings",
+  },
 };
 
 /** The programs that a test starts without importing them, with that test. */
@@ -43,20 +53,26 @@ const TRACED_CALL = `
   console.log(exporter.getFinishedSpans().map(({ name }) => name).join());
 `;
 
-test(`the examples of ${PREVIOUS_RELEASE}`, { skip: lacksRelease(PREVIOUS_RELEASE) }, async (t) => {
+for (const release of BASELINE_RELEASES)
+  test(`the examples of release ${release.name}`, { skip: lacksRelease(release.commit) }, (t) =>
+    testExamples(t, release),
+  );
+
+async function testExamples(t: TestContext, { name, commit }: Release): Promise<void> {
+  const notRun = NOT_RUN[name];
   const project = temporaryDirectory(t);
-  await createExamplesProject(project);
+  await createExamplesProject(commit, project);
   const directory = join(project, "examples");
   const node = (...args: string[]): Promise<string> => runProgram(process.execPath, args, { directory });
   const files = globSync("**/*.{ts,tsx,mjs,go}", { cwd: directory, exclude: ["**/node_modules"] }).toSorted();
-  const tests = files.filter((path) => path.endsWith(".test.ts") && !(path in NOT_RUN));
+  const tests = files.filter((path) => path.endsWith(".test.ts") && !(path in notRun));
 
   await t.test("each file runs or is listed with a reason", () => {
     const started = Object.keys(STARTED).filter((path) => tests.includes(STARTED[path]));
     const reached = withImports(directory, [...tests, ...started, FEATURES, TRACING]);
     assert.deepEqual(
       files.filter((path) => !reached.has(path)),
-      Object.keys(NOT_RUN).toSorted(),
+      Object.keys(notRun).toSorted(),
     );
   });
   await t.test("compile against the declarations", () => node("../node_modules/typescript/bin/tsc"));
@@ -81,7 +97,7 @@ test(`the examples of ${PREVIOUS_RELEASE}`, { skip: lacksRelease(PREVIOUS_RELEAS
       assert.match(await node(FEATURES, ...scenario), /^ok$/m);
   });
   for (const path of tests) await t.test(path, (subtest) => runTestFile(subtest, directory, path));
-});
+}
 
 /** Skips `t` if the file has skipped a test, for example because a database is not installed. */
 async function runTestFile(t: TestContext, directory: string, path: string): Promise<void> {

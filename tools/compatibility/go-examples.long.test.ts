@@ -1,6 +1,6 @@
 /**
- * Runs the Go SDK's examples of the previous release against the current module and server: the starter, the tutorial and the
- * `Example` functions. The programs in `examples/` do not use the module, so examples.long.test.ts runs them.
+ * Runs the Go SDK's examples of earlier releases against the current module and server: the starter, the tutorial, the guides and
+ * the `Example` functions. The programs in `examples/` do not use the module, so examples.long.test.ts runs them.
  */
 import assert from "node:assert/strict";
 import { globSync, readFileSync, renameSync } from "node:fs";
@@ -11,7 +11,7 @@ import { HOLDFAST, runBuild, runProgram, temporaryDirectory } from "@holdfast/te
 
 import { lacksGo, reportGoTests } from "../go/testing/go-checks.ts";
 import { ROOT } from "../source-files.ts";
-import { extractRelease, lacksRelease, PREVIOUS_RELEASE } from "./testing/releases.ts";
+import { BASELINE_RELEASES, extractRelease, lacksRelease } from "./testing/releases.ts";
 
 const EXTRACTED = [
   "sdks/go/*example*_test.go",
@@ -28,12 +28,10 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "ingress/example_test.go ExampleWorkflow": "needs a server with handlers that it does not include",
 };
 
-test(
-  `the Go examples of ${PREVIOUS_RELEASE}`,
-  { skip: lacksGo ?? lacksRelease(PREVIOUS_RELEASE) },
-  async (t) => {
+for (const { name: release, commit } of BASELINE_RELEASES)
+  test(`the Go examples of release ${release}`, { skip: lacksGo ?? lacksRelease(commit) }, async (t) => {
     const project = temporaryDirectory(t);
-    await extractRelease(PREVIOUS_RELEASE, project, EXTRACTED);
+    await extractRelease(commit, project, EXTRACTED);
     // All examples become one module that depends on the current SDK.
     const directory = join(project, "sdks/go");
     for (const name of ["go.mod", "go.sum"])
@@ -52,8 +50,7 @@ test(
       assert.deepEqual(compiledOnly(directory), new Set(Object.keys(NOT_RUN))),
     );
     await reportGoTests(t, relative(ROOT, directory), { HOLDFAST_BIN: HOLDFAST });
-  },
-);
+  });
 
 /** Returns the packages without tests, and the `Example` functions without expected output. `go test` runs neither. */
 function compiledOnly(directory: string): Set<string> {

@@ -1,5 +1,5 @@
 /**
- * Builds a project with the unchanged examples of the previous release and their tests. It has none of that release's product
+ * Builds a project with the unchanged examples of an earlier release and their tests. It has none of that release's product
  * code: each product module that they import forwards to the installed tarball.
  */
 import assert from "node:assert/strict";
@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { packedTarball, runBuild } from "@holdfast/testkit";
 
 import { INSTALLED_NAMES } from "../../package/entry-points.mjs";
-import { extractRelease, PREVIOUS_RELEASE } from "./releases.ts";
+import { extractRelease } from "./releases.ts";
 
 const EMBEDDED = "packages/server/src/hosts/embedded";
 const EXTRACTED = [
@@ -20,8 +20,9 @@ const EXTRACTED = [
   "tsconfig.base.json",
   "packages/testkit",
   "packages/ui/src/testing/browser.ts",
-  `${EMBEDDED}/testing`,
-  `${EMBEDDED}/*.contract.ts`,
+  // The harnesses and contracts of the transaction tests. Their directory differs between releases.
+  "packages/server/src/*/testing/*",
+  "packages/server/src/*.contract.ts",
 ];
 /** The examples use these dependencies of other workspaces. The release's lock file determines the versions. */
 const TOOLS = ["@types/node", "@types/pg", "playwright-core", "typescript"];
@@ -37,8 +38,8 @@ const REPLACEMENTS = {
     'export const statusOf = ({ engine }, id) => engine.tables.invocations.get(id)?.status ?? "gone";',
 };
 
-export async function createExamplesProject(directory: string): Promise<void> {
-  await extractRelease(PREVIOUS_RELEASE, directory, EXTRACTED);
+export async function createExamplesProject(commit: string, directory: string): Promise<void> {
+  await extractRelease(commit, directory, EXTRACTED);
   const write = (path: string, text: string): void => {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     writeFileSync(join(directory, path), text);

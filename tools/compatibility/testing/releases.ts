@@ -20,10 +20,16 @@ export const RELEASES: readonly Release[] = [
   { name: "0.3", commit: "3af7f183", features: ["backups", "PostgreSQL", "NATS JetStream"] },
   { name: "0.4", commit: "70532345", features: ["backups", "PostgreSQL", "NATS JetStream", "MariaDB"] },
   { name: "0.5", commit: "709ad6e51", features: ["backups", "PostgreSQL", "NATS JetStream", "MariaDB"] },
+  { name: "0.6.0", commit: "eef7216f1", features: ["backups", "PostgreSQL", "NATS JetStream", "MariaDB"] },
 ];
 
-/** The commit whose examples must work with the current packages, and from which a cluster must upgrade under load. */
-export const PREVIOUS_RELEASE: string = (RELEASES.at(-1) as Release).commit;
+/**
+ * The releases whose examples must work with the current packages, and from which a cluster must upgrade under load. Besides
+ * the latest release, this is 0.5: its examples use the API before `holdfast/v1`, and its cluster has an older storage format.
+ */
+export const BASELINE_RELEASES: readonly Release[] = RELEASES.filter(
+  (release) => release.name === "0.5" || release === RELEASES.at(-1),
+);
 
 /** Returns the reason to skip tests that need the commit, as in a shallow clone or an unpacked archive. */
 export function lacksRelease(commit: string): string | undefined {
