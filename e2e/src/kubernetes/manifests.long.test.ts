@@ -17,7 +17,7 @@ import {
   missingPrograms,
 } from "../../../apps/slipway/demos/kubernetes/cluster-setup.ts";
 import { K8S_PATCH_FILE } from "../../../apps/slipway/src/model/patch/kubernetes-patch.ts";
-import { startCluster } from "../../../apps/slipway/src/runtimes/kubernetes/testing/cluster-harness.ts";
+import { useSharedCluster } from "../../../apps/slipway/src/runtimes/kubernetes/testing/shared-cluster.ts";
 import { TEAM_MANIFESTS } from "../../../apps/slipway/src/runtimes/kubernetes/testing/team-manifests.ts";
 import { REGISTRY_LOGIN } from "../../../apps/slipway/src/testing/docker-registry.ts";
 import { enterNetns, HOST_ADDRESS } from "../servers/network-namespace.ts";
@@ -47,7 +47,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
   }
 
   before(async () => {
-    site = await startCluster();
+    site = await useSharedCluster();
     harness = new DemoHarness(() => undefined);
     const { cluster, registry } = site;
     const namespaces = ["eu", "us"].map((namespace) => ({ cluster, namespace }));
@@ -64,7 +64,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
   });
   after(async () => {
     await harness?.[Symbol.asyncDispose]();
-    await site?.servers.disposeAsync();
+    await site?.[Symbol.asyncDispose]();
   });
 
   it("runs a team's manifests after one round of error messages", async () => {

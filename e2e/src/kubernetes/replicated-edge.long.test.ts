@@ -17,8 +17,9 @@ import { DemoHarness } from "../../../apps/slipway/demos/demo-harness.ts";
 import { SimulatedPods } from "../../../apps/slipway/src/runtimes/kubernetes/testing/simulated-pods.ts";
 import { registryMissing, startRegistry } from "../../../apps/slipway/src/testing/docker-registry.ts";
 import { makeImage, pushImage } from "../../../apps/slipway/src/testing/synthetic-images.ts";
-import { buildKubeconfig, KubernetesCluster, kubernetesMissing } from "../servers/kubernetes-cluster.ts";
+import { buildKubeconfig, kubernetesMissing } from "../servers/kubernetes-cluster.ts";
 import { enterNetns, netnsMissing } from "../servers/network-namespace.ts";
+import { sharedControlPlane } from "../servers/shared-fixture.ts";
 
 const skip = kubernetesMissing() ?? netnsMissing() ?? registryMissing() ?? false;
 if (!skip) await enterNetns();
@@ -197,10 +198,7 @@ describe("a region with edge replicas", { skip }, () => {
 
   before(async () => {
     harness = new DemoHarness(() => undefined);
-    [cluster, registry] = await Promise.all([
-      harness.own(() => KubernetesCluster.start(join(harness.folder, "cluster"))),
-      harness.own(() => startRegistry()),
-    ]);
+    [cluster, registry] = await Promise.all([sharedControlPlane(), harness.own(() => startRegistry())]);
     await cluster.kubectl(["create", "namespace", "apps"]);
     const apiVersion = "rbac.authorization.k8s.io/v1";
     const items = Object.entries(RULES).flatMap(([name, rights]) => {

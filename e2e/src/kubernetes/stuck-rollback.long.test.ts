@@ -14,8 +14,8 @@ import {
   PROJECT,
   readyPods,
   setShopVersion,
-  startCluster,
 } from "../../../apps/slipway/demos/kubernetes/cluster-setup.ts";
+import { useSharedCluster } from "../../../apps/slipway/src/runtimes/kubernetes/testing/shared-cluster.ts";
 import { enterNetns } from "../servers/network-namespace.ts";
 import { RegistryServer } from "../servers/registry-server.ts";
 
@@ -54,7 +54,7 @@ test(
     const [registry, , { cluster }] = await Promise.all([
       harness.own(() => RegistryServer.start(join(harness.folder, "registry"))),
       makeShop(harness, {}),
-      startCluster(harness, "east"),
+      harness.own(useSharedCluster),
     ]);
     const target = { cluster, namespace: "east" };
     const kubectl = (...args) => cluster.kubectl(["--namespace", "east", ...args]);

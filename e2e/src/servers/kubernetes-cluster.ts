@@ -243,6 +243,12 @@ export class KubernetesCluster implements AsyncDisposable {
     });
   }
 
+  /** Deletes all pods and their owners, without a grace period. Deleting their namespaces takes about as long as a new cluster. */
+  async deleteWorkloads(): Promise<void> {
+    for (const kinds of ["deployments,replicasets,jobs", "pods"])
+      await this.kubectl(["delete", kinds, "--all", "--all-namespaces", "--force", "--wait=false"]);
+  }
+
   /** Signs a service account token that expires after `seconds`. The API server itself issues none for less than ten minutes. */
   async tokenOf(namespace: string, name: string, seconds: number): Promise<string> {
     const account = await this.read(`/api/v1/namespaces/${namespace}/serviceaccounts/${name}`);

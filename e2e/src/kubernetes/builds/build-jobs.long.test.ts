@@ -9,6 +9,7 @@ import { after, before, beforeEach, describe, test } from "node:test";
 
 import { DemoHarness } from "../../../../apps/slipway/demos/demo-harness.ts";
 import {
+  makeShop,
   missingPrograms,
   PROJECT,
   setShopVersion,
@@ -17,7 +18,8 @@ import { enterNetns, HOST_ADDRESS } from "../../servers/network-namespace.ts";
 import { REGISTRY_LOGIN } from "../../servers/registry-server.ts";
 import { S3_MISSING, s3Program } from "../../servers/s3-server.ts";
 import { imagePackagesMissing } from "../build-tools.ts";
-import { BUILDS_NAMESPACE, startBuildSite } from "./build-site.ts";
+import { startBuildServices } from "./build-services.ts";
+import { openBuildSite } from "./build-site.ts";
 
 const skip =
   missingPrograms().join("; ") || imagePackagesMissing() || (s3Program() === undefined && S3_MISSING);
@@ -91,8 +93,12 @@ const untilClean = (id) =>
 describe("build Jobs", { skip }, () => {
   before(async () => {
     harness = new DemoHarness(() => undefined);
-    site = await startBuildSite(harness);
-    site.cluster.watch(`/apis/batch/v1/namespaces/${BUILDS_NAMESPACE}/jobs`, (job) =>
+    const [services] = await Promise.all([
+      startBuildServices(harness),
+      makeShop(harness, { regions: ["east"] }),
+    ]);
+    site = await openBuildSite(harness, services);
+    site.cluster.watch(`/apis/batch/v1/namespaces/${site.buildsNamespace}/jobs`, (job) =>
       jobs.set(job.metadata.uid, job),
     );
   });
@@ -244,7 +250,7 @@ describe("build Jobs", { skip }, () => {
         "label",
         "--overwrite",
         "namespace",
-        BUILDS_NAMESPACE,
+        site.buildsNamespace,
         `pod-security.kubernetes.io/enforce=${level}`,
       );
     const nodeSelector = { pool: "missing" };
@@ -268,7 +274,7 @@ describe("build Jobs", { skip }, () => {
     await gate.execution(1);
     const { name } = (await podOf(jobsOf(id)[0])).metadata;
     await site.cluster.kubectl(
-      ["create", `--raw=/api/v1/namespaces/${BUILDS_NAMESPACE}/pods/${name}/eviction`, "--filename=-"],
+      ["create", `--raw=/api/v1/namespaces/${site.buildsNamespace}/pods/${name}/eviction`, "--filename=-"],
       JSON.stringify({ apiVersion: "policy/v1", kind: "Eviction", metadata: { name } }),
     );
     await gate.execution(2);

@@ -12,7 +12,8 @@ import { missingPrograms } from "../../../../apps/slipway/demos/kubernetes/clust
 import { enterNetns } from "../../servers/network-namespace.ts";
 import { S3_MISSING, s3Program } from "../../servers/s3-server.ts";
 import { imagePackagesMissing } from "../build-tools.ts";
-import { BUILDS_NAMESPACE, startBuildSite } from "./build-site.ts";
+import { openBuildSite } from "./build-site.ts";
+import { sharedBuildServices } from "./shared-services.ts";
 
 const MAIN = join(import.meta.dirname, "../../../../apps/slipway/src/main.ts");
 const skip =
@@ -28,7 +29,7 @@ const enforce = (level) =>
     "label",
     "--overwrite",
     "namespace",
-    BUILDS_NAMESPACE,
+    site.buildsNamespace,
     `pod-security.kubernetes.io/enforce=${level}`,
   );
 
@@ -41,7 +42,7 @@ async function assertFails(pattern) {
 describe("doctor --build", { skip }, () => {
   before(async () => {
     harness = new DemoHarness(() => undefined);
-    site = await startBuildSite(harness);
+    site = await openBuildSite(harness, await sharedBuildServices());
     // The harness runs commands without NODE_EXTRA_CA_CERTS.
     cpSync(
       site.cluster.certificateFile,
@@ -55,14 +56,21 @@ describe("doctor --build", { skip }, () => {
       async () => (await namesOf("jobs,pods,secrets")) === "",
     ),
   );
-  after(() => harness[Symbol.asyncDispose]());
+  after(async () => {
+    await harness[Symbol.asyncDispose]();
+    await site?.cluster.deleteWorkloads();
+  });
 
   test("runs an instruction in a pod with the configured labels, annotations and priority", async () => {
     let pod;
-    site.cluster.watch(`/api/v1/namespaces/${BUILDS_NAMESPACE}/pods`, (each) => (pod = each));
-    await site.kubectl("create", "priorityclass", "builds", "--value=7");
+    site.cluster.watch(`/api/v1/namespaces/${site.buildsNamespace}/pods`, (each) => (pod = each));
+    await site.kubectl("create", "priorityclass", site.buildsNamespace, "--value=7");
     const annotations = { "karpenter.sh/do-not-disrupt": "true" };
-    site.configure({ podLabels: { team: "shop" }, podAnnotations: annotations, priorityClassName: "builds" });
+    site.configure({
+      podLabels: { team: "shop" },
+      podAnnotations: annotations,
+      priorityClassName: site.buildsNamespace,
+    });
     const { code, text } = await harness.slipway("doctor", "--build");
     assert.equal(code, 0, text);
     assert.match(text, /^RUN works\.$.*✓ test build/ms);

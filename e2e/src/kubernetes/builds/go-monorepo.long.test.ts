@@ -9,6 +9,7 @@ import { enterNetns } from "../../servers/network-namespace.ts";
 import { S3_MISSING, s3Program } from "../../servers/s3-server.ts";
 import { imagePackagesMissing } from "../build-tools.ts";
 import { startGoMonorepo } from "./go-monorepo.ts";
+import { sharedBuildServices } from "./shared-services.ts";
 
 const skip =
   missingPrograms().join("; ") || imagePackagesMissing() || (s3Program() === undefined && S3_MISSING);
@@ -24,7 +25,7 @@ let monorepo;
 async function inspectLive(project, environment) {
   const { live } = await harness.environment(project, environment);
   const pods = await monorepo.cluster.read(
-    `/api/v1/namespaces/east/pods?labelSelector=slipway/deployment=${live}`,
+    `/api/v1/namespaces/${monorepo.namespace}/pods?labelSelector=slipway/deployment=${live}`,
   );
   const { podIP, containerStatuses } = JSON.parse(pods).items[0].status;
   const text = await (await fetch(`http://${podIP}:8080/`)).text();
@@ -34,9 +35,12 @@ async function inspectLive(project, environment) {
 describe("a Go monorepo", { skip }, () => {
   before(async () => {
     harness = new DemoHarness(() => undefined);
-    monorepo = await startGoMonorepo(harness);
+    monorepo = await startGoMonorepo(harness, await sharedBuildServices());
   });
-  after(() => harness[Symbol.asyncDispose]());
+  after(async () => {
+    await harness[Symbol.asyncDispose]();
+    await monorepo?.cluster.deleteWorkloads();
+  });
 
   test("two services deploy, each with its own cache", async () => {
     for (const service of ["api", "billing"]) {

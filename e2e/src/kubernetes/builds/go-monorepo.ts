@@ -13,7 +13,8 @@ import type { DemoHarness } from "../../../../apps/slipway/demos/demo-harness.ts
 import { HOST_ADDRESS } from "../../servers/network-namespace.ts";
 import { copyProgram } from "../build-tools.ts";
 import { ImagePusher } from "../production-images.ts";
-import { BUILDS_NAMESPACE, startBuildSite } from "./build-site.ts";
+import { startBuildServices, type BuildServices } from "./build-services.ts";
+import { openBuildSite } from "./build-site.ts";
 
 type Files = Readonly<Record<string, string>>;
 
@@ -62,9 +63,9 @@ ENTRYPOINT ["/service"]
 `;
 }
 
-/** Starts the cluster, a module proxy and Slipway. The process must be in its own network namespace. */
-export async function startGoMonorepo(harness: DemoHarness) {
-  const site = await startBuildSite(harness);
+/** Starts a module proxy and Slipway, and the cluster unless `services` has one. The process must be in its own network namespace. */
+export async function startGoMonorepo(harness: DemoHarness, services?: BuildServices) {
+  const site = await openBuildSite(harness, services ?? (await startBuildServices(harness)));
   const proxy = await startModuleProxy(harness);
   await pushGoImage(
     join(harness.folder, "golang"),
@@ -99,7 +100,7 @@ export async function startGoMonorepo(harness: DemoHarness) {
     if (failure !== undefined) throw new Error(`${failure.message}\n${log}`);
     return { log, moduleRequests: proxy.requests.slice(before) };
   };
-  return { cluster: site.cluster, buildsNamespace: BUILDS_NAMESPACE, deploy };
+  return { cluster: site.cluster, namespace: site.namespace, buildsNamespace: site.buildsNamespace, deploy };
 }
 
 /** Like `golang:alpine`, the image has a complete toolchain and no compiled packages. */

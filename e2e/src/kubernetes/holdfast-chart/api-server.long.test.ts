@@ -2,18 +2,18 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { before, describe, it } from "node:test";
 
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { until } from "@holdfast/testkit";
 
-import { KubernetesCluster, kubernetesMissing } from "../../servers/kubernetes-cluster.ts";
+import { kubernetesMissing } from "../../servers/kubernetes-cluster.ts";
 import { helm, toolMissing } from "../../servers/kubernetes-tools.ts";
+import { sharedControlPlane } from "../../servers/shared-fixture.ts";
 import { HOLDFAST_CHART, IMAGE } from "./chart.ts";
 
 describe("the Holdfast chart on an API server", { skip: kubernetesMissing() ?? toolMissing("helm") }, () => {
   let cluster;
-  before(async () => (cluster = await KubernetesCluster.start(new TemporaryDirectory().path)));
-  after(() => cluster?.[Symbol.asyncDispose]());
+  before(async () => (cluster = await sharedControlPlane()));
 
   /** Creates a namespace that admits only pods that meet the restricted Pod Security Standard. */
   async function restricted(namespace) {

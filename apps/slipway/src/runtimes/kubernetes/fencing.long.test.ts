@@ -20,7 +20,8 @@ import { RoutesConfigMapWriter } from "./edge/routes-publisher.ts";
 import { K8sNamespaceCache } from "./namespace-cache.ts";
 import { RegionStateStore } from "./region-state.ts";
 import { k8sApiPath } from "./resource-kinds.ts";
-import { openClusterHarness, startCluster } from "./testing/cluster-harness.ts";
+import { openClusterHarness } from "./testing/cluster-harness.ts";
+import { useSharedCluster } from "./testing/shared-cluster.ts";
 
 const skip =
   nodeMissing() || registryMissing() || (spawnSync("go", ["version"]).status !== 0 && "go is not installed");
@@ -63,8 +64,8 @@ function openElection() {
 
 describe("a failover", { skip, concurrency: 4 }, () => {
   let site;
-  before(async () => (site = await startCluster()));
-  after(() => site?.servers.disposeAsync());
+  before(async () => (site = await useSharedCluster()));
+  after(() => site?.[Symbol.asyncDispose]());
 
   async function open(t) {
     const harness = openClusterHarness(t, site);
