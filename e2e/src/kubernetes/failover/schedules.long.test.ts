@@ -14,7 +14,6 @@ import { Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
 import { startCluster } from "../../../../apps/slipway/src/runtimes/kubernetes/testing/cluster-harness.ts";
-import { untilEdgeIsLive } from "../../../../apps/slipway/src/runtimes/kubernetes/testing/edge-liveness.ts";
 import { registryMissing, startRegistry } from "../../../../apps/slipway/src/testing/docker-registry.ts";
 import { apiUrl, TestData } from "../../../../apps/slipway/src/testing/slipway-process.ts";
 import { makeImage, pushImage } from "../../../../apps/slipway/src/testing/synthetic-images.ts";
@@ -50,7 +49,6 @@ async function startEdge(stack: AsyncDisposableStack, cluster: KubernetesCluster
   };
   const args = [MAIN, "edge", ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
   stack.use(new Child({ command: process.execPath, args }));
-  await untilEdgeIsLive(HOST_ADDRESS, adminPort);
   const metadata = {
     name: "edge",
     labels: { "app.kubernetes.io/name": "slipway-edge", "slipway/edge": "eu" },
@@ -79,6 +77,8 @@ async function startEdge(stack: AsyncDisposableStack, cluster: KubernetesCluster
     "--subresource=status",
     `--patch=${JSON.stringify({ status })}`,
   ]);
+  const probe = `/api/v1/namespaces/default/pods/edge:${adminPort}/proxy/live`;
+  await until(() => cluster.has(probe), "the edge replica", POLLING);
 }
 
 async function startReplicas(

@@ -15,7 +15,6 @@ import { MariadbServer } from "@holdfast/testkit/mariadb";
 import { KubernetesCluster } from "../../../../../../e2e/src/servers/kubernetes-cluster.ts";
 import { RegistryServer } from "../../../../../../e2e/src/servers/registry-server.ts";
 import { S3Server } from "../../../../../../e2e/src/servers/s3-server.ts";
-import { untilEdgeIsLive } from "../../../runtimes/kubernetes/testing/edge-liveness.ts";
 import { SimulatedPods } from "../../../runtimes/kubernetes/testing/simulated-pods.ts";
 import { apiUrl, type SlipwayProcess, TestData } from "../../../testing/slipway-process.ts";
 import { SlipwayClient } from "../../../web/api/client.ts";
@@ -154,7 +153,8 @@ async function startEdge(resources: AsyncDisposableStack, cluster: KubernetesClu
   };
   const args = [MAIN, "edge", ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
   resources.use(new Child({ command: process.execPath, args, environment: { HOME: cluster.folder } }));
-  await untilEdgeIsLive(host, adminPort);
   await pods.report("edge", host, true);
+  const probe = `/api/v1/namespaces/${NAMESPACE}/pods/edge:${adminPort}/proxy/live`;
+  await until(() => cluster.has(probe), "the edge replica", { pauseMs: 250 });
   return { host, port };
 }
