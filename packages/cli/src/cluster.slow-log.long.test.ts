@@ -64,6 +64,25 @@ const startReplica: Start = async (opened, dir, log, logSlowAfterMs) => {
   };
 };
 
+test(
+  "a leader whose term has expired is not ready, regardless of log.slowAfter",
+  { skip: postgresPrograms() === undefined && "needs PostgreSQL" },
+  async () => {
+    await using opened = new AsyncDisposableStack();
+    const data = opened.use(new TemporaryDirectory()).path;
+    const postgres = opened.adopt(await PostgresServer.start(), (server) => server.stop());
+    const settings = { "log.url": postgres.url("log"), "log.slowAfter": "30d" };
+    const server = opened.use(await EngineProcess.start({ data, settings }));
+    const readiness = () => fetch(`${server.adminUrl}/readyz`);
+    await until(async () => (await readiness()).ok);
+    postgres.signal("SIGSTOP");
+    opened.defer(() => postgres.signal("SIGCONT"));
+    await until(async () => /pending for more than \d+s/.test(await (await readiness()).text()), undefined, {
+      pauseMs: 200,
+    });
+  },
+);
+
 for (const [name, start] of Object.entries({
   "a server": serverWith(1),
   "a server with partitions": serverWith(2),

@@ -70,3 +70,4 @@ export {
 } from "./copy-rules.ts";
 export { type CopyStatus, type LeaderHint, type MemberReport, Membership } from "./membership.ts";
 export { UnderReplicationWatch } from "./under-replication.ts";
+export { termExpiryMs } from "./term-expiry.ts";

@@ -13,6 +13,11 @@ const GRACE_MS = 20_000;
 /** The most time that one check counts, in ms. A process that was blocked or frozen has had no chance to append. */
 const COUNTED_MS_MAX = 2_000;
 
+/** Returns the time without a successful append after which a term expires, in ms. */
+export function termExpiryMs(takeOverMs: number): number {
+  return takeOverMs + GRACE_MS;
+}
+
 export type FollowerEpochs = {
   /** Returns the servers that currently follow this one. */
   readonly list: () => readonly ClusterNode[];
@@ -61,7 +66,7 @@ export class TermExpiry {
     }
     for (const node of followers?.list() ?? []) this.#followers.set(node.name, node);
     const wasExpired = this.#isExpired;
-    this.#isExpired = this.#silentMs >= takeOverMs + GRACE_MS;
+    this.#isExpired = this.#silentMs >= termExpiryMs(takeOverMs);
     if (this.#isExpired) {
       if (!wasExpired) onExpired(this.#silentMs, this.#followers.size > 0);
       for (const [name, node] of this.#followers) if (!this.#beingAsked.has(name)) void this.#ask(node);

@@ -71,8 +71,15 @@ import {
   toLogWriterId,
   UnderReplicationWatch,
   verifyCheckpoint,
+  termExpiryMs,
 } from "../../cluster/index.ts";
-import { CompletionWaiters, Engine, type EngineHealth, type EngineOptions } from "../../runtime/index.ts";
+import {
+  defaultEngineLimits,
+  CompletionWaiters,
+  Engine,
+  type EngineHealth,
+  type EngineOptions,
+} from "../../runtime/index.ts";
 import { ClusterPartitionHost } from "./cluster-partition.ts";
 import type { Config } from "./config.ts";
 import { isDiskNearlyFull } from "./disk-watch.ts";
@@ -378,10 +385,17 @@ export abstract class ClusterReplica implements ClusterAdmin {
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
     // The engine watches for damage only while it leads. A damaged follower must stop before it takes over.
     store.onDamaged(fail);
-    const engine = await Engine.recover({
-      ...this.engineOptions({ log, store, completions: this.completions, sharedLogId: this.fencingId }),
-      onFailed: fail,
+    const options = this.engineOptions({
+      log,
+      store,
+      completions: this.completions,
+      sharedLogId: this.fencingId,
     });
+    // A leader whose term has expired must not report that it is ready.
+    const expiryMs = termExpiryMs(this.#parts.values["cluster.takeOverAfter"]);
+    const { logSlowAfterMs } = { ...defaultEngineLimits, ...options.limits };
+    const limits = { ...options.limits, logSlowAfterMs: Math.min(logSlowAfterMs, expiryMs) };
+    const engine = await Engine.recover({ ...options, limits, onFailed: fail });
     this.#engine = engine;
     const end = opened.move();
     const hooks = this.adoptEngine(engine, end);

@@ -349,7 +349,8 @@ export const settings = {
     durationSetting(
       engine.logSlowAfterMs,
       "Time after which a pending write to the log is reported as a health problem. With a shared log, new calls are then rejected " +
-        "until the write completes (docs/operations/high-availability.md#use-a-slow-or-distant-backend)",
+        "until the write completes, and the limit is at most cluster.takeOverAfter plus 20s. At least 100ms " +
+        "(docs/operations/high-availability.md#use-a-slow-or-distant-backend)",
       LOG_SLOW_AFTER_MS_MIN,
     ),
   ),
