@@ -33,6 +33,8 @@ const DEFAULT_SCHEMA = "holdfast";
  * connection unprotected. Other options are passed to the driver unchecked, because hosting providers add their own.
  */
 const DECISIVE = ["schema", "sslmode", "sslrootcert"];
+/** With more edits, the timeout options of other programs would count as typos of `append_timeout`. */
+const TIMEOUT_EDITS_MAX = 2;
 const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
 
 /** Parses an address. Errors describe the problem without revealing the password. */
@@ -48,7 +50,7 @@ export function parsePostgresUrl(text: string, suffix = ""): ParsedPostgresUrl {
     );
   const options = new URLSearchParams(query);
   for (const name of options.keys()) {
-    const meant = closestName(name, DECISIVE);
+    const meant = closestName(name, DECISIVE) ?? closestName(name, APPEND_TIMEOUT_OPTIONS, TIMEOUT_EDITS_MAX);
     if (meant !== undefined && meant !== name)
       throw new Error(`Unknown option "${name}" in the PostgreSQL URL. Did you mean "${meant}"?`);
   }

@@ -31,14 +31,20 @@ test("an address may have several hosts, and a schema", () => {
     (error: Error) => !error.message.includes("secret"),
   );
   assert.throws(() => parsePostgresUrl("postgres://one/db?schema=Mine; DROP"), /lowercase letters/);
-  for (const wrong of ["sslmode=require&shema=mine", "Schema=mine", "ssl_mode=verify-full"])
+  for (const wrong of [
+    "sslmode=require&shema=mine",
+    "Schema=mine",
+    "ssl_mode=verify-full",
+    "appendTimeout=9",
+    "APPEND_TIMOUT=9",
+  ])
     assert.throws(
       () => parsePostgresUrl(`postgres://one/db?${wrong}`),
       /Unknown option .* Did you mean/,
       wrong,
     );
   const provided =
-    "postgres://one/db?sslmode=require&supa=base-pooler.x&pgbouncer=true&connection_limit=1&sslaccept=strict";
+    "postgres://one/db?sslmode=require&supa=base-pooler.x&pgbouncer=true&connection_limit=1&read_timeout=9&sslaccept=strict";
   const known =
     "&sslcert=a&sslkey=b&sslcrl=c&sslcrldir=d&sslsni=1&sslcertmode=allow&sslpassword=e&sslnegotiation=direct&service=f";
   assert.deepEqual(parsePostgresUrl(provided + known).urls, [provided + known]);
@@ -48,6 +54,7 @@ test("an address may have several hosts, and a schema", () => {
       /from 1 to 3600/,
       wrong,
     );
+  assert.throws(() => parsePostgresUrl("postgres://one/db?append_timeout=9&append-timeout=8"), /set twice/);
   for (const password of ["se@cret", "se/cret", "se?cret", "se#cret"])
     assert.throws(() => parsePostgresUrl(`postgres://me:${password}@one/db`), /percent-encoded/, password);
 });
