@@ -64,7 +64,11 @@ describe(".ci/run", { skip }, () => {
 
     assert.match((await second.run("import", "docs/b.md")).stderr, /contains no results/);
     const { stdout } = await second.run("import", "../results.txt");
-    assert.match(stdout, /^core +2 of 2 files passed$[^]*^release +0 of 1 files passed, about 1 min left$/m);
+    assert.match(
+      stdout,
+      /^core +2 of 2 files passed$[^]*^release +0 of 1 files passed, about 1 min left \(1 files/m,
+    );
+    assert.match(stdout, /They add 2 passed files/);
     const repeatedAfter = async (change) => {
       second.commit(change);
       const { code, stdout: output, started } = await second.run("all");

@@ -20,7 +20,7 @@ Options, after "--":
   --part NAME          only the tests of this part of the full run (repeatable)
   --gate               only the long tests of the gate, at the depth "sample"
   --strict             fail on a skip that tools/test/permitted-skips.ts does not list
-  --record FILE        append each file's result to FILE, and omit files whose result is still valid; implies --strict
+  --record FILE        append results to FILE (outside the checkout), and omit files with a valid one; implies --strict
   --results FILE       print timings, and write one JSON line per test to FILE
   --list               list the areas
   --list-programs      list the programs that the selected tests need

@@ -28,7 +28,10 @@ await runCommand(HELP, () => {
       console.error('The file contains no results. Write it with ".ci/run export > FILE", as UTF-8.');
       return 1;
     }
+    const before = record.remaining(tests).length;
     record.appendRuns(runs);
+    const added = before - record.remaining(tests).length;
+    console.log(`The file has ${runs.length} results. They add ${added} passed files for ${commit}.`);
     printStatus(record, tests);
   } else throw new OptionError(`Unknown command "${command}".`);
   return 0;
@@ -42,11 +45,13 @@ function printStatus(record: RunRecord, tests: readonly string[]): void {
     const remaining = record.remaining(files);
     const failures = new Set(files.flatMap((path) => record.latest(path, "failed") ?? []));
     const minutes = Math.ceil(expectedMinutes(remaining, durations));
-    const left = remaining.length === 0 ? "" : `, about ${minutes} min left`;
+    const unmeasured = remaining.filter((path) => !isQuick(path) && durations[path] === undefined).length;
+    const doubt = unmeasured === 0 ? "" : ` (${unmeasured} files are not measured)`;
+    const left = remaining.length === 0 ? "" : `, about ${minutes} min left${doubt}`;
     console.log(
       `${part.padEnd(width)}  ${files.length - remaining.length} of ${files.length} files passed${left}`,
     );
-    for (const { comment } of failures) console.log(`  FAILED ${comment}`);
+    for (const { comment } of failures) console.log(`  FAILED, and counts until it is fixed: ${comment}`);
   }
 }
 
