@@ -13,11 +13,15 @@ export const HEAVY_FILES: readonly string[] = [
   `${SLIPWAY}src/platform/canary.`,
   // A Kubernetes node with pods.
   `${SLIPWAY}demos/kubernetes/`,
+  `${SLIPWAY}src/runtimes/kubernetes/fencing.`,
+  `${SLIPWAY}src/runtimes/kubernetes/kubernetes.`,
   "e2e/src/kubernetes/builds/",
   "e2e/src/kubernetes/cluster-faults.",
   "e2e/src/kubernetes/deploy-handlers/",
   "e2e/src/kubernetes/failover/",
+  "e2e/src/kubernetes/manifests.",
   "e2e/src/kubernetes/production.",
+  "e2e/src/kubernetes/rollout.",
   "e2e/src/kubernetes/stuck-rollback.",
   // Builds of every artifact.
   "tools/release/rehearsal.",
