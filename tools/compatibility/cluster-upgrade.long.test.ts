@@ -8,7 +8,7 @@ import { LOG_BACKENDS } from "../../packages/cli/src/testing/log-backends.ts";
 import { ROOT } from "../source-files.ts";
 import { BASELINE_RELEASES, installRelease, lacksRelease } from "./testing/releases.ts";
 import { ACCOUNTS, ShopLoad } from "./testing/shop-load.ts";
-import { type Execution, register, request, startHandlers, startServer, untilReady } from "./testing/shop.ts";
+import { type Execution, request, startHandlers, startServer, untilReady } from "./testing/shop.ts";
 
 const NAMES = ["one", "two", "three"];
 const UPGRADES = BASELINE_RELEASES.flatMap((release) =>
@@ -38,7 +38,7 @@ for (const { release, backend } of UPGRADES) {
 
       for (const name of NAMES) await start(name, previous);
       const oldHandlers = resources.use(await startHandlers(previous));
-      await register(anyServer(), oldHandlers);
+      await anyServer().register(oldHandlers.url);
       const load = resources.use(new ShopLoad(() => [...servers.values()]));
       await load.progress();
 
@@ -55,7 +55,7 @@ for (const { release, backend } of UPGRADES) {
       }
 
       const newHandlers = resources.use(await startHandlers(ROOT));
-      await register(anyServer(), newHandlers);
+      await anyServer().register(newHandlers.url);
       await load.progress();
       await load.finish();
 

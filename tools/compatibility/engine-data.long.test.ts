@@ -9,7 +9,6 @@ import { ROOT } from "../source-files.ts";
 import { installRelease, lacksRelease, RELEASES } from "./testing/releases.ts";
 import {
   programOf,
-  register,
   request,
   type ShopHandlers,
   startHandlers,
@@ -94,7 +93,7 @@ async function fillUntilTrimmed(server: EngineProcess, log: LogBackend): Promise
 
 /** Leaves a completed call, object state, a delayed call, and a workflow that waits for a promise. */
 async function startWork(server: EngineProcess, handlers: ShopHandlers): Promise<void> {
-  await register(server, handlers);
+  await server.register(handlers.url);
   assert.equal(await request(server, "/ledger/ada/add", "first", "first"), 0);
   await request(server, "/mail/deliver/send?delay=3650d", "delayed", "delayed");
   await request(server, "/order/open/run/send", "ada");

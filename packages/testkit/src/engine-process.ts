@@ -1,6 +1,7 @@
 import { BUSY_MACHINE_SETTINGS } from "./busy-machine.ts";
 import { killProcess, type Exit } from "./child.ts";
 import { HOLDFAST, HoldfastProcess, type HoldfastOptions } from "./holdfast-process.ts";
+import { until } from "./until.ts";
 
 export type EngineOptions = HoldfastOptions & {
   /** The data directory. */
@@ -72,13 +73,21 @@ export class EngineProcess implements AsyncDisposable {
     return this.#process.output;
   }
 
-  /** Registers the handlers at `url` as a deployment. */
+  /**
+   * Registers the handlers at `url` as a deployment. Waits while the server is not ready, because earlier releases and servers
+   * with `detectsSlowLog` reject requests on a busy machine.
+   */
   async register(url: string): Promise<void> {
     const headers = { "content-type": "application/json" };
     const body = JSON.stringify({ url });
-    const response = await fetch(`${this.adminUrl}/deployments`, { method: "POST", headers, body });
-    const text = await response.text();
-    if (!response.ok) throw new Error(`cannot register ${url}: ${response.status} ${text}`);
+    let problem = "";
+    const attempt = async (): Promise<boolean> => {
+      const response = await fetch(`${this.adminUrl}/deployments`, { method: "POST", headers, body });
+      problem = `cannot register ${url}: ${response.status} ${await response.text()}`;
+      if (!response.ok && response.status !== 503) throw new Error(problem);
+      return response.ok;
+    };
+    await until(attempt, () => problem, { pauseMs: 100 });
   }
 
   async kill(): Promise<void> {

@@ -47,31 +47,23 @@ export function post(url: string, body: unknown, idempotencyKey?: string): Promi
   return fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
 }
 
-/** Sends a request to the ingress. Repeating it must be safe. */
+/** Repeats a request while the server has no leader or a slow log. Repeating it must be safe. */
 export function request(
   server: EngineProcess,
   path: string,
   body?: unknown,
   idempotencyKey?: string,
 ): Promise<Json> {
-  return repeatWhileUnavailable(server.ingressUrl + path, body, idempotencyKey);
-}
-
-export async function register(server: EngineProcess, handlers: ShopHandlers): Promise<void> {
-  await repeatWhileUnavailable(`${server.adminUrl}/deployments`, { url: handlers.url });
-}
-
-/** Repeats a request while the server has no leader or a slow log. Up to release 0.6.0, no setting raises the limit for that. */
-function repeatWhileUnavailable(url: string, body: unknown, idempotencyKey?: string): Promise<Json> {
   let text = "";
   const attempt = async (): Promise<Json> => {
-    const response = await (url.endsWith("/attach") ? fetch(url) : post(url, body, idempotencyKey));
+    const url = server.ingressUrl + path;
+    const response = await (path.endsWith("/attach") ? fetch(url) : post(url, body, idempotencyKey));
     text = await response.text();
     if (response.status === 503) return undefined;
-    assert.ok(response.ok, `${url}: ${response.status} ${text}`);
+    assert.ok(response.ok, `${path}: ${response.status} ${text}`);
     return JSON.parse(text);
   };
-  return until(attempt, () => `${url}: ${text}`, { pauseMs: 100 });
+  return until(attempt, () => `${path}: ${text}`, { pauseMs: 100 });
 }
 
 export async function untilReady(server: EngineProcess): Promise<void> {
