@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { NatsClient } from "./connection.ts";
+import { type NatsClient, REQUEST_MS } from "./connection.ts";
 import type { NatsStreamNames } from "./streams.ts";
 
 const PIECE_BYTES = 1_000_000;
@@ -26,9 +26,10 @@ export class NatsChunkStore {
     return Math.min(PIECE_BYTES, this.#connection.messageBytesMax);
   }
 
-  async write(subject: string, bytes: Uint8Array): Promise<void> {
+  async write(subject: string, bytes: Uint8Array, timeoutMs: number = REQUEST_MS): Promise<void> {
     await this.#connection.publish(`${this.#names.filePrefix}.${subject}`, bytes, {
       retries: WRITE_TRIES,
+      timeout: timeoutMs,
     });
   }
 

@@ -25,7 +25,7 @@ import type { ParsedNatsUrl } from "./server-address.ts";
  */
 const VERSION_MIN = "2.15.3";
 const CONNECT_MS = 1_500;
-const REQUEST_MS = 3_000;
+export const REQUEST_MS = 3_000;
 const RECONNECT_MS = 100;
 /** A replica that sends nothing for this long is considered unreachable. */
 const SILENCE_MS = 500;

@@ -19,7 +19,13 @@ import type {
 import type { StoredMsg } from "@nats-io/jetstream";
 
 import { NatsChunkStore } from "./chunk-store.ts";
-import { natsErrorCode, NatsClient, NATS_WRONG_SEQUENCE_CODES, type NatsDriver } from "./connection.ts";
+import {
+  natsErrorCode,
+  NatsClient,
+  NATS_WRONG_SEQUENCE_CODES,
+  type NatsDriver,
+  REQUEST_MS,
+} from "./connection.ts";
 import { withNatsLogin } from "./login.ts";
 import { parseNatsUrl } from "./server-address.ts";
 import { encodeSubjectToken, createNatsSharedFiles } from "./shared-files.ts";
@@ -236,9 +242,14 @@ class NatsEntryStore implements SharedLogStore {
     if (bytes.length <= this.#writer.messageBytesMax) return { rest: bytes };
     const size = this.#chunks.bytesMax;
     const below = `entry.${position}.${hash("sha256", bytes).slice(0, 16)}`;
+    const timeoutMs = Math.max(REQUEST_MS, this.#appendTimeoutMs);
     let count = 0;
     for (; (count + 1) * size < bytes.length; count++)
-      await this.#chunks.write(`${below}.${count}`, bytes.subarray(count * size, (count + 1) * size));
+      await this.#chunks.write(
+        `${below}.${count}`,
+        bytes.subarray(count * size, (count + 1) * size),
+        timeoutMs,
+      );
     return { rest: bytes.subarray(count * size), location: `${below} ${count}` };
   }
 

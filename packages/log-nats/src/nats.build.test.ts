@@ -21,6 +21,7 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 
 import { sequence } from "../../storage/src/log/log.contract.ts";
 import { leading, testSharedLogIn } from "../../storage/src/shared/shared-log-store.contract.ts";
+import { NatsClient } from "./connection.ts";
 import { openNatsLogStore } from "./nats-entry-store.ts";
 import { parseNatsUrl } from "./server-address.ts";
 
@@ -293,6 +294,16 @@ if (natsProgram() === undefined) {
     await assert.rejects(standard.put(1, Buffer.from("entry")), /timeout|timed out/i);
     servers.all[0].signal("SIGCONT");
     assert.equal(await stored, "stored");
+  });
+
+  it("append-timeout also applies to the pieces of a large entry", async (t) => {
+    const servers = await NatsServers.start(1);
+    t.after(() => servers.stop());
+    const store = await openFor(t, servers.url("pieces"));
+    const publish = t.mock.method(NatsClient.prototype, "publish");
+    assert.equal(await store.put(1, Buffer.alloc(2 ** 20 + 1)), "stored");
+    const isRaised = publish.mock.calls.map(({ arguments: [, , { timeout }] }) => timeout >= 60_000);
+    assert.deepEqual(isRaised, [true, true]);
   });
 
   it("the local address is correct behind a proxy", async (t) => {
