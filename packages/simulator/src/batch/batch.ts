@@ -52,7 +52,11 @@ async function runWorker(share: SeedShard, { mutant, onFailure }: BatchOptions):
     return undefined;
   };
   try {
-    return await worker.line("its report", read, Infinity);
+    const report = await worker.line("its report", read, Infinity);
+    await worker.kill();
+    // Closing the output reads the real clock, which throws once this process has started a run.
+    await worker.ended;
+    return report;
   } catch (error) {
     if (seed === undefined) throw error;
     throw new Error(describeFailure({ seed, message: (error as Error).message }, mutant), { cause: error });
