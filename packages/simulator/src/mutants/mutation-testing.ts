@@ -11,7 +11,7 @@ import type { MutantRequest, MutantResponse } from "./mutant-worker.ts";
 import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutants.ts";
 import { readReproduction, writeReproduction, type Reproduction } from "./saved-plans.ts";
-import { failureOfReproduction } from "./search.ts";
+import { failureOfReproduction, type Finding } from "./search.ts";
 
 const WORKER = fileURLToPath(new URL("mutant-worker.ts", import.meta.url));
 
@@ -60,9 +60,8 @@ export async function detectMutant(
     saved: savedFailure === undefined ? saved : undefined,
   });
   if (finding === undefined) return undefined;
-  const { reproduction, message } = finding;
+  const { reproduction, message } = isSaved ? finding : await passingWithoutBug(finding);
   if (isSaved) return { reproduction, isSaved, text: firstLine(message) };
-  await requirePassing(reproduction);
   const reason =
     savedFailure === undefined
       ? "no saved plan detects the bug"
@@ -76,14 +75,23 @@ async function runWorker(request: MutantRequest): Promise<MutantResponse> {
     args: [WORKER],
     stdin: JSON.stringify(request),
   });
-  return await worker.line("its response", (line) => JSON.parse(line) as MutantResponse, Infinity);
+  const response = await worker.line("its response", (line) => JSON.parse(line) as MutantResponse, Infinity);
+  await worker.kill();
+  // Closing the output reads the real clock, which throws once this process has started a run.
+  await worker.ended;
+  return response;
 }
 
-/** A newly generated run that also fails without the seeded bug has found a real one. */
-async function requirePassing(reproduction: Reproduction): Promise<void> {
+/**
+ * Returns the smallest form of a finding that passes without the seeded bug. Shrinking can remove an event that a program
+ * waits for, so only a failure of the original run indicates a real bug.
+ */
+async function passingWithoutBug(finding: Finding): Promise<Finding> {
+  const { reproduction, original } = finding;
   const message = await failureOfReproduction(reproduction);
-  if (message !== undefined)
-    throw new Error(`This run fails without a seeded bug: ${message}\n${JSON.stringify(reproduction)}`);
+  if (message === undefined) return finding;
+  if (original !== undefined) return passingWithoutBug(original);
+  throw new Error(`This run fails without a seeded bug: ${message}\n${JSON.stringify(reproduction)}`);
 }
 
 function firstLine(text: string): string {

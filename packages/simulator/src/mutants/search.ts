@@ -25,7 +25,12 @@ const SHRINK_EVENTS = 120_000;
 /** The cost of creating and checking a world, expressed in events. */
 const SETUP_EVENTS = 1_000;
 
-export type Finding = { readonly reproduction: Reproduction; readonly message: string };
+export type Finding = {
+  readonly reproduction: Reproduction;
+  readonly message: string;
+  /** The finding before its plan was shrunk. */
+  readonly original?: Finding;
+};
 
 /** Returns the failure message of a run, or undefined if it passes. */
 export async function failureOfReproduction(reproduction: Reproduction): Promise<string | undefined> {
@@ -100,7 +105,8 @@ async function shrunk(plan: Plan, result: SeedResult, failure: Error): Promise<F
   const early = until(plan, result.virtualMs);
   const start = result.virtualMs < plan.healAt && (await fails(early)) ? early : plan;
   const small = await shrink(start, { fails, runsMax: Number.POSITIVE_INFINITY });
-  return { reproduction: { seed, plan: small }, message };
+  const original = { reproduction: { seed, plan }, message: failure.message };
+  return { reproduction: { seed, plan: small }, message, original };
 }
 
 /** Removes the operations and faults after the time `end` (ms). */
