@@ -28,11 +28,11 @@ for (const [index, mutant] of tested.entries()) {
 /** Almost every seed detects this bug at its first checkpoint. */
 const COMMON = mutantNamed("checkpoint-position-too-high");
 
-describe("a search replaces a saved plan", () => {
+describe("a saved plan", () => {
   const seed = "outdated";
   const plan = planOf(seed);
 
-  it("that no longer detects its bug", async () => {
+  it("that no longer detects its bug is replaced by a search", async () => {
     const tuning = { ...plan.tuning, checkpoints: { dirtyRows: 1e9, logBytes: 1e12, intervalMs: 1e12 } };
     const found = await detectMutant(COMMON, {
       seed,
@@ -43,10 +43,9 @@ describe("a search replaces a saved plan", () => {
     assert.equal((await detectMutant(COMMON, found.reproduction))?.isSaved, true);
   });
 
-  it("that also fails without its bug", async () => {
-    const found = await detectMutant(COMMON, { seed, plan: { ...plan, operations: undefined as never } });
-    assert.equal(found?.isSaved, false);
-    assert.match(found.text, /^LOG-7.*the saved plan fails without the bug/);
+  it("that also fails without its bug is reported", async () => {
+    const broken = { seed, plan: { ...plan, operations: undefined as never } };
+    await assert.rejects(detectMutant(COMMON, broken), /fails without its seeded bug/);
   });
 });
 

@@ -53,20 +53,17 @@ export async function detectMutant(
   mutant: Mutant,
   saved: Reproduction | undefined,
 ): Promise<Detection | undefined> {
-  // A saved run that fails anyway proves nothing about the bug. Its format may be outdated, so this is not an error.
   const savedFailure = saved === undefined ? undefined : await failureOfReproduction(saved);
-  const { finding, isSaved } = await runWorker({
-    name: mutant.name,
-    saved: savedFailure === undefined ? saved : undefined,
-  });
+  if (savedFailure !== undefined)
+    throw new Error(
+      `The saved run of ${mutant.name} fails without its seeded bug: ${savedFailure}\n` +
+        "Fix the product. If the plan is invalid, delete its file, and run: npm run sim:mutants -- --write",
+    );
+  const { finding, isSaved } = await runWorker({ name: mutant.name, saved });
   if (finding === undefined) return undefined;
   const { reproduction, message } = isSaved ? finding : await passingWithoutBug(finding);
-  if (isSaved) return { reproduction, isSaved, text: firstLine(message) };
-  const reason =
-    savedFailure === undefined
-      ? "no saved plan detects the bug"
-      : `the saved plan fails without the bug: ${firstLine(savedFailure)}`;
-  return { reproduction, isSaved, text: `${firstLine(message)} (found by a search, because ${reason})` };
+  const source = isSaved ? "" : " (found by a search, because no saved plan detects the bug)";
+  return { reproduction, isSaved, text: firstLine(message) + source };
 }
 
 async function runWorker(request: MutantRequest): Promise<MutantResponse> {
