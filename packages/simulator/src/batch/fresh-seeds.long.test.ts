@@ -6,10 +6,10 @@ import { byDepth } from "@holdfast/testkit";
 import { simulate } from "./simulate.ts";
 
 const SECONDS = byDepth({ sample: 20, full: 20 * 60 });
+const BASE = Date.now().toString(36);
 
-it("fresh seeds of every kind violate no invariant", async (t) => {
-  const base = Date.now().toString(36);
-  t.diagnostic(`base ${base}`);
-  const problems = await simulate({ base, minutes: String(SECONDS / 60) });
-  assert.ok(problems.length === 0, [`The batch with the base ${base} failed:`, ...problems].join("\n"));
+// The record of a full run keeps only the name of a failed test, so the name includes the base.
+it(`fresh seeds of every kind violate no invariant (npm run sim -- --base ${BASE})`, async () => {
+  const problems = await simulate({ base: BASE, minutes: String(SECONDS / 60) });
+  assert.ok(problems.length === 0, problems.join("\n"));
 });
