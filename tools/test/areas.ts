@@ -4,7 +4,7 @@ export interface Area {
   readonly name: string;
   /** The path prefixes of the area's sources and tests. A file belongs to the area with the longest matching prefix. */
   readonly paths: readonly string[];
-  /** If set, only a change in this directory invalidates a recorded result of the area. */
+  /** If set, only a change in this directory invalidates a recorded pass of the area. */
   readonly dependsOnlyOn?: string;
 }
 

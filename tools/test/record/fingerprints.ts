@@ -52,8 +52,9 @@ export class Fingerprints {
   }
 
   /** Identifies everything else that the result of a test file depends on: the depth, the shared files and its inputs. */
-  key(path: string, inputs: readonly string[]): string {
-    const scope = areaOf(path)?.dependsOnlyOn ?? "";
+  key(path: string, inputs: readonly string[], result: "passed" | "failed"): string {
+    // The fix for a failure can be in any shared file.
+    const scope = result === "passed" ? (areaOf(path)?.dependsOnlyOn ?? "") : "";
     const name = JSON.stringify([this.#depth, scope, inputs]);
     const key =
       this.#keys.get(name) ??

@@ -71,6 +71,13 @@ test("a failure counts after a pass, until a file or an input of its process cha
   assert.deepEqual(open([PAGES[0]]).unrepeatedFailures([A, B]), []);
 });
 
+test("a fix in the product clears a failure of the seeded bugs", (t) => {
+  const { open } = recordIn(t);
+  open().append(failed([SEEDED_BUGS]));
+  assert.ok(open().latest(SEEDED_BUGS, "failed"));
+  assert.equal(open(["server.ts"]).latest(SEEDED_BUGS, "failed"), undefined);
+});
+
 test("a later pass replaces a skip, but not a failure next to a permitted skip", (t) => {
   const record = recordIn(t).open();
   record.append({ ...failed([A]), tests: [{ kind: "skip" }] });

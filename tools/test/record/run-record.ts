@@ -66,10 +66,11 @@ export class RunRecord {
     if (failures.length > 0 && failures.length === failedSkips) return;
     const inputs = inputsOf(files, reads);
     const [failure] = failures;
+    const result = failure === undefined ? "passed" : "failed";
     this.appendRuns([
       {
-        result: failure === undefined ? "passed" : "failed",
-        key: this.#fingerprints.key(first, inputs),
+        result,
+        key: this.#fingerprints.key(first, inputs, result),
         seconds: Math.ceil(seconds),
         ids: files.map((path) => this.#fingerprints.id(path)),
         inputs,
@@ -124,7 +125,7 @@ export class RunRecord {
     // Any file of a process may have caused its failure, so a change of one of them may be the fix.
     if (run.result === "failed" && files.length < run.ids.length) return;
     for (const path of files)
-      if (run.key === this.#fingerprints.key(path, run.inputs))
+      if (run.key === this.#fingerprints.key(path, run.inputs, run.result))
         this.#runs.set(path, [...(this.#runs.get(path) ?? []), run]);
   }
 }
