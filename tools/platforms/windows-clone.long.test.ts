@@ -8,12 +8,14 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { createWindowsCheckout } from "./testing/windows-checkout.ts";
 import { NEEDS_WINE, Wine } from "./testing/wine.ts";
 
+const TESTED = ["sdk", "engine", "storage", "cli/src/dev"].map((path) => `packages/${path}/`);
+
 describe("a clone on Windows", { skip: NEEDS_WINE }, () => {
   const directory = new TemporaryDirectory().make("my clone");
   let wine;
   before(async () => {
     wine = await Wine.create();
-    await createWindowsCheckout(directory);
+    await createWindowsCheckout(directory, TESTED);
   });
   after(() => wine[Symbol.asyncDispose]());
 
@@ -28,10 +30,7 @@ describe("a clone on Windows", { skip: NEEDS_WINE }, () => {
   });
 
   it("passes the quick tests of the SDK, the engine, the storage and `dev`", async () => {
-    const paths = ["sdk", "engine", "storage", "cli/src/dev"].flatMap((path) => [
-      "--only",
-      `packages/${path}/`,
-    ]);
+    const paths = TESTED.flatMap((path) => ["--only", path]);
     assert.match(
       await wine.run([wine.npm, "test", "--", ...paths], { directory }),
       /^\d{4,} passed, 0 failed/m,

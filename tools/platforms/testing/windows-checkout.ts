@@ -16,8 +16,11 @@ import { listSourceFiles, ROOT } from "../../source-files.ts";
 
 type Exports = string | { readonly [key: string]: Exports };
 
-export async function createWindowsCheckout(directory: string): Promise<void> {
-  for (const path of listSourceFiles()) cpSync(join(ROOT, path), join(directory, path));
+/** Copies only the test files under `tested`, so that a change of another test does not invalidate a recorded result. */
+export async function createWindowsCheckout(directory: string, tested: readonly string[]): Promise<void> {
+  const isCopied = (path: string): boolean =>
+    !path.endsWith(".test.ts") || tested.some((prefix) => path.startsWith(prefix));
+  for (const path of listSourceFiles().filter(isCopied)) cpSync(join(ROOT, path), join(directory, path));
   await runProgram("npm", ["ci", "--os=win32", "--ignore-scripts", "--prefer-offline"], {
     directory,
     environment: { npm_config_local_prefix: undefined },

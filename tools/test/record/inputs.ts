@@ -7,11 +7,10 @@
 /** The input of a test that lists files, or checks whether one exists. It changes if a separate file is added or removed. */
 export const FILE_NAMES = "file-names";
 
-const SEPARATE_SUFFIXES = ["*.md", "*.test.ts", "*_test.go"];
-const SEPARATE = [...SEPARATE_SUFFIXES, "docs/", "tools/test/durations.json"];
+const SEPARATE = ["*.md", "*.test.ts", "*_test.go", "docs/", "tools/test/durations.json"];
 /** `holdfast init --go` gives users this sample with its test. */
 const GO_SAMPLE = "sdks/go/integration/starter/";
-/** If a process reads more files with one suffix, the suffix replaces their paths. This keeps the record small. */
+/** If a process reads more files of one package, its directory replaces their paths. This keeps the record small. */
 const PATHS_MAX = 8;
 
 const MANUAL = ["*.md", "docs/"];
@@ -44,11 +43,10 @@ export function inputsOf(files: readonly string[], reads: readonly string[]): st
   const declared = Object.entries(DECLARED_INPUTS).flatMap(([prefix, inputs]) =>
     files.some((path) => path.startsWith(prefix)) ? inputs : [],
   );
-  const others = [...new Set(reads)];
-  const suffixes = SEPARATE_SUFFIXES.filter(
-    (suffix) => others.filter((path) => includes(suffix, path)).length > PATHS_MAX,
+  const packages = Map.groupBy(new Set(reads), (path) => /^[^/]+\/[^/]+\//.exec(path)?.[0] ?? path);
+  const traced = [...packages].flatMap(([directory, paths]) =>
+    paths.length > PATHS_MAX ? directory : paths,
   );
-  const broad = [...declared, ...suffixes];
-  const paths = others.filter((path) => !broad.some((input) => includes(input, path)));
-  return [...new Set([...broad, ...paths])].toSorted();
+  const undeclared = traced.filter((path) => !declared.some((input) => includes(input, path)));
+  return [...new Set([...declared, ...undeclared])].toSorted();
 }

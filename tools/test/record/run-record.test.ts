@@ -13,7 +13,7 @@ const [A, B, C] = ["a.test.ts", "b.test.ts", "ä.test.ts"];
 const GO = "tools/go/integration.long.test.ts";
 const SEEDED_BUGS = "packages/simulator/src/mutants/mutation-testing.long.test.ts";
 const TESTS = [A, B, C, GO, SEEDED_BUGS];
-const PAGES = Array.from({ length: 20 }, (_, index) => `docs/${index}.md`);
+const PAGES = Array.from({ length: 20 }, (_, index) => `docs/guides/${index}.md`);
 const FILES = [...TESTS, ...PAGES, "sdks/go/a_test.go", "server.ts", "testing/harness.ts"];
 
 const passed = (files, reads = []) => ({ files, seconds: 1, skips: [], failures: [], tests: [], reads });
@@ -41,6 +41,7 @@ test("a change repeats only the tests that depend on it", (t) => {
   assert.deepEqual(repeated(A), [A]);
   assert.deepEqual(repeated(PAGES[0]), [A, C]);
   assert.deepEqual(repeated(PAGES[2]), [C]);
+  assert.deepEqual(repeated("docs/start/new.md"), [B]);
   assert.deepEqual(repeated("new.test.ts"), [B]);
   assert.deepEqual(repeated("sdks/go/a_test.go"), [GO]);
   for (const shared of [
