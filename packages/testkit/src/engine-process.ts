@@ -83,8 +83,9 @@ export class EngineProcess implements AsyncDisposable {
     let problem = "";
     const attempt = async (): Promise<boolean> => {
       const response = await fetch(`${this.adminUrl}/deployments`, { method: "POST", headers, body });
-      problem = `cannot register ${url}: ${response.status} ${await response.text()}`;
-      if (!response.ok && response.status !== 503) throw new Error(problem);
+      const text = await response.text();
+      problem = `cannot register ${url}: ${response.status} ${text}`;
+      if (!response.ok && !text.includes('"not-ready"')) throw new Error(problem);
       return response.ok;
     };
     await until(attempt, () => problem, { pauseMs: 100 });
