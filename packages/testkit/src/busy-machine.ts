@@ -3,7 +3,7 @@
  * report a health problem. Harnesses use these values for all tests that are not about a slow or unreachable log.
  */
 
-/** Longer than any wait in a test. */
+/** Longer than any wait in a test. With a shared log, the engine reduces it to `cluster.takeOverAfter` plus 20 seconds. */
 const LOG_SLOW_AFTER_MS = 600_000;
 
 /** Settings for a server. Earlier releases reject them. */

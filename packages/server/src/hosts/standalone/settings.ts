@@ -348,8 +348,8 @@ export const settings = {
   "log.slowAfter": allowInfinity(
     durationSetting(
       engine.logSlowAfterMs,
-      "Time after which a pending write to the log is reported as a health problem. With a shared log, new calls are then rejected " +
-        "until the write completes, and the limit is at most cluster.takeOverAfter plus 20s. At least 100ms " +
+      "Time after which a pending write to the log is reported as a health problem, at least 100ms. With a shared log, new calls are " +
+        "then rejected until the write completes, and a value above cluster.takeOverAfter plus 20s is reduced to that sum " +
         "(docs/operations/high-availability.md#use-a-slow-or-distant-backend)",
       LOG_SLOW_AFTER_MS_MIN,
     ),
