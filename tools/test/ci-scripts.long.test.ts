@@ -66,7 +66,7 @@ describe(".ci/run", { skip }, () => {
     const { stdout } = await second.run("import", "../results.txt");
     assert.match(
       stdout,
-      /^core +2 of 2 files passed$[^]*^release +0 of 1 files passed, about 1 min left \(1 files/m,
+      /^core +2 of 2 files passed$[^]*^release +0 of 1 files passed, about 1 min left \(not measured: 1\)$/m,
     );
     assert.match(stdout, /They add 2 passed files/);
     const repeatedAfter = async (change) => {

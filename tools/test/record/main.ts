@@ -46,7 +46,7 @@ function printStatus(record: RunRecord, tests: readonly string[]): void {
     const failures = new Set(files.flatMap((path) => record.latest(path, "failed") ?? []));
     const minutes = Math.ceil(expectedMinutes(remaining, durations));
     const unmeasured = remaining.filter((path) => !isQuick(path) && durations[path] === undefined).length;
-    const doubt = unmeasured === 0 ? "" : ` (${unmeasured} files are not measured)`;
+    const doubt = unmeasured === 0 ? "" : ` (not measured: ${unmeasured})`;
     const left = remaining.length === 0 ? "" : `, about ${minutes} min left${doubt}`;
     console.log(
       `${part.padEnd(width)}  ${files.length - remaining.length} of ${files.length} files passed${left}`,
