@@ -2,12 +2,7 @@
 
 import { decodeValue, MessageType, type Result } from "@holdfast/protocol";
 
-import {
-  expectedOutcome,
-  isExpected,
-  type Outcome,
-  withoutSkippedUndos,
-} from "../programs/expected-outcome.ts";
+import { expectedOutcome, isExpected, type Outcome, withoutStepNotes } from "../programs/expected-outcome.ts";
 import type { Program } from "../programs/program.ts";
 import type { DurableState } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
@@ -38,7 +33,7 @@ export class PredictionMonitor implements Monitor {
       const actual = outcome === undefined ? undefined : outcomeOf(outcome.result);
       this.#checker.holds(
         "PAR-6",
-        actual !== undefined && isExpected(expected, withoutSkippedUndos(program, actual)),
+        actual !== undefined && isExpected(expected, withoutStepNotes(program, actual)),
         () =>
           `${id} has the outcome ${JSON.stringify(actual)}, expected ${JSON.stringify(expected)} for ${text}`,
       );

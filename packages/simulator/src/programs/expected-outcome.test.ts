@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { ANY, expectedOutcome, isExpected, withoutSkippedUndos } from "./expected-outcome.ts";
+import { ANY, expectedOutcome, isExpected, withoutStepNotes } from "./expected-outcome.ts";
 import type { Node, Program } from "./program.ts";
 
 const value: Node = { kind: "run", plan: "value", times: 0, ms: 0 };
@@ -90,8 +90,8 @@ describe("a note about a skipped undo", () => {
   const undoable = program({ kind: "run", plan: "exhausted", times: 1, ms: 0, undo: "slow" });
 
   it("is accepted for a failing step with an undo function, also in a callee", () => {
-    assert.deepEqual(withoutSkippedUndos(undoable, { failure: `failed${note}` }), { failure: "failed" });
-    assert.deepEqual(withoutSkippedUndos(program(call(undoable)), { value: [[`caught${note}`]] }), {
+    assert.deepEqual(withoutStepNotes(undoable, { failure: `failed${note}` }), { failure: "failed" });
+    assert.deepEqual(withoutStepNotes(program(call(undoable)), { value: [[`caught${note}`]] }), {
       value: [["caught"]],
     });
   });
@@ -100,6 +100,19 @@ describe("a note about a skipped undo", () => {
     const outcome = { failure: `failed${note}` };
     const succeeds: Node = { kind: "run", plan: "value", times: 0, ms: 0, undo: "slow" };
     for (const other of [program(refused), program(succeeds), program(value, ...undoable.body)])
-      assert.deepEqual(withoutSkippedUndos(other, outcome), outcome);
+      assert.deepEqual(withoutStepNotes(other, outcome), outcome);
   });
+});
+
+it("a note about an abandoned step is accepted only for a step of a handler that cancels itself", () => {
+  const step: Node = { kind: "run", plan: "value", times: 0, ms: 0 };
+  const cancelled = program(step, { kind: "cancel-self" });
+  const outcome = { failure: 'Cancelled (abandoned steps: "step 0")' };
+  assert.deepEqual(withoutStepNotes(cancelled, outcome), { failure: "Cancelled" });
+  for (const other of [
+    program(step),
+    program({ kind: "cancel-self" }, step),
+    program(step, call(program({ kind: "cancel-self" }))),
+  ])
+    assert.deepEqual(withoutStepNotes(other, outcome), outcome);
 });

@@ -86,18 +86,21 @@ function leavesOf(node: Node, path: string): PlacedNode[] {
 
 const SKIPPED_UNDOS =
   / \(steps? ("[^"]*"(?:, "[^"]*")*)(?:, …)? may have taken effect and (?:was|were) not undone\)/g;
+const ABANDONED_STEPS = / \(abandoned steps: ("[^"]*"(?:, "[^"]*")*)(?:, …)?\)/g;
 
 /**
- * Removes the notes about skipped undos from the failure messages in an outcome, including those that a caller caught. Whether a
- * step's outcome is unknown depends on crashes and timing. A note stays, and so fails the comparison, unless every step that it
- * names fails and has an undo function.
+ * Removes the notes about skipped undos and abandoned steps from the failure messages in an outcome, including those that a caller
+ * caught. Both depend on crashes and timing. A note stays, and so fails the comparison, unless it is possible for every step that it
+ * names. A skipped undo needs a failing step with an undo function, and an abandoned step needs a handler that cancels itself.
  */
-export function withoutSkippedUndos(program: Program, outcome: Outcome): Outcome {
-  const allowed = new Set(failingStepsWithUndo(program));
-  const inText = (text: string): string =>
-    text.replaceAll(SKIPPED_UNDOS, (note, names: string) =>
-      (JSON.parse(`[${names}]`) as string[]).every((name) => allowed.has(name)) ? "" : note,
+export function withoutStepNotes(program: Program, outcome: Outcome): Outcome {
+  const without = (text: string, pattern: RegExp, allowed: readonly string[]): string =>
+    text.replaceAll(pattern, (note, names: string) =>
+      (JSON.parse(`[${names}]`) as string[]).every((name) => allowed.includes(name)) ? "" : note,
     );
+  const [undoable, cancelled] = [failingStepsWithUndo(program), stepsOfCancelledHandlers(program)];
+  const inText = (text: string): string =>
+    without(without(text, SKIPPED_UNDOS, undoable), ABANDONED_STEPS, cancelled);
   const inValue = (value: unknown): unknown => {
     if (Array.isArray(value)) return value.map(inValue);
     return typeof value === "string" ? inText(value) : value;
@@ -110,6 +113,15 @@ function failingStepsWithUndo({ body }: Program): string[] {
     if (node.kind === "call" || node.kind === "send") return failingStepsWithUndo(node.program);
     if (node.kind !== "run" || node.undo === undefined) return [];
     return "failure" in endingOfRun(node, place) ? [stepName(node, place).toWellFormed()] : [];
+  });
+}
+
+function stepsOfCancelledHandlers({ body }: Program): string[] {
+  const nodes = ownNodes(body, "");
+  const cancelsItself = nodes.some(({ node }) => node.kind === "cancel-self");
+  return nodes.flatMap(({ node, place }) => {
+    if (node.kind === "call" || node.kind === "send") return stepsOfCancelledHandlers(node.program);
+    return cancelsItself && node.kind === "run" ? [stepName(node, place).toWellFormed()] : [];
   });
 }
 

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { createRandom } from "../random.ts";
 import { World } from "../testing/programs-world.ts";
-import { expectedOutcome, isExpected, withoutSkippedUndos } from "./expected-outcome.ts";
+import { expectedOutcome, isExpected, withoutStepNotes } from "./expected-outcome.ts";
 import { generateProgram } from "./generate.ts";
 import type { ProgramOptions } from "./program-builder.ts";
 import type { Program } from "./program.ts";
@@ -34,7 +34,7 @@ function checkBatch(world: World, seed: string, submitted: readonly Submitted[])
     const expected = expectedOutcome(program);
     const outcome = world.outcome(id);
     assert.ok(
-      expected === undefined || isExpected(expected, withoutSkippedUndos(program, outcome)),
+      expected === undefined || isExpected(expected, withoutStepNotes(program, outcome)),
       `${seed}, program ${index}: ${JSON.stringify(outcome)}\ninstead of ${show(expected)}\n${JSON.stringify(program)}`,
     );
   }
