@@ -6,7 +6,8 @@ import { parseSync } from "oxc-parser";
 
 import { mutate } from "./apply-mutant.ts";
 import { mutants } from "./mutants.ts";
-import { MUTANT_PLANS } from "./saved-plans.ts";
+import { RARE_MUTANTS } from "./rare-mutants.ts";
+import { MUTANT_PLANS, readReproduction } from "./saved-plans.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
 
@@ -24,6 +25,11 @@ describe("the seeded bugs", () => {
       assert.deepEqual(parseErrors(mutant.file, mutated), []);
     });
   }
+
+  it("have a saved plan unless they are listed as rare", () => {
+    const unsaved = mutants.filter((each) => readReproduction(each) === undefined).map(({ name }) => name);
+    assert.deepEqual(new Set(unsaved), new Set(RARE_MUTANTS));
+  });
 
   it("leave no saved plan behind when they are removed", () => {
     const files = new Set(mutants.map(({ name }) => `${name}.json`));
