@@ -89,6 +89,29 @@ describe("a restart from the failed step", () => {
     });
   }
 
+  for (const [situation, payload, arrives, isWarned] of [
+    ["timed out and starts again", (ctx) => ctx.invocationId, false, true],
+    ["timed out and is copied", () => "o1", false, false],
+    ["succeeded and starts again", (ctx) => ctx.invocationId, true, false],
+  ] as const)
+    it(`${isWarned ? "warns" : "does not warn"} about a wait that ${situation}`, async () => {
+      await using site = await open(async ({ ctx, pay }) => {
+        // The copied part ends at a command that contains the invocation's ID.
+        ctx.emit(shipped, payload(ctx));
+        await ctx.waitFor(tick, "k", { timeout: "2m" });
+        await pay("bob");
+        await pay();
+      });
+      if (arrives) await emit(site.engine, tick, "k", 1);
+      await site.engine.advance("5m");
+      const { reason } = await runCallAction(site.engine.engine, rowOf(site.engine, site.id), FROM_FAILED);
+      assert.equal(
+        /the wait for event `tick` had timed out, and starts again/.test(reason),
+        isWarned,
+        reason,
+      );
+    });
+
   it("reads a list again if it has changed", async () => {
     await using site = await open(async ({ log, pay }) => (await Promise.all([log.read(), pay()]))[0]);
     await site.engine.call(site.shop.add, "k", "late");

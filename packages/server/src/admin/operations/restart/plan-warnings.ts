@@ -15,6 +15,7 @@ export function addRestartPlanWarnings(
   { read, rereads, expected }: RestartStatePlan,
   { state, seedId }: RestartInheritance,
   keptLater: ReadonlySet<Step>,
+  before: number,
 ): readonly string[] {
   const {
     history: { work },
@@ -51,6 +52,7 @@ export function addRestartPlanWarnings(
     isExpired
       ? `the last sleep or timeout remains expired. To wait again, restart the invocation of ${handlerOf(decisions.history)} from command ${last.index - 1}`
       : undefined,
+    repeatedTimeoutWarning(work.slice(0, cause.end), before, keptLater),
     unknown &&
       `${stepLabel(unknown)} may have taken effect with the old state, and keeps its idempotency key`,
     write &&
@@ -59,6 +61,31 @@ export function addRestartPlanWarnings(
   ].filter((warning) => warning !== undefined);
   for (const warning of [...others, ...aboutKept]) choices.table.addWarning(truncateForList(warning));
   return [...others, ...aboutKept.map((warning) => `${warning}. To repeat a step, use --repeat-step`)];
+}
+
+/**
+ * A timeout is a sleep that directly follows its wait. If the restart does not copy it, it starts again, and the wait can
+ * then receive what arrived after the original had continued without it.
+ */
+function repeatedTimeoutWarning(
+  work: readonly Step[],
+  before: number,
+  keptLater: ReadonlySet<Step>,
+): string | undefined {
+  const lastKeptAt = work.findLast((step) => keptLater.has(step))?.issuedAt ?? 0;
+  const wait = work.find(({ command, doneAt }, index) => {
+    const sleep = work[index + 1];
+    return (
+      (command.type === MessageType.RequestEvent || command.type === MessageType.GetPromise) &&
+      sleep?.command.type === MessageType.Sleep &&
+      sleep.index >= before &&
+      sleep.doneAt < Math.min(doneAt, lastKeptAt)
+    );
+  });
+  return (
+    wait &&
+    `the wait for ${stepLabel(wait)} had timed out, and starts again. If it now succeeds, the handler takes another path, but the work that followed the timeout stays in effect`
+  );
 }
 
 /** A handler can transform a result, so only the order shows that a command does not depend on an undone step's result. */

@@ -297,9 +297,10 @@ export function* planRestartFromFailure(
     needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
     calls,
     keptLater,
-    reason: [reason, ...addRestartPlanWarnings(decisions, state, carryOver.inherited, keptLater)].join(
-      ". Warning: ",
-    ),
+    reason: [
+      reason,
+      ...addRestartPlanWarnings(decisions, state, carryOver.inherited, keptLater, before),
+    ].join(". Warning: "),
   };
 }
 
