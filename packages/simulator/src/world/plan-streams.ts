@@ -189,7 +189,8 @@ function drawWaiter(random: Random, at: number, add: Add): void {
   const delayMs = random.pick([0, 50, 2_000]);
   const program = { target: PLAIN, body: [emit] };
   const sleep = { kind: "sleep", ms: 100, named: false } as const;
-  // A wait without a timeout follows an event without an ID, which cannot be a duplicate.
+  // Each wait has its own event without an ID, which cannot be a duplicate. A wait with a timeout needs one too, because a
+  // restart can repeat that wait, which then takes an event that the original emitted for a later wait.
   const nodes = (): readonly Node[] =>
     random.pick<readonly Node[]>([
       [emit, { ...wait, timeoutMs: 0 }],
@@ -198,7 +199,7 @@ function drawWaiter(random: Random, at: number, add: Add): void {
         { kind: "send", program, delayMs, headers: false, after: [] },
         { ...wait, timeoutMs: 0 },
       ],
-      [{ ...wait, timeoutMs: random.pick([1, 100, 5_000, HOUR_MS]) }],
+      [{ ...wait, timeoutMs: random.pick([1, 100, 5_000, HOUR_MS]) }, emit],
       [{ kind: "emit", ...drawEvent(random) }],
     ]);
   const of = add(at, send(PLAIN, Array.from({ length: random.between(1, 4) }, nodes).flat()));
