@@ -1,6 +1,6 @@
 /** LST-1: In every attempt, a read of a list returns the items that the list had when the read was recorded. */
 
-import { decodeValue, MessageType } from "@holdfast/protocol";
+import { decodeValue, isInheritedAsApplied, MessageType } from "@holdfast/protocol";
 
 import { objectName } from "../object-name.ts";
 import type { AppliedRecord } from "./durable-state.ts";
@@ -31,6 +31,8 @@ export class ListMonitor implements Monitor {
           reads.push(this.#reads.get(account.source.id)?.[reads.length] ?? []);
         continue;
       }
+      // A restart records the writes that it keeps, and does not apply them again.
+      if (isInheritedAsApplied(message)) continue;
       const lists = this.#objects.get(objectName(account.target)) ?? new Map<string, readonly unknown[]>();
       this.#objects.set(objectName(account.target), lists);
       if (message.type === MessageType.ClearAllState) lists.clear();
