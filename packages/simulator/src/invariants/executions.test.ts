@@ -32,3 +32,27 @@ test("the steps of a failed call block the steps of the key's next call, but not
   begin("next", 3);
   assert.deepEqual(broken, ["SDK-4"]);
 });
+
+for (const [situation, isStopping, isEngineNew, expected] of [
+  ["a new engine cannot reach its stopping process", true, true, []],
+  ["its process is stopping, but still connected", true, false, ["INV-5"]],
+  ["a new engine can reach its process", false, true, ["INV-5"]],
+] as const)
+  test(`a step ${expected.length === 0 ? "may" : "must not"} start elsewhere while ${situation}`, () => {
+    const account = { target: { kind: "service" } };
+    const broken = [];
+    const checker = { holds: (id, isTrue) => isTrue || broken.push(id) };
+    const monitor = new ExecutionMonitor(checker, { account: () => account });
+    const begin = (number) => {
+      const numbers = { execution: number, attempt: number, process: number, fence: number };
+      monitor.observe(
+        { kind: "step-began", invocation: "a", name: "step", key: "key", elapsed: 0, ...numbers },
+        0,
+      );
+    };
+    begin(1);
+    if (isStopping) monitor.observe({ kind: "handlers-stopping", process: 1 }, 0);
+    if (isEngineNew) monitor.follow({ record: { body: { kind: "engine-started" } } });
+    begin(2);
+    assert.deepEqual(broken, expected);
+  });

@@ -60,6 +60,8 @@ export class ExecutionMonitor implements Monitor {
    * to that process.
    */
   readonly #unreachable = new WeakSet<Execution>();
+  /** The executions that an earlier engine started. A new engine cannot connect to a process that is stopping. */
+  readonly #ofEarlierEngine = new WeakSet<Execution>();
   /** The executions that are currently running. */
   readonly #open = new Set<Execution>();
   /** The attempts that ended because the handler or a step threw, by invocation. */
@@ -73,6 +75,7 @@ export class ExecutionMonitor implements Monitor {
   }
 
   follow({ record: { body }, outcome, effects }: AppliedRecord): void {
+    if (body.kind === "engine-started") for (const each of this.#open) this.#ofEarlierEngine.add(each);
     if (body.kind !== "attempt-messages" || !outcome.ok) return;
     const account = this.#durable.account(body.id);
     const end = findEndMessage(body);
@@ -150,6 +153,7 @@ export class ExecutionMonitor implements Monitor {
       elsewhere === undefined ||
       this.#isDivided ||
       this.#unreachable.has(elsewhere) ||
+      (this.#ofEarlierEngine.has(elsewhere) && this.#stopping.has(elsewhere.begun.process)) ||
       isPastStopTimeout(elsewhere, now);
     this.#checker.holds("INV-5", isExcused, () => `across processes, ${together(begun, elsewhere)}`);
     const concurrent = [...this.#open].filter((other) => other.begun.process === begun.process);
