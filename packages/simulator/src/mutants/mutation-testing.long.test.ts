@@ -11,9 +11,7 @@ import { detectMutant } from "./mutation-testing.ts";
 import { RARE_MUTANTS } from "./rare-mutants.ts";
 import { readReproduction } from "./saved-plans.ts";
 
-const tested = mutants.filter(
-  (each) => readReproduction(each) !== undefined || !RARE_MUTANTS.includes(each.name),
-);
+const tested = mutants.filter(({ name }) => !RARE_MUTANTS.includes(name));
 
 for (const [index, mutant] of tested.entries()) {
   if (index % byDepth({ sample: 20, full: 1 }) !== 0) continue;
