@@ -85,7 +85,9 @@ export class EngineProcess implements AsyncDisposable {
       const response = await fetch(`${this.adminUrl}/deployments`, { method: "POST", headers, body });
       const text = await response.text();
       problem = `cannot register ${url}: ${response.status} ${text}`;
-      if (!response.ok && !text.includes('"not-ready"')) throw new Error(problem);
+      const isNotReady =
+        response.status === 503 && (JSON.parse(text) as { error?: unknown }).error === "not-ready";
+      if (!response.ok && !isNotReady) throw new Error(problem);
       return response.ok;
     };
     await until(attempt, () => problem, { pauseMs: 100 });
