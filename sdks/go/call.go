@@ -69,7 +69,9 @@ func (w *Workflow[I, O]) Attach(ctx Context, key string, options ...CallOption) 
 	if err != nil {
 		return failedFuture[O](c.fail(usageErrorf("attaching to %s: %v", target.Service, err)))
 	}
-	return &Future[O]{c.request(&wire.Command{Type: wire.TypeAttachInvocation, Target: target})}
+	op := c.request(&wire.Command{Type: wire.TypeAttachInvocation, Target: target})
+	op.mainHandler = w.target.Handler
+	return &Future[O]{op}
 }
 
 func callHandler[O any](ctx Context, target Target, key string, input any, options []CallOption) (output O, err error) {
@@ -125,6 +127,7 @@ func startCall[O any](c *handlerContext, kind wire.Type, target Target, key stri
 	if err != nil {
 		return &operation{err: c.fail(Pause(fmt.Errorf("%s: %w", describeCommand(command), err)))}
 	}
+	c.session.encryptCommand(command)
 	op := c.request(command)
 	if s := c.session; kind == wire.TypeCall && op.err == nil {
 		s.mu.Lock()

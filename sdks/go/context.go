@@ -58,6 +58,7 @@ var (
 const (
 	failureInfoHeader = "x-holdfast-failure"
 	eventsHeader      = "x-holdfast-events"
+	scheduleHeader    = "x-holdfast-schedule"
 )
 
 type handlerContext struct {
@@ -110,7 +111,7 @@ func (c *handlerContext) Invocation() InvocationInfo {
 	return InvocationInfo{
 		ID: start.InvocationID, Service: start.Service, Handler: start.Handler, Key: start.Key,
 		Scope: start.Scope, LimitKey: start.LimitKey, IdempotencyKey: start.IdempotencyKey,
-		Attempt: int(start.Attempt), Headers: headers, Schedule: headers["x-holdfast-schedule"], Due: due,
+		Attempt: int(start.Attempt), Headers: headers, Schedule: headers[scheduleHeader], Due: due,
 		Events: events,
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"holdfast/internal/value"
 )
 
-// Definition is a part of an [Endpoint]: an implemented handler, or the result of [Service], [Intercept] or
-// [ReleaseName]. One definition can be used in several endpoints.
+// Definition is a part of an [Endpoint]: an implemented handler, or the result of [Service], [Intercept],
+// [Encrypt] or [ReleaseName]. One definition can be used in several endpoints.
 type Definition interface{ addTo(*endpointBuilder) }
 
 type definitionFunc func(*endpointBuilder)
@@ -74,13 +74,14 @@ func applyHandlerOptions[Option HandlerOption](o *handlerOptions, options []Opti
 
 // handlerInput is the input of an attempt, with the facts that determine how strictly it is decoded.
 type handlerInput struct {
-	value         []byte
-	failureHeader string // the value of x-holdfast-failure, or ""
-	eventsHeader  string // the value of x-holdfast-events, or ""
-	isVerified    bool   // the request passed webhook verification
-	isFromIngress bool   // a client made the call
-	acceptedBy    string // the fingerprint of the handler when the server accepted the call
-	hasStarted    bool   // the journal has more entries than the input
+	encrypted     *session // the session, if its endpoint encrypts values
+	value         []byte   // as it is stored
+	failureHeader string   // the value of x-holdfast-failure, or ""
+	eventsHeader  string   // the value of x-holdfast-events, or ""
+	isVerified    bool     // the request passed webhook verification
+	isFromIngress bool     // a client made the call
+	acceptedBy    string   // the fingerprint of the handler when the server accepted the call
+	hasStarted    bool     // the journal has more entries than the input
 }
 
 // inputMode treats input that an earlier attempt or another input type has accepted as stored data. Only a client of
@@ -106,21 +107,32 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 	}
 	mode := h.inputMode(in)
 	decode := h.decode
-	switch events, lengths, err := parseEvents(in.eventsHeader); {
+	data := in.value
+	events, lengths, err := parseEvents(in.eventsHeader)
+	switch {
 	case err != nil:
 		return nil, usageErrorf("cannot read the description of the starting events: %w", err)
 	case lengths != nil:
-		return h.decodeBatch(in.value, lengths, mode)
-	case events != nil && h.batch.Size != 0:
-		decode = h.decodeBatchOfOne
+		return h.decodeBatch(in, events, lengths, mode)
+	case len(events) > 0:
+		if data, err = in.decryptEvent(events, 0, in.value); h.batch.Size != 0 {
+			decode = h.decodeBatchOfOne
+		}
+	case in.encrypted != nil:
+		start := in.encrypted.start
+		data, err = in.decrypt(h, start.Service, start.Handler, start.Key, h.isRaw())
 	}
-	input, err := decode(in.value, mode)
+	if err != nil {
+		return nil, err
+	}
+	input, err := decode(data, mode)
 	if err == nil {
 		return input, nil
 	}
+	err = explainEncrypted(err, data)
 	if !mode.IsInvalid(err) {
 		advice := "; deploy a matching type, or restart the invocation with an edited input"
-		if value.IsUnknownField(err) {
+		if value.IsUnknownField(err) || needsKey(err) {
 			advice = ""
 		}
 		err = fmt.Errorf("cannot decode the recorded input of %s as %s%s: %w", h.target, h.inputType, advice, err)
@@ -128,7 +140,7 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 	}
 	mismatch := &schema.Mismatch{Path: []string{}, Message: err.Error()}
 	errors.As(err, &mismatch)
-	data, _ := value.Encode(map[string][]*schema.Mismatch{"issues": {mismatch}})
+	data, _ = value.Encode(map[string][]*schema.Mismatch{"issues": {mismatch}})
 	message := fmt.Sprintf("invalid input for %s: %v", h.target, err)
 	return nil, &Error{Code: codeInputInvalid, Status: http.StatusBadRequest, Message: message, Data: data}
 }

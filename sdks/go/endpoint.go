@@ -10,12 +10,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"holdfast/internal/encryption"
 )
 
 // Endpoint is a validated set of handlers that a process serves. It is immutable and safe for concurrent use.
 type Endpoint struct {
 	handlers     map[handlerName]*handler // includes former names
 	interceptors []Interceptor
+	keys         *encryption.Keyring // nil without Encrypt
 	manifest     []byte
 	// negotiatedFields lists the manifest fields in use that an older server would ignore.
 	negotiatedFields []string

@@ -103,6 +103,7 @@ func (e *Event[T]) Emit(ctx Context, payload T, options ...EmitOption) error {
 	if err == nil {
 		command.Value, err = encodeValue(ctx, payload)
 		command.ValueType = reflect.TypeOf(payload)
+		c.session.encryptCommand(command)
 	}
 	if len(command.Value) > maxEventBytes {
 		err = fmt.Errorf("the payload has %d bytes, but the limit is %d. Store large data elsewhere, and send its address", len(command.Value), maxEventBytes)

@@ -143,21 +143,29 @@ func splitBatch(input []byte, lengths []int) (payloads []json.RawMessage, err er
 }
 
 // decodeBatch names the invalid events of a new batch in its error, so that the server fails only those.
-func (h *handler) decodeBatch(input []byte, lengths []int, mode value.Mode) (any, error) {
+func (h *handler) decodeBatch(in handlerInput, events []EventInfo, lengths []int, mode value.Mode) (any, error) {
 	if h.batch.Size == 0 {
 		return nil, &pauseError{err: fmt.Errorf("the input is a batch of events, but %s no longer has the option Batch; restore it", h.target), incompatible: true}
 	}
-	payloads, err := splitBatch(input, lengths)
+	payloads, err := splitBatch(in.value, lengths)
 	if err != nil {
 		return nil, usageErrorf("the edited input of a batch must be an array: %w", err)
 	}
 	batch := reflect.MakeSlice(h.inputType, 0, len(payloads))
 	var invalid []wire.InvalidEvent
 	var causes []string
-	for i, data := range payloads {
-		payload, err := h.on[0].decodePayload(data, mode)
-		if batch = reflect.Append(batch, payload); err == nil {
-			continue
+	for i, stored := range payloads {
+		data, err := in.decryptEvent(events, i, stored)
+		if needsKey(err) {
+			return nil, err
+		}
+		if err == nil {
+			var payload reflect.Value
+			payload, err = h.on[0].decodePayload(data, mode)
+			if batch = reflect.Append(batch, payload); err == nil {
+				continue
+			}
+			err = explainEncrypted(err, data)
 		}
 		cause := fmt.Sprintf("invalid input for %s: %.400v", h.target, err)
 		if causes = append(causes, cause); mode.IsInvalid(err) {

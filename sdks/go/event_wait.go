@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -75,7 +76,7 @@ func (e *Event[T]) expect(c *handlerContext, key string, options []WaitOption) *
 	}
 	query.LookBackMs = ceilMs(config.lookBack)
 	// Journals contain this name, so it must be the same as in the TypeScript SDK.
-	name := "event " + query.Name + " with the key " + quoteJSON(key)
+	name := "event " + query.Name + " with the key " + value.Quote(key)
 	if query.Scope != "" {
 		name += " in the scope " + query.Scope
 	}

@@ -23,10 +23,10 @@ type FailedInvocation[I any] struct {
 
 // failedInvocationDecoder is implemented by every FailedInvocation.
 type failedInvocationDecoder interface {
-	decodeFailure(header failureHeader, input []byte) any
+	decodeFailure(header failureHeader, input []byte, inputErr error) any
 }
 
-func (FailedInvocation[I]) decodeFailure(header failureHeader, input []byte) any {
+func (FailedInvocation[I]) decodeFailure(header failureHeader, input []byte, inputErr error) any {
 	failure := fromFailure(header.Failure.failure())
 	switch {
 	case failure.Code != "":
@@ -40,9 +40,11 @@ func (FailedInvocation[I]) decodeFailure(header failureHeader, input []byte) any
 	failed := FailedInvocation[I]{
 		InvocationID: header.InvocationID, Service: header.Service, Handler: header.Handler, Key: header.Key, Failure: failure,
 	}
-	var err error
-	if failed.Input, err = value.Decode[I](input); err != nil {
-		failed.InputError = err.Error()
+	if inputErr == nil {
+		failed.Input, inputErr = value.Decode[I](input)
+	}
+	if inputErr != nil {
+		failed.InputError = explainEncrypted(inputErr, input).Error()
 	}
 	return failed
 }
@@ -54,6 +56,7 @@ type failureHeader struct {
 	Handler      string      `json:"handler"`
 	Key          string      `json:"key"`
 	Failure      failureJSON `json:"failure"`
+	IsRaw        bool        `json:"isRaw"`
 }
 
 func (h *handler) takesFailures() bool {
@@ -69,7 +72,12 @@ func (h *handler) decodeFailedInvocation(in handlerInput) (any, error) {
 		return Void{}, nil
 	}
 	if h.takesFailures() {
-		failed := reflect.Zero(h.inputType).Interface().(failedInvocationDecoder).decodeFailure(header, in.value)
+		// A key can be restored. Any other error is permanent, and may be the reason for the failure.
+		input, err := in.decryptFailed(header)
+		if needsKey(err) {
+			return nil, err
+		}
+		failed := reflect.Zero(h.inputType).Interface().(failedInvocationDecoder).decodeFailure(header, input, err)
 		if reflect.TypeOf(failed) == h.inputType {
 			return failed, nil
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/internal/transport"
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -144,7 +145,7 @@ func (e *fakeEngine) output() wire.Result {
 
 func (e *fakeEngine) expectOutput(want string) {
 	e.t.Helper()
-	if result := e.output(); string(result.Value) != quoteJSON(want) {
+	if result := e.output(); string(result.Value) != value.Quote(want) {
 		e.t.Fatalf("output = %s (failure %+v), want %q", result.Value, result.Failure, want)
 	}
 }

@@ -22,6 +22,8 @@ type operation struct {
 	undo    *callUndo
 	err     error // set if the operation never started
 
+	mainHandler string // of an attached workflow, whose command does not name it
+
 	result      notification // valid once its position is not 0
 	isExempt    bool         // a cancellation does not interrupt it
 	isAwaited   bool
@@ -107,25 +109,30 @@ func decodeResult[T any](c *handlerContext, op *operation) (value T, err error) 
 		return value, op.failure()
 	case op.result.Kind != wire.ResultValue && op.isLookup():
 		return value, nil
+	}
+	data, err := c.session.decryptResult(op)
+	switch {
+	case err != nil:
+		err = c.fail(fmt.Errorf("%s: %w", op, err))
 	case op.isExternal():
-		value, err = decodeExternal[T](c, op)
+		value, err = decodeExternal[T](c, op, data)
 	default:
-		if value, err = decodeValue[T](op.result.Value, op.decodeMode()); err != nil {
+		if value, err = decodeValue[T](data, op.decodeMode()); err != nil {
 			err = c.fail(fmt.Errorf("the result of %s: %w", op, err))
 		}
 	}
 	if err == nil {
-		c.session.warnOfPartialRead(op, reflect.TypeFor[T]())
+		c.session.warnOfPartialRead(op, reflect.TypeFor[T](), data)
 	}
 	return value, err
 }
 
 // warnOfPartialRead logs once for each type, because a handler may read a value in part on purpose.
-func (s *session) warnOfPartialRead(op *operation, t reflect.Type) {
+func (s *session) warnOfPartialRead(op *operation, t reflect.Type, data []byte) {
 	if s.check != nil || op.step != nil || op.decodeMode() != value.Lenient {
 		return
 	}
-	if loss := value.FindLoss(t, op.result.Value); loss != nil {
+	if loss := value.FindLoss(t, data); loss != nil {
 		if _, isLogged := s.runner.partlyReadTypes.LoadOrStore(t, true); !isLogged {
 			s.warn(fmt.Sprintf("%s holds only part of the value of %s, so writing it back would erase data: %s", t, op, loss.Message))
 		}
@@ -166,9 +173,9 @@ func (op *operation) isExternal() bool {
 
 // decodeExternal returns a terminal error for a value of the wrong type, so that a client cannot block the
 // invocation. A note records the decision and its reason, because later code may accept other values.
-func decodeExternal[T any](c *handlerContext, op *operation) (value T, err error) {
+func decodeExternal[T any](c *handlerContext, op *operation, data []byte) (value T, err error) {
 	s := c.session
-	decoded, cause := decodeValue[T](op.result.Value, op.decodeMode())
+	decoded, cause := decodeValue[T](data, op.decodeMode())
 	s.mu.Lock()
 	if cause == nil && len(s.notes) == 0 {
 		s.mu.Unlock()

@@ -171,7 +171,7 @@ func (s *session) issue(command *wire.Command, isHandlers bool) *wire.Command {
 		s.send(command)
 		return command
 	}
-	difference, ok := compareCommands(recorded, command)
+	difference, ok := s.compareCommands(recorded, command)
 	if ok && isHandlers {
 		difference = s.usage.compare(recorded.Positions, s.signals)
 	}

@@ -12,8 +12,9 @@ import (
 )
 
 // compareCommands reports whether a command repeats the recorded one. If both have the same type and name, it also
-// describes the difference. It ignores times, queue options and the results of state reads.
-func compareCommands(recorded, now *wire.Command) (difference string, ok bool) {
+// describes the difference. It ignores times, queue options and the results of state reads. With
+// encryption it also ignores values, whose bytes vary, and whose content must not appear in an error.
+func (s *session) compareCommands(recorded, now *wire.Command) (difference string, ok bool) {
 	if recorded.Type != now.Type || recorded.Name != validText(now.Name) {
 		return "", false
 	}
@@ -28,7 +29,7 @@ func compareCommands(recorded, now *wire.Command) (difference string, ok bool) {
 		}
 	}
 	payload := func(a, b []byte) {
-		if !value.Same(now.ValueType, a, b) {
+		if s.keyring == nil && !value.Same(now.ValueType, a, b) {
 			text("value", string(a), string(b))
 		}
 	}

@@ -33,6 +33,10 @@ type keptCommand struct {
 		Message  string
 		Metadata [][2]string
 	}
+	Origin *struct { // the place of a step's Value
+		Journal      string
+		CompletionID uint32
+	}
 }
 
 func (k *keptCommand) result() wire.Result {
@@ -171,33 +175,18 @@ func commandIdentity(c *wire.Command) string {
 	case wire.TypeAppendList:
 		return "append:" + validText(c.Key)
 	case wire.TypeEmitEvent:
-		return "event:[" + quoteJSON(c.Event.Scope) + "," + quoteJSON(c.Event.Name) + "," + quoteJSON(c.Event.Key) + "]"
+		return "event:[" + value.Quote(c.Event.Scope) + "," + value.Quote(c.Event.Name) + "," + value.Quote(c.Event.Key) + "]"
 	case wire.TypeSendSignal:
 		if c.SignalIndex != 0 {
-			return fmt.Sprintf("signal:[%s,%d]", quoteJSON(c.ID), c.SignalIndex)
+			return fmt.Sprintf("signal:[%s,%d]", value.Quote(c.ID), c.SignalIndex)
 		}
-		return "signal:[" + quoteJSON(c.ID) + "," + quoteJSON(c.SignalName) + "]"
+		return "signal:[" + value.Quote(c.ID) + "," + value.Quote(c.SignalName) + "]"
 	case wire.TypeCompleteAwakeable:
 		return "awakeable:" + c.ID
 	case wire.TypeWriteStream:
 		return "stream:" + c.Stream.Scope + "/" + validText(c.Stream.Key)
 	}
 	return ""
-}
-
-// quoteJSON escapes only what JSON requires, as the server does. encoding/json escapes more.
-func quoteJSON(s string) string {
-	quoted := []byte{'"'}
-	for _, b := range []byte(validText(s)) {
-		if i := strings.IndexByte("\"\\\b\f\n\r\t", b); i >= 0 {
-			quoted = append(quoted, '\\', `"\bfnrt`[i])
-		} else if b < ' ' {
-			quoted = fmt.Appendf(quoted, `\u%04x`, b)
-		} else {
-			quoted = append(quoted, b)
-		}
-	}
-	return string(append(quoted, '"'))
 }
 
 // stepKeys generates the idempotency keys of a restarted invocation. The server computes the same keys when it

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -36,7 +37,7 @@ func (u *usageCounts) consumed(queue *signalQueue) {
 func (u *usageCounts) selected(op *operation) {
 	switch {
 	case op.signal != nil:
-		u.winners = append(u.winners, quoteJSON(op.signal.name))
+		u.winners = append(u.winners, value.Quote(op.signal.name))
 	case op.key.isSignal:
 		u.winners = append(u.winners, fmt.Sprint("awakeable ", op.key.id))
 	default:

@@ -1,15 +1,23 @@
 package holdfast
 
 import (
+	"context"
 	"errors"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/sqlbridge"
 )
 
-// This file converts options to the columns of package hfsql's outbox rows.
+// This file supplies the options and keys for package hfsql's outbox rows.
 
 func init() {
 	sqlbridge.ParseSendOptions, sqlbridge.ParseEmitOptions = parseSendOptions, parseEmitOptions
+	sqlbridge.KeysOf = func(ctx context.Context) *encryption.Keyring {
+		if s, ok := ctx.Value(sessionKey{}).(*session); ok {
+			return s.keyring
+		}
+		return nil
+	}
 }
 
 func parseSendOptions(target any, key string, options any) (sqlbridge.SendOptions, error) {

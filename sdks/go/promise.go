@@ -20,6 +20,7 @@ func (p *Promise[T]) request(ctx Context, method string, build func() (*wire.Com
 		return c, &operation{err: c.fail(fmt.Errorf("promise %q: %w", p.name, err))}
 	}
 	command.Key = p.name
+	c.session.encryptCommand(command)
 	return c, c.request(command)
 }
 

@@ -68,7 +68,7 @@ func (r *runner) openCheck(start *wire.Start, entries []wire.Message, out transp
 			"Keep the handler under this name until its invocations have completed"))
 	default:
 		// The next run of a schedule has yet to be accepted, and this code would validate its input.
-		if !start.AcceptedInput.Set && s.headers()["x-holdfast-schedule"] != "" {
+		if !start.AcceptedInput.Set && s.headers()[scheduleHeader] != "" {
 			start.AcceptedInput.Value = s.handler.fingerprint
 		}
 		go s.runHandler(context.Background())
@@ -168,7 +168,7 @@ func (c *replayCheck) recordFailure(f *fault) {
 }
 
 func (c *replayCheck) failAttempt(f *fault) {
-	if c.recordFailure(f); c.failure.isEarly {
+	if c.recordFailure(f); c.failure.isEarly || c.failure.isUnreadable {
 		c.end(c.failure.finding())
 	} else {
 		c.end(nil)
@@ -240,7 +240,7 @@ func (c *replayCheck) knownResult(op *operation) (result wire.Result, ok bool) {
 	switch {
 	case ahead == nil || op.command == nil:
 	case op.step != nil && op.step.role == wire.RoleClock:
-		return wire.ValueResult(strconv.AppendUint(nil, c.s.start.TestTime, 10)), true
+		return wire.ValueResult(c.s.encryptStep(strconv.AppendUint(nil, c.s.start.TestTime, 10), op.key.id)), true
 	case op.isExternal() && ahead.HasPromises:
 		if i := slices.IndexFunc(ahead.Promises, func(p wire.SettledPromise) bool { return p.Name == op.command.Key }); i >= 0 {
 			return ahead.Promises[i].Result, true

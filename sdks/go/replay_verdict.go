@@ -2,11 +2,13 @@ package holdfast
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/wire"
 )
 
@@ -73,9 +75,10 @@ type checkFailure struct {
 	Timers         int    `json:"timers"`
 	FollowsTimeout bool   `json:"followsTimeout"` // always false, because no timeout is simulated
 
-	isDefect bool // a retry cannot fix it
-	isSchema bool
-	isEarly  bool // the journal has more commands
+	isDefect     bool // a retry cannot fix it
+	isSchema     bool
+	isUnreadable bool // a value cannot be decrypted
+	isEarly      bool // the journal has more commands
 }
 
 const (
@@ -102,6 +105,7 @@ func newCheckFailure(f *fault, place string) *checkFailure {
 		Name: "an error", Message: fmt.Sprintf("%.1000s", f.message), Place: place, IsTerminal: f.terminal != nil,
 		isDefect: f.pause != nil, isSchema: f.pause != nil && f.pause.incompatible,
 	}
+	failure.isUnreadable = f.pause != nil && errors.As(f.pause, new(*encryption.Error))
 	if f.terminal != nil {
 		failure.Name = "a terminal error"
 	} else if p, ok := f.err.(*panicError); ok {
@@ -123,7 +127,9 @@ func panicSite() string {
 func (f *checkFailure) finding() *verdict {
 	v := incompatible("throws", "the new code fails with "+f.Name,
 		`To exempt in-flight invocations, start the handler with isNew := hf.Since(ctx, "…"), and fail only if isNew`)
-	if f.isSchema {
+	if f.isUnreadable {
+		v = incompatible("unreadable", "the new code cannot decrypt a stored value", "Pass Encrypt a keyring that has the key with which the value was written, or that accepts it unencrypted")
+	} else if f.isSchema {
 		v = incompatible("schema", "a stored value does not match its type in the new code", "Change the type to also accept the stored format")
 	}
 	v.Place, v.Detail = f.Place, f.Message
@@ -153,7 +159,7 @@ func (c *replayCheck) mismatched(command *wire.Command, waitsFor, difference str
 	isSame := false
 	if command != nil {
 		is = labelCommand(command)
-		_, isSame = compareCommands(recorded, command)
+		_, isSame = c.s.compareCommands(recorded, command)
 	}
 	keep := fmt.Sprintf(`Keep %s for invocations that have recorded it: if !hf.Since(ctx, "…") { … }`, was)
 	guard := fmt.Sprintf(`If %s is new, skip it for invocations that are past this point: if hf.Since(ctx, "…") { … }`, is)

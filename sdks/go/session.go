@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/transport"
 	"holdfast/internal/wire"
 )
@@ -47,7 +48,8 @@ type session struct {
 	input   *wire.Command
 	handler *handler
 	out     transport.Sender
-	check   *replayCheck // nil in a real attempt
+	keyring *encryption.Keyring // nil if values are not encrypted
+	check   *replayCheck        // nil in a real attempt
 
 	ctx       context.Context
 	cancelCtx context.CancelCauseFunc
@@ -79,7 +81,7 @@ type session struct {
 }
 
 func (r *runner) newSession(start *wire.Start, out transport.Sender) *session {
-	s := &session{runner: r, start: start, out: out, handler: r.endpoint.lookup(start.Service, start.Handler)}
+	s := &session{runner: r, start: start, out: out, keyring: r.endpoint.keys, handler: r.endpoint.lookup(start.Service, start.Handler)}
 	s.wake.L = &s.mu
 	s.owner.usesID = !areMarksReliable
 	s.ctx, s.cancelCtx = context.WithCancelCause(context.Background())

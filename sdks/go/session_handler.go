@@ -49,6 +49,9 @@ func (s *session) callHandler(ctx Context) ([]byte, error) {
 	stored := handlerInput{
 		value: s.input.Value, acceptedBy: s.start.AcceptedInput.Value, hasStarted: s.hasStarted, isFromIngress: s.start.IsFromIngress,
 	}
+	if s.keyring != nil {
+		stored.encrypted = s
+	}
 	for _, header := range s.input.Headers {
 		switch header.Key {
 		case failureInfoHeader:
@@ -73,6 +76,9 @@ func (s *session) callHandler(ctx Context) ([]byte, error) {
 	})
 	if len(s.deferred) > 0 {
 		s.owner.run(func() { err = s.runDeferred(err) })
+	}
+	if err == nil && s.keyring != nil {
+		output = s.keyring.Seal(output, s.outputPlace())
 	}
 	return output, err
 }

@@ -95,9 +95,11 @@ func (sig *Signal[T]) Send(ctx Context, invocationID string, value T) error {
 	if err != nil {
 		return c.fail(fmt.Errorf("signal %q: %w", sig.name, err))
 	}
-	_, err = c.issue(&wire.Command{
+	command := &wire.Command{
 		Type: wire.TypeSendSignal, ID: invocationID, SignalName: sig.name, Result: wire.ValueResult(data), ValueType: reflect.TypeOf(value),
-	})
+	}
+	c.session.encryptCommand(command)
+	_, err = c.issue(command)
 	return err
 }
 
@@ -116,8 +118,12 @@ func NewAwakeable[T any](ctx Context) (id string, future *Future[T]) {
 		s.usage.awakeables++
 		s.register(op)
 	})
-	raw := binary.BigEndian.AppendUint32(slices.Clip(s.start.RawID), op.key.id)
-	return awakeablePrefix + base64.RawURLEncoding.EncodeToString(raw), &Future[T]{op}
+	return s.awakeableID(op.key.id), &Future[T]{op}
+}
+
+func (s *session) awakeableID(index uint32) string {
+	raw := binary.BigEndian.AppendUint32(slices.Clip(s.start.RawID), index)
+	return awakeablePrefix + base64.RawURLEncoding.EncodeToString(raw)
 }
 
 // ResolveAwakeable completes the awakeable with this ID.
@@ -149,7 +155,9 @@ func (c *handlerContext) completeAwakeable(id string, result wire.Result, valueT
 	if !ok || err != nil || len(raw) != rawLength || binary.BigEndian.Uint32(raw[24:]) < wire.FirstAwakeableIndex {
 		return invalidIDError(id, "awakeable")
 	}
-	_, err = c.issue(&wire.Command{Type: wire.TypeCompleteAwakeable, ID: id, Result: result, ValueType: valueType})
+	command := &wire.Command{Type: wire.TypeCompleteAwakeable, ID: id, Result: result, ValueType: valueType}
+	c.session.encryptCommand(command)
+	_, err = c.issue(command)
 	return err
 }
 

@@ -92,7 +92,8 @@ func (st *State[T]) Set(ctx Context, value T) error {
 		return c.fail(fmt.Errorf("state %q: %w", st.name, err))
 	}
 	command := &wire.Command{Type: wire.TypeSetState, Key: st.name, Value: data, ValueType: reflect.TypeOf(value)}
-	return cache.write(c, command, wire.ValueResult(data))
+	c.session.encryptCommand(command)
+	return cache.write(c, command, wire.ValueResult(command.Value))
 }
 
 // Clear removes the value for the invocation's key.

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"holdfast/internal/encryption"
 )
 
 // An execution is one call of a step's function, and the context of that call. It can outlive its attempt.
@@ -36,7 +38,7 @@ type execution struct {
 	ownedIn uint32
 
 	returned chan struct{} // closed once value or fault is set
-	value    []byte
+	value    []byte        // as it is stored
 	fault    *fault
 
 	// The lock of orphans guards these.
@@ -52,6 +54,7 @@ type executionOrigin struct {
 	invocation invocationKey
 	group      executionGroup
 	scope      string
+	keyring    *encryption.Keyring
 }
 
 // The executions of a group must not overlap. It is the object key for exclusive handlers, and else the invocation.
@@ -67,7 +70,7 @@ func (s *session) executionGroup() executionGroup {
 func newExecution(st *step, fencingToken uint64) *execution {
 	s := st.session
 	if s.origin == nil {
-		s.origin = &executionOrigin{s.invocationKey(), s.executionGroup(), s.start.Scope}
+		s.origin = &executionOrigin{s.invocationKey(), s.executionGroup(), s.start.Scope, s.keyring}
 	}
 	e := &execution{
 		values: st.values, executionOrigin: s.origin, completionID: st.op.key.id,
@@ -147,7 +150,9 @@ func (e *execution) run(s *session, fn func(context.Context) (any, error), isInt
 		e.cancel(context.Canceled)
 		s.runner.returned(e)
 	}()
-	e.value, err = e.call(e, s, fn, isIntercepted, isUndo)
+	if e.value, err = e.call(e, s, fn, isIntercepted, isUndo); err == nil {
+		e.value = s.encryptStep(e.value, e.completionID)
+	}
 }
 
 // call runs fn, and encodes its result.

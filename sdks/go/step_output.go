@@ -86,7 +86,7 @@ func (e *execution) closeOutput() error {
 // close requires mu.
 func (o *stepOutput) close() {
 	for w, tail := range o.tails {
-		o.add(w.target, encodeText(tail))
+		o.add(w.target, w.encode(tail))
 	}
 	o.isClosed, o.tails = true, nil
 }

@@ -207,7 +207,11 @@ func (st *step) setState(state stepState) {
 func (st *step) start() {
 	s := st.session
 	if s.kept != nil && s.kept.steps[st.op.key.id] != nil {
-		st.propose(s.kept.steps[st.op.key.id].result())
+		if result, err := s.keptResult(s.kept.steps[st.op.key.id], st.op.key.id); err != nil {
+			st.stall(describeError(err))
+		} else {
+			st.propose(result)
+		}
 		return
 	}
 	if st.op.isCancelled {

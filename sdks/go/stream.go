@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/wire"
 )
 
@@ -92,7 +93,7 @@ func (s *Stream[T]) Write(ctx context.Context, item T) error {
 		if err != nil {
 			return err
 		}
-		target, data, err := s.encode(ctx, c.session.start.Scope, item)
+		target, data, err := s.encode(ctx, c.session.start.Scope, c.session.keyring, item)
 		if err != nil {
 			return c.fail(err)
 		}
@@ -103,7 +104,7 @@ func (s *Stream[T]) Write(ctx context.Context, item T) error {
 	if e == nil {
 		return errNoStep
 	}
-	target, data, err := s.encode(ctx, e.scope, item)
+	target, data, err := s.encode(ctx, e.scope, e.keyring, item)
 	if err != nil {
 		return e.openOutput().fail(err)
 	}
@@ -117,6 +118,10 @@ type streamTarget struct {
 	name, scope           string
 	retentionMs, maxBytes uint64
 	keepFailed            wire.Opt[bool]
+}
+
+func (t streamTarget) place() encryption.Place {
+	return encryption.Place{Kind: encryption.Stream, Name: t.name, Scope: t.scope}
 }
 
 func (t streamTarget) write(items ...[]byte) *wire.StreamWrite {
@@ -141,11 +146,12 @@ func (c *streamConfig) target(defaultScope string) (streamTarget, error) {
 	return streamTarget{c.name, scope, ceilMs(c.retention.Value), uint64(c.maxBytes.Value), c.keepFailed}, nil
 }
 
-func (c *streamConfig) encode(ctx context.Context, defaultScope string, item any) (target streamTarget, data []byte, err error) {
+func (c *streamConfig) encode(ctx context.Context, defaultScope string, keys *encryption.Keyring, item any) (target streamTarget, data []byte, err error) {
 	if target, err = c.target(defaultScope); err != nil {
 		return target, nil, err
 	}
-	if data, err = encodeValue(ctx, item); err == nil && len(data) > maxStreamItemBytes {
+	data, err = encodeValue(ctx, item)
+	if data = keys.Seal(data, target.place()); err == nil && len(data) > maxStreamItemBytes {
 		err = usageErrorf("an item has %d bytes, but the limit is %d. Write it in several items", len(data), maxStreamItemBytes)
 	}
 	if err != nil {

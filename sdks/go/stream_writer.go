@@ -48,7 +48,7 @@ func (w *textWriter) Write(p []byte) (n int, err error) {
 		text := append(w.tail, piece...)
 		end := len(text) - incompleteLength(text)
 		if end > 0 {
-			err = w.execution.write(w.target, encodeText(text[:end]))
+			err = w.execution.write(w.target, w.encode(text[:end]))
 		}
 		if w.tail = append(text[:0], text[end:]...); err == nil {
 			err = w.execution.holdBack(w, w.tail)
@@ -71,8 +71,8 @@ func incompleteLength(text []byte) int {
 	return 0
 }
 
-// encodeText relies on encoding/json to replace invalid bytes.
-func encodeText(text []byte) []byte {
+// encode relies on encoding/json to replace invalid bytes.
+func (w *textWriter) encode(text []byte) []byte {
 	data, _ := encodeValue(context.Background(), string(text)) // Every string can be encoded.
-	return data
+	return w.execution.keyring.Seal(data, w.target.place())
 }

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"time"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/sqlbridge"
 	"holdfast/internal/value"
 	"holdfast/internal/wire"
@@ -78,7 +79,12 @@ func runTransaction(parent context.Context, description *sqlbridge.Transaction, 
 	if err != nil {
 		return err
 	}
-	if err := decode(op.result.Value); err != nil {
+	data, err := c.session.decryptResult(op)
+	if err != nil {
+		return c.fail(fmt.Errorf("%s: %w", op, err))
+	}
+	if err := decode(data); err != nil {
+		err = explainEncrypted(err, data)
 		return c.fail(&pauseError{err: fmt.Errorf("cannot decode the result of %s as %s: %w", op, t.ResultType, err), incompatible: true})
 	}
 	return nil
@@ -106,7 +112,7 @@ func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*o
 		if err != nil {
 			return nil, err
 		}
-		ticket, err := t.decodeTicket(op.result.Value)
+		ticket, err := t.decodeTicket(op.result.Result, op.key.id)
 		if err != nil {
 			return nil, c.fail(err)
 		}
@@ -124,20 +130,26 @@ func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*o
 
 // reverse runs the steps of an undo, which is a transaction with its own ticket. It holds the session's lock.
 func (t *transaction) reverse(undone *step, undoneTicket string) (wire.Result, bool) {
-	s, recorded := t.session, undone.op.result
+	s := t.session
+	recorded, err := s.decryptStep(undone.op.result.Result, undone.op.key.id)
+	if err != nil {
+		s.endWithError(describeError(err).attemptError(), abortSteps)
+		return wire.Result{}, false
+	}
 	// A ticket is deleted only after its result is recorded, so one of the two always has a committed result.
 	execution := sqlbridge.Execution{
-		UndoneTicket: undoneTicket, UndoneResult: recorded.Value,
+		UndoneTicket: undoneTicket, UndoneResult: recorded,
 		IsUndoneResult: undone.hasSucceeded(),
 	}
-	err := t.lostTicketsError(maxUndoTickets)
+	err = t.lostTicketsError(maxUndoTickets)
 	for i := range uint32(maxUndoTickets) {
-		result, ok := s.runUndoStep(undone, 2*i+1, t.issueStep(undoTicketPrefix+undone.name, wire.RoleUndoTicket))
+		issue := t.issueStep(undoTicketPrefix+undone.name, wire.RoleUndoTicket)
+		result, ok := s.runUndoStep(undone, 2*i+1, issue)
 		if !ok || result.Kind == wire.ResultFailure {
 			return result, ok
 		}
 		var invalid error
-		if execution.Ticket, invalid = t.decodeTicket(result.Value); invalid != nil {
+		if execution.Ticket, invalid = t.decodeTicket(result, issue.op.key.id); invalid != nil {
 			err = invalid
 			break
 		}
@@ -172,7 +184,7 @@ func (t *transaction) executeStep(name string, role uint32, template sqlbridge.E
 	}
 	st := t.newStep(name, role, func(ctx context.Context) (any, error) {
 		e, execution := ctx.Value(executionKey{}).(*execution), template
-		execution.Attempt = e.attempt
+		execution.Attempt, execution.Keys = e.attempt, e.keyring
 		// Interceptors wrap only the application's function, so an error that they replace is verified like any other.
 		execution.Call = func(ctx context.Context, fn func(context.Context) (any, error)) ([]byte, error) {
 			return e.call(ctx, t.session, fn, true, role == wire.RoleUndo)
@@ -192,7 +204,14 @@ func (t *transaction) executeStep(name string, role uint32, template sqlbridge.E
 }
 
 // decodeTicket validates a ticket, because an operator can set any result for a step.
-func (t *transaction) decodeTicket(data []byte) (string, error) {
+func (t *transaction) decodeTicket(result wire.Result, completionID uint32) (string, error) {
+	data, err := t.session.decryptStep(result, completionID)
+	if err == nil && encryption.IsEncrypted(data) {
+		err = Pause(encryption.ErrNoKeys)
+	}
+	if err != nil {
+		return "", fmt.Errorf("the ticket of transaction %q: %w", t.Name, err)
+	}
 	if ticket, err := value.Decode[string](data); err == nil && ticketPattern.MatchString(ticket) {
 		return ticket, nil
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"holdfast/internal/sqlbridge"
+	"holdfast/internal/value"
+	"holdfast/internal/wire"
 )
 
 // transaction runs the operation of a journal vector without a database. Package hfsql tests the statements.
@@ -51,9 +53,9 @@ func fakeTransaction[T any](name string, fn func(ctx context.Context, undone []b
 func TestTicketFormatVectors(t *testing.T) {
 	var vectors struct{ ValidTickets, InvalidTickets []string }
 	readVectors(t, "tickets.json", &vectors)
-	reader := &transaction{Transaction: &sqlbridge.Transaction{}}
+	reader := &transaction{Transaction: &sqlbridge.Transaction{}, session: &session{}}
 	for i, ticket := range slices.Concat(vectors.ValidTickets, vectors.InvalidTickets) {
-		if _, err := reader.decodeTicket([]byte(quoteJSON(ticket))); (err == nil) != (i < len(vectors.ValidTickets)) {
+		if _, err := reader.decodeTicket(wire.ValueResult([]byte(value.Quote(ticket))), 1); (err == nil) != (i < len(vectors.ValidTickets)) {
 			t.Errorf("%q: got the error %v", ticket, err)
 		}
 	}

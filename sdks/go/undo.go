@@ -153,7 +153,11 @@ func (s *session) undoStep(st *step) (ok bool) {
 		result, ok = s.runUndoStep(st, 1, &step{
 			stepConfig: st.undo.stepConfig, name: undoPrefix + st.name,
 			fn: func(ctx context.Context) (any, error) {
-				data, hasResult := st.resultForUndo()
+				result, hasResult := st.resultForUndo()
+				data, err := s.decryptStep(result, st.op.key.id)
+				if err != nil {
+					return nil, err
+				}
 				return Void{}, st.undo.fn(ctx, data, hasResult)
 			},
 		})

@@ -121,10 +121,14 @@ func (s *session) newCompensation(call *operation) (command *wire.Command, _ *fa
 	s.mu.Unlock()
 	defer s.mu.Lock()
 	if err := catchPanic(func() (err error) {
-		command, err = call.undo.newCommand(call.result.Value)
+		result, err := s.decryptResult(call)
+		if err == nil {
+			command, err = call.undo.newCommand(result)
+		}
 		return err
 	}); err != nil {
 		return nil, describeError(fmt.Errorf("the undo of %s: %w", call, err))
 	}
+	s.encryptCommand(command)
 	return command, nil
 }

@@ -101,11 +101,14 @@ func (st *step) recordLateResult() (result []byte, ok bool) {
 }
 
 // resultForUndo returns the recorded result, or else a late one. It takes the lock.
-func (st *step) resultForUndo() (result []byte, ok bool) {
+func (st *step) resultForUndo() (result wire.Result, ok bool) {
 	st.session.mu.Lock()
 	defer st.session.mu.Unlock()
 	if st.hasSucceeded() {
-		return st.op.result.Value, true
+		return st.op.result.Result, true
 	}
-	return st.recordLateResult()
+	if late, ok := st.recordLateResult(); ok {
+		return wire.ValueResult(late), true
+	}
+	return result, false
 }

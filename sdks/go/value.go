@@ -83,7 +83,7 @@ func warnOfDroppedField(ctx context.Context, field string) {
 func decodeValue[T any](data []byte, mode value.Mode) (T, error) {
 	result, err := value.DecodeAs[T](data, mode)
 	if err != nil {
-		err = fmt.Errorf("cannot decode the recorded value as %s: %w", reflect.TypeFor[T](), err)
+		err = fmt.Errorf("cannot decode the recorded value as %s: %w", reflect.TypeFor[T](), explainEncrypted(err, data))
 		return result, &pauseError{err: err, incompatible: true}
 	}
 	return result, nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	hf "holdfast"
+	"holdfast/internal/encryption"
 	"holdfast/internal/sqlbridge"
 )
 
@@ -56,10 +57,8 @@ func (t *transaction) execute(ctx context.Context, e sqlbridge.Execution) (resul
 	switch {
 	case cause != nil && isLast:
 		return nil, &sqlbridge.Unverified{Message: fmt.Sprintf("%v; cannot check whether transaction %q was committed: %v", err, t.name, cause)}
-	case state.isCommitted():
-		return state.result()
-	case state.isTaken():
-		return nil, t.partialCommitError()
+	case state.isCommitted() || state.isTaken():
+		return t.committedResult(state, e.Keys, e.Ticket)
 	}
 	return nil, err
 }
@@ -74,14 +73,14 @@ func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result
 		case state == stateGone:
 			return false, errTicketUsed
 		case !strings.HasPrefix(string(state), mark):
-			result, err = t.committedResult(state)
+			result, err = t.committedResult(state, e.Keys, e.Ticket)
 			return false, err
 		}
 		g := &gate{transaction: t, stepContext: ctx, conn: conn, tx: tx, ticket: ticket, mark: state}
 		if result, err = t.callUnlessSkipped(ctx, e, g); err != nil {
 			return false, err
 		}
-		isStored, err := g.ticket.store(ctx, tx, g.mark, result)
+		isStored, err := g.ticket.store(ctx, tx, g.mark, e.Keys.Seal(result, encryption.TicketPlace(e.Ticket)))
 		if err != nil && g.lastErr != nil {
 			err = fmt.Errorf("transaction %q cannot commit after a failed statement (%w): %w", t.name, g.lastErr, err)
 		} else if err == nil && !isStored {
@@ -102,7 +101,7 @@ func (t *transaction) callUnlessSkipped(ctx context.Context, e sqlbridge.Executi
 			return []byte{}, err
 		}
 		if !e.IsUndoneResult {
-			if undone, err = t.committedResult(state); err != nil {
+			if undone, err = t.committedResult(state, e.Keys, e.UndoneTicket); err != nil {
 				return nil, err
 			}
 		}
@@ -110,11 +109,19 @@ func (t *transaction) callUnlessSkipped(ctx context.Context, e sqlbridge.Executi
 	return g.call(ctx, e, undone)
 }
 
-func (t *transaction) committedResult(state ticketState) ([]byte, error) {
+func (t *transaction) committedResult(state ticketState, keys *encryption.Keyring, ticket string) ([]byte, error) {
 	if state.isTaken() {
 		return nil, t.partialCommitError()
 	}
-	return state.result()
+	stored, err := state.result()
+	if err != nil {
+		return nil, err
+	}
+	result, err := keys.Open(stored, encryption.TicketPlace(ticket))
+	if err != nil {
+		return nil, hf.Pause(fmt.Errorf("transaction %q: %w", t.name, err))
+	}
+	return result, nil
 }
 
 func (t *transaction) partialCommitError() error {

@@ -1,6 +1,7 @@
 package hfsql
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	hf "holdfast"
+	"holdfast/internal/encryption"
 	"holdfast/internal/sqlbridge"
 	"holdfast/internal/value"
 )
@@ -20,9 +22,11 @@ const outboxTable = "holdfast_outbox"
 // The server validates a row after the commit. A row that it rejects, for example because the handler is not
 // registered, stays in the table with the reason in its error column.
 type Outbox struct {
-	dialect Dialect
-	tx      executor
-	table   string
+	dialect   Dialect
+	tx        executor
+	table     string
+	keys      *encryption.Keyring
+	lacksKeys bool // Encrypt received no keys
 }
 
 type executor interface {
@@ -42,12 +46,12 @@ func (f *executorFunc[R]) ExecContext(ctx context.Context, query string, args ..
 func NewOutbox[R any](dialect Dialect, exec func(ctx context.Context, query string, args ...any) (R, error)) Outbox {
 	dialect.mustBeValid()
 	tx := executorFunc[R](exec)
-	return Outbox{dialect, &tx, outboxTable}
+	return Outbox{dialect: dialect, tx: &tx, table: outboxTable}
 }
 
 // Outbox returns an outbox that writes to the table holdfast_outbox in tx, which can be a [sql.Tx] or the argument of
 // a transaction's function.
-func (db *DB) Outbox(tx Tx) Outbox { return Outbox{db.dialect, tx, outboxTable} }
+func (db *DB) Outbox(tx Tx) Outbox { return Outbox{dialect: db.dialect, tx: tx, table: outboxTable} }
 
 // WithTable returns an outbox that writes to another table, such as "jobs" or "app.jobs". The name must match the
 // server's setting outbox.table.
@@ -57,6 +61,14 @@ func (o Outbox) WithTable(name string) Outbox {
 		parts[i] = o.dialect.quote(part)
 	}
 	o.table = strings.Join(parts, ".")
+	return o
+}
+
+// Encrypt returns an outbox that encrypts inputs and events, for handlers with [holdfast.Encrypt]. By default, an outbox
+// uses the keyring of the handler whose step or transaction writes the row.
+func (o Outbox) Encrypt(keys *hf.Keyring) Outbox {
+	o.keys = (*encryption.Keyring)(keys)
+	o.lacksKeys = !o.keys.IsValid()
 	return o
 }
 
@@ -81,7 +93,8 @@ func Submit[I, O any](ctx context.Context, outbox Outbox, workflow *hf.Workflow[
 func SendEvent[T any](ctx context.Context, outbox Outbox, event *hf.Event[T], payload T, options ...hf.EmitOption) error {
 	key, columns, err := sqlbridge.ParseEmitOptions(event, payload, options)
 	if err == nil {
-		err = outbox.insert(ctx, "event:"+event.Name(), key, payload, columns)
+		place := encryption.Place{Kind: encryption.Event, Name: event.Name(), Key: key, Scope: columns.Scope}
+		err = outbox.insert(ctx, "event:"+event.Name(), place, payload, columns)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write the event %q to the outbox: %w", event.Name(), err)
@@ -92,7 +105,8 @@ func SendEvent[T any](ctx context.Context, outbox Outbox, event *hf.Event[T], pa
 func (o Outbox) send(ctx context.Context, target hf.Target, key string, input any, options []hf.CallOption) error {
 	columns, err := sqlbridge.ParseSendOptions(target, key, options)
 	if err == nil {
-		err = o.insert(ctx, target.String(), key, input, columns)
+		place := encryption.Place{Kind: encryption.Input, Service: target.Service, Handler: target.Handler, Key: key, Scope: columns.Scope}
+		err = o.insert(ctx, target.String(), place, input, columns)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write %s to the outbox: %w", target, err)
@@ -100,10 +114,12 @@ func (o Outbox) send(ctx context.Context, target hf.Target, key string, input an
 	return nil
 }
 
-func (o Outbox) insert(ctx context.Context, handler, key string, input any, columns sqlbridge.SendOptions) error {
+func (o Outbox) insert(ctx context.Context, handler string, place encryption.Place, input any, columns sqlbridge.SendOptions) error {
 	switch id := columns.IdempotencyKey; {
 	case o.tx == nil:
 		return errors.New("the outbox has no transaction. Create it with DB.Outbox")
+	case o.lacksKeys:
+		return errors.New("Encrypt has no keys. Pass the result of NewKeyring or ParseKeyring")
 	case id != "" && strings.TrimSpace(id) == "":
 		return errors.New("the server ignores a blank idempotency key or event ID. Omit it, or pass one that identifies this row")
 	}
@@ -111,13 +127,14 @@ func (o Outbox) insert(ctx context.Context, handler, key string, input any, colu
 	if err != nil {
 		return err
 	}
+	data = cmp.Or(o.keys, sqlbridge.KeysOf(ctx)).Seal(data, place)
 	delay := ""
 	if d := columns.Delay; d > 0 {
 		delay = fmt.Sprint(int64((d-1)/time.Millisecond+1), "ms")
 	}
 	var placeholders []string
 	var args []any
-	for i, text := range []string{handler, key, string(data), delay, columns.Scope, columns.LimitKey, columns.IdempotencyKey, columns.Queue} {
+	for i, text := range []string{handler, place.Key, string(data), delay, columns.Scope, columns.LimitKey, columns.IdempotencyKey, columns.Queue} {
 		placeholders = append(placeholders, o.dialect.placeholder(i+1))
 		args = append(args, sql.NullString{String: text, Valid: text != ""})
 	}

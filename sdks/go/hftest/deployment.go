@@ -15,6 +15,7 @@ import (
 	"time"
 
 	hf "holdfast"
+	"holdfast/internal/encryption"
 	"holdfast/internal/testbridge"
 )
 
@@ -27,6 +28,7 @@ type deployment struct {
 	server   *http.Server
 	log      *testLog
 	handler  atomic.Pointer[hf.HTTPHandler]
+	keys     atomic.Pointer[encryption.Keyring]
 	releases atomic.Int64
 }
 
@@ -58,6 +60,7 @@ func (d *deployment) release(ctx context.Context, endpoint *hf.Endpoint, adminUR
 	if monitor != nil {
 		testbridge.AlwaysReplay(handler, monitor.attemptFailed)
 	}
+	d.keys.Store(testbridge.EndpointKeys(endpoint))
 	defer shutDown(d.handler.Swap(handler))
 	body, err := json.Marshal(map[string]any{
 		"url":      d.url,

@@ -19,6 +19,7 @@ import (
 
 	hf "holdfast"
 	"holdfast/ingress"
+	"holdfast/internal/testbridge"
 )
 
 // Config adjusts a test server. The zero value selects the defaults.
@@ -31,7 +32,8 @@ type Config struct {
 
 // Server is a test server with registered handlers.
 type Server struct {
-	// Client calls handlers, and completes promises and awakeables.
+	// Client calls handlers, and completes promises and awakeables. If the current definitions include [hf.Encrypt], it
+	// uses their keyring.
 	Client *ingress.Client
 	// IngressURL and AdminURL are the addresses of the HTTP API and the admin API.
 	IngressURL, AdminURL string
@@ -96,7 +98,7 @@ func (c Config) start(t testing.TB, forcesReplays bool, definitions []hf.Definit
 	})
 
 	s.IngressURL, s.AdminURL, s.now = ready.IngressURL, ready.AdminURL, time.UnixMilli(ready.Now).UTC()
-	options := []ingress.ClientOption{ingress.Admin(s.AdminURL)}
+	options := []ingress.ClientOption{ingress.Admin(s.AdminURL), testbridge.ClientKeys(s.deployment.keys.Load).(ingress.ClientOption)}
 	if forcesReplays {
 		s.monitor = startMonitor(s)
 		options = append(options, ingress.HTTPClient(&http.Client{Transport: s.monitor}))

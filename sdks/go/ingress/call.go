@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast"
+	"holdfast/internal/encryption"
 	"holdfast/internal/value"
 )
 
@@ -31,12 +32,21 @@ func (h *HandlerClient[I, O]) request(verb string, input I) *request {
 	if body, ok := any(&input).(*holdfast.Raw); ok {
 		return &request{method: http.MethodPost, path: path, body: *body, header: http.Header{"Content-Type": {"application/octet-stream"}}}
 	}
-	return post(input, path...)
+	return h.client.postValue(input, h.place(encryption.Input), path...)
+}
+
+func (h *HandlerClient[I, O]) place(kind string) encryption.Place {
+	place := encryption.Place{Kind: kind, Service: h.address[0], Handler: h.address[len(h.address)-1]}
+	if len(h.address) == 3 {
+		place.Key = h.address[1]
+	}
+	return h.client.inScope(place)
 }
 
 // Call starts an invocation and waits for its result, also while the invocation is being retried or is paused.
 func (h *HandlerClient[I, O]) Call(ctx context.Context, input I, options ...CallOption) (O, error) {
 	r := h.request("call", input)
+	r.output = h.place(encryption.Output)
 	for _, option := range options {
 		option.apply(r)
 	}
@@ -81,12 +91,16 @@ func Attach[O any](c *Client, id string) *Invocation[O] { return &Invocation[O]{
 
 // Result waits for the invocation to complete. The server keeps a result only for a limited time.
 func (i *Invocation[O]) Result(ctx context.Context) (O, error) {
-	return fetch[O](ctx, i.client, get("restate", "invocation", i.ID, "attach"))
+	return fetch[O](ctx, i.client, i.request("attach"))
 }
 
 // Output returns the result without waiting. If the invocation has not completed, the error has [CodeOutputNotReady].
 func (i *Invocation[O]) Output(ctx context.Context) (O, error) {
-	return fetch[O](ctx, i.client, get("restate", "invocation", i.ID, "output"))
+	return fetch[O](ctx, i.client, i.request("output"))
+}
+
+func (i *Invocation[O]) request(verb string) *request {
+	return getOutput(encryption.Place{Kind: encryption.Output, InvocationID: i.ID}, "restate", "invocation", i.ID, verb)
 }
 
 // Cancel requests the cancellation of the invocation, and does not wait for it to end. The client needs the option [Admin].
@@ -122,10 +136,14 @@ func (w *WorkflowClient[I, O]) Submit(ctx context.Context, input I, options ...S
 
 // Attach waits for the result of a workflow that has been started.
 func (w *WorkflowClient[I, O]) Attach(ctx context.Context) (O, error) {
-	return fetch[O](ctx, w.run.client, get(w.run.client.scopedPath("workflow", w.name, w.key, "attach")...))
+	return fetch[O](ctx, w.run.client, w.request("attach"))
 }
 
 // Output returns the result without waiting. If the workflow has not completed, the error has [CodeOutputNotReady].
 func (w *WorkflowClient[I, O]) Output(ctx context.Context) (O, error) {
-	return fetch[O](ctx, w.run.client, get(w.run.client.scopedPath("workflow", w.name, w.key, "output")...))
+	return fetch[O](ctx, w.run.client, w.request("output"))
+}
+
+func (w *WorkflowClient[I, O]) request(verb string) *request {
+	return getOutput(w.run.place(encryption.Output), w.run.client.scopedPath("workflow", w.name, w.key, verb)...)
 }

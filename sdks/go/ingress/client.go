@@ -19,6 +19,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"holdfast/internal/encryption"
 )
 
 // Client sends requests to a server or cluster. It is safe for concurrent use.
@@ -28,6 +30,8 @@ type Client struct {
 	scope           []string // the path segments that select the scope, if there is one
 	overloadRetries int
 	probeInterval   time.Duration
+	keys            func() *encryption.Keyring // returns nil if values are not encrypted
+	lacksKeys       bool                       // Encrypt received no keys
 }
 
 // servers are the addresses of one API. Requests go to the same server until it fails.
@@ -67,9 +71,12 @@ func OverloadRetries(n int) ClientOption { return func(c *Client) { c.overloadRe
 
 // New returns a client for the ingress at baseURL, such as "http://localhost:8080". It does not connect yet.
 func New(baseURL string, options ...ClientOption) (*Client, error) {
-	c := &Client{ingress: &servers{urls: []string{baseURL}}, admin: &servers{}, overloadRetries: 2, probeInterval: defaultProbeInterval}
+	c := &Client{ingress: &servers{urls: []string{baseURL}}, admin: &servers{}, overloadRetries: 2, probeInterval: defaultProbeInterval, keys: noKeys}
 	for _, option := range options {
 		option(c)
+	}
+	if c.lacksKeys {
+		return nil, invalidRequest("Encrypt has no keys; pass the result of NewKeyring or ParseKeyring")
 	}
 	for _, api := range []*servers{c.ingress, c.admin} {
 		if api.token = strings.TrimSpace(api.token); !isHeaderValue(api.token) {

@@ -17,6 +17,7 @@ const (
 	CodeUnreachable             = "unreachable"         // no complete response arrived; the request may have had an effect
 	CodeUnexpectedResponse      = "unexpected-response" // the response is not Holdfast's, or does not match the result type
 	CodeRequestInvalid          = "request-invalid"     // an argument is invalid, and the request had no effect
+	CodeDecryptionFailed        = "decryption-failed"   // the request succeeded, but the client lacks the key of the result, or that is unencrypted
 	CodeInputInvalid            = "input-invalid"
 	CodeIdempotencyConflict     = "idempotency-conflict"
 	CodeWorkflowAlreadyStarted  = "workflow-already-started"

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"holdfast"
+	"holdfast/internal/encryption"
 )
 
 // EventClient sends one kind of event.
@@ -58,7 +59,8 @@ func (e *EventClient[T]) Emit(ctx context.Context, payload T, options ...EmitOpt
 	if id := query.Get("id"); query.Has("id") && id == "" || !utf8.ValidString(id) || !utf8.ValidString(query.Get("key")) {
 		return Emitted{}, invalidRequest("the key and the ID of an event must be valid UTF-8, and the ID must not be empty")
 	}
-	r := post(payload, e.client.scopedPath("events", e.event.Name())...)
+	place := e.client.inScope(encryption.Place{Kind: encryption.Event, Name: e.event.Name(), Key: query.Get("key")})
+	r := e.client.postValue(payload, place, e.client.scopedPath("events", e.event.Name())...)
 	r.query, r.repeatable = queryText(query), query.Has("id")
 	response, err := fetch[struct {
 		ID, Status string

@@ -16,6 +16,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/value"
 )
 
@@ -25,6 +26,7 @@ type request struct {
 	query  string
 	header http.Header
 	body   []byte
+	output encryption.Place // set if the response is the result of an invocation
 	// repeatable is set if sending the request twice has the effect of sending it once.
 	repeatable bool
 	err        error // an invalid option
@@ -66,11 +68,13 @@ func fetch[T any](ctx context.Context, c *Client, r *request) (result T, err err
 	if err != nil {
 		return result, err
 	}
-	if result, err = value.Decode[T](body); err != nil {
-		message := fmt.Sprintf("the request succeeded, but its result is not a valid %s: %v", reflect.TypeFor[T](), err)
-		return result, &Error{Code: CodeUnexpectedResponse, Message: message, cause: err}
+	var keys *encryption.Keyring
+	if r.output.Kind != "" {
+		keys = c.keys()
 	}
-	return result, nil
+	return decodeStored[T](keys, body, r.output, func() string {
+		return fmt.Sprintf("the request succeeded, but its result is not a valid %s", reflect.TypeFor[T]())
+	})
 }
 
 // doAdmin is like do, for the admin API. The subject names the caller in an error message.

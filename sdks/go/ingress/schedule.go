@@ -43,6 +43,9 @@ func (s *ScheduleClient) Update(ctx context.Context, name string, changes Schedu
 	if err != nil {
 		return nil, err
 	}
+	if err := s.encryptPatch(ctx, name, changes, patch); err != nil {
+		return nil, err
+	}
 	return s.change(ctx, scheduleRequest(http.MethodPatch, patch, name))
 }
 
@@ -149,5 +152,5 @@ func (s *ScheduleClient) fetchInfo(ctx context.Context, r *request) (*ScheduleIn
 	if response.Name == "" {
 		return nil, &Error{Code: CodeUnexpectedResponse, Message: "the response is not a schedule", Hint: "Check the URL of the admin API."}
 	}
-	return response.info(), nil
+	return response.info(s.client.keys()), nil
 }

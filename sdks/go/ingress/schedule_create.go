@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"holdfast"
+	"holdfast/internal/encryption"
 	"holdfast/internal/schedulebridge"
 )
 
@@ -36,6 +37,10 @@ func ScheduleDryRun() ScheduleOption { return func(b *createScheduleBody) { b.Dr
 // "_.:@-", and starts with a letter or digit. Repeating the call changes nothing. If the name has other settings, the
 // error has [CodeScheduleExists], unless you pass [ScheduleReplace].
 func (h *HandlerClient[I, O]) CreateSchedule(ctx context.Context, input I, schedule holdfast.Schedule, options ...ScheduleOption) (*ScheduleInfo, error) {
+	return h.createSchedule(ctx, input, schedule, false, options)
+}
+
+func (h *HandlerClient[I, O]) createSchedule(ctx context.Context, input I, schedule holdfast.Schedule, isWorkflow bool, options []ScheduleOption) (*ScheduleInfo, error) {
 	if schedule.Input != nil {
 		return nil, invalidRequest("CreateSchedule takes the input as an argument; leave the schedule's Input unset")
 	}
@@ -55,6 +60,11 @@ func (h *HandlerClient[I, O]) CreateSchedule(ctx context.Context, input I, sched
 	if body.Settings, err = encodeSchedule(schedule); err != nil {
 		return nil, err
 	}
+	place := h.place(encryption.Input)
+	place.Key, place.Scope = schedule.Key, schedule.Scope
+	if body.Input, err = h.client.encryptScheduleInput(body.Input, place, isWorkflow); err != nil {
+		return nil, err
+	}
 	for _, option := range options {
 		option(&body)
 	}
@@ -64,5 +74,5 @@ func (h *HandlerClient[I, O]) CreateSchedule(ctx context.Context, input I, sched
 // CreateSchedule is like [HandlerClient.CreateSchedule]. Each run has the key "KEY@TIME", where KEY is the client's key,
 // or the schedule's name if that key is empty.
 func (w *WorkflowClient[I, O]) CreateSchedule(ctx context.Context, input I, schedule holdfast.Schedule, options ...ScheduleOption) (*ScheduleInfo, error) {
-	return w.run.CreateSchedule(ctx, input, schedule, options...)
+	return w.run.createSchedule(ctx, input, schedule, true, options)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast"
+	"holdfast/internal/encryption"
 	"holdfast/internal/value"
 )
 
@@ -53,6 +54,7 @@ type ScheduleInfo struct {
 	CreatedAt, ModifiedAt, LastMissedAt time.Time
 
 	input []byte
+	keys  *encryption.Keyring
 }
 
 // Occurrence is the outcome of one due time, or of several consecutive ones that did not run for the same reason.
@@ -78,15 +80,20 @@ type Occurrence struct {
 
 // ScheduleInput decodes the input of a schedule. It fails if the server has hidden the input from the client's token.
 func ScheduleInput[I any](info *ScheduleInfo) (input I, err error) {
-	// Encoding escapes an application's own field of this name.
-	if bytes.HasPrefix(info.input, []byte(`{"$hidden":`)) {
-		return input, invalidRequest("the input of the schedule %q is hidden; use a token that may read payloads", info.Name)
+	data, err := info.decryptInput()
+	if err != nil {
+		return input, err
 	}
-	if input, err = value.Decode[I](info.input); err != nil {
+	if input, err = value.Decode[I](data); err != nil {
 		message := fmt.Sprintf("the input of the schedule %q is not a valid %T: %v", info.Name, input, err)
 		return input, &Error{Code: CodeUnexpectedResponse, Message: message, cause: err}
 	}
 	return input, nil
+}
+
+// isInputHidden is exact, because encoding escapes an application's own field of this name.
+func (info *ScheduleInfo) isInputHidden() bool {
+	return bytes.HasPrefix(info.input, []byte(`{"$hidden":`))
 }
 
 // scheduleResponse shadows the fields that have another form in the admin API.
@@ -99,8 +106,9 @@ type scheduleResponse struct {
 	Times                  []Occurrence
 }
 
-func (r scheduleResponse) info() *ScheduleInfo {
+func (r scheduleResponse) info(keys *encryption.Keyring) *ScheduleInfo {
 	info := r.ScheduleInfo
+	info.keys = keys
 	info.Cron, info.input, info.History = r.Cron, r.Input, r.Times
 	info.Every, info.Jitter, info.CatchUp = parseDuration(r.Every), parseDuration(r.Jitter), parseDuration(r.CatchUp)
 	info.Start, info.End = time.Time(r.Start), time.Time(r.End)

@@ -50,7 +50,7 @@ func (s *ScheduleClient) List(ctx context.Context, filter ScheduleFilter) (page 
 		return nil, "", err
 	}
 	for _, item := range response.Items {
-		page = append(page, item.info())
+		page = append(page, item.info(s.client.keys()))
 	}
 	return page, response.NextCursor, nil
 }

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/value"
+	"holdfast/internal/encryption"
 )
 
 const (
@@ -48,7 +48,7 @@ func (s *StreamClient[T]) Read(ctx context.Context, options ReadOptions) iter.Se
 	return func(yield func(StreamEvent[T], error) bool) {
 		reader := &streamReader{client: s.client, name: s.name, ReadOptions: options}
 		err := reader.run(ctx, func(data []byte) bool {
-			event, err := decodeStreamEvent[T](data)
+			event, err := s.decodeEvent(data)
 			return yield(event, err) && err == nil
 		})
 		if err != nil {
@@ -57,20 +57,22 @@ func (s *StreamClient[T]) Read(ctx context.Context, options ReadOptions) iter.Se
 	}
 }
 
-func decodeStreamEvent[T any](data []byte) (StreamEvent[T], error) {
+func (s *StreamClient[T]) decodeEvent(data []byte) (StreamEvent[T], error) {
 	var stored struct {
 		StreamEvent[json.RawMessage]
 		Base64 []byte
 	}
 	err := json.Unmarshal(data, &stored)
 	event := StreamEvent[T]{Type: stored.Type, ID: stored.ID, InvocationID: stored.InvocationID, Execution: stored.Execution, Outcome: stored.Outcome}
-	if err == nil && event.Type == StreamItem {
-		event.Value, err = value.Decode[T](append(stored.Value, stored.Base64...))
-	}
+	subject := func() string { return fmt.Sprintf("cannot decode the stream event %q", event.ID) }
 	if err != nil {
-		return event, &Error{Code: CodeUnexpectedResponse, Message: fmt.Sprintf("cannot decode the stream event %q: %v", event.ID, err), cause: err}
+		return event, &Error{Code: CodeUnexpectedResponse, Message: fmt.Sprintf("%s: %v", subject(), err), cause: err}
 	}
-	return event, nil
+	if event.Type == StreamItem {
+		place := s.client.inScope(encryption.Place{Kind: encryption.Stream, Name: s.name})
+		event.Value, err = decodeStored[T](s.client.keys(), append(stored.Value, stored.Base64...), place, subject)
+	}
+	return event, err
 }
 
 // A streamReader keeps After at the last complete event, and every connection resumes from there.

@@ -6,6 +6,8 @@ import (
 	"context"
 	"reflect"
 	"time"
+
+	"holdfast/internal/encryption"
 )
 
 // CodeTicketUsed is the code of the terminal error that makes a transaction take a new ticket.
@@ -35,6 +37,8 @@ type Execution struct {
 	Ticket      string
 	Attempt     int
 	MaxAttempts int // 0 for no limit
+	// Keys encrypts the result in the ticket's row. The results that cross this bridge are not encrypted.
+	Keys *encryption.Keyring
 
 	// An undo has the ticket of the transaction that it reverses, and that transaction's result if it is recorded.
 	UndoneTicket   string
@@ -65,6 +69,8 @@ var (
 	IsPause func(err error) bool
 	// RejectedOption returns a holdfast.StepOption that makes a step fail with err.
 	RejectedOption func(err error) any
+	// KeysOf returns the keyring of the handler or step that ctx belongs to, or nil.
+	KeysOf func(ctx context.Context) *encryption.Keyring
 	// ParseSendOptions takes a holdfast.Target and a []holdfast.CallOption.
 	ParseSendOptions func(target any, key string, options any) (SendOptions, error)
 	// ParseEmitOptions takes a *holdfast.Event, its payload and a []holdfast.EmitOption. It also returns the key.

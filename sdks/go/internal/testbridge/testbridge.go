@@ -1,9 +1,10 @@
-// Package testbridge lets package hftest use a mode of package holdfast that is not public.
+// Package testbridge lets package hftest use parts of the packages holdfast and ingress that are not public.
 package testbridge
 
 import (
 	"net/http"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/wire"
 )
 
@@ -12,3 +13,9 @@ type ErrorListener func(*wire.Start, *wire.Error)
 
 // AlwaysReplay makes a *holdfast.HTTPHandler replay after every result. It must precede the first request.
 var AlwaysReplay func(handler http.Handler, onError ErrorListener)
+
+// EndpointKeys returns the keyring of a *holdfast.Endpoint, or nil.
+var EndpointKeys func(endpoint any) *encryption.Keyring
+
+// ClientKeys returns an ingress.ClientOption that makes the client ask for its keyring whenever it needs one.
+var ClientKeys func(keys func() *encryption.Keyring) any

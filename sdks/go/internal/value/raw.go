@@ -1,6 +1,7 @@
 package value
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 
@@ -10,8 +11,13 @@ import (
 // Raw is the body of a request. As a whole value, it is stored as tagged bytes, like TypeScript's Uint8Array.
 type Raw []byte
 
+const rawPrefix = `{"$bytes":"`
+
+// IsEncodedRaw reports whether data begins like a stored Raw.
+func IsEncodedRaw(data []byte) bool { return bytes.HasPrefix(data, []byte(rawPrefix)) }
+
 func encodeRaw(raw Raw) []byte {
-	return append(base64.StdEncoding.AppendEncode([]byte(`{"$bytes":"`), raw), `"}`...)
+	return append(base64.StdEncoding.AppendEncode([]byte(rawPrefix), raw), `"}`...)
 }
 
 // decodeRaw also accepts a string as its UTF-8 bytes, which is how operators and schedules pass a body.

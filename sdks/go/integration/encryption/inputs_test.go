@@ -1,0 +1,193 @@
+package encryption
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	hf "holdfast"
+	"holdfast/hftest"
+	"holdfast/ingress"
+)
+
+// A journal collects what handlers have received.
+type journal struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+func record[I any](j *journal, failure error) func(hf.Context, I) (hf.Void, error) {
+	return func(ctx hf.Context, input I) (hf.Void, error) {
+		j.add(ctx, fmt.Sprintf("%s %s", ctx.Invocation().Handler, any(input)))
+		return hf.Void{}, failure
+	}
+}
+
+func (j *journal) add(ctx hf.Context, line string) {
+	check(hf.Do(ctx, "record", func(context.Context) error {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.lines = append(j.lines, line)
+		return nil
+	}))
+}
+
+// want compares and clears the lines, in any order.
+func (j *journal) want(t *testing.T, s *hftest.Server, want ...string) {
+	t.Helper()
+	s.Settle()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if slices.Sort(j.lines); !slices.Equal(j.lines, want) {
+		t.Fatalf("got %q, want %q", j.lines, want)
+	}
+	j.lines = nil
+}
+
+func TestSchedules(t *testing.T) {
+	var j journal
+	report := hf.NewObjectHandler[string, hf.Void]("reports", "send")
+	nightly := hf.NewWorkflow[string, hf.Void]("nightly")
+	s := hftest.Start(t, hf.Encrypt(keyring("a")), nightly.Handle(record[string](&j, nil)),
+		hf.NewHandler[hf.Void, hf.Void]("jobs", "empty").Handle(record[hf.Void](&j, nil), hf.Schedule{Every: time.Hour}),
+		hf.NewHandler[map[string]string, hf.Void]("jobs", "declared").Handle(record[map[string]string](&j, nil),
+			hf.Schedule{Every: time.Hour, Input: map[string]string{"b": "<é>", "10": "x", "2": "y"}}),
+		report.Handle(record[string](&j, nil)))
+	ctx, schedules := t.Context(), ingress.Schedules(s.Client)
+	must(ingress.Object(s.Client.WithScope("eu"), report, "ada").CreateSchedule(ctx, secret, hf.Schedule{Name: "own", Every: time.Hour}))
+	s.Advance(time.Hour)
+	j.want(t, s, "declared map[10:x 2:y b:<é>]", "empty {}", "send "+secret)
+
+	for _, step := range []struct {
+		changes ingress.ScheduleChanges
+		want    string
+	}{
+		{ingress.ScheduleChanges{Set: hf.Schedule{Key: "bob"}}, secret},
+		{ingress.ScheduleChanges{Set: hf.Schedule{Input: "other"}}, "other"},
+		{ingress.ScheduleChanges{Unset: []string{"scope"}}, "other"},
+	} {
+		if input, err := ingress.ScheduleInput[string](must(schedules.Update(ctx, "own", step.changes))); input != step.want {
+			t.Fatalf("%+v: got %q, %v", step.changes, input, err)
+		}
+		must(schedules.Run(ctx, "own", ""))
+		j.want(t, s, "send "+step.want)
+	}
+
+	plain := ingress.Schedules(plainClient(s))
+	must(plain.Update(ctx, "jobs/declared", ingress.ScheduleChanges{Set: hf.Schedule{Input: map[string]string{"b": "forged"}}}))
+	wantPause(t, s, must(plain.Run(ctx, "jobs/declared", "")).InvocationID, "is not encrypted")
+
+	hourly := hf.Schedule{Name: "workflow", Every: time.Hour}
+	if _, err := ingress.Workflow(s.Client, nightly, "").CreateSchedule(ctx, secret, hourly); codeOf(err) != ingress.CodeRequestInvalid {
+		t.Errorf("creating the schedule of a workflow gave %v", err)
+	}
+	must(ingress.Workflow(plainClient(s), nightly, "").CreateSchedule(ctx, "plain", hourly))
+	if _, err := schedules.Update(ctx, "workflow", ingress.ScheduleChanges{Set: hf.Schedule{Input: secret}}); codeOf(err) != ingress.CodeRequestInvalid {
+		t.Errorf("updating the schedule of a workflow gave %v", err)
+	}
+}
+
+func TestInputsOfFailureHandlers(t *testing.T) {
+	var j journal
+	failed := hf.NewHandler[hf.FailedInvocation[any], hf.Void]("alerts", "failed")
+	onFailure, declined := hf.OnFailure(failed), hf.NewError("declined")
+	paid := hf.NewEvent("paid", func(string) string { return "shop" })
+	call := hf.NewObjectHandler[string, hf.Void]("accounts", "call")
+	raw := hf.NewHandler[hf.Raw, hf.Void]("inputs", "raw")
+	verified := hf.NewHandler[string, hf.Void]("inputs", "verified")
+	anyRequest := hf.Verifier{Verify: func(context.Context, *hf.WebhookRequest) (string, error) { return "", nil }}
+	s := hftest.Start(t, hf.Encrypt(keyring("a")),
+		failed.Handle(func(ctx hf.Context, f hf.FailedInvocation[any]) (hf.Void, error) {
+			j.add(ctx, fmt.Sprint("failed ", f.Handler, " ", f.Input, " ", strings.Contains(f.InputError, "not encrypted")))
+			return hf.Void{}, nil
+		}),
+		call.Handle(record[string](&j, declined), onFailure),
+		raw.Handle(record[hf.Raw](&j, declined), onFailure),
+		verified.Handle(record[string](&j, declined), onFailure, hf.Verify(anyRequest)),
+		hf.NewHandler[string, hf.Void]("inputs", "event").Handle(record[string](&j, declined), onFailure, hf.On(paid)),
+		hf.NewHandler[[]string, hf.Void]("inputs", "batch").Handle(record[[]string](&j, declined), onFailure, hf.On(paid), hf.Batch(2, time.Hour)))
+	ctx, scoped := t.Context(), s.Client.WithScope("eu")
+
+	must(ingress.Object(scoped, call, "ada").Send(ctx, secret))
+	j.want(t, s, "call "+secret, "failed call "+secret+" false")
+	must(ingress.Event(scoped, paid).Emit(ctx, "a"))
+	must(ingress.Event(scoped, paid).Emit(ctx, "b", ingress.EventKey("other")))
+	j.want(t, s, "batch [a b]", "event a", "event b", "failed batch [a b] false", "failed event a false", "failed event b false")
+
+	// Webhooks have no keys.
+	must(ingress.Service(plainClient(s), raw).Send(ctx, hf.Raw("abc")))
+	must(ingress.Service(plainClient(s), verified).Send(ctx, "signed"))
+	j.want(t, s, "failed raw YWJj false", "failed verified signed false", "raw abc", "verified signed")
+
+	forged := must(ingress.Object(plainClient(s), call, "ada").Send(ctx, "forged"))
+	wantPause(t, s, forged.ID, "is not encrypted")
+	act(t, s, forged.ID, "kill", map[string]any{})
+	j.want(t, s, "failed call <nil> true")
+}
+
+func TestUnencryptedEventLeavesItsBatch(t *testing.T) {
+	var j journal
+	paid := hf.NewEvent[string]("paid", nil)
+	s := hftest.Start(t, hf.Encrypt(keyring("a")),
+		hf.NewHandler[[]string, hf.Void]("inputs", "batch").Handle(record[[]string](&j, nil), hf.On(paid), hf.Batch(3, time.Hour)))
+	must(ingress.Event(s.Client, paid).Emit(t.Context(), "a"))
+	must(ingress.Event(plainClient(s), paid).Emit(t.Context(), "forged"))
+	must(ingress.Event(s.Client, paid).Emit(t.Context(), "b"))
+	s.Advance(time.Minute)
+	j.want(t, s, "batch [a b]")
+}
+
+func TestRepeatedRequests(t *testing.T) {
+	var book orderBook
+	echo := hf.NewHandler[string, string]("echo", "call")
+	s := hftest.Start(t, hf.Encrypt(keyring("a")), book.definition(), echo.Handle(func(_ hf.Context, text string) (string, error) { return text, nil }))
+	ctx, client := limited(t), ingress.Service(s.Client, echo)
+	for range 2 {
+		if got, err := client.Call(ctx, secret, ingress.IdempotencyKey("1")); got != secret {
+			t.Fatalf("got %q, %v", got, err)
+		}
+	}
+	if _, err := client.Call(ctx, "other", ingress.IdempotencyKey("1")); codeOf(err) != ingress.CodeIdempotencyConflict {
+		t.Errorf("another input gave %v", err)
+	}
+	promise := ingress.Promise(s.Client, order, "1", approval)
+	check(promise.Resolve(ctx, "yes"))
+	if err := promise.Resolve(ctx, "yes"); err != nil {
+		t.Errorf("the same value gave %v", err)
+	}
+	if err := promise.Resolve(ctx, "no"); codeOf(err) != ingress.CodePromiseAlreadyCompleted {
+		t.Errorf("another value gave %v", err)
+	}
+	if got, settled, err := promise.Peek(ctx); got != "yes" || !settled {
+		t.Errorf("got %q, %v, %v", got, settled, err)
+	}
+}
+
+// Every command passes on a value whose bytes differ on each replay.
+func TestForcedReplays(t *testing.T) {
+	var j journal
+	refund := hf.NewHandler[string, hf.Void]("payments", "refund")
+	charge := hf.NewHandler[hf.Raw, string]("payments", "charge")
+	signal, event, log := hf.NewSignal[string]("signal"), hf.NewEvent[string]("event", nil), hf.NewStream[string]("log")
+	s := hftest.StartWithReplays(t, hf.Encrypt(keyring("a")), refund.Handle(record[string](&j, nil)),
+		charge.Handle(func(_ hf.Context, card hf.Raw) (string, error) { return string(card), nil }),
+		order.Handle(func(ctx hf.Context, card string) (string, error) {
+			id, awakeable := hf.NewAwakeable[string](ctx)
+			check(hf.ResolveAwakeable(ctx, id, card))
+			check(signal.Send(ctx, ctx.Invocation().ID, must(awakeable.Get(ctx))))
+			check(event.Emit(ctx, must(signal.Get(ctx))))
+			must(approval.Resolve(ctx, must(event.Get(ctx, ""))))
+			check(receipt.Set(ctx, must(approval.Get(ctx))))
+			check(log.Write(ctx, card))
+			must(charge.Call(ctx, hf.Raw(must(receipt.Get(ctx))), hf.UndoCall(func(charged string) hf.CompensatingCall { return refund.Compensation(charged) })))
+			return "", hf.NewError("declined")
+		}))
+	if _, err := result[string](t, s, hftest.Send(s, order, "1", secret).ID); !hf.IsTerminal(err) {
+		t.Fatalf("got %v", err)
+	}
+	j.want(t, s, "refund "+secret)
+}
