@@ -24,6 +24,7 @@ prune removes the versions that have drained, except for rollback targets.
   --namespace NAME   the namespace of the handlers (default: that of the kubectl context)
   --exec POD         run holdfast in this pod of the namespace, instead of using HOLDFAST_ADMIN_URL
   --timeout SECONDS  the limit of each wait: for another run, the pods and their address (default: 600)
+  --keep-in-flight   pass --keep-in-flight to holdfast check: allow changed steps, because started invocations stay on their version
   --strict           pass --strict to holdfast check
   --accept NAME      pass --accept NAME to holdfast check (repeatable)
   --no-check         do not require holdfast check to pass
@@ -36,7 +37,7 @@ fail() {
 
 parse_arguments() {
   manifest=$(dirname "$0")/handlers.yaml namespace="" server_pod="" timeout=600 strict="" no_check="" breaking=""
-  accepted=()
+  keep_in_flight="" accepted=()
   local operands=()
   while (($# > 0)); do
     case $1 in
@@ -45,6 +46,7 @@ parse_arguments() {
       --exec) server_pod=${2:?--exec requires a pod} && shift ;;
       --timeout) timeout=${2:?--timeout requires a number} && shift ;;
       --accept) accepted+=("--accept=${2:?--accept requires a name}") && shift ;;
+      --keep-in-flight) keep_in_flight=yes ;;
       --strict) strict=yes ;;
       --no-check) no_check=yes ;;
       --breaking) breaking=yes ;;
@@ -219,9 +221,17 @@ plan_registration() {
   plan=$(admin "${dry_run[@]}" --json)
 }
 
+require_keep_in_flight() {
+  local help
+  help=$(admin check --help) || fail "Cannot run holdfast${server_pod:+ in the pod $server_pod}. Nothing was changed."
+  [[ $help == *--keep-in-flight* ]] ||
+    fail "--keep-in-flight requires Holdfast 0.7 or later, but holdfast${server_pod:+ in the pod $server_pod} is older. Nothing was changed.
+Upgrade Holdfast, or remove the option." 2
+}
+
 # Checks one service at a time, because an unfiltered check fails on the invocations of other applications.
 check_version() {
-  local services service
+  local services service check
   services=$(jq --raw-output '.changes[].service' <<<"$plan")
   if [[ -n $strict ]]; then
     load_routes
@@ -229,8 +239,14 @@ check_version() {
   fi
   for service in $services; do
     echo "Checking the service $service."
-    admin check "$url" --service="$service" ${strict:+--strict} ${accepted[@]+"${accepted[@]}"} ||
-      fail "The check of $name failed. Routing is unchanged. To deploy anyway, use --no-check."
+    check=(check "$url" --service="$service" ${strict:+--strict} ${accepted[@]+"${accepted[@]}"})
+    admin "${check[@]}" ${keep_in_flight:+--keep-in-flight} && continue
+    # The second check only selects the advice.
+    if [[ -z $keep_in_flight ]] && admin "${check[@]}" --keep-in-flight >/dev/null 2>&1; then
+      fail "The check of $name failed. Routing is unchanged.
+The reported invocations of $service can finish on their current version. To leave them there and deploy, use --keep-in-flight."
+    fi
+    fail "The check of $name failed. Routing is unchanged. To deploy anyway, use --no-check."
   done
 }
 
@@ -330,6 +346,7 @@ prune() {
 
 parse_arguments "$@"
 if [[ $action == deploy ]]; then render_version; fi
+if [[ $action == deploy && -n $keep_in_flight && -z $no_check ]]; then require_keep_in_flight; fi
 acquire_lock
 if [[ $action == deploy ]]; then
   # The pods of a failed attempt may occupy the capacity that this version needs.

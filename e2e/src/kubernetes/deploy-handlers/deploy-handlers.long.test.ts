@@ -27,6 +27,7 @@ const [SECOND, THIRD] = ["+", "_"].map((separator) => `Feature/2.0${separator}${
 let site;
 
 const deploy = (version, image = IMAGE) => DEPLOY.replace(/1\.4\.0 \S+/, `${version} ${image}`);
+const withoutKeep = (line) => line.replace(" --keep-in-flight", "");
 const withoutExec = (line) => line.replace("--exec holdfast-0", "--namespace shop");
 const list = async (kind, group = "api/v1") =>
   JSON.parse(await site.cluster.read(`/${group}/namespaces/shop/${kind}`)).items;
@@ -134,7 +135,10 @@ describe("deploying handlers to Kubernetes", { skip }, () => {
   it("keeps the routing if the pods do not start or the check fails", async () => {
     assert.match(await run(`${deploy("1.4.0", "localhost/missing")} --timeout 1`, { code: 1 }), /not ready/);
     await assertVersions("1.4.0", "1.4.0");
-    assert.match(await run(deploy("incompatible"), { code: 1 }), /charge.*The check of \S+ failed/s);
+    assert.match(
+      await run(withoutKeep(deploy("incompatible")), { code: 1 }),
+      /charge.*The check of \S+ failed.*use --keep-in-flight/s,
+    );
     await assertVersions("1.4.0", "incompatible");
     assert.equal(await call("orders/version"), "1.4.0");
   });
@@ -252,5 +256,34 @@ describe("deploying handlers to Kubernetes", { skip }, () => {
     assert.match(await run(line, { code: 1 }), /receives no calls to billing/);
     await run(`kubectl exec holdfast-0 -- holdfast services reinstate billing --yes && ${line}`);
     assert.equal(await call("billing/version"), "1.4.0");
+  });
+
+  it("changes nothing if the server's pod has a holdfast without --keep-in-flight", async () => {
+    const launcher = site.project.file("holdfast");
+    const current = readFileSync(launcher, "utf8");
+    using _restore = { [Symbol.dispose]: () => writeFileSync(launcher, current) };
+    writeFileSync(
+      launcher,
+      `${current} | { while read -r line; do case $line in *--keep-in-flight*) ;; *) echo "$line" ;; esac; done; }`,
+    );
+    assert.match(await run(deploy("added-step"), { code: 2 }), /^Error: .* in the pod holdfast-0 is older/);
+    await assertVersions(SECOND, THIRD);
+  });
+
+  it("ships an added step while work is in flight, but not while a delayed call would break", async () => {
+    const finish = await startWork("orders");
+    const { invocationId } = await call("orders/remind/send?delay=1d", { id: 7 });
+    const line = `${deploy("added-step")} --strict`;
+    for (const failing of [line, withoutKeep(line)]) {
+      const output = await run(failing, { code: 1 });
+      assert.match(output, /orders\/remind.*use --no-check/s);
+      assert.doesNotMatch(output, /use --keep-in-flight/);
+    }
+    assert.equal(await call("orders/version"), SECOND);
+
+    await run(`kubectl exec holdfast-0 -- holdfast invocations cancel ${invocationId} --yes`);
+    assert.match(await run(line), /1 invocation stays on its deployment.*verify.*it is draining/s);
+    assert.equal(await call("orders/version"), "added-step");
+    assert.equal(await finish(), SECOND);
   });
 });

@@ -7,7 +7,10 @@ const { SERVICE = "", HOLDFAST_RELEASE = "", IDENTITY_KEY = "" } = process.env;
 const handlers = service(SERVICE, {
   [HOLDFAST_RELEASE === "breaking" ? "release" : "version"]: () => Promise.resolve(HOLDFAST_RELEASE),
   finish: (ctx, id: string) => Promise.resolve(ctx.sendSignal(id, "finish", true)),
+  remind: (_ctx, order: { id: string }) =>
+    Promise.resolve(HOLDFAST_RELEASE === "added-step" ? order.id.toUpperCase() : order.id),
   wait: async (ctx) => {
+    if (HOLDFAST_RELEASE === "added-step") await ctx.run("verify", () => true);
     await ctx.run(HOLDFAST_RELEASE === "incompatible" ? "charge" : "reserve", () => true);
     await ctx.signal("finish");
     return HOLDFAST_RELEASE;

@@ -24,6 +24,7 @@ import {
   readJournalFile,
   type ReplayCheckJournalSource,
 } from "../replay-check/journal-source.ts";
+import { countKept, keepInFlightUnsupported } from "../replay-check/keep-in-flight.ts";
 import { connectClient } from "../shared/connect-client.ts";
 import { parseHeaderFlags } from "../shared/option-parsers.ts";
 import { printCompatibilityReport } from "../shared/replay-check-view.ts";
@@ -53,6 +54,10 @@ export const check: CliCommand = defineCommand({
       type: "boolean",
       help: "also exit with 1 if a verdict is unknown, if a change of a trigger, a cancelOn event, an input field or declared state can lose or repeat work, or if the new code lacks the service of an invocation or schedule",
     },
+    "keep-in-flight": {
+      type: "boolean",
+      help: "the new code gets its own address, so do not fail for an invocation that it cannot replay and that finishes on an earlier deployment",
+    },
     accept: listOption(
       "NAME",
       "with --strict, accept the warnings about this trigger, event, field or state",
@@ -67,7 +72,7 @@ export const check: CliCommand = defineCommand({
       help: "check before a deploy",
     },
     {
-      line: "holdfast check http://shop-v43:9080",
+      line: "holdfast check http://shop-v43:9080 --keep-in-flight",
       help: "check a running deployment before you register it",
     },
     {
@@ -109,6 +114,7 @@ type CheckInput = {
   readonly against: string | undefined;
   readonly options: CliFilterValues & {
     readonly header: readonly string[];
+    readonly "keep-in-flight": boolean;
     readonly "env-file": readonly string[];
   };
   readonly out: CliOutput;
@@ -160,7 +166,7 @@ async function checkFile(
   const journals = journalSource(against, options, environment);
   const envFiles = options["env-file"].map((name) => resolve(environment.directory, name));
   const variables = withEnvFiles(environment.variables, envFiles, (message) => out.note(escapeLine(message)));
-  const fileCheck = new FileReplayCheck(file, { ...environment, variables });
+  const fileCheck = new FileReplayCheck(file, { ...environment, variables }, options["keep-in-flight"]);
   const ended = new AbortController();
   using _abortOnError = { [Symbol.dispose]: () => ended.abort() };
   const loaded = fileCheck.manifest.then(
@@ -210,7 +216,13 @@ async function checkUrl(
     breaking: true,
   });
   out.progress("Replaying in-flight invocations…");
-  const report = await deployments.check({ ...code, filter }).finally(() => out.endProgress());
+  const report = await deployments
+    .check({ ...code, filter, ...(options["keep-in-flight"] && { keepInFlight: true }) })
+    .catch((error: unknown) => {
+      const isUnsupported = error instanceof HoldfastClientError && error.details["field"] === "keepInFlight";
+      throw isUnsupported ? keepInFlightUnsupported() : error;
+    })
+    .finally(() => out.endProgress());
   const compared = { triggers, ...(declarations && { declarations }) };
   const listed = changeWarnings(compared);
   const warnings = changes.flatMap(({ service, warnings: all }) =>
@@ -258,7 +270,13 @@ async function changedTriggers(
 }
 
 function passes(report: CompatibilityReport, isStrict: boolean): boolean {
-  const parts = [report, report.schedules];
+  const kept = countKept(report);
+  const invocations = {
+    ...report,
+    incompatible: report.incompatible - kept.incompatible,
+    unknown: report.unknown - kept.unknown,
+  };
+  const parts = [invocations, report.schedules];
   if (parts.some(({ incompatible }) => incompatible > 0)) return false;
   return !isStrict || !parts.some(hasUnchecked);
 }
@@ -272,10 +290,12 @@ function hasUnchecked({
 
 /**
  * Returns true if there was something to check but nothing got a definite verdict. Schedules count only if no invocation is
- * in flight.
+ * in flight. A kept invocation needs no verdict.
  */
 function hasCheckedNothing({ report, hasRegisteredService }: CheckOutcome): boolean {
-  const part = [report, report.schedules].find(
+  const { unknown } = countKept(report);
+  const invocations = { ...report, total: report.total - unknown, unknown: report.unknown - unknown };
+  const part = [invocations, report.schedules].find(
     (each) => each.total > 0 || (hasRegisteredService !== true && hasUnchecked(each)),
   );
   return part !== undefined && part.compatible + part.incompatible === 0;

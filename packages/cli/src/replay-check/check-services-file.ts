@@ -16,6 +16,7 @@ import {
 import type { CliEnv } from "../process-environment.ts";
 import { ReplayCheckerProcess } from "./checker-process.ts";
 import type { DeferredReplayCheck, ReplayCheckJournalSource } from "./journal-source.ts";
+import { keepInFlightUnsupported } from "./keep-in-flight.ts";
 
 /**
  * The maximum number and total length of journals that await a verdict. The limits are high because the SDK waits briefly
@@ -27,6 +28,7 @@ const OPEN_LENGTH_MAX: number = 64 * 1024 * 1024;
 export class FileReplayCheck {
   readonly #file: string;
   readonly #environment: CliEnv;
+  readonly #keepInFlight: boolean;
   readonly #tally = new VerdictAggregator();
   readonly #open = new Map<string, JournalExportLine>();
   #openLength = 0;
@@ -48,7 +50,8 @@ export class FileReplayCheck {
   #seen = 0;
   #wake: () => void = () => {};
 
-  constructor(file: string, environment: CliEnv) {
+  constructor(file: string, environment: CliEnv, keepInFlight = false) {
+    this.#keepInFlight = keepInFlight;
     this.#file = file;
     this.#environment = environment;
     this.#process = this.#start();
@@ -83,6 +86,7 @@ export class FileReplayCheck {
     const manifest = await this.#process.manifest;
     const services = new Set(manifest.services.map(({ name }) => name));
     for await (const line of lines) {
+      if (this.#keepInFlight && line.isPinned === undefined) throw keepInFlightUnsupported();
       const verdict = manifestReplayFinding(manifest, line);
       if (!services.has(line.service)) this.#tally.addOther(line);
       else if (isScheduleNoLongerDeclared(manifest, line)) continue;
@@ -184,6 +188,7 @@ export class FileReplayCheck {
       line,
       { id, ...(key === undefined ? {} : { key }), ...(tags === undefined ? {} : { tags }) },
       verdict,
+      this.#keepInFlight && line.isPinned === true,
     );
   }
 }

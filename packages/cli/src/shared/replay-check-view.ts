@@ -49,13 +49,31 @@ export function printCompatibilityReport(out: CliOutput, report: CompatibilityRe
       "  If you removed or renamed a service, keep its old code running until it has no invocations or schedules left.",
     );
   }
-  printIncompatibleGroups(out, groups);
+  const kept = groups.filter(({ isKept }) => isKept === true);
+  const others = groups.filter(({ isKept }) => isKept !== true);
+  printIncompatibleGroups(out, others);
   printSchedules(out, findings);
+  printKeptGroups(out, kept);
   const notes = compatibilityCaveats(report).map((note) => escapeLine(note));
-  if (report.stop > 0)
+  if (others.some(({ kind }) => kind === "stops"))
     notes.push("A replay stops at the first difference, so run the check again after each edit.");
   if (notes.length > 0) out.print();
   for (const note of notes) out.print(note);
+}
+
+function printKeptGroups(out: Lines, groups: readonly IncompatibleGroup[]): void {
+  if (groups.length === 0) return;
+  const total = groups.reduce((sum, { count }) => sum + count, 0);
+  const subject = countNoun(
+    total,
+    "invocation stays on its deployment, and does",
+    "invocations stay on their deployments, and do",
+  );
+  out.print();
+  out.print(
+    out.paint("bold", `${subject} not fail the check. Keep the old code running until it has drained.`),
+  );
+  printIncompatibleGroups(out, groups);
 }
 
 function printSchedules(out: Lines, findings: CompatibilityReport["schedules"]["findings"]): void {
@@ -80,9 +98,11 @@ export function printIncompatibleGroups(out: Lines, groups: readonly Incompatibl
 }
 
 function printGroup(out: Lines, group: IncompatibleGroup): void {
-  const { kind, service, handler, count, invocations, tags, detail, edit } = group;
+  const { kind, service, handler, count, invocations, tags, detail, edit, isKept = false } = group;
   out.print();
-  out.print(out.paint(kind === "stops" ? "red" : "yellow", escapeLine(formatIncompatibleGroup(group))));
+  out.print(
+    out.paint(kind === "stops" && !isKept ? "red" : "yellow", escapeLine(formatIncompatibleGroup(group))),
+  );
   const ids = invocations
     .slice(0, IDS_SHOWN)
     .map(({ id, key }) => (key === undefined ? id : `${id} (${key})`));
@@ -96,7 +116,7 @@ function printGroup(out: Lines, group: IncompatibleGroup): void {
     }),
     [count === 1 ? "invocation" : "invocations", formatList(ids, count)],
     [count === 1 ? "detail" : "example", detail],
-    ["suggested fix", edit],
+    ["suggested fix", isKept ? undefined : edit],
   ]);
 }
 

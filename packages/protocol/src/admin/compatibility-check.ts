@@ -7,6 +7,7 @@ import { activeSchedules } from "../wire/renamed-handlers.ts";
 import type { ReplayFinding, ReplayCheckSubject, Verdict } from "../wire/replay-check-verdict.ts";
 import type { EventWaitQuery } from "../wire/replay-look-ahead-data.ts";
 import type { DeclarationChange } from "./declarations.ts";
+import { isAvoidedByPinning } from "./pinned-findings.ts";
 
 /** The body of `POST /check`. Specify exactly one of `deployment` and `url`. */
 export type CompatibilityRequest = {
@@ -16,6 +17,8 @@ export type CompatibilityRequest = {
   readonly additionalHeaders?: Readonly<Record<string, string>>;
   /** Defaults to all in-flight invocations. */
   readonly filter?: InvocationFilter;
+  /** Sets `isKept` on the groups that a release at this address does not affect. Servers before 0.7 reject this field. */
+  readonly keepInFlight?: boolean;
 };
 
 export type CompatibilityReport = {
@@ -67,6 +70,11 @@ type Finding = ReplayFinding & {
   readonly verdict: "incompatible" | "unknown";
   readonly service: string;
   readonly handler: string;
+  /**
+   * The invocations finish on another deployment, where the finding has no effect. Set only in a check with `keepInFlight`,
+   * and never for a schedule.
+   */
+  readonly isKept?: true;
 };
 
 export type ScheduleVerdict = Finding & { readonly name: string };
@@ -102,6 +110,8 @@ export type JournalExportLine = CheckedInvocation &
     /** The frames of the Start message and the journal entries, in base64. */
     readonly frames: string;
     readonly baseline?: ReplayBaseline;
+    /** True if the invocation stays on its deployment when code is registered at a new address. Absent before 0.7. */
+    readonly isPinned?: boolean;
   };
 
 /** The body of `POST /journals`, without its filter. */
@@ -154,10 +164,14 @@ export class VerdictAggregator {
   readonly #otherServices = new Map<string, number>();
   readonly #schedules = new ScheduleTally();
 
-  add(subject: Subject, invocation: CheckedInvocation, verdict: Verdict): void {
+  /** @param staysPinned True if the caller has asked to keep in-flight work, and the invocation will not reach the code. */
+  add(subject: Subject, invocation: CheckedInvocation, verdict: Verdict, staysPinned = false): void {
     if (subject.schedule !== undefined) this.#schedules.add(subject, subject.schedule.name, verdict);
     else if (verdict.kind === "goes-on") this.#addCompatible(invocation, verdict);
-    else this.#addFinding(invocation, toFinding(subject, verdict));
+    else {
+      const isKept = staysPinned && isAvoidedByPinning(verdict);
+      this.#addFinding(invocation, { ...toFinding(subject, verdict), ...(isKept && { isKept }) });
+    }
   }
 
   #addCompatible(invocation: CheckedInvocation, verdict: Verdict): void {
@@ -245,9 +259,18 @@ class ScheduleTally {
 }
 
 /** Returns the name that all findings of one group share. */
-export function findingGroupKey({ service, handler, kind, cause, at = "", place, reason }: Finding): string {
+export function findingGroupKey(finding: Finding): string {
+  const { service, handler, kind, cause, at = "", place, reason, isKept } = finding;
   // Ignore digits when grouping, because steps in a loop often have a number in their name.
-  return JSON.stringify([service, handler, kind, cause, place, `${at} ${reason}`.replace(/\d+/g, "")]);
+  return JSON.stringify([
+    service,
+    handler,
+    kind,
+    cause,
+    place,
+    isKept,
+    `${at} ${reason}`.replace(/\d+/g, ""),
+  ]);
 }
 
 function toFinding({ service, handler }: Subject, verdict: Verdict & ReplayFinding): Finding {

@@ -135,6 +135,10 @@ func TestCheckAndAutomaticMoves(t *testing.T) {
 		t.Errorf("the incompatible release: exit code %d, %+v", code, got)
 	}
 
+	if code := holdfast(t, s, new(any), "check", changed, "--strict", "--keep-in-flight"); code != 0 {
+		t.Errorf("the incompatible release with --keep-in-flight: exit code %d", code)
+	}
+
 	if code := holdfast(t, s, new(any), "deployments", "register", changed); code != 0 {
 		t.Fatalf("the registration: exit code %d", code)
 	}

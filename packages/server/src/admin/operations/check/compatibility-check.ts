@@ -56,6 +56,8 @@ export type CompatOptions = {
    * invocations.
    */
   readonly mayBeReplaced?: boolean;
+  /** See `CompatibilityRequest`. A partition on an older server ignores this option, so it marks no group as kept. */
+  readonly keepInFlight?: boolean;
 };
 
 /**
@@ -139,8 +141,10 @@ class Check {
     if ([this.#code, current].some((code) => code?.manifest.wires[0] === "request-response"))
       this.#countMax = HTTP_REPLAY_CONCURRENCY;
     const known = manifestReplayFinding(this.#code.manifest, replayCase.subject);
+    const staysPinned =
+      this.#options.keepInFlight === true && replayCase.isPinned === true && current?.url !== this.#code.url;
     const count = (verdict: Verdict): void => {
-      this.tally.add(replayCase.subject, replayCase.invocation, verdict);
+      this.tally.add(replayCase.subject, replayCase.invocation, verdict, staysPinned);
       onVerdict?.(verdict);
     };
     if (known !== undefined) return count(known);

@@ -99,5 +99,6 @@ async function lineOf(
   for (const { type, body } of input.journal) writer.append(type, 1, body);
   const { buffer, byteOffset, length } = writer.take();
   const frames = Buffer.from(buffer, byteOffset, length).toString("base64");
-  return { ...replayCase.invocation, ...replayCase.subject, frames, ...(baseline && { baseline }) };
+  const { invocation, subject, isPinned = false } = replayCase;
+  return { ...invocation, ...subject, isPinned, frames, ...(baseline && { baseline }) };
 }

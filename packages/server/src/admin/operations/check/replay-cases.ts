@@ -1,6 +1,9 @@
 /** Builds the input of replay checks, for in-flight invocations and for the next runs of schedules. */
 
 import {
+  checkCanRunOnDeployment,
+  IN_PROCESS_SCHEME,
+  neverReachedHandler,
   objectLists,
   toObjectRowKey,
   readListItems,
@@ -66,6 +69,8 @@ export type ReplayCase = {
   readonly invocation: CheckedInvocation;
   /** The deployment that runs the invocation if nothing changes. */
   readonly current: string | undefined;
+  /** True if the invocation stays on `current` when code is registered at a new address. */
+  readonly isPinned?: boolean;
   readonly createdAt: number;
   /** Reads the journal. The rows may change, so call this before any `await`. */
   readonly input: () => ReplayInput;
@@ -88,6 +93,7 @@ export function toReplayCase(
     },
     invocation: toReplayCheckCallRef(row),
     current: row.deployment ?? tables.service(service)?.deployment,
+    isPinned: staysOnDeployment(tables, row),
     createdAt: row.createdAt,
     input() {
       const journal = tables.journal(row).map((entry) => withListReadItems(tables, entry));
@@ -102,6 +108,21 @@ export function toReplayCase(
       return { start: { ...start, ...stored, lookAhead: { ...stored.lookAhead, sleeps } }, journal, events };
     },
   };
+}
+
+function staysOnDeployment(tables: Tables, row: Readonly<Invocation>): boolean {
+  const deployment = tables.deployments.get(row.deployment ?? "");
+  // The code of an embedded engine is always replaced in place.
+  if (deployment === undefined || deployment.url.startsWith(IN_PROCESS_SCHEME)) return false;
+  return !followsRouting(row) && checkCanRunOnDeployment(tables, deployment.id, row) === undefined;
+}
+
+/** A call in the backlog, or one whose attempts have not connected, has a deployment but can still start on a newer one. */
+function followsRouting(row: Readonly<Invocation>): boolean {
+  const { status, attempt, commandCount, extras } = row;
+  const isReconnecting =
+    status === "running" && commandCount === 1 && extras?.unreachedAttempts === attempt - 1;
+  return (neverReachedHandler(row) || isReconnecting) && extras?.hasRequestedDeployment !== true;
 }
 
 function isAtCommand({ status, awaiting, open, namedSignals }: Readonly<Invocation>): boolean {

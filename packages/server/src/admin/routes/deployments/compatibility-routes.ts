@@ -55,6 +55,7 @@ export async function checkCompatibility(exchange: AdminRequest): Promise<AdminR
     url: text,
     additionalHeaders: recordOf(text),
     filter: parseCallFilter,
+    keepInFlight: asBoolean,
   });
   if ((input.deployment === undefined) === (input.url === undefined))
     throw invalidRequest('specify the code to check with either "deployment" or "url"');
@@ -71,6 +72,7 @@ export async function checkCompatibility(exchange: AdminRequest): Promise<AdminR
     withSchedules: true,
     // A check by URL typically precedes a re-registration, so the address may already serve the new code.
     mayBeReplaced: input.url !== undefined,
+    keepInFlight: input.keepInFlight === true,
   };
   const isStopped = (): boolean => res.destroyed;
   const declarations = await compareDeclarations(engine, code.manifest);
