@@ -2,6 +2,7 @@ package guides
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -80,3 +81,13 @@ func (fakeWarehouse) Take(_ context.Context, item, _ string) (int, error) {
 func buildReport(_ context.Context, due time.Time, scope string) error {
 	return record(fmt.Sprintf("report %q at %s", scope, due.UTC().Format(time.DateTime)))
 }
+
+// switchTraffic fails for the image "unroutable", with an error that is retried.
+func switchTraffic(_ context.Context, image string) error {
+	if image == "unroutable" {
+		return errors.New("the router is down")
+	}
+	return record("switch to " + image)
+}
+
+func setStatus(_ context.Context, id, status string) error { return record(id + ": " + status) }
