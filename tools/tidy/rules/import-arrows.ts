@@ -45,7 +45,7 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/ai": ["server", "client"],
   "packages/console": ["sdk", "server"],
   examples: ["ui"],
-  tools: ["sdk", "cli", "ui"],
+  tools: ["sdk", "client", "cli", "ui"],
 };
 
 /** Files that the listed workspaces may import by path. */

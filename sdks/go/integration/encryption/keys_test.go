@@ -150,6 +150,10 @@ func TestRestartAfterRotation(t *testing.T) {
 	var isFixed atomic.Bool
 	var labels atomic.Int32
 	var undone atomic.Value
+	printLabel := hf.NewHandler[string, string]("printer", "print")
+	printer := printLabel.Handle(func(ctx hf.Context, text string) (string, error) {
+		return hf.Run(ctx, "print", func(context.Context) (string, error) { labels.Add(1); return text, nil })
+	})
 	ship := order.Handle(func(ctx hf.Context, card string) (string, error) {
 		_, err := hf.Run(ctx, "reserve", func(context.Context) (string, error) { return "reserved " + card, nil },
 			hf.Undo(func(_ context.Context, result *string) error { undone.Store(*result); return nil }))
@@ -157,6 +161,7 @@ func TestRestartAfterRotation(t *testing.T) {
 		// These steps follow an undone one, so the restart keeps their results outside its copied journal.
 		label := must(hf.Run(ctx, "label", func(context.Context) (string, error) { labels.Add(1); return "label " + card, nil }))
 		check(hf.Do(ctx, "notify", func(context.Context) error { labels.Add(1); return nil }))
+		label = must(printLabel.Call(ctx, label))
 		return label, hf.Do(ctx, "ship", func(context.Context) error {
 			if !isFixed.Load() {
 				return hf.NewError("no-courier")
@@ -164,16 +169,16 @@ func TestRestartAfterRotation(t *testing.T) {
 			return nil
 		})
 	})
-	s := hftest.Start(t, hf.Encrypt(keyring("old")), ship)
+	s := hftest.Start(t, hf.Encrypt(keyring("old")), ship, printer)
 	run := hftest.Send(s, order, "1", secret)
 	if _, err := result[string](t, s, run.ID); !errors.Is(err, hf.NewError("no-courier")) || undone.Load() != "reserved "+secret {
 		t.Fatalf("got %v, and undid %v", err, undone.Load())
 	}
 	isFixed.Store(true)
-	s.Replace(hf.Encrypt(keyring("new old")), ship)
-	wantResult(t, s, act(t, s, run.ID, "restart", map[string]any{"fromCommand": "failed", "keep": []string{"label", "notify"}}), "label "+secret)
-	if labels.Load() != 2 {
-		t.Errorf("the kept steps ran %d times in total", labels.Load())
+	s.Replace(hf.Encrypt(keyring("new old")), ship, printer)
+	wantResult(t, s, act(t, s, run.ID, "restart", map[string]any{"fromCommand": "failed", "others": "keep"}), "label "+secret)
+	if labels.Load() != 3 {
+		t.Errorf("the kept steps and the call ran %d times in total", labels.Load())
 	}
 }
 

@@ -62,7 +62,7 @@ func runTests(t *testing.T, dialect hfsql.Dialect, variable string) {
 	f := &fixture{dialect: dialect}
 	f.startServer(t, f.createDatabase(t, os.Getenv(variable)))
 	f.serve(t)
-	for _, tests := range []map[string]func(*testing.T, *fixture){transactionTests, gateTests, outboxTests} {
+	for _, tests := range []map[string]func(*testing.T, *fixture){transactionTests, gateTests, outboxTests, encryptionTests} {
 		for name, test := range tests {
 			t.Run(name, func(t *testing.T) { test(t, f) })
 		}
@@ -117,10 +117,14 @@ func (f *fixture) startServer(t *testing.T, outboxURL string) {
 }
 
 func (f *fixture) serve(t *testing.T) {
-	endpoint := must(hf.NewEndpoint(append(f.outboxHandlers(), runTest.Handle(func(ctx hf.Context, test string) (int64, error) {
+	f.serveDefinitions(t, append(f.outboxHandlers(), runTest.Handle(func(ctx hf.Context, test string) (int64, error) {
 		handler, _ := f.handlers.Load(test)
 		return handler.(func(hf.Context) (int64, error))(ctx)
-	}))...))
+	}))...)
+}
+
+func (f *fixture) serveDefinitions(t *testing.T, definitions ...hf.Definition) {
+	endpoint := must(hf.NewEndpoint(definitions...))
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	stopped := make(chan error)
 	go func() { stopped <- hf.Serve(t.Context(), endpoint, hf.ServeConfig{Listener: listener}) }()
