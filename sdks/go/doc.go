@@ -77,6 +77,10 @@
 // return [ErrAttemptEnded]. A deferred function cannot know that the handler's error will be retried, so use [Defer]
 // for durable operations.
 //
+// # Encryption
+//
+// Add [Encrypt] to the endpoint to keep values out of the server's storage. [ParseKeyring] reads the keys.
+//
 // # Logging
 //
 // Wrap your [log/slog.Handler] with [NewLogHandler] and log with the context, to add the invocation's ID and to
