@@ -41,7 +41,7 @@ import { manifestWithRelease } from "../endpoint/release-name.ts";
 import { normalizePath } from "../endpoint/request-route.ts";
 import { unauthorizedResponse } from "../endpoint/signature-claims.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
-import { defaultSessionEnvironment, SESSION_OPTION_KEYS } from "../replay/environment.ts";
+import { defaultSessionEnvironment, SESSION_OPTION_KEYS, setBackgroundTimer } from "../replay/environment.ts";
 import type { SignedChannelVerifier } from "./channel-verifier.ts";
 import { EngineAuthenticator, completeKeyExchange } from "./engine-authentication.ts";
 import { LeaderEpochTracker } from "./leader-terms.ts";
@@ -153,6 +153,7 @@ class NodeEndpoint implements ServedEndpoint {
 
   async #close(drainMs: number): Promise<void> {
     this.#isClosing = true;
+    const drainsUntil = this.#environment.elapsed() + drainMs;
     const closed = new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
     });
@@ -164,7 +165,18 @@ class NodeEndpoint implements ServedEndpoint {
     this.#server.closeAllConnections();
     for (const { socket } of this.#connections.values())
       setTimeout(() => socket.destroy(), SOCKET_END_MS_MAX).unref();
+    this.#abortOrphansAt(drainsUntil);
     await closed;
+  }
+
+  /**
+   * A step outlives its attempt if the server stops first, or if its handler fails. No connection drains such a step, and it
+   * would keep the process alive. `close` does not wait for it, because this endpoint can no longer report its result.
+   */
+  #abortOrphansAt(time: number): void {
+    const { left, process, elapsed } = this.#environment;
+    const abort = (): void => left.abortStartedBy(process, new Error("shutting down"), elapsed());
+    setBackgroundTimer(Math.min(Math.max(0, time - elapsed()), TIMEOUT_MS_MAX), abort);
   }
 
   #respond(request: IncomingMessage, response: ServerResponse): void {

@@ -45,6 +45,7 @@ interface Owner {
 }
 
 export interface StepOwnerAttempt extends AbortListenerHost {
+  readonly environment: AbortListenerHost["environment"] & { readonly process: object };
   createOutput(send: (write: StreamWrite) => void): StepStreamOutput;
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
 }
@@ -150,6 +151,11 @@ export class StepExecution implements StepContext {
       queueMicrotask(() => (this.#end === undefined ? this.owner?.executionFailed(this, error) : undefined));
       return undefined;
     }
+  }
+
+  /** `process` is an `Environment.process`, which identifies an endpoint. */
+  wasStartedBy(process: object): boolean {
+    return this.#attempt.environment.process === process;
   }
 
   get isAborted(): boolean {
@@ -343,6 +349,12 @@ export class OrphanedExecutions {
     if (left === undefined || index < 0) return;
     left.splice(index, 1);
     if (left.length === 0) this.#orphans.delete(execution.group);
+  }
+
+  /** Aborts the running executions of an endpoint that has closed. Other endpoints in this process keep theirs. */
+  abortStartedBy(process: object, reason: Error, now: number): void {
+    for (const { execution } of [...this.#orphans.values()].flat())
+      if (isStepRunning(execution) && execution.wasStartedBy(process)) execution.abort(reason, now);
   }
 
   /** Removes the executions of a completed invocation that has its own group. No later step can conflict with them. */

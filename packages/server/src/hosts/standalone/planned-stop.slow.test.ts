@@ -127,6 +127,32 @@ for (const name of ["steps", "undos"] as const) {
   });
 }
 
+it("a closing endpoint aborts its own steps that have outlasted their server", async (t) => {
+  const signals: AbortSignal[] = [];
+  const gate = new Gate();
+  const handlers = service("shop", {
+    wait: (ctx: Context) => ctx.run("wait", ({ signal }) => (signals.push(signal), gate.pass(signal))),
+  });
+  const outlastServer = async () => {
+    using directory = new TemporaryDirectory();
+    const endpoint = await serve({ services: [handlers], port: 0, drainTimeout: "20ms", ...quiet });
+    t.after(() => endpoint.close());
+    const { client, close } = await server(directory.path, endpoint.url, "20ms");
+    const arrivals = gate.arrivals;
+    await client.send(handlers.wait);
+    await until(() => gate.arrivals > arrivals);
+    await close();
+    return endpoint;
+  };
+  const closing = await outlastServer();
+  await outlastServer();
+  const aborted = () => signals.map((signal) => signal.aborted);
+  assert.deepEqual(aborted(), [false, false]);
+  await closing.close();
+  await until(() => signals[0].aborted);
+  assert.deepEqual(aborted(), [true, false]);
+});
+
 describe("a closing engine", () => {
   const open = (dir: string, services: readonly Servable[], drainTimeout: string) =>
     Holdfast.open({ dir, services, drainTimeout, ...quiet });
