@@ -5,7 +5,7 @@ FROM $BASE_IMAGE AS program
 COPY holdfast /usr/local/bin/holdfast
 EXPOSE 8080 9070
 # Before the server first responds, it may migrate a large store to a new format. A restart during that time starts the migration over.
-HEALTHCHECK --start-period=1h CMD ["holdfast", "health", "--live"]
+HEALTHCHECK --start-period=1h CMD ["holdfast", "health", "--live", "--local"]
 ENTRYPOINT ["holdfast"]
 CMD ["serve"]
 

@@ -251,7 +251,7 @@ describe("a published release", { skip }, () => {
     const { root, config, start } = await pull("holdfast", "amd64");
     const { uid, mode } = statSync(join(root, "data"));
     assert.deepEqual([uid, mode & 0o777, statSync(root).uid], [65_532, 0o700, 0]);
-    assert.deepEqual(config.Healthcheck.Test, ["CMD", "holdfast", "health", "--live"]);
+    assert.deepEqual(config.Healthcheck.Test, ["CMD", "holdfast", "health", "--live", "--local"]);
     const licenses = read(root, "usr/share/doc/holdfast/THIRD-PARTY-LICENSES.txt");
     for (const name of ["Node.js", "typescript", "preact", "mysql2"])
       assert.ok(licenses.includes(`== ${name} `), name);

@@ -1,5 +1,6 @@
 import { countNoun, incidentCountsText, formatPause, formatBytes, type HealthInfo } from "@holdfast/protocol";
 
+import { usageError } from "../cli-error.ts";
 import { connectFlags, defineCommand, type CliCommand } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { formatTimeWithRelative } from "../output/format-time.ts";
@@ -13,25 +14,33 @@ export const health: CliCommand = defineCommand({
   options: {
     live: { type: "boolean", help: "check only that the process is alive (liveness probe)" },
     ready: { type: "boolean", help: "check only that the server accepts work (readiness probe)" },
+    local: {
+      type: "boolean",
+      help: "with --live or --ready, take the default address from the server's settings in the environment",
+    },
     counts: { type: "boolean", help: "count invocations by status; can be slow with many invocations" },
     ...connectFlags,
   },
   examples: [
     { line: "holdfast health", help: "check the server for problems" },
-    { line: "holdfast health --live", help: "use as a container health check" },
+    { line: "holdfast health --live --local", help: "use as a container health check" },
     { line: "until holdfast health --ready; do sleep 1; done", help: "wait for the server to start" },
     {
       line: "holdfast health --counts --json | jq .invocations",
       help: "count the invocations in each status",
     },
   ],
-  async run({ options, out, admin }) {
+  async run({ options, out, admin, environment }) {
     if (options.live === true || options.ready === true) {
       const state = options.ready === true ? "ready" : "live";
-      await admin.probe(state);
+      const hasAddress = Boolean(options["admin-url"] ?? environment.variables["HOLDFAST_ADMIN_URL"]);
+      if (options.local && !hasAddress)
+        await (await import("../server/local-probe.ts")).probeLocalServer(state, environment);
+      else await admin.probe(state);
       out.result({ status: "ok" }, () => out.print(`The server is ${state === "live" ? "alive" : "ready"}`));
       return ExitCode.ok;
     }
+    if (options.local) throw usageError("--local requires --live or --ready");
     const info = await admin.health(options.counts ? { counts: true } : {});
     out.result(info, () => show(info, out));
     return isHealthy(info) ? ExitCode.ok : ExitCode.failed;

@@ -26,7 +26,7 @@ export const serverOptionSpecs = {
 
 /** Loads the configuration. The order of precedence is: arguments, `defaults`, environment variables, the file. */
 export function loadServerConfig(
-  options: OptionValues<typeof serverOptionSpecs> & { readonly partitions?: string | undefined },
+  options: Partial<OptionValues<typeof serverOptionSpecs>> & { readonly partitions?: string | undefined },
   environment: CliEnv,
   defaults: { readonly data?: string; readonly "log.url"?: string; readonly "backup.to"?: string } = {},
 ): LoadedConfig {
@@ -41,7 +41,7 @@ export function loadServerConfig(
       "partitions.count": options.partitions,
       "ingress.port": readPort(options["ingress-port"], "--ingress-port"),
       "admin.port": readPort(options["admin-port"], "--admin-port"),
-      ...parseKeyValues(options.set, "--set"),
+      ...parseKeyValues(options.set ?? [], "--set"),
     },
   });
 }
