@@ -1,14 +1,16 @@
-/** Real SQLite, PostgreSQL and MariaDB databases for the transaction and outbox tests. */
+/** Real SQLite, PostgreSQL, MariaDB and MySQL databases for the transaction and outbox tests. */
 import { writeFileSync } from "node:fs";
 
-import { postgresPrograms, PostgresServer, TemporaryDirectory } from "@holdfast/testkit";
-import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
+import { byDepth, postgresPrograms, PostgresServer, TemporaryDirectory } from "@holdfast/testkit";
+import { MariadbServer } from "@holdfast/testkit/mariadb";
+import { lacksMysql, type MysqlFlavor, PROGRAMS } from "@holdfast/testkit/mysql-pair";
 
 export const PASSWORD = "secret-of-the-test";
 
 /** `create` creates an empty database, and returns its URL. */
 export const SQLITE = {
   name: "SQLite",
+  dialect: "sqlite",
   skip: false,
   async start() {
     const folder = new TemporaryDirectory();
@@ -23,6 +25,7 @@ export const SQLITE = {
 
 export const POSTGRES = {
   name: "PostgreSQL",
+  dialect: "postgres",
   skip: postgresPrograms() === undefined && "needs a server: apt-get install postgresql",
   async start() {
     const server = await PostgresServer.start({ settings: ["deadlock_timeout=50ms"] });
@@ -35,19 +38,27 @@ export const POSTGRES = {
   },
 };
 
-export const MARIADB = {
-  name: "MariaDB",
-  skip: lacksMariadb() ?? false,
-  async start(options: readonly string[] = []) {
-    const folder = new TemporaryDirectory();
-    const server = await MariadbServer.start(folder.path, options);
-    const stop = () => server.kill().then(() => folder[Symbol.dispose]());
-    return {
-      create: () => server.createDatabase(PASSWORD),
-      administer: (text: string) => server.query(text),
-      kill: () => server.kill(),
-      restart: () => server.restart(),
-      stop,
-    };
-  },
-};
+function mysqlKind(name: MysqlFlavor) {
+  return {
+    name,
+    dialect: "mysql",
+    skip: lacksMysql(name) ?? false,
+    async start(options: readonly string[] = []) {
+      const folder = new TemporaryDirectory();
+      const server = await MariadbServer.start(folder.path, options, { program: PROGRAMS[name] });
+      const stop = () => server.kill().then(() => folder[Symbol.dispose]());
+      return {
+        create: () => server.createDatabase(PASSWORD),
+        administer: (text: string) => server.query(text),
+        kill: () => server.kill(),
+        restart: () => server.restart(),
+        stop,
+      };
+    },
+  };
+}
+
+export const MARIADB = mysqlKind("MariaDB");
+export const MYSQL = mysqlKind("MySQL");
+/** The servers with MySQL's dialect that the current depth tests. */
+export const MYSQL_KINDS = byDepth({ sample: [MARIADB], full: [MARIADB, MYSQL] });
