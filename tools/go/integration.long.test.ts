@@ -7,7 +7,7 @@ import { runBuild } from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
 import { lacksGo, reportGoTests, testStaticChecks } from "./testing/go-checks.ts";
-import { serverVariables } from "./testing/server-variables.ts";
+import { repeatOnMysql, serverVariables } from "./testing/server-variables.ts";
 
 const MODULE = "sdks/go/integration";
 
@@ -21,3 +21,5 @@ testStaticChecks(MODULE);
 test(MODULE, { skip: lacksGo }, async (t) => {
   await reportGoTests(t, MODULE, await serverVariables(t));
 });
+
+repeatOnMysql(MODULE, ["-run=MySQL", "./sql"]);

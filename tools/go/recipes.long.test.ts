@@ -8,7 +8,7 @@ import { runBuild, runProgram } from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
 import { lacksGo, reportGoTests, testStaticChecks, GO_PROGRAMS } from "./testing/go-checks.ts";
-import { serverVariables } from "./testing/server-variables.ts";
+import { repeatOnMysql, serverVariables } from "./testing/server-variables.ts";
 
 const MODULE = "sdks/go/integration/recipes";
 const SQLC = join(GO_PROGRAMS, "sqlc");
@@ -26,3 +26,5 @@ test(`the dependencies of ${MODULE} can be downloaded`, { skip: lacksGo }, () =>
 testStaticChecks(MODULE);
 
 test(MODULE, { skip: lacksGo }, async (t) => await reportGoTests(t, MODULE, await serverVariables(t)));
+
+repeatOnMysql(MODULE, ["-run=MySQL", "."]);

@@ -11,7 +11,7 @@ import { createTestEngine } from "@holdfast/server/testing";
 import { Child, HoldfastProcess, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import {
-  MARIADB,
+  MYSQL_KINDS,
   POSTGRES,
 } from "../../../packages/server/src/behavior/transactions/testing/user-databases.ts";
 import { openPool } from "../../../packages/server/src/behavior/transactions/testing/user-pool.ts";
@@ -79,34 +79,39 @@ it("the TypeScript examples debit an account and start a workflow", { skip: POST
   assert.match(await engine.metrics(), /^holdfast_outbox_started_total 1$/m);
 });
 
-const skip = MARIADB.skip || (spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer");
+const lacksGo = spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer";
 
-it("an outbox row from Go starts a workflow on a server", { skip }, async (t) => {
-  await using database = await migrated(MARIADB);
-  using folder = new TemporaryDirectory();
-  await runProgram("go", ["build", "-buildvcs=false", "-o", folder.file("orders")], {
-    directory: fileAt("../../go-outbox"),
-  });
-  const { username, password, host, pathname } = new URL(database.url);
-  const environment = { DATABASE: `${username}:${password}@tcp(${host})${pathname}` };
-  const order = async (...args) =>
-    (await new Child({ command: folder.file("orders"), args, environment }).ended).code;
-  assert.deepEqual([await order("o-17", "lamp"), await order("o-17", "chair")], [0, 1]);
+for (const kind of MYSQL_KINDS)
+  it(
+    `an outbox row from Go starts a workflow on a server with ${kind.name}`,
+    { skip: kind.skip || lacksGo },
+    async (t) => {
+      await using database = await migrated(kind);
+      using folder = new TemporaryDirectory();
+      await runProgram("go", ["build", "-buildvcs=false", "-o", folder.file("orders")], {
+        directory: fileAt("../../go-outbox"),
+      });
+      const { username, password, host, pathname } = new URL(database.url);
+      const environment = { DATABASE: `${username}:${password}@tcp(${host})${pathname}` };
+      const order = async (...args) =>
+        (await new Child({ command: folder.file("orders"), args, environment }).ended).code;
+      assert.deepEqual([await order("o-17", "lamp"), await order("o-17", "chair")], [0, 1]);
 
-  const endpoint = await serve({ services: [fulfil], port: 0 });
-  t.after(() => endpoint.close());
-  await using server = new HoldfastProcess(
-    ["serve", "--json", "--data", folder.file("data"), "--service-url", endpoint.url],
-    {
-      environment: {
-        HOLDFAST_OUTBOX_URL: database.url,
-        HOLDFAST_INGRESS_PORT: "0",
-        HOLDFAST_ADMIN_PORT: "0",
-      },
+      const endpoint = await serve({ services: [fulfil], port: 0 });
+      t.after(() => endpoint.close());
+      await using server = new HoldfastProcess(
+        ["serve", "--json", "--data", folder.file("data"), "--service-url", endpoint.url],
+        {
+          environment: {
+            HOLDFAST_OUTBOX_URL: database.url,
+            HOLDFAST_INGRESS_PORT: "0",
+            HOLDFAST_ADMIN_PORT: "0",
+          },
+        },
+      );
+      const { ingressUrl } = await server.event("ready");
+      await until(async () => (await database.run("SELECT id FROM holdfast_outbox")).length === 0);
+      const answer = await fetch(`${ingressUrl}/restate/workflow/fulfil/o-17/attach`);
+      assert.equal(await answer.json(), "lamp packed for o-17");
     },
   );
-  const { ingressUrl } = await server.event("ready");
-  await until(async () => (await database.run("SELECT id FROM holdfast_outbox")).length === 0);
-  const answer = await fetch(`${ingressUrl}/restate/workflow/fulfil/o-17/attach`);
-  assert.equal(await answer.json(), "lamp packed for o-17");
-});

@@ -10,7 +10,7 @@ import { runProgram } from "@holdfast/testkit";
 import { randomTransactions } from "../../../packages/server/src/behavior/transactions/random-transactions.contract.ts";
 import { openShop } from "../../../packages/server/src/behavior/transactions/testing/shop-database.ts";
 import {
-  MARIADB,
+  MYSQL_KINDS,
   POSTGRES,
 } from "../../../packages/server/src/behavior/transactions/testing/user-databases.ts";
 import {
@@ -41,7 +41,7 @@ for (const [library, connect] of Object.entries({
   Drizzle: openDrizzle,
   Prisma: openPrisma,
 }))
-  for (const kind of [POSTGRES, MARIADB]) {
+  for (const kind of [POSTGRES, ...MYSQL_KINDS]) {
     handleContract(kind, connect, library);
     randomTransactions(kind, { orders: 60, kills: 2 }, { module, connect: connect.name });
 

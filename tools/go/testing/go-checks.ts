@@ -58,18 +58,22 @@ export function testStaticChecks(module: string): void {
   );
 }
 
-/** Runs the tests of a module with the race detector, and reports each of them as a subtest of `t`. */
+/**
+ * Runs the tests of a module with the race detector, and reports each of them as a subtest of `t`. `selection` contains
+ * the packages and flags for `go test`.
+ */
 export async function reportGoTests(
   t: TestContext,
   module: string,
   variables: Variables = {},
+  selection: readonly string[] = ["./..."],
 ): Promise<void> {
   // Go disables cgo if it finds no C compiler.
   const hasCgo = (await runProgram("go", ["env", "CGO_ENABLED"])).trim() === "1";
   if (!hasCgo)
     await t.test("the race detector", { skip: "needs cgo and a C compiler: apt-get install gcc libc6-dev" });
   // Go's cache of results does not notice a change in the server, so -count disables it.
-  const args = ["test", `-race=${hasCgo}`, "-json", "-count=1", "-timeout=30m", "./..."];
+  const args = ["test", `-race=${hasCgo}`, "-json", "-count=1", "-timeout=30m", ...selection];
   const { code, stdout, stderr } = await run("go", args, join(ROOT, module), variables);
   const results = readGoTestResults(stdout);
   for (const { name, outcome, output } of results) {

@@ -47,7 +47,9 @@ export async function openPrisma(url: string, connections = 10) {
   const { PrismaClient } = await import(`./dist/${dialect === "mysql" ? "mysql" : "postgresql"}/client.ts`);
   const adapter =
     dialect === "mysql"
-      ? new (await import("@prisma/adapter-mariadb")).PrismaMariaDb(`${url}?connectionLimit=${connections}`)
+      ? new (await import("@prisma/adapter-mariadb")).PrismaMariaDb(
+          `${url}?connectionLimit=${connections}&allowPublicKeyRetrieval=true`,
+        )
       : new (await import("@prisma/adapter-pg")).PrismaPg({ connectionString: url, max: connections });
   const prisma = new PrismaClient({ adapter });
   const db = adaptPrisma(prisma, dialect);

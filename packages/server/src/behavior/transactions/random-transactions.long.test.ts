@@ -1,4 +1,4 @@
 import { randomTransactions } from "./random-transactions.contract.ts";
-import { MARIADB, POSTGRES, SQLITE } from "./testing/user-databases.ts";
+import { MYSQL_KINDS, POSTGRES, SQLITE } from "./testing/user-databases.ts";
 
-for (const kind of [SQLITE, POSTGRES, MARIADB]) randomTransactions(kind, { orders: 200, kills: 10 });
+for (const kind of [SQLITE, POSTGRES, ...MYSQL_KINDS]) randomTransactions(kind, { orders: 200, kills: 10 });

@@ -1,4 +1,4 @@
 import { restoredDatabaseContract } from "./restored-database.contract.ts";
-import { MARIADB, POSTGRES, SQLITE } from "./testing/user-databases.ts";
+import { MYSQL_KINDS, POSTGRES, SQLITE } from "./testing/user-databases.ts";
 
-for (const kind of [SQLITE, POSTGRES, MARIADB]) restoredDatabaseContract(kind);
+for (const kind of [SQLITE, POSTGRES, ...MYSQL_KINDS]) restoredDatabaseContract(kind);

@@ -9,14 +9,19 @@ import { service, TerminalError, transaction } from "@holdfast/sdk";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import { intercepted, openShop } from "./testing/shop-database.ts";
-import { MARIADB, POSTGRES } from "./testing/user-databases.ts";
+import { MYSQL, MYSQL_KINDS, POSTGRES } from "./testing/user-databases.ts";
 import { openPool } from "./testing/user-pool.ts";
 import { isClosed } from "./transaction-handle.contract.ts";
 
 const ONCE = { retry: { attempts: 1 } };
 const INSERT = "INSERT INTO ledger VALUES (9)";
+/** Only MariaDB accepts these. */
+const PREPARED_USES = {
+  "a prepared USE": async (tx, sql) => (await tx.prepare(sql)).execute([]),
+  "PREPARE and EXECUTE": (tx, sql) => tx.query("PREPARE s FROM ?", [sql]).then(() => tx.query("EXECUTE s")),
+};
 
-for (const kind of [POSTGRES, MARIADB])
+for (const kind of [POSTGRES, ...MYSQL_KINDS])
   describe(kind.name, { skip: kind.skip }, () => {
     let server;
     before(async () => (server = await kind.start()));
@@ -257,7 +262,9 @@ for (const kind of [POSTGRES, MARIADB])
         tx.execute({ sql: "INSERT INTO ledger VALUES (:n)", namedPlaceholders: true }, { n });
       await insert(db, 1);
       const work = async (tx) => {
-        await Promise.all([tx.execute("/* tenant */ USE neighbour"), insert(tx, 2)]);
+        // Only MariaDB can prepare USE.
+        const use = kind === MYSQL ? tx.query : tx.execute;
+        await Promise.all([use("/* tenant */ USE neighbour"), insert(tx, 2)]);
         await promisify(tx.connection.execute)("INSERT INTO ledger VALUES (?)", [2]);
       };
       await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
@@ -272,9 +279,7 @@ for (const kind of [POSTGRES, MARIADB])
     });
 
     for (const [index, [form, use]] of Object.entries({
-      "a prepared USE": async (tx, sql) => (await tx.prepare(sql)).execute([]),
-      "PREPARE and EXECUTE": (tx, sql) =>
-        tx.query("PREPARE s FROM ?", [sql]).then(() => tx.query("EXECUTE s")),
+      ...(kind === MYSQL ? {} : PREPARED_USES),
       "a raw parameter": (tx, sql) => tx.query("?", [{ toSqlString: () => sql }]),
       "a stream": (tx, sql) => once(tx.connection.query(sql), "end"),
       "USE after a line comment": (tx, sql) => tx.query(`-- the tenant's database\n  ${sql}`),
@@ -294,6 +299,18 @@ for (const kind of [POSTGRES, MARIADB])
         };
         await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
         assert.deepEqual([await ledger(), (await run(`SELECT 1 FROM ${tenant}.ledger`)).length], [[9], 2]);
+      });
+
+    if (kind === MYSQL)
+      it("fails if its function prepares USE", async (t) => {
+        const { db, outcome } = await open(t);
+        for (const use of Object.values(PREPARED_USES)) {
+          const work = (tx) => use(tx, "USE information_schema");
+          assert.match(
+            await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)),
+            /^failed: .*not supported in the prepared statement protocol/,
+          );
+        }
       });
 
     it("sends no query of its own after the word USE in a value or an index hint", async (t) => {
@@ -341,6 +358,23 @@ for (const kind of [POSTGRES, MARIADB])
       await server.administer(`GRANT \`a tenant\` TO ${home}@'127.0.0.1'`);
       const work = (tx) => run("SET ROLE `a tenant`", tx).then(() => void run(INSERT, tx));
       await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
-      assert.deepEqual([await ledger(), await run("SELECT CURRENT_ROLE() AS role")], [[9], [{ role: null }]]);
+      const role = kind === MYSQL ? "NONE" : null;
+      assert.deepEqual([await ledger(), await run("SELECT CURRENT_ROLE() AS role")], [[9], [{ role }]]);
+    });
+
+    it("restores the roles that were active before SET ROLE", async (t) => {
+      const { db, run, ledger, outcome } = await open(t);
+      const [{ home }] = await run("SELECT DATABASE() AS home");
+      for (const role of ["`a reader`", "writer", "guest"]) {
+        await server.administer(`CREATE ROLE ${role}`);
+        await server.administer(`GRANT ${role} TO ${home}@'127.0.0.1'`);
+      }
+      // Only MySQL can have several active roles.
+      await run(kind === MYSQL ? "SET ROLE `a reader`, writer" : "SET ROLE `a reader`");
+      const session = () => run("SELECT CURRENT_ROLE() AS role, CONNECTION_ID() AS id");
+      const before = await session();
+      const work = (tx) => run("SET ROLE guest", tx).then(() => void run(INSERT, tx));
+      await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
+      assert.deepEqual([await ledger(), await session()], [[9], before]);
     });
   });

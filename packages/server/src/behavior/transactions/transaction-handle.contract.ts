@@ -18,7 +18,7 @@ const ignore = () => {};
 /** `connect(url, connections)` opens a pool or a query builder, as `openPool` does. */
 export function handleContract(kind, connect = openPool, library = "its driver") {
   describe(`a transaction in ${kind.name} with ${library}`, { skip: kind.skip }, () => {
-    const hasReadOnly = !(library === "Prisma" && kind.name === "MariaDB");
+    const hasReadOnly = !(library === "Prisma" && kind.dialect === "mysql");
     let server;
     before(async () => (server = await kind.start()));
     after(() => server.stop());
@@ -139,7 +139,7 @@ export function handleContract(kind, connect = openPool, library = "its driver")
           assert.deepEqual(await ledger(), [0, 1]);
         });
 
-    if (kind.name === "MariaDB" && library !== "Prisma")
+    if (kind.dialect === "mysql" && library !== "Prisma")
       it("retries from the start if a stream loses a deadlock while another statement is waiting", async (t) => {
         const { db, url, run, book, ledger, start, stream } = await open(t, 2);
         await run("CREATE TABLE accounts (id int PRIMARY KEY, n int)");
@@ -169,7 +169,7 @@ export function handleContract(kind, connect = openPool, library = "its driver")
         assert.deepEqual([await ended(), calls, await ledger()], [undefined, 2, [1]]);
       });
 
-    if (kind.name !== "MariaDB")
+    if (kind.dialect !== "mysql")
       it("fails permanently if a deferred constraint rejects the commit", async (t) => {
         const { db, run, outcome } = await open(t);
         await run("CREATE TABLE parents (id int PRIMARY KEY)");
@@ -184,7 +184,7 @@ export function handleContract(kind, connect = openPool, library = "its driver")
       });
 
     if (kind.name === "PostgreSQL") postgresTenants(open);
-    if (kind.name === "MariaDB" && connect === openPool) mysqlTenants(open);
+    if (kind.dialect === "mysql" && connect === openPool) mysqlTenants(open);
   });
 }
 

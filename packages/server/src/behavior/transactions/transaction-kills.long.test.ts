@@ -6,14 +6,14 @@ import { fileURLToPath } from "node:url";
 import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
 import { bundleProgram } from "./testing/bundle-program.ts";
-import { MARIADB, POSTGRES, SQLITE } from "./testing/user-databases.ts";
+import { MYSQL_KINDS, POSTGRES, SQLITE } from "./testing/user-databases.ts";
 import { openPool } from "./testing/user-pool.ts";
 
 const build = new TemporaryDirectory();
 const PROGRAM = build.file("dying-program.mjs");
 await bundleProgram(fileURLToPath(new URL("./testing/dying-program.ts", import.meta.url)), PROGRAM);
 
-for (const kind of [SQLITE, POSTGRES, MARIADB]) {
+for (const kind of [SQLITE, POSTGRES, ...MYSQL_KINDS]) {
   describe(kind.name, { skip: kind.skip }, () => {
     let server;
     before(async () => (server = await kind.start()));

@@ -1,8 +1,8 @@
-import { MARIADB, POSTGRES } from "./testing/user-databases.ts";
+import { MYSQL_KINDS, POSTGRES } from "./testing/user-databases.ts";
 import { handleContract } from "./transaction-handle.contract.ts";
 import { transactionContract } from "./transactions.contract.ts";
 
-transactionContract(POSTGRES);
-transactionContract(MARIADB);
-handleContract(POSTGRES);
-handleContract(MARIADB);
+for (const kind of [POSTGRES, ...MYSQL_KINDS]) {
+  transactionContract(kind);
+  handleContract(kind);
+}

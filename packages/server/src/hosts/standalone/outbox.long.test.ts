@@ -5,11 +5,11 @@ import { it } from "node:test";
 
 import { makeCertificate, PgBouncer, pgBouncerProgram, temporaryDirectory, until } from "@holdfast/testkit";
 
-import { MARIADB, POSTGRES, SQLITE } from "../../behavior/transactions/testing/user-databases.ts";
+import { MYSQL, MYSQL_KINDS, POSTGRES, SQLITE } from "../../behavior/transactions/testing/user-databases.ts";
 import { createOutboxConnection, readOutboxAddress } from "../../ingress/outbox/outbox-connection.ts";
 import { openOutbox, outboxContract, serveOutbox } from "./outbox.contract.ts";
 
-for (const kind of [SQLITE, POSTGRES, MARIADB]) outboxContract(kind);
+for (const kind of [SQLITE, POSTGRES, ...MYSQL_KINDS]) outboxContract(kind);
 
 it("only the leader takes rows, and the next leader continues", { skip: POSTGRES.skip }, async (t) => {
   const database = await POSTGRES.start();
@@ -64,57 +64,60 @@ it("the outbox and the shared log leave no state in a pooled session", { skip: l
   await database.stop();
 });
 
-it("the outbox changes no session variable of MariaDB", { skip: MARIADB.skip }, async (t) => {
-  const database = await MARIADB.start(["--autocommit=0", "--transaction-isolation=SERIALIZABLE"]);
-  t.after(database.stop);
-  const url = await database.create();
-  const [writer, reader] = await Promise.all(
-    [1, 2].map(() => createOutboxConnection(readOutboxAddress(url, "t"))),
-  );
-  t.after(() => Promise.all([writer.close(), reader.close()]));
-  await writer.query("CREATE TABLE t (id int PRIMARY KEY)");
-  await writer.query("INSERT INTO t VALUES (1)");
-  assert.deepEqual(await reader.query("SELECT id FROM t"), [[1]]);
-  assert.deepEqual(await writer.query("SELECT @@autocommit, @@tx_isolation"), [[0, "SERIALIZABLE"]]);
-});
-
-it("starts and rejects rows on MariaDB with sql_safe_updates", { skip: MARIADB.skip }, async (t) => {
-  const database = await MARIADB.start();
-  await t.test("set for all new sessions", async (inner) => {
+for (const kind of MYSQL_KINDS) {
+  it(`the outbox changes no session variable of ${kind.name}`, { skip: kind.skip }, async (t) => {
+    const database = await kind.start(["--autocommit=0", "--transaction-isolation=SERIALIZABLE"]);
+    t.after(database.stop);
     const url = await database.create();
-    const { run, rows, created } = await openOutbox(inner, url);
-    await database.administer("SET GLOBAL sql_safe_updates = 1");
-    const { calls } = await serveOutbox(inner, { "outbox.url": url });
-    await created();
-    await run(
-      "INSERT INTO holdfast_outbox (handler, input) VALUES ('mail/send', '1'), ('mail/send', '{'), ('mail/send', '2')",
+    const [writer, reader] = await Promise.all(
+      [1, 2].map(() => createOutboxConnection(readOutboxAddress(url, "t"))),
     );
-    await until(async () => (await rows())[0].error !== null && calls.length === 2);
-    assert.equal((await rows()).length, 1);
+    t.after(() => Promise.all([writer.close(), reader.close()]));
+    await writer.query("CREATE TABLE t (id int PRIMARY KEY)");
+    await writer.query("INSERT INTO t VALUES (1)");
+    assert.deepEqual(await reader.query("SELECT id FROM t"), [[1]]);
+    const isolation = kind === MYSQL ? "@@transaction_isolation" : "@@tx_isolation";
+    assert.deepEqual(await writer.query(`SELECT @@autocommit, ${isolation}`), [[0, "SERIALIZABLE"]]);
   });
-  await database.stop();
-});
 
-it("verifies the certificate of MariaDB", { skip: MARIADB.skip }, async (t) => {
-  const folder = temporaryDirectory(t);
-  const [ca, cert, key] = ["ca", "cert", "key"].map((name) => join(folder, name));
-  const issuer = makeCertificate({ names: ["authority"] });
-  const own = makeCertificate({ names: ["127.0.0.1"], issuer });
-  for (const [path, text] of [
-    [ca, issuer.cert],
-    [cert, own.cert],
-    [key, own.key],
-  ])
-    writeFileSync(path, text);
-  const database = await MARIADB.start([`--ssl-cert=${cert}`, `--ssl-key=${key}`]);
-  t.after(database.stop);
-  const url = await database.create();
-  const cipherAt = async (address) => {
-    const connection = await createOutboxConnection(readOutboxAddress(address, "t"));
-    t.after(() => connection.close());
-    return (await connection.query("SHOW STATUS LIKE 'Ssl_cipher'"))[0][1];
-  };
-  assert.notEqual(await cipherAt(`${url}?ca=${ca}`), "");
-  await assert.rejects(cipherAt(`${url}?tls=verified`), /certificate/);
-  await assert.rejects(cipherAt(`${url.replace("127.0.0.1", "localhost")}?ca=${ca}`), /altnames/);
-});
+  it(`starts and rejects rows on ${kind.name} with sql_safe_updates`, { skip: kind.skip }, async (t) => {
+    const database = await kind.start();
+    await t.test("set for all new sessions", async (inner) => {
+      const url = await database.create();
+      const { run, rows, created } = await openOutbox(inner, url);
+      await database.administer("SET GLOBAL sql_safe_updates = 1");
+      const { calls } = await serveOutbox(inner, { "outbox.url": url });
+      await created();
+      await run(
+        "INSERT INTO holdfast_outbox (handler, input) VALUES ('mail/send', '1'), ('mail/send', '{'), ('mail/send', '2')",
+      );
+      await until(async () => (await rows())[0].error !== null && calls.length === 2);
+      assert.equal((await rows()).length, 1);
+    });
+    await database.stop();
+  });
+
+  it(`verifies the certificate of ${kind.name}`, { skip: kind.skip }, async (t) => {
+    const folder = temporaryDirectory(t);
+    const [ca, cert, key] = ["ca", "cert", "key"].map((name) => join(folder, name));
+    const issuer = makeCertificate({ names: ["authority"] });
+    const own = makeCertificate({ names: ["127.0.0.1"], issuer });
+    for (const [path, text] of [
+      [ca, issuer.cert],
+      [cert, own.cert],
+      [key, own.key],
+    ])
+      writeFileSync(path, text);
+    const database = await kind.start([`--ssl-cert=${cert}`, `--ssl-key=${key}`]);
+    t.after(database.stop);
+    const url = await database.create();
+    const cipherAt = async (address) => {
+      const connection = await createOutboxConnection(readOutboxAddress(address, "t"));
+      t.after(() => connection.close());
+      return (await connection.query("SHOW STATUS LIKE 'Ssl_cipher'"))[0][1];
+    };
+    assert.notEqual(await cipherAt(`${url}?ca=${ca}`), "");
+    await assert.rejects(cipherAt(`${url}?tls=verified`), /certificate/);
+    await assert.rejects(cipherAt(`${url.replace("127.0.0.1", "localhost")}?ca=${ca}`), /altnames/);
+  });
+}
