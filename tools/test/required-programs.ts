@@ -14,6 +14,7 @@ const SLIPWAY = "apps/slipway/src/";
 const STANDALONE = "packages/server/src/hosts/standalone/";
 const CONNECTORS = "apps/slipway/demos/connectors/";
 const HELM_USERS = ["apps/slipway/demos/kubernetes/", "e2e/src/kubernetes/"];
+const DOCKER = "tools/package/docker/";
 const GIT_FAILOVER = `${SLIPWAY}git-hosts/end-to-end/failover.`;
 const KUBERNETES = ["slipway-kubernetes", "slipway-production", "slipway-build-jobs", "slipway-failover"];
 const EVERY_LOG_BACKEND = ["shared-log", "cluster-faults", "log-repair", "cli"];
@@ -35,17 +36,18 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   cni: { areas: [...KUBERNETES, "slipway-containers"] },
   containerd: { areas: KUBERNETES },
   curl: { areas: ["compatibility", "cli", "console", "package", "examples", "go-sdk", "release"] },
-  docker: { paths: [`${SLIPWAY}runtimes/containers/docker.long.`] },
+  docker: { paths: [`${SLIPWAY}runtimes/containers/docker.long.`, DOCKER] },
+  "docker-compose": { paths: [DOCKER] },
   faketime: { paths: ["fault-tests/src/limits.", "packages/cli/src/proxies."] },
   gcc: { areas: ["go-sdk", "compatibility"], paths: ["interop/src/rust/"] },
   gitea: { areas: ["slipway-git-hosts"] },
   go: {
     areas: [...IMAGES.areas, "go-sdk", "compatibility", "examples", "interop-go-python", "slipway"],
-    paths: [CONNECTORS, GIT_FAILOVER, "fault-tests/src/outcome/go-releases."],
+    paths: [CONNECTORS, GIT_FAILOVER, "fault-tests/src/outcome/go-releases.", DOCKER],
   },
   iproute2: {
     areas: [...KUBERNETES, "cluster-faults", "slipway-containers"],
-    paths: ["e2e/src/servers/", "bench/", GIT_FAILOVER],
+    paths: ["e2e/src/servers/", "bench/", GIT_FAILOVER, DOCKER],
   },
   java: {
     areas: ["kafka", "interop-jvm-rust"],
@@ -66,7 +68,18 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
     ],
     paths: [CONNECTORS, GIT_FAILOVER],
   },
-  mysql: { areas: ["shared-log", "cluster-faults", "partition-faults-mysql", "slipway-failover"] },
+  mmdebstrap: { paths: [DOCKER] },
+  mysql: {
+    areas: [
+      "server",
+      "examples",
+      "go-sdk",
+      "shared-log",
+      "cluster-faults",
+      "partition-faults-mysql",
+      "slipway-failover",
+    ],
+  },
   "nats-server": { areas: [...EVERY_LOG_BACKEND, "compatibility", "partition-faults"] },
   nginx: { paths: ["packages/cli/src/proxies."] },
   pgbouncer: { areas: ["shared-log", "server"], paths: [`${STANDALONE}shared-log-backend.`] },
