@@ -56,6 +56,8 @@ export class SessionOpener {
   readonly #traces: TraceContexts;
   readonly #attemptTraces: AttemptTraces;
   readonly #replacements: CodeReplacements;
+  /** At most one run of `#loading` waits for the log. Otherwise, its response would spend the budgets of many ticks in one. */
+  #isAwaitingLeadership = false;
 
   constructor(options: SessionOpenerOptions) {
     this.#options = options;
@@ -130,7 +132,12 @@ export class SessionOpener {
   }
 
   flush(): void {
-    if (!this.#loading.isEmpty) this.#options.whenLeading(() => this.#loading.run());
+    if (this.#loading.isEmpty || this.#isAwaitingLeadership) return;
+    this.#isAwaitingLeadership = true;
+    this.#options.whenLeading(() => {
+      this.#isAwaitingLeadership = false;
+      this.#loading.run();
+    });
   }
 }
 

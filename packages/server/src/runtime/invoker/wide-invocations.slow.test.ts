@@ -4,6 +4,8 @@ import { describe, it } from "node:test";
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { systemClock } from "../../base/index.ts";
+import { RecordBatcher } from "../processor/batcher.ts";
 import { waitTicks } from "../processor/testing/partition-harness.ts";
 import { CROSS_INVOCATION_COMMAND_COST, SDK_MESSAGES_PER_RECORD_MAX } from "./attempt-session.ts";
 import { JOURNAL_LOAD_BUDGET, JournalLoadingSession } from "./journal-loading-session.ts";
@@ -91,6 +93,48 @@ it("a pause records the step results of an attempt that has already ended", asyn
   await world.engine.propose({ kind: "resume", id, deployment: undefined });
   await until(() => world.status(id) === "completed");
   assert.equal(executions, 400);
+});
+
+it("a long journal waits for a slow shared log with one request, and without using the event loop", async (t) => {
+  const long = service("long", {
+    go: async (ctx) => {
+      await Promise.all(range(WIDTH).map((n) => ctx.run("step", () => n)));
+      return ctx.signal("go");
+    },
+  });
+  let [aheadMs, ticks] = [0, 0];
+  const clock = {
+    ...systemClock,
+    elapsed: () => systemClock.elapsed() + aheadMs,
+    soon: (run) => (ticks++, systemClock.soon(run)),
+  };
+  await using world = await SessionWorld.open(await inProcess([long]), { clock });
+  const { invocationId: id } = await world.client.send(long.go);
+  await until(() => world.row(id).commandCount > WIDTH && world.engine.isQuiet);
+  await world.request({ kind: "pause", id });
+  await until(() => world.status(id) === "paused");
+  await world.signal(id, "go", "done");
+  const { log, engine } = world;
+  [log.isShared, log.isHeld] = [true, true];
+  const resumed = world.request({ kind: "resume", id, deployment: undefined });
+  await waitTicks();
+  // The append that starts the attempt takes too long to prove that this server is still the leader.
+  aheadMs += 1_000;
+  const confirmations = t.mock.method(RecordBatcher.prototype, "requestAppend").mock;
+  log.release();
+  await resumed;
+  await waitTicks();
+  const before = ticks;
+  await waitTicks(50);
+  assert.ok(ticks - before < 5, `the engine ran in ${ticks - before} of 50 ticks`);
+  // Other records cause ticks, which must not each queue another run of the loading work.
+  for (let count = 0; count < 5; count++) {
+    void engine.propose({ kind: "timers-fired", keys: [] });
+    await waitTicks();
+  }
+  assert.equal(confirmations.callCount(), 1);
+  log.resume();
+  await until(() => world.status(id) === "completed");
 });
 
 describe("a session with a long journal", () => {

@@ -46,3 +46,28 @@ it("a record that is proposed at the end of a tick is appended without another t
   scheduled.pop()();
   assert.deepEqual([appended, scheduled], [[1], []]);
 });
+
+it("an append that is requested at the end of a tick causes no further ticks while the log does not respond", () => {
+  const scheduled = [];
+  const appended = [];
+  const ignore = () => {};
+  const batcher = new RecordBatcher({
+    clock: { elapsed: () => 0, soon: (run) => scheduled.push(run) },
+    log: {
+      isShared: true,
+      tail: () => 0,
+      append: ({ position }) => (appended.push(position), new Promise(ignore)),
+    },
+    batchBytesMax: Infinity,
+    beforeClose: () => batcher.requestAppend(),
+    onDurable: ignore,
+    onClosed: ignore,
+    onFull: ignore,
+    onFailed: assert.ifError,
+  });
+  for (let tick = 1; tick <= 2; tick++) {
+    batcher.requestTick();
+    scheduled.pop()();
+    assert.deepEqual([appended, scheduled], [[1], []]);
+  }
+});

@@ -183,7 +183,8 @@ export class RecordBatcher {
   requestAppend(): number {
     this.#isAppendRequested = true;
     this.#isOpenUrgent = true;
-    this.requestTick();
+    // If `beforeClose` requested a tick here, it would run again in every tick until the log responds.
+    if (!this.#isEndingTick) this.requestTick();
     return this.#nextPosition;
   }
 
