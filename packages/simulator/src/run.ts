@@ -110,11 +110,15 @@ export async function run(options: RunOptions): Promise<RunResult> {
     for (const operation of plan.operations)
       world.scheduler.after(operation.at, () => world.clients.do(operation));
     for (const fault of plan.faults) world.scheduler.after(fault.at, () => chaos.strike(fault));
-    await world.scheduler.run(plan.healAt, EVENTS_MAX);
+    const faultsEnd = await world.scheduler.run(plan.healAt, EVENTS_MAX);
     chaos.heal();
     healedAt = world.scheduler.now;
     if (world.cluster !== undefined) {
-      await world.scheduler.run(healedAt + AGREED_MS, EVENTS_MAX);
+      const end = await world.scheduler.run(healedAt + AGREED_MS, EVENTS_MAX);
+      if (end === "events" || faultsEnd === "events")
+        throw new Error(
+          `INV-1: the limit of ${EVENTS_MAX} events was reached before the cluster had recovered`,
+        );
       world.cluster.requireAgreement();
     }
     if (world.cluster?.hasForgotten !== true) await settle(world, options);
