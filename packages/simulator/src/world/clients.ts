@@ -71,6 +71,8 @@ export class Clients {
   /** The invocation ids that the client knows, keyed by the submission that created them. */
   readonly #invocations = new Map<number, string>();
   readonly #submitted = new Map<number, Submit>();
+  /** The options that the plan has most recently requested for each pattern. */
+  readonly #newestRules = new Map<string, LimitRuleOptions>();
   /** True if an operator has changed any state. */
   hasPatchedState = false;
   #operations = 0;
@@ -118,8 +120,7 @@ export class Clients {
         void this.#limit(operation);
         return;
       case "rule":
-        void this.#setRule(operation);
-        return;
+        return this.#changeRule(operation);
       case "register":
         return this.register(operation.version);
       case "cell":
@@ -218,11 +219,17 @@ export class Clients {
     if (!isDone) lifetime.after(AGAIN_MS, () => void this.#limit(operation));
   }
 
-  async #setRule(operation: Operation & { readonly kind: "rule" }): Promise<void> {
+  #changeRule({ pattern, does }: Operation & { readonly kind: "rule" }): void {
+    if ("pauseMs" in does) return this.#pause(pattern, does.pauseMs);
+    this.#newestRules.set(pattern, does);
+    void this.#setRule(pattern, does);
+  }
+
+  /** Stops retrying once the plan has changed the rule again. A late retry could restore a limit that the plan has lifted. */
+  async #setRule(pattern: string, options: LimitRuleOptions): Promise<void> {
     const { rule, lifetime } = this.#options;
-    const { pattern, does } = operation;
-    if ("pauseMs" in does) this.#pause(pattern, does.pauseMs);
-    else if (!(await rule(pattern, does))) lifetime.after(AGAIN_MS, () => void this.#setRule(operation));
+    if (this.#newestRules.get(pattern) !== options) return;
+    if (!(await rule(pattern, options))) lifetime.after(AGAIN_MS, () => void this.#setRule(pattern, options));
   }
 
   #pause(pattern: string, ms: number): void {
