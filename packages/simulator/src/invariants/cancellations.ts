@@ -5,7 +5,14 @@
  */
 
 import { isCancelSignal } from "@holdfast/engine";
-import { isCommandType, isUndoStep, MessageType, UNDO_PREFIX, type Failure } from "@holdfast/protocol";
+import {
+  decodeValue,
+  isCommandType,
+  isUndoStep,
+  MessageType,
+  UNDO_PREFIX,
+  type Failure,
+} from "@holdfast/protocol";
 
 import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { findEndMessage, messageOf } from "./entries.ts";
@@ -59,7 +66,10 @@ export class CancellationMonitor implements Monitor {
     const meetsUndo = cause?.includes(`recorded: run \\"${UNDO_PREFIX}`) === true;
     this.#checker.holds(
       "CAN-4",
-      cause === undefined || meetsUndo || this.#accidents?.test(cause) !== false,
+      cause === undefined ||
+        meetsUndo ||
+        this.#accidents?.test(cause) !== false ||
+        isFailureOfCall(cause, entries),
       () => `${id} ended as cancelled after an error that its program never throws: ${cause}`,
     );
     const left = new Map<number, string>();
@@ -81,4 +91,22 @@ export class CancellationMonitor implements Monitor {
         () => `${id} ended as cancelled without undoing "${name}"`,
       );
   }
+}
+
+/**
+ * Returns true if the stored cause is the failure of one of the invocation's calls. Programs rethrow such failures, and the
+ * failure of a cancelled or killed callee has a message that no program has written.
+ */
+function isFailureOfCall(cause: string, entries: InvocationHistory["entries"]): boolean {
+  const error = decodeValue(new TextEncoder().encode(cause));
+  // The SDK writes "NAME: MESSAGE (cause: CAUSES)". The callee's own cause was checked when the callee ended.
+  const thrown = error instanceof Error ? /^\w+: (.*?)(?: \(cause: |$)/s.exec(error.message)?.[1] : undefined;
+  return entries
+    .map(messageOf)
+    .some(
+      (message) =>
+        message.type === MessageType.CallCompletion &&
+        message.result.kind === "failure" &&
+        message.result.failure.message === thrown,
+    );
 }
