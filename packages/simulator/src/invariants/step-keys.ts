@@ -4,19 +4,25 @@
  * - EXT-1: A step has the same key in every execution.
  * - EXT-4: Two invocations share a key only if the second continues the first or serves the same request.
  * - OPS-3: A restart keeps the key of a step whose outcome is unknown. A restart from the failed step also keeps the key of
- *   a step that succeeded, unless that step was undone.
+ *   a step that succeeded, unless that step was undone. An outcome that an operator has recorded replaces the journal's, so
+ *   such a step gets a new key in a restart from the beginning.
  */
 
 import type { RestartRecord } from "@holdfast/engine";
-import { MessageType, type NotificationResult } from "@holdfast/protocol";
+import {
+  isCommandType,
+  MessageType,
+  type NotificationResult,
+  type StepEffectOutcome,
+} from "@holdfast/protocol";
 
 import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
 import { messageOf } from "./entries.ts";
 import type { Checker, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";
 
-/** Maps a step name to the idempotency key that the first step with that name must receive. */
-type ExpectedKeys = Map<string, string>;
+/** Maps a step name to the original's idempotency key, which the first step with that name must either keep or replace. */
+type ExpectedKeys = Map<string, { readonly key: string; readonly isKept: boolean }>;
 
 export class StepKeyMonitor implements Monitor {
   readonly ids = ["EXT-1", "EXT-4", "OPS-3"];
@@ -27,6 +33,8 @@ export class StepKeyMonitor implements Monitor {
   readonly #owners = new Map<string, InvocationHistory>();
   readonly #heirs = new Set<InvocationHistory>();
   readonly #owed = new Map<InvocationHistory, ExpectedKeys>();
+  /** The outcomes that operators have recorded, by invocation and completion ID. */
+  readonly #recorded = new Map<InvocationHistory, Map<number, StepEffectOutcome>>();
 
   constructor(checker: Checker, durable: DurableState) {
     this.#checker = checker;
@@ -37,18 +45,27 @@ export class StepKeyMonitor implements Monitor {
     for (const account of created)
       if (this.#durable.tables.invocations.get(account.id)?.inherited !== undefined) this.#heirs.add(account);
     if (!outcome.ok) return;
+    if (body.kind === "record-outcome") this.#recordOutcome(body.id, body.command, body.outcome);
     if (body.kind === "restart") this.#recordRestart(body);
     if (body.kind === "restart-slice") for (const { record } of body.restarts) this.#recordRestart(record);
   }
 
-  #recordRestart(body: RestartRecord): void {
-    const [old, restart] = [this.#durable.account(body.id), this.#durable.account(body.newId)];
-    const isFromFailed = body.fromCommand > 0 && body.result === undefined;
-    if (old !== undefined && restart !== undefined)
-      this.#owed.set(restart, this.#expectedAfter(old, isFromFailed));
+  #recordOutcome(id: string, command: number, outcome: StepEffectOutcome): void {
+    const account = this.#durable.account(id);
+    const entry = account?.entries.filter(({ type }) => isCommandType(type))[command];
+    const step = entry && messageOf(entry);
+    if (account === undefined || step?.type !== MessageType.Run) return;
+    const outcomes = this.#recorded.get(account) ?? new Map<number, StepEffectOutcome>();
+    this.#recorded.set(account, outcomes.set(step.completionId, outcome));
   }
 
-  #expectedAfter(old: InvocationHistory, isFromFailed: boolean): ExpectedKeys {
+  #recordRestart(body: RestartRecord): void {
+    const [old, restart] = [this.#durable.account(body.id), this.#durable.account(body.newId)];
+    if (old !== undefined && restart !== undefined) this.#owed.set(restart, this.#expectedAfter(old, body));
+  }
+
+  #expectedAfter(old: InvocationHistory, restart: RestartRecord): ExpectedKeys {
+    const isFromFailed = restart.fromCommand > 0 && restart.result === undefined;
     const messages = old.entries.map(messageOf);
     const steps = messages.filter((message) => message.type === MessageType.Run);
     const results = new Map<number, NotificationResult>();
@@ -63,9 +80,13 @@ export class StepKeyMonitor implements Monitor {
       const key = this.#given.get(old)?.get(`${old.id}:${step.completionId}`);
       const isExhausted =
         result?.kind === "failure" && result.failure.metadata?.some(([, value]) => value === "StepExhausted");
+      const recorded = this.#recorded.get(old)?.get(step.completionId);
       const isKept =
-        result === undefined || isExhausted === true || (isFromFailed && result.kind !== "failure");
-      if (key !== undefined && isKept) owed.set(name, key);
+        recorded === undefined
+          ? result === undefined || isExhausted === true || (isFromFailed && result.kind !== "failure")
+          : isFromFailed && recorded === "done";
+      const isReplaced = recorded !== undefined && restart.fromCommand === 0;
+      if (key !== undefined && (isKept || isReplaced)) owed.set(name, { key, isKept });
     }
     return owed;
   }
@@ -96,11 +117,10 @@ export class StepKeyMonitor implements Monitor {
     const owed = this.#owed.get(account);
     const expected = known === undefined ? owed?.get(name) : undefined;
     owed?.delete(name);
-    this.#checker.holds(
-      "OPS-3",
-      expected === undefined || expected === key,
-      () =>
-        `the idempotency key of step "${name}" changed from ${expected} to ${key} in the restart ${account.id}`,
+    this.#checker.holds("OPS-3", expected === undefined || expected.isKept === (expected.key === key), () =>
+      expected?.isKept === true
+        ? `the idempotency key of step "${name}" changed from ${expected.key} to ${key} in the restart ${account.id}`
+        : `step "${name}" kept the idempotency key ${key} in the restart ${account.id}, although its outcome was recorded`,
     );
   }
 }

@@ -128,6 +128,13 @@ export const serverMutants: readonly Mutant[] = [
     replace: 'if (role !== "at-most-once") return failure === undefined ? "retry" : "repeat";',
   },
   {
+    name: "recorded-outcome-ignored",
+    breaks: "A restart keeps the idempotency key of a step, although an operator has recorded its outcome.",
+    file: "packages/server/src/admin/operations/journal/step-outcomes.ts",
+    find: "[step.outcome, step.isRecorded] = [outcome, true];",
+    replace: "step.isRecorded = outcome !== undefined;",
+  },
+  {
     name: "cancelled-restarted-with-many",
     breaks: "A bulk restart of failed invocations reruns work that was cancelled.",
     file: `${RESTART}bulk-exclusions.ts`,
