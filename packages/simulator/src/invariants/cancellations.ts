@@ -62,12 +62,13 @@ export class CancellationMonitor implements Monitor {
     // mismatch does not go unnoticed.
     const cause = fields.get("holdfast.cause");
     // Allow one kind of mismatch. If an earlier attempt failed and started to undo, a replay that succeeds at that point
-    // encounters the recorded undo step.
+    // encounters the recorded undo step, or the `EndCalls` that precedes the undo steps.
     const meetsUndo = cause?.includes(`recorded: run \\"${UNDO_PREFIX}`) === true;
     this.#checker.holds(
       "CAN-4",
       cause === undefined ||
         meetsUndo ||
+        meetsEndCalls(cause, entries) ||
         this.#accidents?.test(cause) !== false ||
         isFailureOfCall(cause, entries),
       () => `${id} ended as cancelled after an error that its program never throws: ${cause}`,
@@ -109,4 +110,10 @@ function isFailureOfCall(cause: string, entries: InvocationHistory["entries"]): 
         message.result.kind === "failure" &&
         message.result.failure.message === thrown,
     );
+}
+
+/** Returns true if the stored cause is a mismatch at a recorded `EndCalls`. */
+function meetsEndCalls(cause: string, entries: InvocationHistory["entries"]): boolean {
+  const index = /no longer matches the journal of \w+, at command (\d+)\./.exec(cause)?.[1];
+  return entries.filter(({ type }) => isCommandType(type))[Number(index)]?.type === MessageType.EndCalls;
 }
