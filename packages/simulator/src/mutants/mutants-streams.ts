@@ -28,6 +28,13 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
     replace: "sequences.read(stream, this.#offset, stream.next)",
   },
   {
+    name: "streams-trimmed-by-a-replaced-leader",
+    breaks: "A replaced leader tells a reader that the position it received from the new leader was trimmed.",
+    file: FEED,
+    find: "if (!isStarted) await durable(engine);",
+    replace: "",
+  },
+  {
     name: "streams-do-not-wake-readers",
     breaks: "A reader that has caught up receives nothing until it reconnects.",
     file: FEED,

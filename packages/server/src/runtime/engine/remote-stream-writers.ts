@@ -37,13 +37,12 @@ export const DESCRIBE_STREAM_WRITER_RPC: Rpc<Writer, WriterState> = {
 export const AWAIT_WRITER_RPC: Rpc<Writer, WriterEnd> = { name: "await-stream-writer", run: awaitWriter };
 
 async function describeWriter(engine: EngineAccess, { id, key }: Writer): Promise<WriterState> {
-  const read = (): WriterState => {
+  const read = (): WriterState | undefined => {
     const row = engine.tables.invocations.get(id);
-    if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-    return { written: findStreamRef(row, key), outcome: row.result && streamOutcome(row, row.result) };
+    return row && { written: findStreamRef(row, key), outcome: row.result && streamOutcome(row, row.result) };
   };
   let state = read();
-  for (let polls = 0; state.written?.request !== undefined; polls++) {
+  for (let polls = 0; state?.written?.request !== undefined; polls++) {
     if (polls === CONFIRM_POLLS_MAX)
       throw new HoldfastError("not-ready", {
         reason: "the stream's partition has not received the items yet",
@@ -52,6 +51,7 @@ async function describeWriter(engine: EngineAccess, { id, key }: Writer): Promis
     state = read();
   }
   await durable(engine);
+  if (state === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
   return state;
 }
 
@@ -128,6 +128,6 @@ function callWriterOwner<Output>(
   return partitions.call(partition, procedure, writer);
 }
 
-function durable(engine: StreamWriterEngine): Promise<void> {
+export function durable(engine: StreamWriterEngine): Promise<void> {
   return new Promise((resolve, reject) => engine.whenDurable(resolve, reject));
 }

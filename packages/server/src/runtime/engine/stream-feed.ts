@@ -23,6 +23,7 @@ import {
 import { invalidRequest } from "../../base/index.ts";
 import type { EngineAccess } from "./engine-access.ts";
 import {
+  durable,
   findRemoteStreamWriter,
   type RemoteWriterState,
   watchWriterWithoutOutput,
@@ -90,13 +91,17 @@ export class StreamFeed {
    */
   static async open(engine: FeedEngine, request: StreamReadRequest, wake: () => void): Promise<StreamFeed> {
     const feed = new StreamFeed(engine, request);
+    let isStarted = false;
     try {
       const { invocationId: id } = request;
       const isKnown = id === undefined || engine.tables.invocations.get(id) !== undefined;
       feed.#start(wake, isKnown ? undefined : await findWriter(engine, { id, key: feed.#key }));
-      await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
+      isStarted = true;
+      await durable(engine);
     } catch (error) {
       feed.close();
+      // A rejection is final for the reader. A replaced leader lacks the newest entries, so it must not decide one.
+      if (!isStarted) await durable(engine);
       throw error;
     }
     return feed;
