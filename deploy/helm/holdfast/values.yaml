@@ -22,6 +22,8 @@ adminToken: { name: holdfast, key: admin-token }
 # Server settings from docs/reference/configuration.md, such as `retention.journal: 7d`. Use `envSecrets` for secret settings.
 # `partitions.count` runs up to that many processes in each pod, so raise `resources` with it.
 settings: {}
+# Other environment variables, as in a container: `{ name: NODE_EXTRA_CA_CERTS, value: /etc/holdfast/authorities/ca.crt }`.
+env: []
 # The names of Secrets whose keys become environment variables, such as HOLDFAST_IDS_SECRET or AWS_SECRET_ACCESS_KEY.
 envSecrets: []
 # The names of Secrets to mount. Each key becomes the file /etc/holdfast/SECRET/KEY.

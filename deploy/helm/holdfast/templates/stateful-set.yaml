@@ -86,6 +86,9 @@ spec:
             - name: HOLDFAST_CLUSTER_HOST
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
             {{- end }}
+            {{- range .Values.env }}
+            - {{ toJson . }}
+            {{- end }}
           {{- with .Values.envSecrets }}
           envFrom:
             {{- range . }}

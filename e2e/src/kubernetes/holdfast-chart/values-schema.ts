@@ -91,6 +91,15 @@ export function valuesSchema(): object {
   const values = z.strictObject({
     // These values are optional, because `helm upgrade --reuse-values` omits values that the installed chart lacks.
     ...z.object({ ...workloadValues(), ...networkValues() }).partial().shape,
+    env: z
+      .array(
+        z.strictObject({
+          name: z.string().min(1),
+          value: z.string().optional(),
+          valueFrom: object.optional(),
+        }),
+      )
+      .optional(),
     imagePullSecrets: z.array(z.union([name, z.strictObject({ name })])),
     adminToken: secretKey,
     settings: z.strictObject(Object.fromEntries(allowed.map((key) => [key, z.unknown().optional()]))),
