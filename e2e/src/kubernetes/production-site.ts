@@ -4,12 +4,8 @@
  */
 
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, readFileSync } from "node:fs";
-import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { join } from "node:path";
-import { pipeline } from "node:stream";
-import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 
 import { MariadbServer, type MariadbOptions } from "@holdfast/testkit/mariadb";
 
@@ -21,6 +17,7 @@ import { KubernetesNode, startKubeProxy } from "../servers/kubernetes-node.ts";
 import { helm, startDns, startIngressController } from "../servers/kubernetes-tools.ts";
 import { HOST_ADDRESS } from "../servers/network-namespace.ts";
 import { RegistryServer } from "../servers/registry-server.ts";
+import { relay } from "../servers/relay.ts";
 import { S3Server } from "../servers/s3-server.ts";
 import { ImagePusher, pushApplications } from "./production-images.ts";
 
@@ -178,25 +175,4 @@ async function prepareCluster(
     { kind: "PersistentVolume", metadata: { name: "disk" }, spec },
   ].map((object) => ({ apiVersion: "v1", ...object }));
   await cluster.kubectl(["apply", "--filename=-"], JSON.stringify({ apiVersion: "v1", kind: "List", items }));
-}
-
-/**
- * Exposes a loopback server to pods, over TLS if `tls` is given. `admit` can delay a connection. Returns the address and port
- * that pods connect to.
- */
-export async function relay(
-  port: number | string,
-  tls?: TlsOptions,
-  admit?: (socket: Socket) => Promise<void>,
-): Promise<string> {
-  const pass = (socket: Socket): void => {
-    socket.setNoDelay().on("error", () => undefined); // The client can disconnect before it is admitted.
-    const target = { host: "127.0.0.1", port: Number(port), noDelay: true };
-    void Promise.resolve(admit?.(socket)).then(() =>
-      pipeline(socket, connect(target), socket, () => undefined),
-    );
-  };
-  const server = tls === undefined ? createServer(pass) : createTlsServer(tls, pass);
-  await once(server.listen(0, HOST_ADDRESS).unref(), "listening");
-  return `${HOST_ADDRESS}:${(server.address() as AddressInfo).port}`;
 }

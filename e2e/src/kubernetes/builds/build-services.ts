@@ -7,10 +7,10 @@ import type { DemoHarness } from "../../../../apps/slipway/demos/demo-harness.ts
 import { startCluster } from "../../../../apps/slipway/demos/kubernetes/cluster-setup.ts";
 import { KubernetesNode } from "../../servers/kubernetes-node.ts";
 import { RegistryServer } from "../../servers/registry-server.ts";
+import { relay } from "../../servers/relay.ts";
 import { S3Server } from "../../servers/s3-server.ts";
 import { copyProgram } from "../build-tools.ts";
 import { ImagePusher } from "../production-images.ts";
-import { relay } from "../production-site.ts";
 
 export type BuildServices = Awaited<ReturnType<typeof startBuildServices>>;
 

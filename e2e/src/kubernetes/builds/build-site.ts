@@ -11,7 +11,7 @@ import {
   SLIPWAY_CHART,
 } from "../../../../apps/slipway/demos/kubernetes/cluster-setup.ts";
 import { helm } from "../../servers/kubernetes-tools.ts";
-import { relay } from "../production-site.ts";
+import { relay } from "../../servers/relay.ts";
 import type { BuildServices } from "./build-services.ts";
 
 /** Creates the installation's own namespaces and bucket. Its region is named `east`. `restart` starts Slipway. */

@@ -14,14 +14,8 @@ import { SlipwayClient } from "../../../../apps/slipway/src/web/api/client.ts";
 import type { KubernetesCluster } from "../../servers/kubernetes-cluster.ts";
 import { helm, startIngressController } from "../../servers/kubernetes-tools.ts";
 import { HOST_ADDRESS } from "../../servers/network-namespace.ts";
-import {
-  createDatabase,
-  INGRESS_ADDRESSES,
-  relay,
-  SECRETS,
-  SERVER_ENV,
-  startServices,
-} from "../production-site.ts";
+import { relay } from "../../servers/relay.ts";
+import { createDatabase, INGRESS_ADDRESSES, SECRETS, SERVER_ENV, startServices } from "../production-site.ts";
 import { Checkpoints, DOMAIN, routedDeployment } from "./checkpoints.ts";
 import { writeGoImage } from "./go-application.ts";
 
