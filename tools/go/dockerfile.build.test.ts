@@ -95,9 +95,7 @@ async function assertServesAndDrains(podman: Podman, image: string): Promise<voi
   const url = `http://127.0.0.1:${port}`;
   const run = ["run", "--read-only", "--network=host", "--env=LISTEN_HOST=127.0.0.1", `--env=PORT=${port}`];
   await assert.rejects(podman.run(...run, image), /IdentityKeys/);
-  const container = (
-    await podman.run(...run, "--detach", `--env=HOLDFAST_PUBLIC_KEY=${identityKey}`, image)
-  ).trim();
+  const container = (await podman.run(...run, "--detach", `--env=IDENTITY_KEY=${identityKey}`, image)).trim();
   const isHealthy = () =>
     fetch(`${url}/health`).then(
       ({ ok }) => ok,

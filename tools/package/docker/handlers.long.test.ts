@@ -12,14 +12,9 @@ import { Gate, HOLDFAST, packedTarball, runProgram, TemporaryDirectory, until } 
 import { enterNetns, HOST_ADDRESS, isInNetns } from "../../../e2e/src/servers/network-namespace.ts";
 import { lacksGo } from "../../go/testing/go-checks.ts";
 import { ROOT } from "../../source-files.ts";
+import { debianArchive, debianMissing } from "./testing/debian.ts";
 import { DockerHost, dockerHostMissing } from "./testing/docker-host.ts";
-import {
-  buildGoImage,
-  buildNodeImage,
-  buildServerImage,
-  debianArchive,
-  debianMissing,
-} from "./testing/images.ts";
+import { buildGoImage, buildNodeImage, buildServerImage } from "./testing/images.ts";
 import { manualBlock, manualLine } from "./testing/manual.ts";
 import { ADMIN, HANDLERS, INGRESS, request, untilOk } from "./testing/published-ports.ts";
 
@@ -116,7 +111,7 @@ describe("handlers in Docker", { skip }, () => {
     cpSync(join(ROOT, "sdks/go/integration/recipes/container"), shop, { recursive: true });
     await buildGoImage(docker, manualLine(page, " AS build").split(" ")[1]);
     await docker.run(manualLine(page, "docker build"), shop);
-    await assertServesAndDrains(t, manualLine(page, "docker run"), "HOLDFAST_PUBLIC_KEY");
+    await assertServesAndDrains(t, manualLine(page, "docker run"), "IDENTITY_KEY");
   });
 
   it("runs the Compose file, whose server resumes an invocation after a crash and after `down`", async (t) => {

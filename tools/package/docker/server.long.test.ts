@@ -8,8 +8,9 @@ import { serve, workflow } from "@holdfast/sdk/v1";
 import { Gate, makeCertificate, temporaryDirectory, until } from "@holdfast/testkit";
 
 import { enterNetns, HOST_ADDRESS } from "../../../e2e/src/servers/network-namespace.ts";
+import { debianArchive, debianMissing } from "./testing/debian.ts";
 import { DockerHost, dockerHostMissing } from "./testing/docker-host.ts";
-import { buildServerImage, debianArchive, debianMissing } from "./testing/images.ts";
+import { buildServerImage } from "./testing/images.ts";
 import { manualLine } from "./testing/manual.ts";
 import { ADMIN, INGRESS, request, untilOk } from "./testing/published-ports.ts";
 

@@ -1,32 +1,15 @@
 /** Builds the server's image, and substitutes for the base images of the manual, so that no registry is needed. */
-import { spawnSync } from "node:child_process";
 import { cpSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 
-import { cachedBuild, runProgram, TemporaryDirectory } from "@holdfast/testkit";
+import { runProgram, TemporaryDirectory } from "@holdfast/testkit";
 
 import { hostNpm } from "../../../platforms/testing/emulator.ts";
 import { ROOT } from "../../../source-files.ts";
 import { buildExecutable } from "../../build-executable.ts";
+import { debianArchive } from "./debian.ts";
 import type { DockerHost } from "./docker-host.ts";
 import { manualBlock } from "./manual.ts";
-
-export function debianMissing(): string | undefined {
-  if (spawnSync("mmdebstrap", ["--version"]).status === 0) return undefined;
-  return "needs mmdebstrap: apt-get install mmdebstrap";
-}
-
-/**
- * Returns an archive of a minimal Debian 12, which like `debian:12-slim` has only the required packages and apt. The first call
- * on a machine downloads them, so call this before entering a network namespace.
- */
-export async function debianArchive(): Promise<string> {
-  const entry = await cachedBuild("debian-minimal", [], async (directory) => {
-    const args = ["--variant=minbase", "bookworm", join(directory, "root.tar")];
-    await runProgram("unshare", ["--mount", "mmdebstrap", ...args]);
-  });
-  return join(entry, "root.tar");
-}
 
 /** Imports `debian:12-slim`, and builds `holdfast` with the command of the manual. Returns a directory that is like a clone. */
 export async function buildServerImage(docker: DockerHost): Promise<string> {
