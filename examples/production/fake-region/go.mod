@@ -1,0 +1,3 @@
+module fake-region
+
+go 1.25
