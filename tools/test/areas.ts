@@ -152,6 +152,7 @@ export const AREAS: readonly Area[] = [
     paths: [`${SLIPWAY}git-hosts/`, `${SLIPWAY}connections/`, "e2e/src/servers/gitea-server."],
   },
   { name: "slipway-build-jobs", paths: ["e2e/src/kubernetes/builds/", `${SLIPWAY}build-jobs/`] },
+  { name: "stack", paths: ["e2e/src/stack/", "examples/production/"] },
   { name: "slipway-failover", paths: ["e2e/src/kubernetes/failover/"] },
 ];
 

@@ -23,6 +23,7 @@ export const HEAVY_FILES: readonly string[] = [
   "e2e/src/kubernetes/production.",
   "e2e/src/kubernetes/rollout.",
   "e2e/src/kubernetes/stuck-rollback.",
+  "e2e/src/stack/stack.",
   // Builds of every artifact.
   "tools/release/rehearsal.",
 ];

@@ -38,7 +38,7 @@ export const PART_AREAS = {
     "slipway-replicas",
     "slipway-git-hosts",
   ],
-  kubernetes: ["slipway-kubernetes", "slipway-production", "slipway-build-jobs", "slipway-failover"],
+  kubernetes: ["slipway-kubernetes", "slipway-production", "slipway-build-jobs", "slipway-failover", "stack"],
   release: ["release", "package", "slipway-package", "platforms", "real-projects", "site", "compatibility"],
   "seeded-bugs": ["seeded-bugs"],
   "fresh-seeds": ["fresh-seeds"],

@@ -15,6 +15,7 @@ const STANDALONE = "packages/server/src/hosts/standalone/";
 const CONNECTORS = "apps/slipway/demos/connectors/";
 const HELM_USERS = ["apps/slipway/demos/kubernetes/", "e2e/src/kubernetes/"];
 const DOCKER = "tools/package/docker/";
+const STACK = "e2e/src/stack/stack.";
 const GIT_FAILOVER = `${SLIPWAY}git-hosts/end-to-end/failover.`;
 const KUBERNETES = ["slipway-kubernetes", "slipway-production", "slipway-build-jobs", "slipway-failover"];
 const EVERY_LOG_BACKEND = ["shared-log", "cluster-faults", "log-repair", "cli"];
@@ -33,29 +34,32 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   caddy: { paths: ["packages/cli/src/proxies."] },
   cargo: { paths: ["interop/src/rust/"] },
   chromium: { areas: ["compatibility", "console", "examples", "site", "slipway"] },
-  cni: { areas: [...KUBERNETES, "slipway-containers"] },
-  containerd: { areas: KUBERNETES },
-  curl: { areas: ["compatibility", "cli", "console", "package", "examples", "go-sdk", "release"] },
-  docker: { paths: [`${SLIPWAY}runtimes/containers/docker.long.`, DOCKER] },
+  cni: { areas: [...KUBERNETES, "slipway-containers"], paths: [STACK] },
+  containerd: { areas: KUBERNETES, paths: [STACK] },
+  curl: {
+    areas: ["compatibility", "cli", "console", "package", "examples", "go-sdk", "release"],
+    paths: [STACK],
+  },
+  docker: { paths: [`${SLIPWAY}runtimes/containers/docker.long.`, DOCKER, STACK] },
   "docker-compose": { paths: [DOCKER] },
   faketime: { paths: ["fault-tests/src/limits.", "packages/cli/src/proxies."] },
   gcc: { areas: ["go-sdk", "compatibility"], paths: ["interop/src/rust/"] },
   gitea: { areas: ["slipway-git-hosts"] },
   go: {
-    areas: [...IMAGES.areas, "go-sdk", "compatibility", "examples", "interop-go-python", "slipway"],
+    areas: [...IMAGES.areas, "go-sdk", "compatibility", "examples", "interop-go-python", "slipway", "stack"],
     paths: [CONNECTORS, GIT_FAILOVER, "fault-tests/src/outcome/go-releases.", DOCKER],
   },
   iproute2: {
     areas: [...KUBERNETES, "cluster-faults", "slipway-containers"],
-    paths: ["e2e/src/servers/", "bench/", GIT_FAILOVER, DOCKER],
+    paths: ["e2e/src/servers/", "bench/", GIT_FAILOVER, DOCKER, STACK],
   },
   java: {
     areas: ["kafka", "interop-jvm-rust"],
     paths: [`${STANDALONE}prometheus.long.`, "tools/package/package."],
   },
-  jq: { paths: ["e2e/src/kubernetes/deploy-handlers/"] },
-  kubernetes: { areas: KUBERNETES, paths: [GIT_FAILOVER] },
-  "kubernetes-tools": { areas: ["release"], paths: HELM_USERS },
+  jq: { paths: ["e2e/src/kubernetes/deploy-handlers/", STACK] },
+  kubernetes: { areas: KUBERNETES, paths: [GIT_FAILOVER, STACK] },
+  "kubernetes-tools": { areas: ["release", "stack"], paths: HELM_USERS },
   mariadb: {
     areas: [
       ...EVERY_LOG_BACKEND,
@@ -66,9 +70,9 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
       "slipway-production",
       "slipway-replicas",
     ],
-    paths: [CONNECTORS, GIT_FAILOVER],
+    paths: [CONNECTORS, GIT_FAILOVER, STACK],
   },
-  mmdebstrap: { paths: [DOCKER] },
+  mmdebstrap: { paths: [DOCKER, STACK] },
   mysql: {
     areas: [
       "server",
@@ -79,6 +83,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
       "partition-faults-mysql",
       "slipway-failover",
     ],
+    paths: [STACK],
   },
   "nats-server": { areas: [...EVERY_LOG_BACKEND, "compatibility", "partition-faults"] },
   nginx: { paths: ["packages/cli/src/proxies."] },
@@ -101,17 +106,17 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   "ps-and-lsof": { paths: [`${SLIPWAY}processes/`] },
   python: { paths: ["interop/src/python/", "tools/package/kubernetes.", `${SLIPWAY}builders/applications.`] },
   qemu: { areas: ["release"], paths: ["tools/platforms/arm64.", "tools/platforms/slipway-arm64."] },
-  registry: IMAGES,
+  registry: { ...IMAGES, paths: [...IMAGES.paths, STACK] },
   "release-tools": { areas: ["release"] },
   skopeo: { areas: ["release"], paths: [`${SLIPWAY}platform/images.long.`] },
   "slipway-image": { areas: ["release"], paths: HELM_USERS },
   sqlc: { paths: ["tools/go/recipes."] },
-  staticcheck: { areas: ["go-sdk"] },
+  staticcheck: { areas: ["go-sdk", "stack"] },
   strace: { areas: ["fault-tests"] },
   "systemd-nspawn": { paths: ["tools/package/operations."] },
   versitygw: {
     areas: [...KUBERNETES, "partition-faults", "partition-faults-mysql", "slipway", "slipway-replicas"],
-    paths: [CONNECTORS, GIT_FAILOVER],
+    paths: [CONNECTORS, GIT_FAILOVER, STACK],
   },
   wine: { areas: ["release"], paths: ["tools/platforms/windows", "tools/platforms/slipway-windows."] },
 };

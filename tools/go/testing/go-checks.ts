@@ -45,14 +45,15 @@ export function vetPackages(module: string, patterns: readonly string[]): Promis
   return assertNoFindings("go", ["vet", ...patterns], join(ROOT, module));
 }
 
-/** Declares a test for each static check. `module` is relative to the repository's root. */
-export function testStaticChecks(module: string): void {
-  const directory = join(ROOT, module);
+/** Declares a test for each static check. `module` is relative to the repository's root, and `directory` can hold a copy of it. */
+export function testStaticChecks(module: string, directory: string = join(ROOT, module)): void {
   test(`${module} is formatted`, { skip: lacksGo }, async () => {
     const goRoot = (await runProgram("go", ["env", "GOROOT"])).trim();
     await assertNoFindings(join(goRoot, "bin", "gofmt"), ["-l", "."], directory);
   });
-  test(`${module} passes go vet`, { skip: lacksGo }, () => vetPackages(module, ["./..."]));
+  test(`${module} passes go vet`, { skip: lacksGo }, () =>
+    assertNoFindings("go", ["vet", "./..."], directory),
+  );
   test(`${module} passes staticcheck`, { skip: lacksGo ?? lacksStaticcheck }, () =>
     assertNoFindings(STATICCHECK, ["./..."], directory),
   );

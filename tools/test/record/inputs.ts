@@ -17,6 +17,7 @@ const MANUAL = ["*.md", "docs/"];
 
 /** The inputs of tests by path prefix, as far as `trace-reads.ts` cannot see them: the files that another program reads. */
 export const DECLARED_INPUTS: Readonly<Record<string, readonly string[]>> = {
+  "e2e/src/stack/": ["examples/production/", "sdks/go/"],
   "examples/src/go.long.": ["examples/go/"],
   "tools/compatibility/go-exports.": ["sdks/go/"],
   "tools/go/": ["sdks/go/"],

@@ -1,0 +1,121 @@
+// Installs the production example with the commands of its page, and takes it through a bad day under steady traffic.
+// STACK_ONLY=NAME,NAME selects situations and removals. UPDATE=1 writes the measured waits to the page.
+
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+
+import { byDepth, IS_UPDATING, until, writeSection } from "@holdfast/testkit";
+import { lacksMariadb } from "@holdfast/testkit/mariadb";
+import { lacksMysql } from "@holdfast/testkit/mysql-pair";
+
+import { lacksGo } from "../../../tools/go/testing/go-checks.ts";
+import { debianArchive, debianMissing } from "../../../tools/package/docker/testing/debian.ts";
+import { dockerMissing } from "../servers/docker.ts";
+import { nodeMissing } from "../servers/kubernetes-node.ts";
+import { toolMissing } from "../servers/kubernetes-tools.ts";
+import { enterNetns, isInNetns } from "../servers/network-namespace.ts";
+import { registryMissing } from "../servers/registry-server.ts";
+import { S3_MISSING, s3Program } from "../servers/s3-server.ts";
+import { judge, readBooks } from "./testing/books.ts";
+import { PAGE, readPageCommands } from "./testing/example-page.ts";
+import { copyExample } from "./testing/go-image.ts";
+import { releaseWith, REMOVALS } from "./testing/releases.ts";
+import { SITUATIONS } from "./testing/situations.ts";
+import { Stack } from "./testing/stack.ts";
+import { Traffic } from "./testing/traffic.ts";
+
+const skip =
+  lacksGo ??
+  nodeMissing() ??
+  dockerMissing() ??
+  debianMissing() ??
+  registryMissing() ??
+  toolMissing("helm", "coredns") ??
+  lacksMysql("MySQL") ??
+  lacksMariadb() ??
+  (s3Program() === undefined && S3_MISSING);
+if (!skip) {
+  // The namespace has no network for downloads.
+  if (!isInNetns()) await Promise.all([debianArchive(), copyExample()]);
+  await enterNetns();
+}
+
+const WORKFLOWS_PER_SITUATION = Math.ceil(
+  byDepth({ sample: 500, full: 2_000 }) / Object.keys(SITUATIONS).length,
+);
+
+const names = [...Object.keys(SITUATIONS), ...Object.keys(REMOVALS)];
+const selected = process.env.STACK_ONLY?.split(",") ?? names;
+assert.deepEqual(
+  selected.filter((name) => !names.includes(name)),
+  [],
+  `STACK_ONLY accepts: ${names.join(", ")}`,
+);
+
+describe("the production example", { skip }, () => {
+  const resources = new AsyncDisposableStack();
+  const rows = [];
+  let stack;
+  before(async () => (stack = await Stack.install(resources)));
+  after(() => resources.disposeAsync());
+
+  for (const [name, { description, prepare, cause }] of Object.entries(SITUATIONS)) {
+    if (!selected.includes(name)) continue;
+    it(`keeps the books right: ${name}`, async (t) => {
+      await prepare?.(stack);
+      await using traffic = new Traffic(stack);
+      await traffic.progress(20);
+      await cause(stack, traffic);
+      await stack.untilHealthy();
+      await traffic.progress(Math.max(20, WORKFLOWS_PER_SITUATION - traffic.deployments.length));
+      await traffic.stop();
+      assert.deepEqual(judge(traffic.deployments, await readBooks(stack), false), []);
+      await runDeletions(stack);
+      assert.deepEqual(judge(traffic.deployments, await readBooks(stack), true), []);
+      rows.push(`| \`${name}\` | ${description} | ${waitsOf(traffic).join(" | ")} |`);
+      t.diagnostic(rows.at(-1));
+      if (IS_UPDATING && rows.length === Object.keys(SITUATIONS).length)
+        writeSection("stack", [...TABLE_HEAD, ...rows].join("\n"), PAGE);
+    });
+  }
+
+  for (const [name, { edit, cause, finds }] of Object.entries(REMOVALS)) {
+    if (!selected.includes(name)) continue;
+    it(`has wrong books without its ${name}`, async () => {
+      await releaseWith(stack, edit);
+      await using _rollback = { [Symbol.asyncDispose]: () => stack.shell(readPageCommands().rollback) };
+      await using traffic = new Traffic(stack);
+      await cause?.(stack, traffic);
+      await stack.untilHealthy();
+      await traffic.progress(40);
+      await traffic.stop();
+      const violations = judge(traffic.deployments, await readBooks(stack), false);
+      assert.ok(
+        violations.some((text) => finds.test(text)),
+        violations.join("\n"),
+      );
+    });
+  }
+});
+
+/** Starts the deletions that are due in three days, and waits until nothing is in flight. */
+async function runDeletions(stack) {
+  await stack.holdfast("invocations reschedule --service domain --handler delete --status scheduled --yes");
+  let rest = "";
+  const isIdle = async () =>
+    (rest = await stack.shell(
+      "holdfast invocations list --json --status scheduled,queued,ready,running,backing-off,suspended,paused",
+    )) === "";
+  await until(isIdle, () => `the deletions: ${rest}`, { pauseMs: 1_000 });
+}
+
+const TABLE_HEAD = [
+  "| Name | Situation | Workflows | Longest call | Median result | Longest result |",
+  "|---|---|--:|--:|--:|--:|",
+];
+
+function waitsOf({ deployments, longestCallMs }) {
+  const results = deployments.map(({ resultMs }) => resultMs).toSorted((a, b) => a - b);
+  const waits = [longestCallMs, results[results.length >> 1], results.at(-1)];
+  return [deployments.length, ...waits.map((ms) => `${(ms / 1_000).toFixed(1)} s`)];
+}

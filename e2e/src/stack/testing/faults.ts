@@ -1,0 +1,92 @@
+/** Faults of pods, nodes and networks, and the placement that makes them hit the leader. */
+
+import { execFileSync } from "node:child_process";
+
+import { Gate, until } from "@holdfast/testkit";
+
+import { KUBERNETES_PATH } from "../../servers/kubernetes-cluster.ts";
+import { HANDLERS, type Pod, SERVERS, type Stack } from "./stack.ts";
+import type { Traffic } from "./traffic.ts";
+
+/** Kills the pods' processes, and waits until Kubernetes has noticed. */
+export async function killPods(stack: Stack, pods: readonly Pod[]): Promise<void> {
+  const { first, second } = stack.services.nodes;
+  const processes = pods.flatMap(({ node, containerId }) =>
+    (node === first.name ? first : second).processesOf(containerId),
+  );
+  for (const pid of processes) process.kill(pid, "SIGKILL");
+  const isNoticed = async () =>
+    (await stack.pods("")).every(
+      ({ containerId, isReady }) => !isReady || !pods.some((pod) => pod.containerId === containerId),
+    );
+  await until(isNoticed, "Kubernetes to notice the killed pods", { pauseMs: 250 });
+}
+
+/** Kills every handler pod after the database has committed a switch, and before the handler can learn of that. */
+export async function killHandlersAfterCommit(stack: Stack, traffic: Traffic): Promise<void> {
+  const { mysql, primary } = stack.services;
+  const deployment = await traffic.start(`${traffic.prefix}commit`, 1);
+  const killed = new Gate();
+  let isCommitted = false;
+  primary.beforeResponse = async () => {
+    const rows = await mysql.primary.query("SELECT 1 FROM shop.domains WHERE app = ?", [deployment.app]);
+    isCommitted ||= (rows as unknown[]).length > 0;
+    if (isCommitted) await killed.pass();
+  };
+  const finished = traffic.finish(deployment);
+  try {
+    await Promise.race([until(() => isCommitted, "the commit"), finished]);
+    await killPods(stack, await stack.pods(HANDLERS));
+  } finally {
+    primary.beforeResponse = undefined;
+    killed.open();
+  }
+  await finished;
+}
+
+/** Puts two servers on the second node, and a pod of each version of the handlers on both nodes. */
+export async function arrangePods(stack: Stack, leaderNode: "first" | "second"): Promise<void> {
+  const { first, second } = stack.services.nodes;
+  const move = async ({ name }: Pod, away: string): Promise<void> => {
+    await stack.kubectl("cordon", away);
+    await stack.kubectl("delete", "pod", name);
+    await stack.untilHealthy();
+    await stack.kubectl("uncordon", away);
+  };
+  for (const [index, pod] of (await stack.pods(SERVERS)).entries())
+    if (pod.node !== (index === 0 ? first : second).name) await move(pod, pod.node);
+  for (const pods of Map.groupBy(await stack.pods(HANDLERS), ({ name }) =>
+    name.replace(/-\w+$/, ""),
+  ).values())
+    if (pods[0] !== undefined && pods.every(({ node }) => node === pods[0]?.node))
+      await move(pods[0], pods[0].node);
+  // A handover cannot choose the successor.
+  const isLeaderThere = async () => {
+    if ((await stack.leader()).node === stack.services.nodes[leaderNode].name) return true;
+    await stack.holdfast("cluster hand-over");
+    return false;
+  };
+  await until(isLeaderThere, `a leader on the ${leaderNode} node`, { pauseMs: 1_000, msMax: 600_000 });
+}
+
+/** Cuts the node's power, and replaces the node once the traffic has recovered without any help. */
+export async function loseSecondNode(stack: Stack, traffic: Traffic): Promise<void> {
+  const { nodes, startNode } = stack.services;
+  const lost = nodes.second;
+  lost.disconnect();
+  await lost.kill();
+  await traffic.untilAllEnded();
+  await stack.kubectl("delete", "node", lost.name);
+  await stack.kubectl("delete", "pods", `--field-selector=spec.nodeName=${lost.name}`, "--force");
+  nodes.second = await startNode(`${lost.name}-new`);
+}
+
+/** Drops the packets that other pods send to this one, until the result is disposed. */
+export function isolate({ address }: Pod): Disposable {
+  const change = (action: string): void =>
+    void execFileSync("iptables", ["-w", action, "FORWARD", "-d", address, "-j", "DROP"], {
+      env: { PATH: KUBERNETES_PATH },
+    });
+  change("-I");
+  return { [Symbol.dispose]: () => change("-D") };
+}

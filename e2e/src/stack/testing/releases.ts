@@ -1,0 +1,85 @@
+/** Releases edited copies of the example with its pipeline script. */
+
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { killHandlersAfterCommit } from "./faults.ts";
+import type { Stack } from "./stack.ts";
+import type { Traffic } from "./traffic.ts";
+
+export interface Edit {
+  readonly file: string;
+  readonly from: RegExp;
+  readonly to: string;
+}
+
+export interface Removal {
+  readonly edit: Edit;
+  /** The trouble in which the removed part matters. Ordinary traffic already needs every undo function. */
+  readonly cause?: (stack: Stack, traffic: Traffic) => Promise<void>;
+  readonly finds: RegExp;
+}
+
+let lastVersion = 1;
+
+/** The step comes before the wait for the upload, so the new code cannot replay a waiting workflow, nor the reverse. */
+export const ADD_STEP: Edit = {
+  file: "deploy.go",
+  from: /\tchecksum, err := awaitUpload\(ctx\)/,
+  to: `\tif err := hf.Do(ctx, "announce", func(ctx context.Context) error {
+		return a.Platform.request(ctx, "PUT", "eu", "/announcements/"+image)
+	}); err != nil {
+		return "", err
+	}
+$&`,
+};
+
+/** Parts of the example without which the judge must object, and what it must then find. */
+export const REMOVALS: Readonly<Record<string, Removal>> = {
+  "build-undo": {
+    edit: { file: "deploy.go", from: /, hf\.Undo\([^]*?\n\t\}\)/, to: "" },
+    finds: /^eu\/images\/\S+ has "PUT" instead/,
+  },
+  "start-undo": {
+    edit: { file: "region.go", from: /, hf\.Undo\([^]*?\n\t\}\)/, to: "" },
+    finds: /^ap\/instances\/\S+13 has "PUT" instead/,
+  },
+  "region-undo": {
+    edit: { file: "region.go", from: /, hf\.UndoCall\([^]*?\n\t\t\}\)/, to: "" },
+    finds: /^us\/instances\/\S+ has "PUT" instead/,
+  },
+  transaction: {
+    edit: {
+      file: "domain.go",
+      from: /("fmt"[^]*?)hfsql\.Run\(ctx, a\.DB, "switch", func\(ctx context\.Context, tx hfsql\.Tx\) \(string, error\) \{([^]*?)\n\t\t\}\)/,
+      to: `"os"
+$1hf.Run(ctx, "switch", func(ctx context.Context) (string, error) {
+        pool, _ := sql.Open("mysql", os.Getenv("MYSQL_DSN"))
+        defer pool.Close()
+        tx, err := pool.BeginTx(ctx, nil)
+        if err != nil { return "", err }
+        defer tx.Rollback()
+        replaced, err := func() (string, error) {$2
+        }()
+        if err != nil { return "", err }
+        return replaced, tx.Commit()
+      })`,
+    },
+    cause: killHandlersAfterCommit,
+    finds: /^eu\/instances\/\S+-commit-1 has "PUT DELETE" instead of "PUT"/,
+  },
+};
+
+/** Leaves the project's files as they were. */
+export async function releaseWith(stack: Stack, { file, from, to }: Edit): Promise<void> {
+  const path = join(stack.project, file);
+  const original = readFileSync(path, "utf8");
+  const edited = original.replace(from, to);
+  if (edited === original) throw new Error(`${file} does not contain ${from}`);
+  writeFileSync(path, edited);
+  try {
+    await stack.shell(`bash release.sh ${++lastVersion}`);
+  } finally {
+    writeFileSync(path, original);
+  }
+}

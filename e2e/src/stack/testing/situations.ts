@@ -1,0 +1,169 @@
+/** The situations of a bad day. Each starts and ends with a healthy stack on version 1, so it can run alone. */
+
+import assert from "node:assert/strict";
+import { setTimeout as delay } from "node:timers/promises";
+
+import { until } from "@holdfast/testkit";
+
+import { readBooks } from "./books.ts";
+import { readPageCommands } from "./example-page.ts";
+import { arrangePods, isolate, killHandlersAfterCommit, killPods, loseSecondNode } from "./faults.ts";
+import { ADD_STEP, releaseWith } from "./releases.ts";
+import { addVolumes, BUCKET } from "./services.ts";
+import { HANDLERS, SERVERS, type Stack } from "./stack.ts";
+import type { Deployment, Traffic } from "./traffic.ts";
+
+export interface Situation {
+  /** For the page's table. */
+  readonly description: string;
+  /** Runs before the traffic starts. */
+  readonly prepare?: (stack: Stack) => Promise<void>;
+  readonly cause: (stack: Stack, traffic: Traffic) => Promise<void>;
+}
+
+const OUTAGE_MS = 30_000;
+/** Enough for every app's caller to end a deployment. */
+const ROUND = 40;
+
+export const SITUATIONS: Readonly<Record<string, Situation>> = {
+  "no-fault": { description: "Nothing fails.", cause: (_stack, traffic) => traffic.progress(ROUND) },
+
+  "killed-leader": {
+    description: "The leader's process is killed.",
+    cause: async (stack) => killPods(stack, [await stack.leader()]),
+  },
+
+  "killed-servers": {
+    description: "All three servers are killed.",
+    cause: async (stack) => killPods(stack, await stack.pods(SERVERS)),
+  },
+
+  "killed-handlers": {
+    description: "All handlers are killed, just after a switch has committed.",
+    cause: killHandlersAfterCommit,
+  },
+
+  "drained-node": {
+    description: "The node with the leader, a follower and a handler is drained.",
+    prepare: (stack) => arrangePods(stack, "second"),
+    async cause(stack) {
+      const { name } = stack.services.nodes.second;
+      await stack.kubectl("drain", name, "--delete-emptydir-data", "--timeout=10m");
+      await stack.untilHealthy();
+      await stack.kubectl("uncordon", name);
+    },
+  },
+
+  "lost-node": {
+    description: "That node vanishes without closing its connections.",
+    prepare: (stack) => arrangePods(stack, "second"),
+    cause: loseSecondNode,
+  },
+
+  "lost-handler-node": {
+    description: "A node vanishes with two followers and the handler to which the leader is connected.",
+    prepare: (stack) => arrangePods(stack, "first"),
+    async cause(stack, traffic) {
+      // This moves the leader's connections to the other node.
+      await killPods(
+        stack,
+        (await stack.pods(HANDLERS)).filter(({ node }) => node === "first"),
+      );
+      await stack.untilHealthy();
+      await loseSecondNode(stack, traffic);
+    },
+  },
+
+  "mysql-failover": {
+    description: "MySQL's primary is killed. Its replica is promoted, and gets a new replica.",
+    async cause({ services: { mysql } }) {
+      await mysql.primary.kill();
+      await mysql.promote();
+      await mysql.rebuildReplica();
+    },
+  },
+
+  "s3-outage": {
+    description: `S3 is down for ${OUTAGE_MS / 1_000} seconds.`,
+    async cause(stack, traffic) {
+      const { store } = stack.services;
+      // Other uploads cannot end during the outage, so this one makes sure that a build meets it.
+      const deployment = await traffic.start(`${traffic.prefix}outage`, 1);
+      await traffic.finish(deployment, {
+        async afterUpload() {
+          await store.kill();
+          void delay(OUTAGE_MS).then(() => store.start());
+        },
+      });
+      assert.ok(
+        store.objectsIn(BUCKET).some((key) => key.startsWith("backups/")),
+        "The servers have stored no backup.",
+      );
+      await stack.shell(`export AWS_ENDPOINT_URL=$S3_ENDPOINT AWS_ACCESS_KEY_ID=$S3_KEY_ID AWS_SECRET_ACCESS_KEY=$S3_SECRET
+        holdfast backup s3://${BUCKET}/after-outage && holdfast doctor s3://${BUCKET}/after-outage`);
+    },
+  },
+
+  "release-and-rollback": {
+    description: "A release adds a step while work is in flight, and is rolled back.",
+    async cause(stack, traffic) {
+      const before = await startWaiting(stack, traffic, "before");
+      await releaseWith(stack, ADD_STEP);
+      const during = await startWaiting(stack, traffic, "during");
+      await traffic.finish(before);
+      await traffic.progress(ROUND);
+      await stack.shell(readPageCommands().rollback);
+      const after = await startWaiting(stack, traffic, "after");
+      for (const deployment of [during, after]) await traffic.finish(deployment);
+      const { actions } = await readBooks(stack);
+      const announced = [before, during, after].map(({ image }) => actions.get(`eu/announcements/${image}`));
+      assert.deepEqual(announced, [undefined, ["PUT"], undefined]);
+    },
+  },
+
+  "unreachable-region": {
+    description: "A region drops all packets until an incident names it.",
+    async cause(stack) {
+      const [region] = await stack.pods("app=region-us");
+      using _isolation = isolate(region ?? assert.fail("The region has no pod."));
+      let incidents: readonly { title: string; cause?: string }[] = [];
+      const isNamed = async () => {
+        incidents = (await stack.holdfast<{ open: typeof incidents }>("incidents list")).open;
+        return incidents.some(({ title, cause }) => `${title} ${cause}`.includes("region-us"));
+      };
+      await until(isNamed, () => `an incident that names the region: ${JSON.stringify(incidents)}`, {
+        pauseMs: 2_000,
+        msMax: 600_000,
+      });
+    },
+  },
+
+  "lost-volumes": {
+    description: "All servers are deleted together with their volumes.",
+    async cause(stack) {
+      const volumes = () =>
+        stack.kubectl("get", "persistentvolumeclaims", "--output=jsonpath={..volumeName}");
+      const lost = (await volumes()).split(" ");
+      await stack.kubectl("delete", "persistentvolumeclaims", "--all", "--wait=false");
+      await addVolumes(stack.services.cluster);
+      await killPods(stack, await stack.pods(SERVERS));
+      await stack.kubectl("delete", "pods", `--selector=${SERVERS}`, "--grace-period=1");
+      await stack.untilHealthy();
+      assert.deepEqual(
+        (await volumes()).split(" ").filter((name) => lost.includes(name)),
+        [],
+      );
+    },
+  },
+};
+
+/** Returns a deployment whose workflow has recorded all steps before its wait for the upload. */
+async function startWaiting(stack: Stack, traffic: Traffic, name: string): Promise<Deployment> {
+  const deployment = await traffic.start(`${traffic.prefix}${name}`, 1);
+  const isWaiting = async () =>
+    JSON.stringify(await stack.holdfast(`invocations describe ${deployment.invocationId}`)).includes(
+      '"GetPromise"',
+    );
+  await until(isWaiting, `${deployment.image} to wait for its upload`, { pauseMs: 500 });
+  return deployment;
+}
