@@ -22,6 +22,10 @@ var errTicketUsed = &hf.Error{
 	Message: "the ticket of this transaction is used up, so it takes a new one",
 }
 
+// A database keeps the locks of a client that vanished without closing its connection, by default for hours.
+const orphanedSessionAdvice = "If this persists, the session of a lost handler may hold the lock. End that session, and limit idle " +
+	"sessions with wait_timeout in MySQL or idle_in_transaction_session_timeout in PostgreSQL"
+
 // execute is the function of the transaction's step. Any number of executions may run with the same ticket, in any
 // process, and at most one of them commits.
 func (t *transaction) execute(ctx context.Context, e sqlbridge.Execution) (result []byte, err error) {
@@ -69,7 +73,7 @@ func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result
 		state, err := ticket.take(ctx, tx, ticketState(mark))
 		switch {
 		case err != nil:
-			return false, err
+			return false, fmt.Errorf("cannot lock the ticket of transaction %q: %w. %s", t.name, err, orphanedSessionAdvice)
 		case state == stateGone:
 			return false, errTicketUsed
 		case !strings.HasPrefix(string(state), mark):

@@ -107,7 +107,9 @@ async function workOnce(
 ): Promise<unknown> {
   const { tickets, name, ticket } = use;
   const { tx } = open;
-  const { state, mark } = await tickets.take(ticket, tx);
+  const { state, mark } = await tickets.take(ticket, tx).catch((error: unknown) => {
+    throw isPauseError(error) || use.db.dialect === "sqlite" ? error : notLockedError(name, error);
+  });
   if (state.kind === "committed") return decodeTransactionResult(use, state.result);
   // The ticket no longer exists. If this attempt has been superseded, the error never reaches the journal. If this is the
   // newest attempt, it records the error and issues a new ticket.
@@ -166,6 +168,16 @@ async function earlierCommit(use: TicketedTransaction, error: unknown): Promise<
 
 function isLastError(use: TicketedTransaction, error: unknown, step: StepContext): boolean {
   return asTerminalError(error) !== undefined || step.attempt >= use.attempts;
+}
+
+/** A database keeps the locks of a client that vanished without closing its connection, by default for hours. */
+function notLockedError(name: string, cause: unknown): Error {
+  return new Error(
+    `cannot lock the ticket of transaction ${JSON.stringify(name)}: ${errorString(cause)}. If this persists, the session of a lost ` +
+      "handler may hold the lock. End that session, and limit idle sessions with wait_timeout in MySQL or " +
+      "idle_in_transaction_session_timeout in PostgreSQL",
+    { cause },
+  );
 }
 
 function unverifiedError(error: unknown, cause: unknown): Error {

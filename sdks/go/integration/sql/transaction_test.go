@@ -3,6 +3,7 @@ package sql_test
 import (
 	"context"
 	"database/sql"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -27,6 +28,7 @@ var transactionTests = map[string]func(*testing.T, *fixture){
 	"lost acknowledgement":       testLostAcknowledgement,
 	"kill after the commit":      testKillAfterCommit,
 	"concurrent executions":      testConcurrentExecutions,
+	"ticket that stays locked":   testLockedTicket,
 	"timeout during the commit":  testTimeoutDuringCommit,
 	"cancellation after commit":  func(t *testing.T, f *fixture) { testCancellation(t, f, true) },
 	"cancellation before commit": func(t *testing.T, f *fixture) { testCancellation(t, f, false) },
@@ -203,6 +205,34 @@ func testConcurrentExecutions(t *testing.T, f *fixture) {
 	until(t, "another execution waits", f.waitsForLock)
 	close(resume)
 	wantResult(t, invocation, first)
+	f.wantEffects(t, "debit")
+}
+
+// The first execution keeps its lock, as the session of a lost machine does.
+func testLockedTicket(t *testing.T, f *fixture) {
+	lockTimeout := map[hfsql.Dialect]string{hfsql.MySQL: "SET innodb_lock_wait_timeout = 1", hfsql.Postgres: "SET lock_timeout = 50"}
+	pool := openPool(f.dialect, f.dsn)
+	defer pool.Close()
+	pool.SetMaxOpenConns(2)
+	for _, conn := range []*sql.Conn{must(pool.Conn(t.Context())), must(pool.Conn(t.Context()))} {
+		must(conn.ExecContext(t.Context(), lockTimeout[f.dialect]))
+		check(conn.Close())
+	}
+	db, resume := hfsql.New(pool, f.dialect), make(chan struct{})
+	invocation := f.start(t, func(ctx hf.Context) (int64, error) {
+		ctx = withCommitHook(ctx, func(commit func() error) error {
+			<-resume
+			return commit()
+		})
+		return hfsql.Run(ctx, db, "debit", write(t.Name(), "debit", 1), hf.Timeout(3*time.Second))
+	})
+	until(t, "the failure names the likely cause", func() bool {
+		var details json.RawMessage
+		f.admin(http.MethodGet, "/invocations/"+invocation.ID, nil, &details)
+		return strings.Contains(string(details), "the session of a lost handler")
+	})
+	close(resume)
+	wantResult(t, invocation, 1)
 	f.wantEffects(t, "debit")
 }
 

@@ -75,6 +75,21 @@ export function transactionContract(kind) {
       await cleaned();
     });
 
+    if (kind.dialect !== "sqlite")
+      it("names the likely cause if it cannot lock its ticket", async (t) => {
+        const { pool, book, outcome } = await open(t);
+        const db = intercepted(pool, (text, send) => {
+          if (/^(UPDATE|INSERT .* ON CONFLICT) /.test(text)) throw new Error("lock wait timeout");
+          return send();
+        });
+        assert.match(
+          await outcome((ctx) =>
+            transaction(ctx, db, "book", (tx) => book(tx, 1), { retry: { attempts: 1 } }),
+          ),
+          /cannot lock the ticket of transaction "book": .*lock wait timeout\. .*session of a lost handler/,
+        );
+      });
+
     it("a stale attempt changes nothing during the new attempt or after cleanup, and the stored result is encrypted", async (t) => {
       const { pool, book, ledger, cleaned, tickets } = await open(t);
       let calls = 0;
