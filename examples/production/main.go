@@ -77,6 +77,8 @@ func newApp(ctx context.Context) (*App, error) {
 	}
 	pool.SetMaxOpenConns(connectionsMax)
 	pool.SetMaxIdleConns(connectionsMax)
+	// Less than wait_timeout in the DSN, after which MySQL closes an idle connection.
+	pool.SetConnMaxIdleTime(10 * time.Second)
 	// After a planned failover, an old connection would stay on the former primary.
 	pool.SetConnMaxLifetime(time.Minute)
 

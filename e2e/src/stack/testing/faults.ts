@@ -69,11 +69,32 @@ export async function arrangePods(stack: Stack, leaderNode: "first" | "second"):
   await until(isLeaderThere, `a leader on the ${leaderNode} node`, { pauseMs: 1_000, msMax: 600_000 });
 }
 
-/** Cuts the node's power, and replaces the node once the traffic has recovered without any help. */
+const LOCKS_OF_SESSION = `SELECT 1 FROM performance_schema.data_locks l
+  JOIN performance_schema.threads t USING (thread_id)
+  JOIN performance_schema.processlist p ON p.id = t.processlist_id
+  WHERE l.object_name = 'domains' AND p.host = CONCAT('127.0.0.1:', ?)`;
+
+/**
+ * Cuts the node's power while one of its handlers holds the lock of a domain. Replaces the node once the traffic has recovered
+ * without any help.
+ */
 export async function loseSecondNode(stack: Stack, traffic: Traffic): Promise<void> {
-  const { nodes, startNode } = stack.services;
+  const { nodes, startNode, mysql, primary } = stack.services;
   const lost = nodes.second;
-  lost.disconnect();
+  const handlers = (await stack.pods(HANDLERS)).filter(({ node }) => node === lost.name);
+  const disconnected = new Gate();
+  primary.beforeResponse = async ({ clientAddress, port }) => {
+    if (!handlers.some(({ address }) => address === clientAddress)) return;
+    const locks = (await mysql.primary.query(LOCKS_OF_SESSION, [String(port)])) as unknown[];
+    if (locks.length > 0) await disconnected.pass();
+  };
+  try {
+    await until(() => disconnected.arrivals > 0, "an open transaction on the second node");
+    lost.disconnect();
+  } finally {
+    primary.beforeResponse = undefined;
+    disconnected.open();
+  }
   await lost.kill();
   await traffic.untilAllEnded();
   await stack.kubectl("delete", "node", lost.name);

@@ -8,9 +8,15 @@ import type { MysqlPair } from "@holdfast/testkit/mysql-pair";
 
 import { HOST_ADDRESS } from "../../servers/network-namespace.ts";
 
+export interface ProxiedSession {
+  readonly clientAddress: string;
+  /** The port in the column `host` of MySQL's process list. */
+  readonly port: number;
+}
+
 export class PrimaryProxy {
   /** If set, every response waits for it. The responses are encrypted, so only the database can tell what they confirm. */
-  beforeResponse: (() => Promise<void>) | undefined = undefined;
+  beforeResponse: ((session: ProxiedSession) => Promise<void>) | undefined = undefined;
   readonly #server = createServer({ noDelay: true }, (client) => this.#forward(client));
   readonly #pair: MysqlPair;
 
@@ -34,15 +40,22 @@ export class PrimaryProxy {
     pipeline(
       client.unref(),
       database,
-      (responses: AsyncIterable<Buffer>) => this.#delayed(responses),
+      (responses: AsyncIterable<Buffer>) => this.#delayed(responses, client, database),
       client,
       () => undefined,
     );
   }
 
-  async *#delayed(responses: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  async *#delayed(
+    responses: AsyncIterable<Buffer>,
+    client: Socket,
+    database: Socket,
+  ): AsyncGenerator<Buffer> {
     for await (const response of responses) {
-      await this.beforeResponse?.();
+      await this.beforeResponse?.({
+        clientAddress: client.remoteAddress ?? "",
+        port: database.localPort ?? 0,
+      });
       yield response;
     }
   }

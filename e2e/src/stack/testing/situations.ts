@@ -10,7 +10,7 @@ import { readPageCommands } from "./example-page.ts";
 import { arrangePods, isolate, killHandlersAfterCommit, killPods, loseSecondNode } from "./faults.ts";
 import { ADD_STEP, releaseWith } from "./releases.ts";
 import { addVolumes, BUCKET } from "./services.ts";
-import { HANDLERS, SERVERS, type Stack } from "./stack.ts";
+import { SERVERS, type Stack } from "./stack.ts";
 import type { Deployment, Traffic } from "./traffic.ts";
 
 export interface Situation {
@@ -55,23 +55,15 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
 
   "lost-node": {
-    description: "That node vanishes without closing its connections.",
+    description: "That node vanishes during a transaction, and closes no connection.",
     prepare: (stack) => arrangePods(stack, "second"),
     cause: loseSecondNode,
   },
 
   "lost-handler-node": {
-    description: "A node vanishes with two followers and the handler to which the leader is connected.",
+    description: "The same happens to a node with a handler and both followers.",
     prepare: (stack) => arrangePods(stack, "first"),
-    async cause(stack, traffic) {
-      // This moves the leader's connections to the other node.
-      await killPods(
-        stack,
-        (await stack.pods(HANDLERS)).filter(({ node }) => node === "first"),
-      );
-      await stack.untilHealthy();
-      await loseSecondNode(stack, traffic);
-    },
+    cause: loseSecondNode,
   },
 
   "mysql-failover": {
