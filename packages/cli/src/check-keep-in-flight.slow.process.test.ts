@@ -72,20 +72,32 @@ test("a started invocation that cannot replay is reported, and fails the check o
   assert.deepEqual(await check(withAddedStep, KEEP), [0, "1 replaced kept"]);
   assert.deepEqual(await check(withAddedStep, KEEP, "--strict"), [0, "1 replaced kept"]);
   const report = await text("check", (await serveCode(withAddedStep)).url, KEEP);
-  assert.match(report, /1 incompatible.*1 invocation stays on its deployment.*`scan`/s);
+  assert.match(
+    report,
+    /1 incompatible.*1 invocation stays on its deployment.*`scan`.*nothing after it was checked/s,
+  );
 });
 
-test("delayed and queued calls and schedules fail, although a started invocation has the same finding", async (t) => {
-  const { start, send, check, text } = await setUp(t);
+test("code that throws fails, because new calls may throw too", async (t) => {
+  const { start, check } = await setUp(t);
   await start("a");
-  assert.deepEqual(await check(throwing, KEEP), [0, "1 throws kept"]);
+  assert.deepEqual(await check(throwing, KEEP), [1, "1 throws"]);
+});
+
+test("delayed and queued calls and schedules fail, although a started invocation is kept", async (t) => {
+  const { start, send, check, text } = await setUp(t);
+  const changed = object("app", {
+    deploy: (ctx, input) => (ctx.key === "b" || input ? input.missing.field : steps("scan", "build")(ctx)),
+  });
+  await start("a");
+  assert.deepEqual(await check(changed, KEEP), [0, "1 replaced kept"]);
   for (const flags of [[], ["--delay", "1d"]]) {
-    const id = await send("a", ...flags);
-    assert.deepEqual(await check(throwing, KEEP), [1, "1 throws", "1 throws kept"]);
+    const id = await send("a", "true", ...flags);
+    assert.deepEqual(await check(changed, KEEP), [1, "1 replaced kept", "1 throws"]);
     await text("invocations", "cancel", id, "--yes");
   }
   await text("schedules", "create", "nightly", "app/b/deploy", "--every", "1d");
-  assert.deepEqual(await check(throwing, KEEP), [1, "1 throws kept"]);
+  assert.deepEqual(await check(changed, KEEP), [1, "1 replaced kept"]);
 });
 
 test("a call that has a deployment but has never reached it fails", async (t) => {
@@ -149,14 +161,14 @@ test("a file is checked against a server or an export, unless that does not say 
   writeFileSync(
     file,
     `import { object } from ${JSON.stringify(import.meta.resolve("@holdfast/sdk"))};
-    export const app = object("app", { deploy: async () => { throw new TypeError("broken"); } });`,
+    export const app = object("app", { deploy: (ctx, input) => (input ? input.missing.field : ctx.run("scan", () => 1)) });`,
   );
   await start("a");
   await text("journals", "export", journals);
-  assert.deepEqual(await check(file, "--against", journals), [1, "1 throws"]);
-  assert.deepEqual(await check(file, "--against", journals, KEEP), [0, "1 throws kept"]);
-  await send("b", "--delay", "1d");
-  assert.deepEqual(await check(file, KEEP), [1, "1 throws", "1 throws kept"]);
+  assert.deepEqual(await check(file, "--against", journals), [1, "1 replaced"]);
+  assert.deepEqual(await check(file, "--against", journals, KEEP), [0, "1 replaced kept"]);
+  await send("b", "true", "--delay", "1d");
+  assert.deepEqual(await check(file, KEEP), [1, "1 replaced kept", "1 throws"]);
 
   writeFileSync(journals, readFileSync(journals, "utf8").replace('"isPinned":true,', ""));
   assert.match((await refused(2, "usage", "check", file, "--against", journals, KEEP)).message, /0\.7/);

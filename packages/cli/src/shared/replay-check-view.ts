@@ -57,6 +57,8 @@ export function printCompatibilityReport(out: CliOutput, report: CompatibilityRe
   const notes = compatibilityCaveats(report).map((note) => escapeLine(note));
   if (others.some(({ kind }) => kind === "stops"))
     notes.push("A replay stops at the first difference, so run the check again after each edit.");
+  else if (kept.some(({ kind }) => kind === "stops"))
+    notes.push("A replay stops at the first difference, so nothing after it was checked.");
   if (notes.length > 0) out.print();
   for (const note of notes) out.print(note);
 }

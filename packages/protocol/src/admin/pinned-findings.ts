@@ -15,14 +15,15 @@ const CONCERNS_ONLY_REPLAY: Readonly<Record<ReplayFindingCause, boolean>> = {
   "other-values": true,
   "other-wait": true,
   "undo-removed": true,
-  throws: true,
-  hangs: true,
   "no-baseline": true,
   "stored-data": true,
   "left-out": true,
   sdk: true,
   // A verdict does not record whether the rejected value is a step's result, or an input or state that new calls also use.
   schema: false,
+  // Nor does it record whether the code would also throw or hang in a new call.
+  throws: false,
+  hangs: false,
   "other-state": false,
   "event-key": false,
   "handler-gone": false,
