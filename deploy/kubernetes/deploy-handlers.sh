@@ -231,7 +231,8 @@ Upgrade Holdfast, or remove the option." 2
 
 # Checks one service at a time, because an unfiltered check fails on the invocations of other applications.
 check_version() {
-  local services service check
+  local services service advice="To deploy anyway, use --no-check."
+  [[ -n $keep_in_flight ]] || advice="If only steps have changed, use --keep-in-flight. $advice"
   services=$(jq --raw-output '.changes[].service' <<<"$plan")
   if [[ -n $strict ]]; then
     load_routes
@@ -239,14 +240,8 @@ check_version() {
   fi
   for service in $services; do
     echo "Checking the service $service."
-    check=(check "$url" --service="$service" ${strict:+--strict} ${accepted[@]+"${accepted[@]}"})
-    admin "${check[@]}" ${keep_in_flight:+--keep-in-flight} && continue
-    # The second check only selects the advice.
-    if [[ -z $keep_in_flight ]] && admin "${check[@]}" --keep-in-flight >/dev/null 2>&1; then
-      fail "The check of $name failed. Routing is unchanged.
-The reported invocations of $service can finish on their current version. To leave them there and deploy, use --keep-in-flight."
-    fi
-    fail "The check of $name failed. Routing is unchanged. To deploy anyway, use --no-check."
+    admin check "$url" --service="$service" ${strict:+--strict} ${keep_in_flight:+--keep-in-flight} ${accepted[@]+"${accepted[@]}"} ||
+      fail "The check of $name failed. Routing is unchanged. $advice"
   done
 }
 

@@ -274,11 +274,10 @@ describe("deploying handlers to Kubernetes", { skip }, () => {
     const finish = await startWork("orders");
     const { invocationId } = await call("orders/remind/send?delay=1d", { id: 7 });
     const line = `${deploy("added-step")} --strict`;
-    for (const failing of [line, withoutKeep(line)]) {
-      const output = await run(failing, { code: 1 });
-      assert.match(output, /orders\/remind.*use --no-check/s);
-      assert.doesNotMatch(output, /use --keep-in-flight/);
-    }
+    assert.match(
+      await run(line, { code: 1 }),
+      /orders\/remind.*unchanged\. To deploy anyway, use --no-check/s,
+    );
     assert.equal(await call("orders/version"), SECOND);
 
     await run(`kubectl exec holdfast-0 -- holdfast invocations cancel ${invocationId} --yes`);
