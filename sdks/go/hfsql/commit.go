@@ -23,8 +23,8 @@ var errTicketUsed = &hf.Error{
 }
 
 // A database keeps the locks of a client that vanished without closing its connection, by default for hours.
-const orphanedSessionAdvice = "If this persists, the session of a lost handler may hold the lock. End that session, and limit idle " +
-	"sessions with wait_timeout in MySQL or idle_in_transaction_session_timeout in PostgreSQL"
+const orphanedSessionAdvice = "If this persists although the database is available, the session of a lost handler may hold the lock. " +
+	"End that session, and limit idle sessions with wait_timeout in MySQL or idle_in_transaction_session_timeout in PostgreSQL"
 
 // execute is the function of the transaction's step. Any number of executions may run with the same ticket, in any
 // process, and at most one of them commits.

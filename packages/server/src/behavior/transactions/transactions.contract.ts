@@ -76,10 +76,11 @@ export function transactionContract(kind) {
     });
 
     if (kind.dialect !== "sqlite")
-      it("names the likely cause if it cannot lock its ticket", async (t) => {
+      it("names the likely cause if it cannot lock its ticket, but keeps a terminal error", async (t) => {
         const { pool, book, outcome } = await open(t);
+        let error = new Error("lock wait timeout");
         const db = intercepted(pool, (text, send) => {
-          if (/^(UPDATE|INSERT .* ON CONFLICT) /.test(text)) throw new Error("lock wait timeout");
+          if (/^(UPDATE|INSERT .* ON CONFLICT) /.test(text)) throw error;
           return send();
         });
         assert.match(
@@ -87,6 +88,11 @@ export function transactionContract(kind) {
             transaction(ctx, db, "book", (tx) => book(tx, 1), { retry: { attempts: 1 } }),
           ),
           /cannot lock the ticket of transaction "book": .*lock wait timeout\. .*session of a lost handler/,
+        );
+        error = new TerminalError("no tenant");
+        assert.equal(
+          await outcome((ctx) => transaction(ctx, db, "book", (tx) => book(tx, 1))),
+          "failed: no tenant",
         );
       });
 
