@@ -12,7 +12,8 @@ import (
 )
 
 // Each method must be safe to repeat. Stop must accept a missing instance, and Delete a missing image.
-// Delete also removes the instances of the image, and must reject one that has traffic.
+// Delete also removes the instances of the image. Both must reject an image that has traffic, because an
+// operator can cancel a switch after it has taken effect, or restart a workflow that is live.
 type Platform interface {
 	Build(ctx context.Context, source, image string, output io.Writer) error
 	Start(ctx context.Context, instance Instance) error
