@@ -44,8 +44,21 @@ func (a *App) delete(ctx hf.Context, image string) (hf.Void, error) {
 	if err := deletion(image).Clear(ctx); err != nil {
 		return hf.Void{}, err
 	}
+	// An operator can restart a deletion that a rollback has cancelled.
+	err := a.checkDomain(ctx, ctx.Invocation().Key, func(live domain) error {
+		if live.image == image {
+			return fmt.Errorf("%s is live again: %w", image, ErrWasLive)
+		}
+		return nil
+	})
+	if err != nil {
+		return hf.Void{}, err
+	}
 	for _, region := range regions {
-		if _, err := a.stop(ctx, Instance{Region: region, Image: image}); err != nil {
+		err := hf.Do(ctx, "stop in "+region, func(ctx context.Context) error {
+			return a.Platform.Stop(ctx, Instance{Region: region, Image: image})
+		})
+		if err != nil {
 			return hf.Void{}, err
 		}
 	}

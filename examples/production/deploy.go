@@ -33,8 +33,8 @@ func (a *App) deploy(ctx hf.Context, release Release) (string, error) {
 	if release.Revision < 1 || !validImage.MatchString(image) || image != ctx.Invocation().Key {
 		return "", fmt.Errorf("use a lowercase app name, a positive revision and the key APP-REVISION: %w", ErrInvalid)
 	}
-	// A key can be used again after its retention period. This check keeps such a run from undoing a live image.
-	if err := a.checkRevision(ctx, release); err != nil {
+	// The switch checks this again. Here, it rejects an outdated release before any effect.
+	if err := a.checkDomain(ctx, release.App, func(live domain) error { return live.accepts(release) }); err != nil {
 		return "", err
 	}
 
@@ -91,6 +91,6 @@ func (a *App) build(ctx hf.Context, image, checksum string) error {
 		}
 		return a.Platform.PushImage(ctx, image)
 	}, hf.Undo(func(ctx context.Context, _ *hf.Void) error {
-		return a.Platform.DeleteImage(ctx, image)
+		return a.undo(ctx, image, func() error { return a.Platform.DeleteImage(ctx, image) })
 	}))
 }

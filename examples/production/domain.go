@@ -31,14 +31,13 @@ func (d domain) accepts(release Release) error {
 	return nil
 }
 
-// checkRevision rejects an outdated release before it has any effect.
-func (a *App) checkRevision(ctx hf.Context, release Release) error {
-	return hfsql.Do(ctx, a.DB, "check revision", func(ctx context.Context, tx hfsql.Tx) error {
-		live, err := readDomain(ctx, tx, release.App, "")
+func (a *App) checkDomain(ctx hf.Context, app string, check func(live domain) error) error {
+	return hfsql.Do(ctx, a.DB, "check domain", func(ctx context.Context, tx hfsql.Tx) error {
+		live, err := readDomain(ctx, tx, app, "")
 		if err != nil {
 			return err
 		}
-		return live.accepts(release)
+		return check(live)
 	}, hfsql.ReadOnly())
 }
 

@@ -25,6 +25,7 @@ import (
 const connectionsMax = 10
 
 type App struct {
+	Pool     *sql.DB
 	DB       *hfsql.DB
 	Uploads  Uploads
 	Platform Platform
@@ -92,6 +93,7 @@ func newApp(ctx context.Context) (*App, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConnsPerHost = connectionsMax
 	return &App{
+		Pool:     pool,
 		DB:       hfsql.New(pool, hfsql.MySQL),
 		Uploads:  Uploads{Client: store, Bucket: os.Getenv("UPLOAD_BUCKET")},
 		Platform: Platform{Client: &http.Client{Transport: transport}, URL: os.Getenv("REGION_URL")},

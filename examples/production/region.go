@@ -34,7 +34,7 @@ func (a *App) start(ctx hf.Context, instance Instance) (hf.Void, error) {
 	err := hf.Do(ctx, "start in "+instance.Region, func(ctx context.Context) error {
 		return a.Platform.Start(ctx, instance)
 	}, hf.Undo(func(ctx context.Context, _ *hf.Void) error {
-		return a.Platform.Stop(ctx, instance)
+		return a.undoStart(ctx, instance)
 	}))
 	if err != nil {
 		return hf.Void{}, err
@@ -46,6 +46,10 @@ func (a *App) start(ctx hf.Context, instance Instance) (hf.Void, error) {
 
 func (a *App) stop(ctx hf.Context, instance Instance) (hf.Void, error) {
 	return hf.Void{}, hf.Do(ctx, "stop in "+instance.Region, func(ctx context.Context) error {
-		return a.Platform.Stop(ctx, instance)
+		return a.undoStart(ctx, instance)
 	})
+}
+
+func (a *App) undoStart(ctx context.Context, instance Instance) error {
+	return a.undo(ctx, instance.Image, func() error { return a.Platform.Stop(ctx, instance) })
 }

@@ -18,6 +18,7 @@ import { registryMissing } from "../servers/registry-server.ts";
 import { S3_MISSING, s3Program } from "../servers/s3-server.ts";
 import { judge, readBooks } from "./testing/books.ts";
 import { PAGE, readPageCommands } from "./testing/example-page.ts";
+import { interruptCommit } from "./testing/faults.ts";
 import { copyExample } from "./testing/go-image.ts";
 import { releaseWith, REMOVALS } from "./testing/releases.ts";
 import { SITUATIONS } from "./testing/situations.ts";
@@ -44,7 +45,7 @@ const WORKFLOWS_PER_SITUATION = Math.ceil(
   byDepth({ sample: 500, full: 2_000 }) / Object.keys(SITUATIONS).length,
 );
 
-const names = [...Object.keys(SITUATIONS), ...Object.keys(REMOVALS)];
+const names = [...Object.keys(SITUATIONS), "operator-mistakes", ...Object.keys(REMOVALS)];
 const selected = process.env.STACK_ONLY?.split(",") ?? names;
 assert.deepEqual(
   selected.filter((name) => !names.includes(name)),
@@ -78,6 +79,45 @@ describe("the production example", { skip }, () => {
         writeSection("stack", [...TABLE_HEAD, ...rows].join("\n"), PAGE);
     });
   }
+
+  if (selected.includes("operator-mistakes"))
+    it("keeps the live image after an operator's mistakes", async () => {
+      await using traffic = new Traffic(stack, 0);
+      const app = `${traffic.prefix}mistakes`;
+      const assertOnlyLive = async (revision) => {
+        await runDeletions(stack);
+        const { actions, domains } = await readBooks(stack);
+        const existing = [...actions].filter(([place, list]) => place.includes(app) && list.at(-1) === "PUT");
+        const image = `${app}-${revision}`;
+        assert.deepEqual(
+          existing.map(([place]) => place.split("/").at(-1)),
+          [image, image, image, image],
+        );
+        assert.equal(domains.find((row) => row.app === app).image, image);
+      };
+
+      for (const revision of [1, 2]) await traffic.finish(await traffic.start(app, revision));
+      const deletion = await stack.holdfast(`invocations list domain/${app}/delete`);
+      await stack.shell(`holdfast call domain/${app}/rollBack '"${app}-1"'`);
+      await stack.shell(`holdfast invocations restart ${deletion.id} --yes`);
+      await assertOnlyLive(1);
+      await assert.rejects(
+        stack.shell(`holdfast call domain/${app}/rollBack '"${app}-2"'`),
+        /image-not-kept/,
+      );
+
+      const third = await traffic.start(app, 3);
+      await interruptCommit(stack, traffic, third, () =>
+        stack.shell(`holdfast invocations cancel --service domain --key ${app} --handler switch --yes`),
+      );
+      assert.notEqual(third.report, "succeeded");
+      await assertOnlyLive(3);
+
+      const fourth = await traffic.start(app, 4);
+      await traffic.finish(fourth);
+      await stack.shell(`holdfast invocations restart ${fourth.invocationId} --from 3 --yes`);
+      await assertOnlyLive(4);
+    });
 
   for (const [name, { edit, cause, finds }] of Object.entries(REMOVALS)) {
     if (!selected.includes(name)) continue;

@@ -6,7 +6,7 @@ import { Gate, until } from "@holdfast/testkit";
 
 import { KUBERNETES_PATH } from "../../servers/kubernetes-cluster.ts";
 import { HANDLERS, type Pod, SERVERS, type Stack } from "./stack.ts";
-import type { Traffic } from "./traffic.ts";
+import type { Deployment, Traffic } from "./traffic.ts";
 
 /** Kills the pods' processes, and waits until Kubernetes has noticed. */
 export async function killPods(stack: Stack, pods: readonly Pod[]): Promise<void> {
@@ -22,24 +22,33 @@ export async function killPods(stack: Stack, pods: readonly Pod[]): Promise<void
   await until(isNoticed, "Kubernetes to notice the killed pods", { pauseMs: 250 });
 }
 
-/** Kills every handler pod after the database has committed a switch, and before the handler can learn of that. */
 export async function killHandlersAfterCommit(stack: Stack, traffic: Traffic): Promise<void> {
-  const { mysql, primary } = stack.services;
   const deployment = await traffic.start(`${traffic.prefix}commit`, 1);
-  const killed = new Gate();
+  await interruptCommit(stack, traffic, deployment, async () => killPods(stack, await stack.pods(HANDLERS)));
+}
+
+/** Finishes a deployment. Calls `interrupt` after the database has committed its switch, and before the handler learns of that. */
+export async function interruptCommit(
+  stack: Stack,
+  traffic: Traffic,
+  deployment: Deployment,
+  interrupt: () => Promise<unknown>,
+): Promise<void> {
+  const { mysql, primary } = stack.services;
+  const interrupted = new Gate();
   let isCommitted = false;
   primary.beforeResponse = async () => {
-    const rows = await mysql.primary.query("SELECT 1 FROM shop.domains WHERE app = ?", [deployment.app]);
+    const rows = await mysql.primary.query("SELECT 1 FROM shop.domains WHERE image = ?", [deployment.image]);
     isCommitted ||= (rows as unknown[]).length > 0;
-    if (isCommitted) await killed.pass();
+    if (isCommitted) await interrupted.pass();
   };
   const finished = traffic.finish(deployment);
   try {
     await Promise.race([until(() => isCommitted, "the commit"), finished]);
-    await killPods(stack, await stack.pods(HANDLERS));
+    await interrupt();
   } finally {
     primary.beforeResponse = undefined;
-    killed.open();
+    interrupted.open();
   }
   await finished;
 }

@@ -51,22 +51,19 @@ export const REMOVALS: Readonly<Record<string, Removal>> = {
   transaction: {
     edit: {
       file: "domain.go",
-      from: /("fmt"[^]*?)hfsql\.Run\(ctx, a\.DB, "switch", func\(ctx context\.Context, tx hfsql\.Tx\) \(string, error\) \{([^]*?)\n\t\t\}\)/,
-      to: `"os"
-$1hf.Run(ctx, "switch", func(ctx context.Context) (string, error) {
-        pool, _ := sql.Open("mysql", os.Getenv("MYSQL_DSN"))
-        defer pool.Close()
-        tx, err := pool.BeginTx(ctx, nil)
+      from: /hfsql\.Run\(ctx, a\.DB, "switch", func\(ctx context\.Context, tx hfsql\.Tx\) \(string, error\) \{([^]*?)\n\t\t\}\)/,
+      to: `hf.Run(ctx, "switch", func(ctx context.Context) (string, error) {
+        tx, err := a.Pool.BeginTx(ctx, nil)
         if err != nil { return "", err }
         defer tx.Rollback()
-        replaced, err := func() (string, error) {$2
+        replaced, err := func() (string, error) {$1
         }()
         if err != nil { return "", err }
         return replaced, tx.Commit()
       })`,
     },
     cause: killHandlersAfterCommit,
-    finds: /^eu\/instances\/\S+-commit-1 has "PUT DELETE" instead of "PUT"/,
+    finds: /-commit-1 is healthy and went live, but its result is superseded-release/,
   },
 };
 

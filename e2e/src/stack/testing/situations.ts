@@ -21,6 +21,11 @@ export interface Situation {
   readonly cause: (stack: Stack, traffic: Traffic) => Promise<void>;
 }
 
+interface Incident {
+  readonly id: string;
+  readonly cause?: string;
+}
+
 const OUTAGE_MS = 30_000;
 /** Enough for every app's caller to end a deployment. */
 const ROUND = 40;
@@ -115,18 +120,29 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
 
   "unreachable-region": {
     description: "A region drops all packets until an incident names it.",
-    async cause(stack) {
+    async cause(stack, traffic) {
+      const openIncidents = async () => (await stack.holdfast<{ open: Incident[] }>("incidents list")).open;
+      const earlier = (await openIncidents()).map(({ id }) => id);
       const [region] = await stack.pods("app=region-us");
-      using _isolation = isolate(region ?? assert.fail("The region has no pod."));
-      let incidents: readonly { title: string; cause?: string }[] = [];
-      const isNamed = async () => {
-        incidents = (await stack.holdfast<{ open: typeof incidents }>("incidents list")).open;
-        return incidents.some(({ title, cause }) => `${title} ${cause}`.includes("region-us"));
-      };
-      await until(isNamed, () => `an incident that names the region: ${JSON.stringify(incidents)}`, {
-        pauseMs: 2_000,
-        msMax: 600_000,
-      });
+      // This deployment is certain to be cancelled during its rollout.
+      const deployment = await traffic.start(`${traffic.prefix}stuck`, 1, "cancelled");
+      let finished: Promise<void>;
+      {
+        using _isolation = isolate(region ?? assert.fail("The region has no pod."));
+        finished = traffic.finish(deployment);
+        const isNamed = async () =>
+          (await openIncidents()).some(
+            ({ id, cause }) => !earlier.includes(id) && cause?.includes("region-us"),
+          );
+        await until(isNamed, "an incident that names the region", { pauseMs: 2_000, msMax: 600_000 });
+        await stack.holdfast(`invocations cancel ${deployment.invocationId} --yes`);
+      }
+      await finished;
+      assert.equal(deployment.report, "cancelled");
+      assert.deepEqual((await readBooks(stack)).actions.get(`eu/instances/${deployment.image}`), [
+        "PUT",
+        "DELETE",
+      ]);
     },
   },
 

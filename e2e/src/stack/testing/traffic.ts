@@ -55,9 +55,10 @@ export class Traffic implements AsyncDisposable {
   #isStopping = false;
   #failure: Error | undefined = undefined;
 
-  constructor(stack: Stack) {
+  /** With zero apps, only the caller of `start` deploys. */
+  constructor(stack: Stack, appCount: number = APPS) {
     this.#caller = new Caller(stack);
-    const apps = Array.from({ length: APPS }, (_, index) =>
+    const apps = Array.from({ length: appCount }, (_, index) =>
       this.#deployRepeatedly(index).catch((error: Error) => void (this.#failure ??= error)),
     );
     this.#callers = Promise.all(apps);
@@ -126,7 +127,9 @@ export class Traffic implements AsyncDisposable {
     if (deployment.kind !== "overtaken") successful(resolved);
     if (cancelAfterMs !== undefined) {
       await delay(cancelAfterMs);
-      await this.#caller.admin(`/invocations/${invocationId}/cancel`, {});
+      const cancelled = await this.#caller.admin(`/invocations/${invocationId}/cancel`, {});
+      // The workflow may have completed already.
+      if (cancelled.status !== 409) successful(cancelled);
     }
     const result = await this.#caller.ingress(`/restate/workflow/deploy/${image}/attach`);
     if (!result.isFromHandler) successful(result);
