@@ -13,6 +13,14 @@ test("health --local uses the port in the environment, unless an address is spec
   const unused = { HOLDFAST_ADMIN_PORT: String(await freePort()) };
   const own = { HOLDFAST_ADMIN_HOST: "0.0.0.0", HOLDFAST_ADMIN_PORT: new URL(engine.adminUrl).port };
   assert.equal(await probe(own), 0);
+  const proxy = {
+    NODE_USE_ENV_PROXY: "1",
+    HTTP_PROXY: `http://127.0.0.1:${await freePort()}`,
+    http_proxy: undefined,
+    NO_PROXY: "",
+    no_proxy: "",
+  };
+  assert.equal(await probe({ ...own, ...proxy }), 0);
   assert.equal(await probe(unused), 5);
   assert.equal(await probe({ ...unused, HOLDFAST_ADMIN_URL: engine.adminUrl }), 0);
   assert.equal((await holdfast(["health", "--local", "--admin-url", engine.adminUrl])).code, 2);

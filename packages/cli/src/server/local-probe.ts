@@ -1,5 +1,6 @@
 /** Probes the server that this process's environment configures, such as the server in the same container. */
-import { get } from "node:https";
+import { get as getPlain } from "node:http";
+import { get as getSecure } from "node:https";
 import { isIPv6 } from "node:net";
 import { buffer } from "node:stream/consumers";
 
@@ -17,18 +18,20 @@ export async function probeLocalServer(state: "live" | "ready", environment: Cli
   const { values } = loadServerConfig({}, environment);
   const host = LOOPBACK_BY_WILDCARD.get(values["admin.host"]) ?? values["admin.host"];
   const address = `${isIPv6(host) ? `[${host}]` : host}:${values["admin.port"]}`;
-  const options =
-    values["admin.tls.certFile"] === ""
-      ? { adminUrl: `http://${address}` }
-      : { adminUrl: `https://${address}`, fetch: getUnverified };
-  await connect(options).admin.probe(state);
+  const scheme = values["admin.tls.certFile"] === "" ? "http" : "https";
+  await connect({ adminUrl: `${scheme}://${address}`, fetch: getDirectly }).admin.probe(state);
 }
 
-/** Accepts any certificate, because a server's certificate rarely names its loopback address. Sends no headers, and so no token. */
-function getUnverified(url: Parameters<typeof fetch>[0], init?: RequestInit): Promise<Response> {
+/**
+ * Uses no proxy, and accepts any certificate, because a server's certificate rarely names its loopback address. Sends no
+ * headers, and so no token.
+ */
+function getDirectly(target: Parameters<typeof fetch>[0], init?: RequestInit): Promise<Response> {
+  const { url } = new Request(target);
+  const get = url.startsWith("https:") ? getSecure : getPlain;
   return new Promise((resolve, reject) => {
     const options = { rejectUnauthorized: false, agent: false, signal: init?.signal ?? undefined };
-    get(new Request(url).url, options, (response) => {
+    get(url, options, (response) => {
       const headers = { "content-type": response.headers["content-type"] ?? "" };
       buffer(response)
         .then((body) => new Response(body, { status: response.statusCode ?? 500, headers }))
