@@ -3,16 +3,35 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	hf "holdfast"
 )
 
-// Delete belongs to the domain's object, so it never runs concurrently with a rollback.
-var Delete = hf.NewObjectHandler[string, hf.Void]("domain", "delete")
+var (
+	// Delete belongs to the domain's object, so it never runs concurrently with a rollback.
+	Delete = hf.NewObjectHandler[string, hf.Void]("domain", "delete")
+	// Remove does not, so an unreachable region cannot block a rollback.
+	Remove = hf.NewHandler[string, hf.Void]("region", "remove")
+)
 
-// deletion holds the invocation ID of an image's delayed deletion, until that deletion starts.
-func deletion(image string) *hf.State[string] { return hf.NewState[string]("deletion/" + image) }
+// deletions holds the invocation ID of each image's delayed deletion, until that deletion starts.
+var deletions = hf.NewState[map[string]string]("deletions")
+
+// replaceDeletion returns the previous ID of an image's deletion. The ID "" stands for none.
+func replaceDeletion(ctx hf.Context, image, id string) (string, error) {
+	before, err := deletions.Get(ctx)
+	if err != nil {
+		return "", err
+	}
+	after := map[string]string{}
+	maps.Copy(after, before)
+	if after[image] = id; id == "" {
+		delete(after, image)
+	}
+	return before[image], deletions.Set(ctx, after)
+}
 
 func scheduleDeletion(ctx hf.Context, app, image string) error {
 	call, err := Delete.Send(ctx, app, image, hf.Delay(72*time.Hour))
@@ -23,28 +42,26 @@ func scheduleDeletion(ctx hf.Context, app, image string) error {
 	if err != nil {
 		return err
 	}
-	return deletion(image).Set(ctx, id)
+	_, err = replaceDeletion(ctx, image, id)
+	return err
 }
 
 func cancelDeletion(ctx hf.Context, image string) error {
-	id, ok, err := deletion(image).Lookup(ctx)
+	id, err := replaceDeletion(ctx, image, "")
 	if err != nil {
 		return err
 	}
-	if !ok {
+	if id == "" {
 		return fmt.Errorf("choose an image of this app that was replaced in the last three days: %w", ErrNotKept)
 	}
-	if err := hf.Cancel(ctx, id); err != nil {
-		return err
-	}
-	return deletion(image).Clear(ctx)
+	return hf.Cancel(ctx, id)
 }
 
 func (a *App) delete(ctx hf.Context, image string) (hf.Void, error) {
-	if err := deletion(image).Clear(ctx); err != nil {
+	if _, err := replaceDeletion(ctx, image, ""); err != nil {
 		return hf.Void{}, err
 	}
-	// An operator can restart a deletion that a rollback has cancelled.
+	// A restart or a restore can bring back a deletion that a rollback has cancelled.
 	err := a.checkDomain(ctx, ctx.Invocation().Key, func(live domain) error {
 		if live.image == image {
 			return fmt.Errorf("%s is live again: %w", image, ErrWasLive)
@@ -54,6 +71,11 @@ func (a *App) delete(ctx hf.Context, image string) (hf.Void, error) {
 	if err != nil {
 		return hf.Void{}, err
 	}
+	_, err = Remove.Send(ctx, image)
+	return hf.Void{}, err
+}
+
+func (a *App) remove(ctx hf.Context, image string) (hf.Void, error) {
 	for _, region := range regions {
 		err := hf.Do(ctx, "stop in "+region, func(ctx context.Context) error {
 			return a.Platform.Stop(ctx, Instance{Region: region, Image: image})

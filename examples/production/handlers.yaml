@@ -44,7 +44,6 @@ spec:
           envFrom:
             - configMapRef: { name: holdfast-identity }
             - secretRef: { name: shop }
-            - secretRef: { name: s3 }
           volumeMounts:
             - { name: authorities, mountPath: /authorities }
           ports:

@@ -40,6 +40,9 @@ func (a *App) Definitions() []hf.Definition {
 		Switch.Handle(a.switchTo, hf.Private()),
 		RollBack.Handle(a.rollBack),
 		Delete.Handle(a.delete, hf.Private()),
+		Remove.Handle(a.remove, hf.Private()),
+		// A release that renames or changes declared state fails its check.
+		hf.States("domain", deletions),
 	}
 }
 

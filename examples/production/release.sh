@@ -12,4 +12,6 @@ go test ./...
 docker build --tag "$image" .
 docker push "$image"
 # In-flight workflows finish on the version that started them, so a release may add or remove steps.
-bash deploy-handlers.sh deploy shop "$version" "$image" --namespace shop --exec service/holdfast --strict --keep-in-flight "$@"
+checks=(--strict --keep-in-flight)
+if [[ " $* " == *" --no-check "* ]]; then checks=(); fi
+bash deploy-handlers.sh deploy shop "$version" "$image" --namespace shop --exec service/holdfast ${checks[@]+"${checks[@]}"} "$@"

@@ -19,7 +19,7 @@ backup:
   interval: 1h
   keep: 72
 
-envSecrets: [holdfast-env, s3]
+envSecrets: [holdfast-env]
 fileSecrets: [holdfast-tls, authorities]
 env:
   - { name: NODE_EXTRA_CA_CERTS, value: /etc/holdfast/authorities/ca.crt }

@@ -1,4 +1,4 @@
-/** What the example's page expects to exist: an empty cluster of two nodes, a MySQL pair, a bucket, a registry and Docker. */
+/** What the example's page expects to exist: an empty cluster of two nodes, a MySQL pair, two buckets, a registry and Docker. */
 
 import { mkdirSync, writeFileSync } from "node:fs";
 
@@ -14,8 +14,6 @@ import { RegistryServer } from "../../servers/registry-server.ts";
 import { relay } from "../../servers/relay.ts";
 import { S3Server } from "../../servers/s3-server.ts";
 import { PrimaryProxy } from "./primary-proxy.ts";
-
-export const BUCKET = "shop";
 
 export type Services = Awaited<ReturnType<typeof startServices>>;
 
@@ -38,7 +36,7 @@ export async function startServices(resources: AsyncDisposableStack) {
   const mysql = resources.use(await startMysql(folder));
   const primary = await PrimaryProxy.start(mysql);
   const store = resources.use(await S3Server.prepare(folder.file("s3")));
-  store.addBucket(BUCKET);
+  for (const name of ["backups", "uploads"]) store.addBucket(name);
   await store.start();
   const registry = resources.use(await RegistryServer.start(folder.file("registry"), {}));
   const docker = resources.adopt(await startDocker(), ({ stop }) => stop());
@@ -49,11 +47,15 @@ export async function startServices(resources: AsyncDisposableStack) {
     MYSQL_PRIMARY: primary.address,
     MYSQL_ADMIN: `mysql --socket ${mysql.primary.socket} --user root`,
     CA_FILE: folder.file("ca.pem"),
-    S3_BUCKET: BUCKET,
     S3_REGION: "us-east-1",
-    S3_KEY_ID: store.keys.AWS_ACCESS_KEY_ID,
-    S3_SECRET: store.keys.AWS_SECRET_ACCESS_KEY,
     S3_ENDPOINT: `https://${await relay(new URL(store.endpoint).port, { cert, key })}`,
+    // This S3 server has only one account.
+    BACKUP_BUCKET: "backups",
+    BACKUP_KEY_ID: store.keys.AWS_ACCESS_KEY_ID,
+    BACKUP_SECRET: store.keys.AWS_SECRET_ACCESS_KEY,
+    UPLOAD_BUCKET: "uploads",
+    UPLOAD_KEY_ID: store.keys.AWS_ACCESS_KEY_ID,
+    UPLOAD_SECRET: store.keys.AWS_SECRET_ACCESS_KEY,
   };
   return { folder, cluster, nodes, startNode, mysql, primary, store, docker, addresses };
 }

@@ -9,7 +9,7 @@ import { readBooks } from "./books.ts";
 import { readPageCommands } from "./example-page.ts";
 import { arrangePods, isolate, killHandlersAfterCommit, killPods, loseSecondNode } from "./faults.ts";
 import { ADD_STEP, releaseWith } from "./releases.ts";
-import { addVolumes, BUCKET } from "./services.ts";
+import { addVolumes } from "./services.ts";
 import { SERVERS, type Stack } from "./stack.ts";
 import type { Deployment, Traffic } from "./traffic.ts";
 
@@ -93,11 +93,11 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         },
       });
       assert.ok(
-        store.objectsIn(BUCKET).some((key) => key.startsWith("backups/")),
+        store.objectsIn("backups").some((key) => key.startsWith("holdfast/")),
         "The servers have stored no backup.",
       );
-      await stack.shell(`export AWS_ENDPOINT_URL=$S3_ENDPOINT AWS_ACCESS_KEY_ID=$S3_KEY_ID AWS_SECRET_ACCESS_KEY=$S3_SECRET
-        holdfast backup s3://${BUCKET}/after-outage && holdfast doctor s3://${BUCKET}/after-outage`);
+      await stack.shell(`export AWS_ENDPOINT_URL=$S3_ENDPOINT AWS_ACCESS_KEY_ID=$BACKUP_KEY_ID AWS_SECRET_ACCESS_KEY=$BACKUP_SECRET
+        holdfast backup s3://backups/after-outage && holdfast doctor s3://backups/after-outage`);
     },
   },
 
