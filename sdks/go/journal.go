@@ -167,6 +167,12 @@ func (s *session) issue(command *wire.Command, isHandlers bool) *wire.Command {
 	}
 	recorded := s.peek()
 	if recorded == nil {
+		if s.kept != nil && s.keyring != nil {
+			if err := s.kept.reuseCiphertext(command, s.keyring, s.payloadPlace(command)); err != nil {
+				s.failAttempt(describeError(&pauseError{err: err}))
+				return nil
+			}
+		}
 		s.addMetadata(command, isHandlers)
 		s.send(command)
 		return command

@@ -3,11 +3,13 @@ package holdfast
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
@@ -37,6 +39,7 @@ type keptCommand struct {
 		Journal      string
 		CompletionID uint32
 	}
+	plaintext []byte // of a payload, once it has been decrypted
 }
 
 func (k *keptCommand) result() wire.Result {
@@ -58,7 +61,7 @@ type occurrence struct {
 type keptCommands struct {
 	byOccurrence map[occurrence]*keptCommand
 	seen         map[string]int            // has an entry for each identity of the original
-	byPayload    map[string][]*keptCommand // by identity without the hash; Value is the payload
+	byPayload    map[string][]*keptCommand // by identity without the hash; Value is the payload, or nil
 	steps        map[uint32]*keptCommand
 	expected     []*keptCommand
 	failures     []uint32 // the positions of failed results
@@ -76,7 +79,7 @@ func parseKeptCommands(text string) (*keptCommands, error) {
 		k.byOccurrence[occurrence{command.Identity, command.Occurrence}] = command
 		k.seen[command.Identity] = 0
 		hash, identity, _ := strings.Cut(command.Identity, ":")
-		if _, err := strconv.ParseInt(hash, 10, 64); err == nil && command.Value != nil {
+		if _, err := strconv.ParseInt(hash, 10, 64); err == nil {
 			k.byPayload[identity] = append(k.byPayload[identity], command)
 		}
 		if command.FailuresBefore != nil {
@@ -98,6 +101,9 @@ func (k *keptCommands) next(identity string) *keptCommand {
 func (k *keptCommands) count(command *wire.Command) bool {
 	identity := commandIdentity(command)
 	if identity == "" {
+		if call := callIdentity(command); k.byPayload[call] != nil {
+			k.next(hashedIdentity(command.Value, call))
+		}
 		return false
 	}
 	byOrder := k.next(identity)
@@ -124,21 +130,89 @@ func (k *keptCommands) restorePayload(command *wire.Command, identity string) {
 	if command.ValueType == nil || len(k.byPayload[identity]) == 0 {
 		return
 	}
-	payload := &command.Result.Value
-	if command.Type == wire.TypeEmitEvent {
-		payload = &command.Value
-	} else if command.Stream != nil && len(command.Stream.Items) == 1 {
-		payload = &command.Stream.Items[0]
-	}
-	if exact := fmt.Sprint(hash32(*payload), ":", identity); k.byOccurrence[occurrence{exact, k.seen[exact]}] != nil {
+	payload := payloadField(command)
+	if payload == nil || k.isNext(hashedIdentity(*payload, identity)) {
 		return
 	}
 	for _, kept := range k.byPayload[identity] {
-		if k.seen[kept.Identity] <= kept.Occurrence && value.Same(command.ValueType, kept.Value, *payload) {
+		if kept.Value != nil && k.seen[kept.Identity] <= kept.Occurrence && value.Same(command.ValueType, kept.Value, *payload) {
 			*payload = kept.Value
 			return
 		}
 	}
+}
+
+// reuseCiphertext gives a new command the stored payload of the original's command with an equal value, because that
+// value has another ciphertext now. The hashes then match: in count, in the server, and in the plan of a later restart.
+// It returns an error if the command may repeat one whose payload cannot be compared.
+func (k *keptCommands) reuseCiphertext(command *wire.Command, keys *encryption.Keyring, place encryption.Place) error {
+	identity, payload := cmp.Or(commandIdentity(command), callIdentity(command)), payloadField(command)
+	if k.byPayload[identity] == nil || payload == nil || command.Undoes != 0 ||
+		k.isNext(identity) || k.isNext(hashedIdentity(*payload, identity)) {
+		return nil
+	}
+	plaintext, err := keys.Open(*payload, place)
+	if err != nil {
+		return err
+	}
+	var problem error
+	for _, kept := range k.byPayload[identity] {
+		if k.seen[kept.Identity] > kept.Occurrence {
+			continue
+		}
+		if err := kept.decrypt(keys, place); err != nil {
+			problem = err
+		} else if value.Same(command.ValueType, kept.plaintext, plaintext) {
+			*payload = kept.Value
+			return nil
+		}
+	}
+	if problem == nil {
+		return nil
+	}
+	return fmt.Errorf("the restart cannot tell whether %s repeats kept work: %w. To repeat the work, cancel this invocation, "+
+		"and restart the original with --rerun", place, problem)
+}
+
+func (k *keptCommand) decrypt(keys *encryption.Keyring, place encryption.Place) (err error) {
+	if k.Value == nil {
+		return errors.New("the server did not supply the original's value")
+	}
+	if k.plaintext == nil {
+		k.plaintext, err = keys.Open(k.Value, place)
+	}
+	return err
+}
+
+func (k *keptCommands) isNext(identity string) bool {
+	return k.byOccurrence[occurrence{identity, k.seen[identity]}] != nil
+}
+
+func hashedIdentity(payload []byte, identity string) string {
+	return fmt.Sprint(hash32(payload), ":", identity)
+}
+
+// payloadField returns nil unless the command has one value that can identify it.
+func payloadField(c *wire.Command) *[]byte {
+	switch {
+	case c.Type == wire.TypeCall || c.Type == wire.TypeOneWayCall || c.Type == wire.TypeEmitEvent:
+		return &c.Value
+	case c.Stream != nil && len(c.Stream.Items) == 1:
+		return &c.Stream.Items[0]
+	case c.Result.Kind == wire.ResultValue:
+		return &c.Result.Value
+	}
+	return nil
+}
+
+// callIdentity returns "" unless c is a call. The server matches calls itself, so a keptCommand with this identity keeps
+// nothing. It only supplies the ciphertext of the original's input.
+func callIdentity(c *wire.Command) string {
+	if c.Type != wire.TypeCall && c.Type != wire.TypeOneWayCall {
+		return ""
+	}
+	t := c.Target
+	return "call:[" + value.Quote(t.Scope) + "," + value.Quote(t.Service) + "," + value.Quote(t.Handler) + "," + value.Quote(t.Key) + "]"
 }
 
 func (k *keptCommands) countResult(n notification) {

@@ -13,31 +13,35 @@ import (
 
 // encryptCommand encrypts the value that a command of the application passes on. It needs no lock.
 func (s *session) encryptCommand(c *wire.Command) {
-	keys := s.keyring
-	if keys == nil {
+	if s.keyring == nil {
 		return
 	}
-	switch t := c.Target; c.Type {
-	case wire.TypeCall, wire.TypeOneWayCall:
-		c.Value = keys.Seal(c.Value, encryption.Place{Kind: encryption.Input, Service: t.Service, Handler: t.Handler, Key: t.Key, Scope: t.Scope})
-	case wire.TypeSetState:
-		c.Value = keys.Seal(c.Value, s.keyedPlace(encryption.State, c.Key))
-	case wire.TypeEmitEvent:
-		c.Value = keys.Seal(c.Value, eventPlace(c.Event))
-	case wire.TypeCompletePromise:
-		c.Result = s.encryptResult(c.Result, s.keyedPlace(encryption.Promise, c.Key))
-	case wire.TypeCompleteAwakeable:
-		c.Result = s.encryptResult(c.Result, encryption.AwakeablePlace(c.ID))
-	case wire.TypeSendSignal:
-		c.Result = s.encryptResult(c.Result, encryption.Place{Kind: encryption.Signal, InvocationID: c.ID, Name: c.SignalName})
+	if c.Type == wire.TypeSetState {
+		c.Value = s.keyring.Seal(c.Value, s.payloadPlace(c))
+	} else if payload := payloadField(c); payload != nil {
+		*payload = s.keyring.Seal(*payload, s.payloadPlace(c))
 	}
 }
 
-func (s *session) encryptResult(result wire.Result, place encryption.Place) wire.Result {
-	if result.Kind == wire.ResultValue {
-		result.Value = s.keyring.Seal(result.Value, place)
+// payloadPlace returns the zero Place for a command that passes on no value.
+func (s *session) payloadPlace(c *wire.Command) encryption.Place {
+	switch t := c.Target; c.Type {
+	case wire.TypeCall, wire.TypeOneWayCall:
+		return encryption.Place{Kind: encryption.Input, Service: t.Service, Handler: t.Handler, Key: t.Key, Scope: t.Scope}
+	case wire.TypeSetState:
+		return s.keyedPlace(encryption.State, c.Key)
+	case wire.TypeEmitEvent:
+		return eventPlace(c.Event)
+	case wire.TypeCompletePromise:
+		return s.keyedPlace(encryption.Promise, c.Key)
+	case wire.TypeCompleteAwakeable:
+		return encryption.AwakeablePlace(c.ID)
+	case wire.TypeSendSignal:
+		return encryption.Place{Kind: encryption.Signal, InvocationID: c.ID, Name: c.SignalName}
+	case wire.TypeWriteStream:
+		return streamTarget{name: c.Stream.Key, scope: c.Stream.Scope}.place()
 	}
-	return result
+	return encryption.Place{}
 }
 
 // encryptStep needs no lock.

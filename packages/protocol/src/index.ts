@@ -9,7 +9,10 @@ export {
 export { countNoun, formatNumber, pluralNoun } from "./text/pluralize.ts";
 export { formatExecutionCount, invocationStatusNote } from "./admin/invocation-text.ts";
 export {
+  callIdentity,
   commandIdentity,
+  identityWithoutHash,
+  isCallInputIdentity,
   isInheritedAsApplied,
   commandBodyHash,
   commandPayload,

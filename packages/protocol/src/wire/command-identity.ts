@@ -42,6 +42,25 @@ export function commandIdentity(command: Command): string | undefined {
   }
 }
 
+/**
+ * Identifies the location of a call's input. The engine matches calls itself, so an `InheritedCommand` with this identity keeps
+ * nothing. It only supplies the ciphertext of the original's input.
+ */
+export function callIdentity(command: Command): string | undefined {
+  if (!("parameter" in command)) return undefined;
+  return `call:${JSON.stringify([command.scope ?? "", command.service, command.handler, command.key])}`;
+}
+
+/** Returns the identity from which `commandBodyHash` has computed `hashed`, or undefined if `hashed` contains no hash. */
+export function identityWithoutHash(hashed: string): string | undefined {
+  return /^-?\d+:(.*)$/s.exec(hashed)?.[1];
+}
+
+/** True for an identity that `commandBodyHash` has computed from a `callIdentity`. */
+export function isCallInputIdentity(hashed: string): boolean {
+  return identityWithoutHash(hashed)?.startsWith("call:") === true;
+}
+
 /** Returns the values that a call, an event, an append or a signal carries. */
 export function commandPayload(command: Command): readonly Uint8Array[] {
   if ("parameter" in command) return [command.parameter];
@@ -51,8 +70,8 @@ export function commandPayload(command: Command): readonly Uint8Array[] {
 }
 
 /** Identifies a command whose order can change by the 32-bit FNV-1a hash of its payload. */
-export function commandBodyHash(command: Command): string | undefined {
-  const [identity, payload] = [commandIdentity(command), commandPayload(command)];
+export function commandBodyHash(command: Command, identity = commandIdentity(command)): string | undefined {
+  const payload = commandPayload(command);
   if (identity === undefined || payload.length === 0) return undefined;
   let hash: number | undefined;
   for (const bytes of payload) hash = hash32(bytes, hash);

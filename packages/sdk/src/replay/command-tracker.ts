@@ -16,7 +16,7 @@ import {
   type StepRole,
 } from "@holdfast/protocol";
 
-import type { Environment } from "./environment.ts";
+import type { Environment, ValuePlace } from "./environment.ts";
 import { InheritedCommandMatcher } from "./inherited-commands.ts";
 import { isSameCommand, journalMismatchError, type JournalMismatch } from "./journal-mismatch.ts";
 import type { CtxCallPositions } from "./unjournaled-call-tracker.ts";
@@ -128,6 +128,16 @@ export class CommandTracker {
     return this.kept !== undefined && this.remaining === 0 && this.cancels === 0
       ? this.kept.rejectRenamed(command, failures)
       : undefined;
+  }
+
+  /** See `InheritedCommandMatcher.reusePayload`. */
+  reusePayload(
+    command: Command,
+    values: { keyed(kind: "list", name: string): ValuePlace },
+  ): Error | undefined {
+    const { codec } = this.#environment;
+    if (this.kept === undefined || codec.isRandomized !== true) return undefined;
+    return this.kept.reusePayload(command, codec, (name) => values.keyed("list", name));
   }
 
   /** The number of recorded commands that the code has not reissued. */

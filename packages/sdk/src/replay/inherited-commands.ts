@@ -1,6 +1,11 @@
 /** Recognizes the commands that a restart keeps beyond its copied journal. See `InheritedCommand`. */
 import {
+  callIdentity,
+  commandPayload,
   decodeBase64,
+  encodeBase64,
+  encodeValue,
+  identityWithoutHash,
   commandIdentity,
   MessageType,
   commandBodyHash,
@@ -19,10 +24,16 @@ export class InheritedCommandMatcher {
   readonly #steps = new Map<number, InheritedCommand>();
   /** The expected steps that the handler has not reached. */
   readonly #expected: Set<InheritedCommand>;
+  /** The commands that their payload identifies, by their identity without the hash. */
+  readonly #byPayload = new Map<string, InheritedCommand[]>();
+  readonly #plaintexts = new Map<InheritedCommand, string>();
 
   constructor(commands: readonly InheritedCommand[]) {
     this.#expected = new Set(commands.filter(({ failuresBefore }) => failuresBefore !== undefined));
     for (const command of commands) {
+      const unhashed = identityWithoutHash(command.identity);
+      if (unhashed !== undefined && this.#byPayload.get(unhashed)?.push(command) === undefined)
+        this.#byPayload.set(unhashed, [command]);
       const same = this.#byIdentity.get(command.identity) ?? {
         seen: 0,
         kept: new Map<number, InheritedCommand>(),
@@ -34,11 +45,65 @@ export class InheritedCommandMatcher {
 
   /** Returns true if the command is kept. Call it once for each command, in journal order. */
   count(command: Command): boolean {
+    const call = callIdentity(command);
+    if (call !== undefined && this.#byPayload.has(call)) this.#next(commandBodyHash(command, call));
     const [byOrder, byPayload] = [this.#next(commandIdentity(command)), this.#next(commandBodyHash(command))];
     if (byOrder !== undefined && command.type === MessageType.Run)
       this.#steps.set(command.completionId, byOrder);
     if (byOrder !== undefined) this.#expected.delete(byOrder);
     return (byOrder ?? byPayload) !== undefined;
+  }
+
+  /**
+   * Gives a new command the stored payload of the original's command with an equal value, because a randomized codec encodes that
+   * value differently now. The hashes then match: here, in the engine, and in the plan of a later restart. Call it before `count`.
+   * Returns an error if the command may repeat one whose payload cannot be compared.
+   */
+  reusePayload(
+    command: Command,
+    codec: Environment["codec"],
+    listLocation: (name: string) => ValuePlace,
+  ): PauseError | undefined {
+    const identity = commandIdentity(command) ?? callIdentity(command);
+    const originals = identity === undefined ? undefined : this.#byPayload.get(identity);
+    const [payload, ...others] = commandPayload(command);
+    if (originals === undefined || payload === undefined || command.undoes !== undefined) return undefined;
+    if (this.#isNext(identity) || this.#isNext(commandBodyHash(command, identity))) return undefined;
+    const location = payloadLocation(command, listLocation);
+    if (location === undefined) return undefined;
+    const plaintextOf = (bytes: Uint8Array): string =>
+      encodeBase64(encodeValue(codec.decode(bytes, location), "the value"));
+    let [plaintext, problem]: Array<string | undefined> = [];
+    for (const original of originals) {
+      if ((this.#byIdentity.get(original.identity)?.seen ?? 0) > original.occurrence) continue;
+      if (original.value === undefined) {
+        problem = "The server did not supply the original's value.";
+        continue;
+      }
+      // The server supplies only the payloads of commands with one item.
+      if (others.length > 0) continue;
+      const stored = (): Uint8Array => decodeBase64(original.value ?? "") ?? new Uint8Array();
+      try {
+        plaintext ??= plaintextOf(payload);
+        if (!this.#plaintexts.has(original)) this.#plaintexts.set(original, plaintextOf(stored()));
+      } catch (error) {
+        problem = error instanceof Error ? error.message : String(error);
+        continue;
+      }
+      if (this.#plaintexts.get(original) !== plaintext) continue;
+      Object.assign(command, payloadFields(command, stored()));
+      return undefined;
+    }
+    if (problem === undefined) return undefined;
+    return new PauseError(
+      `The restart cannot tell whether a new ${location.kind} value repeats kept work. ${problem} ` +
+        "To repeat the work, cancel this invocation, and restart the original with --rerun",
+    );
+  }
+
+  #isNext(identity = ""): boolean {
+    const same = this.#byIdentity.get(identity);
+    return same?.kept.has(same.seen) === true;
   }
 
   /** Returns an error if a new step may be a kept step under another name, whose work it would repeat. */
@@ -71,6 +136,46 @@ export class InheritedCommandMatcher {
   step(completionId: number): InheritedCommand | undefined {
     return this.#steps.get(completionId);
   }
+}
+
+/** Returns the location for which the command's payload was encoded. */
+function payloadLocation(
+  command: Command,
+  listLocation: (name: string) => ValuePlace,
+): ValuePlace | undefined {
+  const scope = "scope" in command &&
+    command.scope !== undefined &&
+    command.scope !== "" && { scope: command.scope };
+  switch (command.type) {
+    case MessageType.Call:
+    case MessageType.OneWayCall:
+      return {
+        kind: "input",
+        service: command.service,
+        handler: command.handler,
+        key: command.key,
+        ...scope,
+      };
+    case MessageType.EmitEvent:
+      return { kind: "event", name: command.event, key: command.key, ...scope };
+    case MessageType.WriteStream:
+      return { kind: "stream", name: command.key, ...scope };
+    case MessageType.AppendList:
+      return listLocation(command.key);
+    case MessageType.SendSignal:
+      return { kind: "signal", invocationId: command.target, name: command.signalName ?? "" };
+    case MessageType.CompleteAwakeable:
+      return { kind: "awakeable", id: command.awakeableId };
+    default:
+      return undefined;
+  }
+}
+
+/** The inverse of `commandPayload`. */
+function payloadFields(command: Command, value: Uint8Array): object {
+  if ("parameter" in command) return { parameter: value };
+  if ("items" in command) return { items: [value] };
+  return command.type === MessageType.EmitEvent ? { value } : { result: { kind: "value", value } };
 }
 
 /** Returns the result of a kept step at its new location. A codec can bind a value to its location, so it is encoded again. */

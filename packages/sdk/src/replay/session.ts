@@ -517,6 +517,8 @@ export class HandlerSession implements SdkSessionPort {
     if (this.#ignores(entry)) return undefined;
     const recorded = this.#commands.peek();
     if (recorded === undefined) {
+      const undecided = this.#commands.reusePayload(command, this.values);
+      if (undecided !== undefined) return void this.failWith(undecided);
       this.#hasAddedEntries = true;
       if (this.isInCleanup) (command as { isCleanup?: true }).isCleanup = true;
       this.#commands.add(command, entry);

@@ -13,6 +13,7 @@ import {
   decodeMessage,
   encodeBase64,
   commandIdentity,
+  isCallInputIdentity,
   stepDedupName,
   MessageType,
   commandBodyHash,
@@ -30,6 +31,7 @@ import type { JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
 import { isStepDone, isObsoleteFailure, type Step } from "../journal/journal-step.ts";
 import type { RestartCommandMatcher } from "./command-matching.ts";
+import type { SuppliedCiphertexts } from "./encrypted-payloads.ts";
 import type { RestartQuestionArgs, RestartStepFate } from "./step-decisions.ts";
 
 /** The point at which the restart begins. `before` is the index of the first command that it does not copy. */
@@ -81,12 +83,15 @@ function payloadEncoder(
   tables: Tables,
   { row }: JournalAnalysis,
   usedBytes: number,
+  ciphertexts: SuppliedCiphertexts,
 ): (step: Step) => Pick<InheritedCommand, "value"> {
   const isNeeded = tables.deployments.get(tables.service(row.target.service)?.deployment ?? "")?.manifest
     .evolvesStructs;
   let [count, bytes] = [0, usedBytes];
-  return ({ command }) => {
-    const [payload] = commandPayload(command);
+  return (step) => {
+    const ciphertext = ciphertexts.of(step);
+    if (ciphertext !== undefined) return { value: ciphertext };
+    const [payload] = commandPayload(step.command);
     if (isNeeded !== true || payload === undefined) return {};
     count += 1;
     bytes += payload.length;
@@ -100,10 +105,10 @@ export function* collectInheritedCommands(
   { history, choices }: RestartQuestionArgs,
   { before, budget }: RestartCutoff,
   steps: ReadonlySet<Step>,
-  { isOrdered, isExpected }: RestartCommandMatcher,
+  { isOrdered, isExpected, ciphertexts }: RestartCommandMatcher,
 ): PausableWork<readonly InheritedCommand[]> {
   const { row } = history;
-  const payloadOf = payloadEncoder(tables, history, budget.bytes);
+  const payloadOf = payloadEncoder(tables, history, budget.bytes, ciphertexts);
   const kept: InheritedCommand[] = [];
   const counts = new Map<string, number>();
   // The SDK also counts rejected signals and awakeables. Counting too many only extends the check.
@@ -138,7 +143,7 @@ export function* collectInheritedCommands(
     });
   }
   const isUnreached = ({ identity, occurrence }: InheritedCommand): boolean =>
-    occurrence < 0 || occurrence >= (counts.get(identity) ?? 0);
+    !isCallInputIdentity(identity) && (occurrence < 0 || occurrence >= (counts.get(identity) ?? 0));
   const unreached = (row.inherited?.kept ?? []).filter(isUnreached);
   // The operator states that a new step, at which the invocation has paused, is not a renamed one.
   const names = unreached

@@ -4,6 +4,7 @@ import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/pro
 
 import { mayOverrideEffect, isStepDone, stepLabel, type Step } from "../journal/journal-step.ts";
 import { tryParseExactJson } from "../values/json-edit.ts";
+import { hasEncryptedPayload, type SuppliedCiphertexts } from "./encrypted-payloads.ts";
 import { eachJsonScalar } from "./input-edit.ts";
 import { stepBodyContainsId, idsChangedByRestart } from "./restart-point.ts";
 import { askOperator, type RestartPlanContext } from "./step-decisions.ts";
@@ -17,9 +18,10 @@ export type RestartCommandMatcher = {
   readonly isFixed: (step: Step) => boolean;
   /** True if the handler must reach this step before any step that the original did not have. */
   readonly isExpected: (step: Step) => boolean;
+  /** Has the encrypted payloads that `confirm` has relied on. */
+  readonly ciphertexts: SuppliedCiphertexts;
 };
 
-const ENCRYPTED = "$encrypted";
 /** A shorter value appears within other values by chance. With more values, every payload counts as containing one. */
 const [OLD_LENGTH_MIN, OLD_VALUES_MAX] = [3, 1_000];
 
@@ -35,16 +37,13 @@ function payloadTest(replaced: readonly Step[]): (step: Step) => boolean {
   const long = [...all].filter(({ length }) => length >= OLD_LENGTH_MIN);
   const isOld = (value: string): boolean =>
     all.has(value) || long.length > OLD_VALUES_MAX || long.some((old) => value.includes(old));
-  // Only the input of a call is encrypted in the same way each time.
-  return ({ command, callee }) =>
-    scalarsOf(commandPayload(command)).some(
-      (value) => isOld(value) || (value === ENCRYPTED && callee === undefined),
-    );
+  return ({ command }) => scalarsOf(commandPayload(command)).some(isOld);
 }
 
 /** `before` is the index of the first reissued command, and `reread` that of the first read that may return a new value. */
 export function* createRestartCommandMatcher(
   decisions: RestartPlanContext,
+  ciphertexts: SuppliedCiphertexts,
   before: number,
   reread = Infinity,
 ): PausableWork<RestartCommandMatcher> {
@@ -86,9 +85,25 @@ export function* createRestartCommandMatcher(
       "keep";
     if (step === contingent && !keeps("cannot-keep", "it followed a race that may now have another winner"))
       return false;
-    if (isOrdered(step) || (step.index >= cause.end && !hasNamesake(step))) return true;
-    if (step.role !== undefined || edit !== undefined)
+    if (isOrdered(step)) return true;
+    const isSingleAfterFailure = step.index >= cause.end && !hasNamesake(step);
+    if (!isSingleAfterFailure && (step.role !== undefined || edit !== undefined))
       return keeps("cannot-keep", "it cannot be distinguished from others with the same name", ["rerun"]);
+    // The plan cannot see whether an encrypted payload contains a result or an ID that changes, so it always asks.
+    if (hasEncryptedPayload(step)) {
+      const blocker = ciphertexts.add(step);
+      const only = "only its encrypted input identifies it";
+      if (blocker === undefined)
+        return keeps("changed-input", `${only}, which may change with a new result or ID`);
+      // Only the input of a call has the same ciphertext each time, until the current key changes.
+      return "parameter" in step.command
+        ? keeps(
+            "changed-input",
+            `${only}. It runs again if the encryption key has changed, because ${blocker}`,
+          )
+        : keeps("cannot-keep", `${only}, but ${blocker}`, ["rerun"]);
+    }
+    if (isSingleAfterFailure) return true;
     // The engine recognizes a call regardless of its caller's IDs, but the SDK compares the whole payload of other commands.
     const mayChange =
       isRedeployed ||
@@ -109,7 +124,7 @@ export function* createRestartCommandMatcher(
     step.role !== undefined &&
     isKeptAction(step) &&
     step.index < Math.min(firstOpen, cause.end, reread);
-  return { isOrdered, confirm, isFixed, isExpected };
+  return { isOrdered, confirm, isFixed, isExpected, ciphertexts };
 }
 
 /** Finds the commands that depend on results that can arrive in a different order, and counts the commands of each name. */

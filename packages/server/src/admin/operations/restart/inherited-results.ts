@@ -43,6 +43,7 @@ import {
   type RestartCutoff,
 } from "./collect-inherited.ts";
 import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
+import { hasEncryptedPayload, SuppliedCiphertexts } from "./encrypted-payloads.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { reusedUuidWarning, warnOfComputedInputs } from "./plan-warnings.ts";
 import { signalsToDrop } from "./restart-point.ts";
@@ -81,7 +82,8 @@ export function* planRestartInheritance(
 ): PausableWork<InheritedWork> {
   const { history, cause, edit } = decisions;
   const { row, work } = history;
-  const matching = yield* createRestartCommandMatcher(decisions, cut.before, state.read?.index);
+  const ciphertexts = ciphertextsFor(tables, decisions, cut);
+  const matching = yield* createRestartCommandMatcher(decisions, ciphertexts, cut.before, state.read?.index);
   const { isOrdered } = matching;
   const fates = new Map(decisions.fates);
   const calls: InheritedCall[] = [];
@@ -116,6 +118,7 @@ export function* planRestartInheritance(
   const written = yield* planStateInheritance(decisions, state, cut.before);
   const kept = [
     ...(yield* collectInheritedCommands(tables, decisions, cut, keptLater, matching)),
+    ...(yield* ciphertexts.callInputs(history, row.inherited?.kept)),
     ...written.kept,
   ];
   cut.budget.entries +=
@@ -135,6 +138,15 @@ export function* planRestartInheritance(
     ...(written.state && { state: written.state }),
   };
   return { inherited, keptLater };
+}
+
+function ciphertextsFor(
+  tables: Tables,
+  { history, deployment }: Pick<RestartPlanContext, "history" | "deployment">,
+  { budget }: RestartCutoff,
+): SuppliedCiphertexts {
+  const id = deployment ?? tables.service(history.row.target.service)?.deployment ?? "";
+  return new SuppliedCiphertexts(tables.deployments.get(id)?.manifest, budget.bytes);
 }
 
 /** A call without a result is also kept if its callee is in flight or has succeeded since. Asks if it followed an undone step. */
@@ -339,6 +351,7 @@ export function* inheritUnknownSteps(
   if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
   const namesakes = Map.groupBy(unknown.size === 0 ? [] : history.work, stepLabel);
   const calls: InheritedCall[] = [];
+  const ciphertexts = ciphertextsFor(tables, { ...options, history }, cut);
   for (const step of unknown) {
     yield 3 * ROW_READ_COST;
     const { command } = step;
@@ -362,16 +375,29 @@ export function* inheritUnknownSteps(
       (edit.oldValueInNameOf(step) !== undefined || (step.role === undefined && !takesAnyInput))
     )
       cannotKeep({ ...options, history }, step, "it cannot be recognized after the edit");
-    else if ("parameter" in command)
+    else if ("parameter" in command) {
+      if (!takesAnyInput || isInFlight) supplyInput({ ...options, history }, step, ciphertexts);
       calls.push({
         ...(yield* fingerprintsOf(tables, command, history.row)),
         takesAnyInput,
         ...(isInFlight && { callee: called.row.id }),
         inherited: inherited ?? NOTHING_INHERITED,
       });
+    }
   }
   const keys = yield* inheritStepKeys(history, cut, (step) =>
     unknown.has(step) ? "retry" : step.outcome === "undone" ? "repeat" : undefined,
   );
-  return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };
+  if (keys.bases.length + keys.steps.length + calls.length === 0) return undefined;
+  const kept = yield* ciphertexts.callInputs(history);
+  for (const { value = "" } of kept) cut.budget.bytes += value.length;
+  return { keys, calls, ...(kept.length > 0 && { kept }) };
+}
+
+/** Lets the restart recognize a call by its input after a key rotation, or asks. */
+function supplyInput(context: RestartQuestionArgs, step: Step, ciphertexts: SuppliedCiphertexts): void {
+  const blocker = hasEncryptedPayload(step) ? ciphertexts.add(step) : undefined;
+  if (blocker === undefined) return;
+  const reason = `${stepLabel(step)} may have taken effect, and is not recognized if the encryption key has changed, because ${blocker}`;
+  askOperator(context, step, "changed-input", reason, ["keep"]);
 }

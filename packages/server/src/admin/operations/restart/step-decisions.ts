@@ -7,7 +7,13 @@ import {
   type Tables,
   type PausableWork,
 } from "@holdfast/engine";
-import { CLOCK_STEP_NAME, commandIdentity, MessageType, type RestartQuestion } from "@holdfast/protocol";
+import {
+  CLOCK_STEP_NAME,
+  commandIdentity,
+  isCallInputIdentity,
+  MessageType,
+  type RestartQuestion,
+} from "@holdfast/protocol";
 
 import {
   callFailureOf,
@@ -358,7 +364,7 @@ export function* mayDependOnState(tables: Tables, step: Step, depth: number): Pa
 export function inheritsResults(inherited: RestartInheritance | undefined): boolean {
   const { kept = [], calls = [], state } = inherited ?? {};
   return (
-    kept.some(({ identity }) => identity !== CLOCK_IDENTITY) ||
+    kept.some(({ identity }) => identity !== CLOCK_IDENTITY && !isCallInputIdentity(identity)) ||
     calls.some((call) => call.isKept === true || inheritsResults(call.inherited)) ||
     (state?.writes?.length ?? 0) > 0
   );

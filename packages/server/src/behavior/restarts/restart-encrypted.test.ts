@@ -1,0 +1,162 @@
+/** Tests how a restart recognizes kept commands whose payload is encrypted. */
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+
+import { isInheritedAsApplied, readRestartQuestions } from "@holdfast/protocol";
+import {
+  aesGcmCodec,
+  event,
+  handler,
+  inProcessEndpoint,
+  object,
+  service,
+  type ObjectContext,
+  type ValueCodec,
+  type ValuePlace,
+} from "@holdfast/sdk";
+
+import { TestEngine } from "../../hosts/embedded/test-engine.ts";
+import { Bank, FROM_FAILED, questionsOf, restart } from "../../hosts/embedded/testing/bank.ts";
+import { journalOf, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+
+const paid = event("paid");
+
+/** The first key is current. */
+function codecWith(...ids: string[]): ValueCodec {
+  const keys = Object.fromEntries(ids.map((id) => [id, new Uint8Array(32).fill(id.charCodeAt(0))]));
+  return aesGcmCodec({ keys, current: ids[0] ?? "", acceptPlain: ["input"] });
+}
+
+type Pay = (who: string) => Promise<void>;
+type Work = (ctx: ObjectContext, who: string, pay: Pay) => unknown;
+
+/** Runs `work` for x and y in branches whose order can change, between a hold, which is undone, and a refused charge. */
+async function failed(t: TestContext, work: Work, sdk?: string) {
+  const bank = new Bank();
+  let current = codecWith("old");
+  // Steps keep their key, so that a missing key affects only the comparison of payloads.
+  const codecAt = ({ kind }: ValuePlace): ValueCodec => (kind === "step" ? codecWith("steps") : current);
+  const codec: ValueCodec = {
+    isRandomized: true,
+    encode: (value, root, place) => codecAt(place).encode(value, root, place),
+    decode: (bytes, place) => codecAt(place).decode(bytes, place),
+  };
+  const payments = service("payments", {
+    pay: (ctx, who: string) => bank.charge(ctx, who),
+    notify: handler({ on: paid }, (ctx, who: string) => bank.charge(ctx, who)),
+  });
+  const shop = object("shop", {
+    async run(ctx) {
+      await bank.charge(ctx, "hold", { undo() {} });
+      const pay: Pay = (who) => ctx.call(payments.pay, who);
+      await Promise.all(
+        ["x", "y"].map((who) => ctx.run(`check ${who}`, () => {}).then(() => work(ctx, who, pay))),
+      );
+      await bank.charge(ctx, "bob");
+    },
+  });
+  const endpoint = inProcessEndpoint([shop, payments], { log: () => {}, codec });
+  if (sdk !== undefined) Object.assign(endpoint.manifest, { sdk });
+  const engine = await TestEngine.open(
+    { services: [], log: () => {} },
+    { endpoints: new Map([["embedded", endpoint]]) },
+  );
+  t.after(() => engine.close());
+  bank.refused.add("bob");
+  const { invocationId: id } = await engine.send(shop.run, "cart");
+  await engine.advance("1m");
+  bank.clearFailures();
+  const charged = () => bank.charged.filter((who) => who !== "hold").toSorted();
+  return { bank, engine, id, charged, useKeys: (...ids: string[]) => void (current = codecWith(...ids)) };
+}
+
+async function restartKeepingAll(engine: TestEngine, id: string): Promise<string> {
+  try {
+    return await restart(engine, id);
+  } catch (error) {
+    return restart(engine, id, { ...FROM_FAILED, keep: readRestartQuestions(error).map(({ name }) => name) });
+  }
+}
+
+const emit: Work = (ctx, who) => ctx.emit(paid, who);
+const call: Work = (_ctx, who, pay) => pay(who);
+
+for (const [name, work] of Object.entries({ events: emit, calls: call })) {
+  test(`a restart keeps encrypted ${name} after a key rotation, and so does the next restart`, async (t) => {
+    const { bank, engine, id, charged, useKeys } = await failed(t, work);
+    useKeys("new", "old");
+    bank.refused.add("bob");
+    const second = await restartKeepingAll(engine, id);
+    assert.deepEqual(charged(), ["x", "y"]);
+    bank.clearFailures();
+    await restartKeepingAll(engine, second);
+    assert.deepEqual(charged(), ["bob", "x", "y"]);
+  });
+
+  test(`a second restart keeps encrypted ${name} that the first one did not reach`, async (t) => {
+    const { bank, engine, id, charged, useKeys } = await failed(t, work);
+    useKeys("new", "old");
+    bank.refused.add("hold");
+    const second = await restartKeepingAll(engine, id);
+    bank.clearFailures();
+    await restartKeepingAll(engine, second);
+    assert.deepEqual(charged(), ["bob", "x", "y"]);
+  });
+
+  test(`a restart pauses until it can decrypt the kept ${name}`, async (t) => {
+    const { engine, id, charged, useKeys } = await failed(t, work);
+    useKeys("new");
+    const second = await restartKeepingAll(engine, id);
+    assert.equal(statusOf(engine, second), "paused");
+    assert.match(
+      JSON.stringify(rowOf(engine, second).lastFailure),
+      /cannot tell whether a new \w+ value repeats/,
+    );
+    useKeys("new", "old");
+    await engine.handle(second).act("resume");
+    await engine.advance("1m");
+    assert.deepEqual(charged(), ["bob", "x", "y"]);
+  });
+}
+
+const RECEIVER = "inv_1lNOi4DafUg14woVZY5cPXrTJ1mhEOtHEJ";
+const OTHER_WORK: Record<string, Work> = {
+  appends: (ctx, who) => ctx.state.list("paid").append(who),
+  signals: (ctx, who) => ctx.sendSignal(RECEIVER, "paid", who),
+  "stream items": (ctx, who) => ctx.stream("paid").write(who),
+};
+
+for (const [name, work] of Object.entries(OTHER_WORK))
+  test(`a restart keeps encrypted ${name}`, async (t) => {
+    const { engine, id } = await failed(t, work);
+    const journal = journalOf(engine, await restartKeepingAll(engine, id));
+    assert.equal(journal.filter(isInheritedAsApplied).length, 2);
+  });
+
+test("a restart asks about a call whose encrypted input may contain an ID that changes", async (t) => {
+  const { engine, id } = await failed(t, (ctx, who, pay) => pay(who + ctx.invocationId));
+  const questions = await questionsOf(restart(engine, id, { ...FROM_FAILED, others: "keep" }));
+  assert.deepEqual([...new Set(questions)], ["changed-input: payments/pay"]);
+});
+
+for (const [name, work, sdk, reason] of [
+  ["the SDK is older", emit, "holdfast-sdk-typescript/0.6.0", /too old/],
+  [
+    "they are too large",
+    (ctx, who) => {
+      for (const size of [1, 2, 3, 4, 5, 6]) ctx.emit(event("large"), who.repeat(150_000 + size));
+    },
+    undefined,
+    /too many/,
+  ],
+  [
+    "an append has several items",
+    (ctx, who) => ctx.state.list("paid").append(who, who),
+    undefined,
+    /several/,
+  ],
+] as Array<[string, Work, string | undefined, RegExp]>)
+  test(`a restart does not promise to keep encrypted values if ${name}`, async (t) => {
+    const { engine, id } = await failed(t, work, sdk);
+    await assert.rejects(restartKeepingAll(engine, id), reason);
+  });

@@ -1,0 +1,93 @@
+package encryption
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	hf "holdfast"
+	"holdfast/hftest"
+	"holdfast/ingress"
+)
+
+// restartKeepingAll restarts from the failed step, and answers every question with "keep".
+func restartKeepingAll(t *testing.T, s *hftest.Server, id string) string {
+	t.Helper()
+	_, data := admin(s, http.MethodPost, "/invocations/"+id+"/restart", map[string]any{"fromCommand": "failed"})
+	var rejection struct {
+		Details struct{ Questions []struct{ CommandIndex int } }
+	}
+	if check(json.Unmarshal(data, &rejection)); rejection.Details.Questions == nil {
+		t.Fatalf("the restart did not ask: %s", data)
+	}
+	var keep []int
+	for _, question := range rejection.Details.Questions {
+		keep = append(keep, question.CommandIndex)
+	}
+	return act(t, s, id, "restart", map[string]any{"fromCommand": "failed", "keep": keep})
+}
+
+func TestRestartKeepsWorkThatItsPayloadIdentifies(t *testing.T) {
+	pay := hf.NewHandler[string, hf.Void]("payments", "pay")
+	paid, approval := hf.NewEvent[string]("paid", nil), hf.NewSignal[string]("approval")
+	listen := hf.NewHandler[hf.Void, hf.Void]("payments", "listen")
+	for name, work := range map[string]func(ctx hf.Context, who, listener string) error{
+		"calls": func(ctx hf.Context, who, _ string) error {
+			_, err := pay.Call(ctx, who)
+			return err
+		},
+		"events":  func(ctx hf.Context, who, _ string) error { return paid.Emit(ctx, who) },
+		"signals": func(ctx hf.Context, who, listener string) error { return approval.Send(ctx, listener, who) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var j journal
+			var isFixed atomic.Bool
+			var listener atomic.Value
+			withKeys := func(ids string) []hf.Definition {
+				return []hf.Definition{
+					hf.Encrypt(keyring(ids, hf.PlainInput)),
+					pay.Handle(record[string](&j, nil), hf.On(paid)),
+					listen.Handle(func(ctx hf.Context, _ hf.Void) (hf.Void, error) {
+						for {
+							j.add(ctx, "pay "+must(approval.Get(ctx)))
+						}
+					}),
+					order.Handle(func(ctx hf.Context, _ string) (string, error) {
+						shipped := hf.Go(ctx, "ship", func(context.Context) (string, error) {
+							if !isFixed.Load() {
+								return "", hf.NewError("no address")
+							}
+							return "shipped", nil
+						})
+						slow := hf.After(ctx, time.Hour)
+						check(hf.Sleep(ctx, time.Minute))
+						for _, who := range []string{"alice", "bob", "bob"} {
+							check(work(ctx, who, listener.Load().(string)))
+						}
+						must(slow.Get(ctx))
+						return shipped.Get(ctx)
+					}),
+				}
+			}
+			s := hftest.Start(t, withKeys("old")...)
+			listener.Store(must(ingress.Service(plainClient(s), listen).Send(t.Context(), hf.Void{})).ID)
+			id := must(ingress.Workflow(plainClient(s), order, "1").Submit(t.Context(), "")).ID
+			s.Advance(2 * time.Hour)
+			j.want(t, s, "pay alice", "pay bob", "pay bob")
+
+			isFixed.Store(true)
+			s.Replace(withKeys("new")...)
+			id = restartKeepingAll(t, s, id)
+			s.Advance(2 * time.Hour)
+			wantPause(t, s, id, "the restart cannot tell whether")
+			s.Replace(withKeys("new old")...)
+			resume(t, s, id)
+			s.Advance(2 * time.Hour)
+			wantResult(t, s, id, "shipped")
+			j.want(t, s)
+		})
+	}
+}
