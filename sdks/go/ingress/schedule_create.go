@@ -3,10 +3,12 @@ package ingress
 import (
 	"context"
 	"net/http"
+	"reflect"
 
 	"holdfast"
 	"holdfast/internal/encryption"
 	"holdfast/internal/schedulebridge"
+	"holdfast/internal/value"
 )
 
 // ScheduleOption configures the creation of a schedule.
@@ -62,13 +64,28 @@ func (h *HandlerClient[I, O]) createSchedule(ctx context.Context, input I, sched
 	}
 	place := h.place(encryption.Input)
 	place.Key, place.Scope = schedule.Key, schedule.Scope
+	plain := body.Input
 	if body.Input, err = h.client.encryptScheduleInput(body.Input, place, isWorkflow); err != nil {
 		return nil, err
 	}
 	for _, option := range options {
 		option(&body)
 	}
-	return Schedules(h.client).change(ctx, scheduleRequest(http.MethodPost, body))
+	schedules := Schedules(h.client)
+	info, err := schedules.change(ctx, scheduleRequest(http.MethodPost, body))
+	if e, ok := err.(*Error); !ok || e.Code != CodeScheduleExists || h.client.keys() == nil {
+		return info, err
+	}
+	// After a key rotation, an equal input has other bytes. With the stored ones, the server compares the other settings.
+	existing, cause := schedules.Get(ctx, schedule.Name)
+	if cause != nil {
+		return nil, cause
+	}
+	if stored, cause := existing.decryptInput(); cause != nil || !encryption.IsEncrypted(existing.input) || !value.Same(reflect.TypeFor[I](), stored, plain) {
+		return nil, err
+	}
+	body.Input = existing.input
+	return schedules.change(ctx, scheduleRequest(http.MethodPost, body))
 }
 
 // CreateSchedule is like [HandlerClient.CreateSchedule]. Each run has the key "KEY@TIME", where KEY is the client's key,

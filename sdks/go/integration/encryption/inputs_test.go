@@ -140,3 +140,23 @@ func TestUnencryptedEventLeavesItsBatch(t *testing.T) {
 	s.Advance(time.Minute)
 	j.want(t, s, "batch [a b]")
 }
+
+func TestCreateScheduleIsRepeatableAfterRotation(t *testing.T) {
+	var j journal
+	send := hf.NewHandler[string, hf.Void]("reports", "send")
+	s := hftest.Start(t, hf.Encrypt(keyring("old")), send.Handle(record[string](&j, nil)))
+	create := func(input string, every time.Duration) error {
+		_, err := ingress.Service(s.Client, send).CreateSchedule(t.Context(), input, hf.Schedule{Name: "own", Every: every})
+		return err
+	}
+	check(create(secret, time.Hour))
+	s.Replace(hf.Encrypt(keyring("new old")), send.Handle(record[string](&j, nil)))
+	if err := create(secret, time.Hour); err != nil {
+		t.Errorf("repeating the call gave %v", err)
+	}
+	for _, err := range []error{create("other", time.Hour), create(secret, time.Minute)} {
+		if codeOf(err) != ingress.CodeScheduleExists {
+			t.Errorf("other settings gave %v", err)
+		}
+	}
+}
