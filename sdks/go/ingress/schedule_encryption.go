@@ -12,11 +12,11 @@ import (
 // encryptScheduleInput returns the form in which a schedule stores its input. Handlers accept a run without one.
 func (c *Client) encryptScheduleInput(input []byte, place encryption.Place, isWorkflow bool) ([]byte, error) {
 	switch keys := c.keys(); {
-	case len(input) == 0 || isWorkflow && keys.AcceptsPlain(encryption.Input):
+	case len(input) == 0 || keys == nil:
 		return input, nil
 	case isWorkflow:
 		return nil, invalidRequest("the input of a scheduled workflow cannot be encrypted, because each run has another key; " +
-			"schedule a handler that starts the workflow, or create the keyrings with PlainInput")
+			"schedule a handler that starts the workflow, or store the input unencrypted with a client that has no keys")
 	default:
 		return keys.Seal(input, place), nil
 	}

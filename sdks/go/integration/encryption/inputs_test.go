@@ -85,6 +85,10 @@ func TestSchedules(t *testing.T) {
 	if _, err := ingress.Workflow(s.Client, nightly, "").CreateSchedule(ctx, secret, hourly); codeOf(err) != ingress.CodeRequestInvalid {
 		t.Errorf("creating the schedule of a workflow gave %v", err)
 	}
+	lenient := must(ingress.New(s.IngressURL, ingress.Admin(s.AdminURL), ingress.Encrypt(keyring("a", hf.PlainInput))))
+	if _, err := ingress.Workflow(lenient, nightly, "").CreateSchedule(ctx, secret, hourly); codeOf(err) != ingress.CodeRequestInvalid {
+		t.Errorf("creating the schedule of a workflow with PlainInput gave %v", err)
+	}
 	must(ingress.Workflow(plainClient(s), nightly, "").CreateSchedule(ctx, "plain", hourly))
 	if _, err := schedules.Update(ctx, "workflow", ingress.ScheduleChanges{Set: hf.Schedule{Input: secret}}); codeOf(err) != ingress.CodeRequestInvalid {
 		t.Errorf("updating the schedule of a workflow gave %v", err)

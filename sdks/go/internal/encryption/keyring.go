@@ -76,11 +76,6 @@ func (k *Keyring) IsValid() bool { return k != nil && k.current != "" }
 // Current returns the ID of the key that encrypts.
 func (k *Keyring) Current() string { return k.current }
 
-// AcceptsPlain reports whether Open accepts unencrypted values of this kind.
-func (k *Keyring) AcceptsPlain(kind string) bool {
-	return k == nil || slices.Contains(k.acceptPlain, kind)
-}
-
 // Seal encrypts an encoded value with the current key.
 func (k *Keyring) Seal(plain []byte, place Place) []byte {
 	if k == nil {
@@ -135,7 +130,7 @@ func (k *Keyring) Open(stored []byte, place Place) ([]byte, error) {
 func (k *Keyring) open(stored []byte, place Place) ([]byte, error) {
 	items := parseEnvelope(stored)
 	if items == nil {
-		if k.AcceptsPlain(place.Kind) {
+		if slices.Contains(k.acceptPlain, place.Kind) {
 			return stored, nil
 		}
 		return nil, &Error{true, fmt.Sprintf("%s is not encrypted, but this keyring accepts only encrypted values. "+
