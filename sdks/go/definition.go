@@ -31,6 +31,7 @@ const codeInputInvalid = "input-invalid"
 type handler struct {
 	handlerOptions
 	target                Target // with the current names, even if the handler is called by a former name
+	formerNames           []handlerName
 	serviceKind           serviceKind
 	inputType, outputType reflect.Type
 	// fingerprint changes with the schema of the input. The server stores it with each call that it accepts.

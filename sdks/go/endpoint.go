@@ -203,7 +203,7 @@ func (b *endpointBuilder) addHandler(h *handler, services []serviceManifest) {
 			if b.endpoint.handlers[key] != nil {
 				h.problemf("the former name %q is already in use in this endpoint; remove it from RenamedFrom", fullName)
 			}
-			b.endpoint.handlers[key] = h
+			b.endpoint.handlers[key], h.formerNames = h, append(h.formerNames, key)
 			current.RenamedFrom = append(current.RenamedFrom, fullName)
 		}
 	}

@@ -20,7 +20,17 @@ func (in handlerInput) decrypt(h *handler, service, name, key string, isRaw bool
 		!isRaw && h != nil && h.verifier != nil && in.isVerified {
 		return in.value, nil
 	}
-	data, err := s.decrypt(in.value, encryption.Place{Kind: encryption.Input, Service: service, Handler: name, Key: key, Scope: s.start.Scope})
+	place := encryption.Place{Kind: encryption.Input, Service: service, Handler: name, Key: key, Scope: s.start.Scope}
+	data, err := s.decrypt(in.value, place)
+	// A schedule moves to the handler's new name with its stored input.
+	if isScheduled && needsKey(err) {
+		for _, former := range h.formerNames {
+			place.Service, place.Handler = former.service, former.handler
+			if data, err := s.decrypt(in.value, place); err == nil {
+				return data, nil
+			}
+		}
+	}
 	// No sender controls an input that the handler's own schedule declares.
 	if isScheduled && isUnencrypted(err) && slices.ContainsFunc(h.schedules, func(schedule Schedule) bool {
 		declared, _ := value.Encode(schedule.Input) // NewEndpoint has encoded it.

@@ -164,3 +164,13 @@ func TestCreateScheduleIsRepeatableAfterRotation(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduleKeepsItsInputAfterRename(t *testing.T) {
+	var j journal
+	keys, hourly := hf.Encrypt(keyring("a")), hf.Schedule{Every: time.Hour, Input: "declared"}
+	s := hftest.Start(t, keys, hf.NewHandler[string, hf.Void]("jobs", "old").Handle(record[string](&j, nil), hourly))
+	must(ingress.Schedules(s.Client).Update(t.Context(), "jobs/old", ingress.ScheduleChanges{Set: hf.Schedule{Input: secret}}))
+	s.Replace(keys, hf.NewHandler[string, hf.Void]("jobs", "new").Handle(record[string](&j, nil), hourly, hf.RenamedFrom("old")))
+	s.Advance(time.Hour)
+	j.want(t, s, "new "+secret)
+}
