@@ -111,6 +111,10 @@ func (b *endpointBuilder) build() endpointManifest {
 			b.problemf(h.target, "the handler is defined twice; remove one definition")
 		}
 		b.endpoint.handlers[name] = h
+		if h.responseType != "" && b.endpoint.keys != nil {
+			b.problemf(h.target, "ResponseType cannot be combined with Encrypt, because the provider would receive ciphertext; "+
+				"serve this handler from an endpoint without keys")
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.services)) {
 		if byService[name] == nil {

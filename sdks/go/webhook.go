@@ -105,7 +105,8 @@ func IdempotencyHeader(name string) HandlerOption {
 	})
 }
 
-// ResponseType sends a string result as text with this content type, instead of as JSON. It requires [Verify].
+// ResponseType sends a string result as text with this content type, instead of as JSON. It requires [Verify], and
+// cannot be combined with [Encrypt].
 func ResponseType(contentType string) HandlerOption {
 	return handlerOption(func(o *handlerOptions) {
 		if o.responseType = contentType; !mediaTypePattern.MatchString(contentType) {

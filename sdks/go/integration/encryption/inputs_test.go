@@ -14,6 +14,8 @@ import (
 	"holdfast/ingress"
 )
 
+var anyRequest = hf.Verifier{Verify: func(context.Context, *hf.WebhookRequest) (string, error) { return "", nil }}
+
 // A journal collects what handlers have received.
 type journal struct {
 	mu    sync.Mutex
@@ -103,7 +105,6 @@ func TestInputsOfFailureHandlers(t *testing.T) {
 	call := hf.NewObjectHandler[string, hf.Void]("accounts", "call")
 	raw := hf.NewHandler[hf.Raw, hf.Void]("inputs", "raw")
 	verified := hf.NewHandler[string, hf.Void]("inputs", "verified")
-	anyRequest := hf.Verifier{Verify: func(context.Context, *hf.WebhookRequest) (string, error) { return "", nil }}
 	s := hftest.Start(t, hf.Encrypt(keyring("a")),
 		failed.Handle(func(ctx hf.Context, f hf.FailedInvocation[any]) (hf.Void, error) {
 			j.add(ctx, fmt.Sprint("failed ", f.Handler, " ", f.Input, " ", strings.Contains(f.InputError, "not encrypted")))
@@ -173,4 +174,13 @@ func TestScheduleKeepsItsInputAfterRename(t *testing.T) {
 	s.Replace(keys, hf.NewHandler[string, hf.Void]("jobs", "new").Handle(record[string](&j, nil), hourly, hf.RenamedFrom("old")))
 	s.Advance(time.Hour)
 	j.want(t, s, "new "+secret)
+}
+
+func TestResponseTypeIsRejected(t *testing.T) {
+	hook := hf.NewHandler[hf.Raw, string]("hooks", "challenge").Handle(
+		func(_ hf.Context, body hf.Raw) (string, error) { return string(body), nil }, hf.ResponseType("text/plain"), hf.Verify(anyRequest))
+	must(hf.NewEndpoint(hook))
+	if _, err := hf.NewEndpoint(hook, hf.Encrypt(keyring("a"))); !strings.Contains(fmt.Sprint(err), "cannot be combined with Encrypt") {
+		t.Errorf("got %v", err)
+	}
 }
