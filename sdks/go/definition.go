@@ -107,7 +107,7 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 		return h.decodeFailedInvocation(in)
 	}
 	mode := h.inputMode(in)
-	decode := h.decode
+	decode, inputType := h.decode, h.inputType
 	data := in.value
 	events, lengths, err := parseEvents(in.eventsHeader)
 	switch {
@@ -117,7 +117,7 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 		return h.decodeBatch(in, events, lengths, mode)
 	case len(events) > 0:
 		if data, err = in.decryptEvent(events, 0, in.value); h.batch.Size != 0 {
-			decode = h.decodeBatchOfOne
+			decode, inputType = h.decodeBatchOfOne, h.inputType.Elem()
 		}
 	case in.encrypted != nil:
 		start := in.encrypted.start
@@ -130,7 +130,7 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 	if err == nil {
 		return input, nil
 	}
-	err = explainEncrypted(err, data)
+	err = explainDecoding(in.keys(), inputType, err, data)
 	if !mode.IsInvalid(err) {
 		advice := "; deploy a matching type, or restart the invocation with an edited input"
 		if value.IsUnknownField(err) || needsKey(err) {

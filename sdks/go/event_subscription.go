@@ -165,7 +165,7 @@ func (h *handler) decodeBatch(in handlerInput, events []EventInfo, lengths []int
 			if batch = reflect.Append(batch, payload); err == nil {
 				continue
 			}
-			err = explainEncrypted(err, data)
+			err = explainDecoding(in.keys(), h.inputType.Elem(), err, data)
 		}
 		cause := fmt.Sprintf("invalid input for %s: %.400v", h.target, err)
 		if causes = append(causes, cause); mode.IsInvalid(err) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"reflect"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/value"
 )
 
@@ -23,10 +24,10 @@ type FailedInvocation[I any] struct {
 
 // failedInvocationDecoder is implemented by every FailedInvocation.
 type failedInvocationDecoder interface {
-	decodeFailure(header failureHeader, input []byte, inputErr error) any
+	decodeFailure(keys *encryption.Keyring, header failureHeader, input []byte, inputErr error) any
 }
 
-func (FailedInvocation[I]) decodeFailure(header failureHeader, input []byte, inputErr error) any {
+func (FailedInvocation[I]) decodeFailure(keys *encryption.Keyring, header failureHeader, input []byte, inputErr error) any {
 	failure := fromFailure(header.Failure.failure())
 	switch {
 	case failure.Code != "":
@@ -41,10 +42,12 @@ func (FailedInvocation[I]) decodeFailure(header failureHeader, input []byte, inp
 		InvocationID: header.InvocationID, Service: header.Service, Handler: header.Handler, Key: header.Key, Failure: failure,
 	}
 	if inputErr == nil {
-		failed.Input, inputErr = value.Decode[I](input)
+		if failed.Input, inputErr = value.Decode[I](input); inputErr != nil {
+			inputErr = explainDecoding(keys, reflect.TypeFor[I](), inputErr, input)
+		}
 	}
 	if inputErr != nil {
-		failed.InputError = explainEncrypted(inputErr, input).Error()
+		failed.InputError = inputErr.Error()
 	}
 	return failed
 }
@@ -77,7 +80,7 @@ func (h *handler) decodeFailedInvocation(in handlerInput) (any, error) {
 		if needsKey(err) {
 			return nil, err
 		}
-		failed := reflect.Zero(h.inputType).Interface().(failedInvocationDecoder).decodeFailure(header, input, err)
+		failed := reflect.Zero(h.inputType).Interface().(failedInvocationDecoder).decodeFailure(in.keys(), header, input, err)
 		if reflect.TypeOf(failed) == h.inputType {
 			return failed, nil
 		}

@@ -117,7 +117,7 @@ func decodeResult[T any](c *handlerContext, op *operation) (value T, err error) 
 	case op.isExternal():
 		value, err = decodeExternal[T](c, op, data)
 	default:
-		if value, err = decodeValue[T](data, op.decodeMode()); err != nil {
+		if value, err = decodeValue[T](c.session.keyring, data, op.decodeMode()); err != nil {
 			err = c.fail(fmt.Errorf("the result of %s: %w", op, err))
 		}
 	}
@@ -175,7 +175,7 @@ func (op *operation) isExternal() bool {
 // invocation. A note records the decision and its reason, because later code may accept other values.
 func decodeExternal[T any](c *handlerContext, op *operation, data []byte) (value T, err error) {
 	s := c.session
-	decoded, cause := decodeValue[T](data, op.decodeMode())
+	decoded, cause := decodeValue[T](s.keyring, data, op.decodeMode())
 	s.mu.Lock()
 	if cause == nil && len(s.notes) == 0 {
 		s.mu.Unlock()

@@ -41,6 +41,14 @@ func (in handlerInput) decrypt(h *handler, service, name, key string, isRaw bool
 	return data, err
 }
 
+// keys returns nil if the endpoint does not encrypt values.
+func (in handlerInput) keys() *encryption.Keyring {
+	if in.encrypted == nil {
+		return nil
+	}
+	return in.encrypted.keyring
+}
+
 // decryptEvent returns the payload of the event with this index. An edited batch can have more payloads than events.
 func (in handlerInput) decryptEvent(events []EventInfo, index int, stored []byte) ([]byte, error) {
 	if in.encrypted == nil {

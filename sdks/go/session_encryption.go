@@ -2,9 +2,11 @@ package holdfast
 
 import (
 	"cmp"
+	"reflect"
 	"strconv"
 
 	"holdfast/internal/encryption"
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -144,8 +146,12 @@ func (s *session) keptResult(kept *keptCommand, completionID uint32) (_ wire.Res
 	return wire.ValueResult(s.encryptStep(result.Value, completionID)), nil
 }
 
-// explainEncrypted replaces the error of decoding data, if the cause is that the endpoint has no keys.
-func explainEncrypted(err error, data []byte) error {
+// explainDecoding replaces the error of decoding data as t. With keys, the error must not quote the value, because errors
+// are stored unencrypted. Without keys, their absence may be the cause.
+func explainDecoding(keys *encryption.Keyring, t reflect.Type, err error, data []byte) error {
+	if keys != nil {
+		return value.Redact(t, err)
+	}
 	if encryption.IsEncrypted(data) {
 		return encryption.ErrNoKeys
 	}

@@ -135,8 +135,8 @@ func TestUnknownFieldsOfACodec(t *testing.T) {
 	expectEqual(t, inputOutcome[*message](t, handlerInput{value: data}), "pauses")
 	expectEqual(t, inputOutcome[*message](t, handlerInput{value: data, isFromIngress: true}), "fails")
 	expectEqual(t, inputOutcome[*message](t, handlerInput{value: []byte(`{"digest":1}`)}), "fails")
-	expectEqual(t, errorOf(decodeValue[*message](data, value.Recorded)) == nil, false)
-	if m, err := decodeValue[*message](data, value.Lenient); err != nil || m.Digest != "abc" {
+	expectEqual(t, errorOf(decodeValue[*message](nil, data, value.Recorded)) == nil, false)
+	if m, err := decodeValue[*message](nil, data, value.Lenient); err != nil || m.Digest != "abc" {
 		t.Errorf("a result was read as %v, %v", m, err)
 	}
 }

@@ -84,7 +84,7 @@ func runTransaction(parent context.Context, description *sqlbridge.Transaction, 
 		return c.fail(fmt.Errorf("%s: %w", op, err))
 	}
 	if err := decode(data); err != nil {
-		err = explainEncrypted(err, data)
+		err = explainDecoding(c.session.keyring, t.ResultType, err, data)
 		return c.fail(&pauseError{err: fmt.Errorf("cannot decode the result of %s as %s: %w", op, t.ResultType, err), incompatible: true})
 	}
 	return nil

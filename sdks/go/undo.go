@@ -29,7 +29,7 @@ func Undo[T any](fn func(ctx context.Context, result *T) error, options ...StepO
 		if !hasResult {
 			return fn(ctx, nil)
 		}
-		result, err := decodeValue[T](recorded, value.Recorded)
+		result, err := decodeValue[T](currentExecution(ctx, "Undo").keyring, recorded, value.Recorded)
 		if err != nil {
 			return fmt.Errorf("the result of the step: %w", err)
 		}

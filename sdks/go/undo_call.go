@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
@@ -22,8 +23,8 @@ import (
 // fn runs again on replay, so it must be deterministic. It cannot use the handler's Context.
 func UndoCall[O any](fn func(result O) CompensatingCall) CallOption {
 	undo := &callUndo{resultType: reflect.TypeFor[O]()}
-	undo.newCommand = func(recorded []byte) (*wire.Command, error) {
-		result, err := decodeValue[O](recorded, value.Lenient)
+	undo.newCommand = func(keys *encryption.Keyring, recorded []byte) (*wire.Command, error) {
+		result, err := decodeValue[O](keys, recorded, value.Lenient)
 		if err != nil {
 			return nil, err
 		}
@@ -41,7 +42,7 @@ func UndoCall[O any](fn func(result O) CompensatingCall) CallOption {
 
 type callUndo struct {
 	resultType reflect.Type
-	newCommand func(result []byte) (*wire.Command, error)
+	newCommand func(keys *encryption.Keyring, result []byte) (*wire.Command, error)
 }
 
 // A CompensatingCall describes a call that has not been made. See [UndoCall].
@@ -123,7 +124,7 @@ func (s *session) newCompensation(call *operation) (command *wire.Command, _ *fa
 	if err := catchPanic(func() (err error) {
 		result, err := s.decryptResult(call)
 		if err == nil {
-			command, err = call.undo.newCommand(result)
+			command, err = call.undo.newCommand(s.keyring, result)
 		}
 		return err
 	}); err != nil {

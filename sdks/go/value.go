@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/value"
 )
 
@@ -80,10 +81,11 @@ func warnOfDroppedField(ctx context.Context, field string) {
 }
 
 // decodeValue reads a recorded value. Its error pauses the invocation, which can resume on code with a matching type.
-func decodeValue[T any](data []byte, mode value.Mode) (T, error) {
+func decodeValue[T any](keys *encryption.Keyring, data []byte, mode value.Mode) (T, error) {
 	result, err := value.DecodeAs[T](data, mode)
 	if err != nil {
-		err = fmt.Errorf("cannot decode the recorded value as %s: %w", reflect.TypeFor[T](), explainEncrypted(err, data))
+		t := reflect.TypeFor[T]()
+		err = fmt.Errorf("cannot decode the recorded value as %s: %w", t, explainDecoding(keys, t, err, data))
 		return result, &pauseError{err: err, incompatible: true}
 	}
 	return result, nil

@@ -1,8 +1,10 @@
 package encryption
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -182,5 +184,43 @@ func TestResponseTypeIsRejected(t *testing.T) {
 	must(hf.NewEndpoint(hook))
 	if _, err := hf.NewEndpoint(hook, hf.Encrypt(keyring("a"))); !strings.Contains(fmt.Sprint(err), "cannot be combined with Encrypt") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestDecodingErrorsOmitValues(t *testing.T) {
+	type card struct {
+		Number  int            `json:",omitempty"`
+		Expires *time.Time     `json:",omitempty"`
+		Limits  map[string]int `json:",omitempty"`
+	}
+	var j journal
+	typed, loose := hf.NewHandler[card, hf.Void]("cards", "add"), hf.NewHandler[map[string]any, hf.Void]("cards", "add")
+	echo := hf.NewHandler[string, string]("cards", "echo")
+	s := hftest.Start(t, hf.Encrypt(keyring("a")), typed.Handle(record[card](&j, nil)),
+		echo.Handle(func(_ hf.Context, text string) (string, error) { return text, nil }),
+		order.Handle(func(ctx hf.Context, text string) (string, error) {
+			_, err := hf.NewHandler[string, time.Time]("cards", "echo").Call(ctx, text)
+			return "", err
+		}))
+	for _, c := range []struct {
+		input map[string]any
+		want  string
+	}{
+		{map[string]any{"Number": 4111.5}, "invalid input"},
+		{map[string]any{"Expires": secret}, "invalid input"},
+		{map[string]any{"Limits": map[string]any{secret: "x"}}, "at /Limits: "},
+		{map[string]any{secret: 1}, "invalid input"},
+	} {
+		id := must(ingress.Service(s.Client, loose).Send(t.Context(), c.input)).ID
+		_, err := result[hf.Void](t, s, id)
+		_, stored := admin(s, http.MethodGet, "/invocations/"+id, nil)
+		if !strings.Contains(fmt.Sprint(err), c.want) || bytes.Contains(stored, []byte(secret)) || bytes.Contains(stored, []byte("4111.5")) {
+			t.Errorf("%v gave %v, and stored %s", c.input, err, stored)
+		}
+	}
+	id := hftest.Send(s, order, "1", secret).ID
+	wantPause(t, s, id, "cannot decode the recorded value")
+	if _, stored := admin(s, http.MethodGet, "/invocations/"+id, nil); bytes.Contains(stored, []byte(secret)) {
+		t.Errorf("stored %s", stored)
 	}
 }

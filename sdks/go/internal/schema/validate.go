@@ -125,3 +125,26 @@ func typeOf(value any) string {
 	}
 	return "null"
 }
+
+// Redact returns a mismatch without any part of the value. It keeps the start of the path that consists of the type's own
+// field names and of array indexes. A message may quote the value, and the key of a map is data too.
+func (s *Schema) Redact(m *Mismatch) *Mismatch {
+	redacted := mismatchf("the value does not match the type (details are omitted, because it is encrypted)")
+	if redacted.IsUnknownField = m.IsUnknownField; m.IsUnknownField {
+		redacted.Message = "the value has a field that the type lacks (its name is omitted, because it is encrypted)"
+	}
+	for _, name := range m.Path {
+		for s.ref != nil {
+			s = s.ref
+		}
+		if p := s.property(name); p != nil {
+			s = p.schema
+		} else if s.jsonType == "array" && s.elem != nil {
+			s = s.elem
+		} else {
+			break
+		}
+		redacted.Path = append(redacted.Path, name)
+	}
+	return redacted
+}

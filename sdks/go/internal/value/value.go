@@ -166,6 +166,17 @@ func IsUnknownField(err error) bool {
 	return errors.As(err, &mismatch) && mismatch.IsUnknownField
 }
 
+// Redact replaces an error of decoding a value as t with one that contains no part of the value.
+func Redact(t reflect.Type, err error) error {
+	info := infoOf(t)
+	if info.err != nil {
+		return info.err
+	}
+	mismatch := &schema.Mismatch{}
+	errors.As(err, &mismatch)
+	return info.schema.Redact(mismatch)
+}
+
 // FindLoss returns the first part of data that the mode [Lenient] has dropped. That mode must have accepted data for t.
 // Types that hold no data or have a codec are not examined.
 func FindLoss(t reflect.Type, data []byte) *schema.Mismatch {
