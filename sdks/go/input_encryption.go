@@ -17,7 +17,7 @@ func (in handlerInput) decrypt(h *handler, service, name, key string, isRaw bool
 	s := in.encrypted
 	isScheduled := h != nil && s.inputHeader(scheduleHeader) != ""
 	if len(in.value) == 0 && (isRaw || isScheduled) || isRaw && value.IsEncodedRaw(in.value) ||
-		!isRaw && h != nil && h.verifier != nil && in.isVerified {
+		!isRaw && h != nil && h.verifier != nil && in.isVerified && !encryption.IsEncrypted(in.value) {
 		return in.value, nil
 	}
 	place := encryption.Place{Kind: encryption.Input, Service: service, Handler: name, Key: key, Scope: s.start.Scope}

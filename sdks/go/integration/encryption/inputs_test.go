@@ -130,6 +130,9 @@ func TestInputsOfFailureHandlers(t *testing.T) {
 	must(ingress.Service(plainClient(s), verified).Send(ctx, "signed"))
 	j.want(t, s, "failed raw YWJj false", "failed verified signed false", "raw abc", "verified signed")
 
+	must(ingress.Service(s.Client, verified).Send(ctx, secret))
+	j.want(t, s, "failed verified "+secret+" false", "verified "+secret)
+
 	forged := must(ingress.Object(plainClient(s), call, "ada").Send(ctx, "forged"))
 	wantPause(t, s, forged.ID, "is not encrypted")
 	act(t, s, forged.ID, "kill", map[string]any{})
