@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/internal/encryption"
 	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
@@ -25,11 +26,11 @@ import (
 // A step with an undo starts only once its start is durable, which costs one more commit.
 func Undo[T any](fn func(ctx context.Context, result *T) error, options ...StepOption) StepOption {
 	undo := &undoConfig{resultType: reflect.TypeFor[T](), stepConfig: stepConfig{role: wire.RoleUndo}}
-	undo.fn = func(ctx context.Context, recorded []byte, hasResult bool) error {
+	undo.fn = func(ctx context.Context, keys *encryption.Keyring, recorded []byte, hasResult bool) error {
 		if !hasResult {
 			return fn(ctx, nil)
 		}
-		result, err := decodeValue[T](currentExecution(ctx, "Undo").keyring, recorded, value.Recorded)
+		result, err := decodeValue[T](keys, recorded, value.Recorded)
 		if err != nil {
 			return fmt.Errorf("the result of the step: %w", err)
 		}
@@ -101,7 +102,7 @@ func (s *session) lastDiscardedID(note string) int64 {
 type undoConfig struct {
 	stepConfig
 	resultType reflect.Type
-	fn         func(ctx context.Context, result []byte, hasResult bool) error
+	fn         func(ctx context.Context, keys *encryption.Keyring, result []byte, hasResult bool) error
 	// steps, if set, replaces the single undo step with up to nine calls of runUndoStep. It holds the session's
 	// lock, and returns the last one's result.
 	steps func(s *session, undone *step) (result wire.Result, ok bool)
@@ -158,7 +159,7 @@ func (s *session) undoStep(st *step) (ok bool) {
 				if err != nil {
 					return nil, err
 				}
-				return Void{}, st.undo.fn(ctx, data, hasResult)
+				return Void{}, st.undo.fn(ctx, s.keyring, data, hasResult)
 			},
 		})
 	}
