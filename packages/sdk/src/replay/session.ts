@@ -518,7 +518,10 @@ export class HandlerSession implements SdkSessionPort {
     const recorded = this.#commands.peek();
     if (recorded === undefined) {
       const undecided = this.#commands.reusePayload(command, this.values);
-      if (undecided !== undefined) return void this.failWith(undecided);
+      if (undecided !== undefined) {
+        this.failWith(undecided);
+        return undefined;
+      }
       this.#hasAddedEntries = true;
       if (this.isInCleanup) (command as { isCleanup?: true }).isCleanup = true;
       this.#commands.add(command, entry);

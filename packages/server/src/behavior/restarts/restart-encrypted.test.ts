@@ -31,8 +31,7 @@ type Pay = (who: string) => Promise<void>;
 type Work = (ctx: ObjectContext, who: string, pay: Pay) => unknown;
 
 /** Runs `work` for x and y in branches whose order can change, between a hold, which is undone, and a refused charge. */
-async function failed(t: TestContext, work: Work, sdk?: string) {
-  const bank = new Bank();
+async function failed(t: TestContext, work: Work, sdk?: string, bank = new Bank()) {
   let current = codecWith("old");
   // Steps keep their key, so that a missing key affects only the comparison of payloads.
   const codecAt = ({ kind }: ValuePlace): ValueCodec => (kind === "step" ? codecWith("steps") : current);
@@ -118,6 +117,20 @@ for (const [name, work] of Object.entries({ events: emit, calls: call })) {
     assert.deepEqual(charged(), ["bob", "x", "y"]);
   });
 }
+
+test("a restart from the beginning keeps the keys of unknown steps in callees after a key rotation", async (t) => {
+  const bank = new Bank();
+  bank.silent.add("x").add("y");
+  const { engine, id, charged, useKeys } = await failed(
+    t,
+    (_ctx, who, pay) => pay(who).catch(() => {}),
+    undefined,
+    bank,
+  );
+  useKeys("new", "old");
+  await restart(engine, id, { action: "restart" });
+  assert.deepEqual(charged(), ["bob", "x", "y"]);
+});
 
 const RECEIVER = "inv_1lNOi4DafUg14woVZY5cPXrTJ1mhEOtHEJ";
 const OTHER_WORK: Record<string, Work> = {
