@@ -76,33 +76,14 @@ export function* createRestartCommandMatcher(
     (step) => step.index >= afterRace && step.index < cause.end && isKeptAction(step),
   );
   const confirm = (step: Step): boolean => {
-    const keeps = (
-      kind: RestartQuestion["kind"],
-      why: string,
-      answers?: RestartQuestion["answers"],
-    ): boolean =>
-      askOperator(decisions, step, kind, `${stepLabel(step)} may have taken effect, and ${why}`, answers) ===
-      "keep";
+    const keeps = keepQuestion(decisions, step);
     if (step === contingent && !keeps("cannot-keep", "it followed a race that may now have another winner"))
       return false;
     if (isOrdered(step)) return true;
     const isSingleAfterFailure = step.index >= cause.end && !hasNamesake(step);
     if (!isSingleAfterFailure && (step.role !== undefined || edit !== undefined))
       return keeps("cannot-keep", "it cannot be distinguished from others with the same name", ["rerun"]);
-    // The plan cannot see whether an encrypted payload contains a result or an ID that changes, so it always asks.
-    if (hasEncryptedPayload(step)) {
-      const blocker = ciphertexts.add(step);
-      const only = "only its encrypted input identifies it";
-      if (blocker === undefined)
-        return keeps("changed-input", `${only}, which may change with a new result or ID`);
-      // Only the input of a call has the same ciphertext each time, until the current key changes.
-      return "parameter" in step.command
-        ? keeps(
-            "changed-input",
-            `${only}. It runs again if the encryption key has changed, because ${blocker}`,
-          )
-        : keeps("cannot-keep", `${only}, but ${blocker}`, ["rerun"]);
-    }
+    if (hasEncryptedPayload(step)) return confirmEncrypted(decisions, step, ciphertexts);
     if (isSingleAfterFailure) return true;
     // The engine recognizes a call regardless of its caller's IDs, but the SDK compares the whole payload of other commands.
     const mayChange =
@@ -125,6 +106,33 @@ export function* createRestartCommandMatcher(
     isKeptAction(step) &&
     step.index < Math.min(firstOpen, cause.end, reread);
   return { isOrdered, confirm, isFixed, isExpected, ciphertexts };
+}
+
+/** Returns a function that asks about a command, and returns true if it is kept. */
+function keepQuestion(
+  decisions: RestartPlanContext,
+  step: Step,
+): (kind: RestartQuestion["kind"], why: string, answers?: RestartQuestion["answers"]) => boolean {
+  return (kind, why, answers) =>
+    askOperator(decisions, step, kind, `${stepLabel(step)} may have taken effect, and ${why}`, answers) ===
+    "keep";
+}
+
+/** The plan cannot see whether an encrypted payload contains a result or an ID that changes, so it always asks. */
+function confirmEncrypted(
+  decisions: RestartPlanContext,
+  step: Step,
+  ciphertexts: SuppliedCiphertexts,
+): boolean {
+  const keeps = keepQuestion(decisions, step);
+  const blocker = ciphertexts.add(step);
+  const only = "only its encrypted input identifies it";
+  if (blocker === undefined)
+    return keeps("changed-input", `${only}, which may change with a new result or ID`);
+  // Only the input of a call has the same ciphertext each time, until the current key changes.
+  return "parameter" in step.command
+    ? keeps("changed-input", `${only}. It runs again if the encryption key has changed, because ${blocker}`)
+    : keeps("cannot-keep", `${only}, but ${blocker}`, ["rerun"]);
 }
 
 /** Finds the commands that depend on results that can arrive in a different order, and counts the commands of each name. */
