@@ -206,13 +206,14 @@ func payloadField(c *wire.Command) *[]byte {
 }
 
 // callIdentity returns "" unless c is a call. The server matches calls itself, so a keptCommand with this identity keeps
-// nothing. It only supplies the ciphertext of the original's input.
+// nothing. It only supplies the ciphertext of the original's input, so it has the fields that the server compares.
 func callIdentity(c *wire.Command) string {
 	if c.Type != wire.TypeCall && c.Type != wire.TypeOneWayCall {
 		return ""
 	}
 	t := c.Target
-	return "call:[" + value.Quote(t.Scope) + "," + value.Quote(t.Service) + "," + value.Quote(t.Handler) + "," + value.Quote(t.Key) + "]"
+	return fmt.Sprintf("call:[%d,%s,%s,%s,%s,%s]", c.Type,
+		value.Quote(t.Scope), value.Quote(t.Service), value.Quote(t.Handler), value.Quote(t.Key), value.Quote(t.IdempotencyKey))
 }
 
 func (k *keptCommands) countResult(n notification) {

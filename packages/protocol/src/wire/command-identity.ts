@@ -43,12 +43,13 @@ export function commandIdentity(command: Command): string | undefined {
 }
 
 /**
- * Identifies the location of a call's input. The engine matches calls itself, so an `InheritedCommand` with this identity keeps
- * nothing. It only supplies the ciphertext of the original's input.
+ * Identifies a call apart from its input, by the same fields as the engine's `restartCallIdentity`. The engine matches calls itself,
+ * so an `InheritedCommand` with this identity keeps nothing. It only supplies the ciphertext of the original's input.
  */
 export function callIdentity(command: Command): string | undefined {
   if (!("parameter" in command)) return undefined;
-  return `call:${JSON.stringify([command.scope ?? "", command.service, command.handler, command.key])}`;
+  const { type, scope = "", service, handler, key, idempotencyKey = "" } = command;
+  return `call:${JSON.stringify([type, scope, service, handler, key, idempotencyKey])}`;
 }
 
 /** Returns the identity from which `commandBodyHash` has computed `hashed`, or undefined if `hashed` contains no hash. */

@@ -91,3 +91,43 @@ func TestRestartKeepsWorkThatItsPayloadIdentifies(t *testing.T) {
 		})
 	}
 }
+
+func TestNewCallDoesNotTakeCiphertextOfKeptCall(t *testing.T) {
+	pay := hf.NewHandler[string, hf.Void]("payments", "pay")
+	for name, payAgain := range map[string]func(ctx hf.Context){
+		"another command type":    func(ctx hf.Context) { must(pay.Send(ctx, "alice")) },
+		"another idempotency key": func(ctx hf.Context) { must(pay.Call(ctx, "alice", hf.WithIdempotencyKey("second"))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var j journal
+			var isFixed atomic.Bool
+			withKeys := func(ids string) []hf.Definition {
+				return []hf.Definition{
+					hf.Encrypt(keyring(ids, hf.PlainInput)),
+					pay.Handle(record[string](&j, nil)),
+					order.Handle(func(ctx hf.Context, _ string) (string, error) {
+						shipped, err := hf.Go(ctx, "ship", func(context.Context) (string, error) {
+							if !isFixed.Load() {
+								return "", hf.NewError("no address")
+							}
+							return "shipped", nil
+						}).Get(ctx)
+						if err == nil {
+							payAgain(ctx)
+						}
+						must(pay.Call(ctx, "alice"))
+						return shipped, err
+					}),
+				}
+			}
+			s := hftest.Start(t, withKeys("old")...)
+			id := must(ingress.Workflow(plainClient(s), order, "1").Submit(t.Context(), "")).ID
+			j.want(t, s, "pay alice")
+
+			isFixed.Store(true)
+			s.Replace(withKeys("new old")...)
+			wantResult(t, s, restartKeepingAll(t, s, id), "shipped")
+			j.want(t, s, "pay alice")
+		})
+	}
+}

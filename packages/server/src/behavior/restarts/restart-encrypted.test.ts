@@ -30,8 +30,30 @@ function codecWith(...ids: string[]): ValueCodec {
 type Pay = (who: string) => Promise<void>;
 type Work = (ctx: ObjectContext, who: string, pay: Pay) => unknown;
 
+function paymentsOf(bank: Bank) {
+  return service("payments", {
+    pay: (ctx, who: string) => bank.charge(ctx, who),
+    notify: handler({ on: paid }, (ctx, who: string) => bank.charge(ctx, who)),
+  });
+}
+
+type Order = (ctx: ObjectContext, payments: ReturnType<typeof paymentsOf>, bank: Bank) => Promise<unknown>;
+
 /** Runs `work` for x and y in branches whose order can change, between a hold, which is undone, and a refused charge. */
-async function failed(t: TestContext, work: Work, sdk?: string, bank = new Bank()) {
+function failed(t: TestContext, work: Work, sdk?: string, bank = new Bank()) {
+  const order: Order = async (ctx, payments) => {
+    await bank.charge(ctx, "hold", { undo() {} });
+    const pay: Pay = (who) => ctx.call(payments.pay, who);
+    await Promise.all(
+      ["x", "y"].map((who) => ctx.run(`check ${who}`, () => {}).then(() => work(ctx, who, pay))),
+    );
+    await bank.charge(ctx, "bob");
+  };
+  return failedOrder(t, order, sdk, bank);
+}
+
+/** Runs `order` while the bank refuses to charge bob. */
+async function failedOrder(t: TestContext, order: Order, sdk?: string, bank = new Bank()) {
   let current = codecWith("old");
   // Steps keep their key, so that a missing key affects only the comparison of payloads.
   const codecAt = ({ kind }: ValuePlace): ValueCodec => (kind === "step" ? codecWith("steps") : current);
@@ -40,20 +62,8 @@ async function failed(t: TestContext, work: Work, sdk?: string, bank = new Bank(
     encode: (value, root, place) => codecAt(place).encode(value, root, place),
     decode: (bytes, place) => codecAt(place).decode(bytes, place),
   };
-  const payments = service("payments", {
-    pay: (ctx, who: string) => bank.charge(ctx, who),
-    notify: handler({ on: paid }, (ctx, who: string) => bank.charge(ctx, who)),
-  });
-  const shop = object("shop", {
-    async run(ctx) {
-      await bank.charge(ctx, "hold", { undo() {} });
-      const pay: Pay = (who) => ctx.call(payments.pay, who);
-      await Promise.all(
-        ["x", "y"].map((who) => ctx.run(`check ${who}`, () => {}).then(() => work(ctx, who, pay))),
-      );
-      await bank.charge(ctx, "bob");
-    },
-  });
+  const payments = paymentsOf(bank);
+  const shop = object("shop", { run: (ctx) => order(ctx, payments, bank) });
   const endpoint = inProcessEndpoint([shop, payments], { log: () => {}, codec });
   if (sdk !== undefined) Object.assign(endpoint.manifest, { sdk });
   const engine = await TestEngine.open(
@@ -172,4 +182,25 @@ for (const [name, work, sdk, reason] of [
   test(`a restart does not promise to keep encrypted values if ${name}`, async (t) => {
     const { engine, id } = await failed(t, work, sdk);
     await assert.rejects(restartKeepingAll(engine, id), reason);
+  });
+
+for (const difference of ["command type", "idempotency key"])
+  test(`a new call with another ${difference} does not take the ciphertext of a kept call`, async (t) => {
+    const { engine, id, charged, useKeys } = await failedOrder(t, async (ctx, { pay }, bank) => {
+      await bank.charge(ctx, "hold", { undo() {} });
+      const [first] = await Promise.allSettled([
+        bank.charge(ctx, "bob").then(async () => {
+          if (difference === "command type") await ctx.send(pay, "x");
+          else await ctx.call(pay, "x", { idempotencyKey: "second" });
+        }),
+        ctx
+          .run("a", () => {})
+          .then(() => ctx.run("b", () => {}))
+          .then(() => ctx.call(pay, "x")),
+      ]);
+      if (first.status === "rejected") throw first.reason;
+    });
+    useKeys("new", "old");
+    await restartKeepingAll(engine, id);
+    assert.deepEqual(charged(), ["bob", "x", "x"]);
   });
