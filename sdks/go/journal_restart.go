@@ -170,8 +170,8 @@ func (k *keptCommands) reuseCiphertext(command *wire.Command, keys *encryption.K
 	if problem == nil {
 		return nil
 	}
-	return fmt.Errorf("the restart cannot tell whether %s repeats kept work: %w. To repeat the work, cancel this invocation, "+
-		"and restart the original with --rerun", place, problem)
+	return fmt.Errorf("the restart cannot tell whether %s repeats kept work: %w. If a key is missing, restore it and resume this invocation. "+
+		"Otherwise, kill this invocation and restart it without --from, which repeats all of its work", place, problem)
 }
 
 func (k *keptCommand) decrypt(keys *encryption.Keyring, place encryption.Place) (err error) {

@@ -97,7 +97,8 @@ export class InheritedCommandMatcher {
     if (problem === undefined) return undefined;
     return new PauseError(
       `The restart cannot tell whether a new ${location.kind} value repeats kept work. ${problem} ` +
-        "To repeat the work, cancel this invocation, and restart the original with --rerun",
+        "If a key is missing, restore it and resume this invocation. " +
+        "Otherwise, kill this invocation and restart it without --from, which repeats all of its work",
     );
   }
 

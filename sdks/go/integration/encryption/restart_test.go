@@ -83,6 +83,7 @@ func TestRestartKeepsWorkThatItsPayloadIdentifies(t *testing.T) {
 			id = restartKeepingAll(t, s, id)
 			s.Advance(2 * time.Hour)
 			wantPause(t, s, id, "the restart cannot tell whether")
+			wantPause(t, s, id, "restore it and resume this invocation. Otherwise, kill this invocation and restart it without --from")
 			s.Replace(withKeys("new old")...)
 			resume(t, s, id)
 			s.Advance(2 * time.Hour)

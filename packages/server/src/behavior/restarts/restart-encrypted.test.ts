@@ -119,24 +119,53 @@ for (const [name, work] of Object.entries({ events: emit, calls: call })) {
     assert.equal(statusOf(engine, second), "paused");
     assert.match(
       JSON.stringify(rowOf(engine, second).lastFailure),
-      /cannot tell whether a new \w+ value repeats/,
+      /cannot tell whether a new \w+ value repeats.*restore it and resume.*kill this invocation and restart it without --from/,
     );
     useKeys("new", "old");
     await engine.handle(second).act("resume");
     await engine.advance("1m");
     assert.deepEqual(charged(), ["bob", "x", "y"]);
   });
+
+  test(`a restart repeats the named ${name} without the old key`, async (t) => {
+    const { engine, id, charged, useKeys } = await failed(t, work);
+    useKeys("new");
+    const rerun = [work === call ? "payments/pay" : "event paid"];
+    await restart(engine, id, { ...FROM_FAILED, rerun, others: "keep" });
+    assert.deepEqual(charged(), ["bob", "x", "x", "y", "y"]);
+  });
+
+  test(`a restart that cannot decrypt the kept ${name} can be killed and restarted from the beginning`, async (t) => {
+    const { engine, id, charged, useKeys } = await failed(t, work);
+    useKeys("new");
+    await restartPausedFromBeginning(engine, await restartKeepingAll(engine, id));
+    assert.deepEqual(charged(), ["bob", "x", "x", "y", "y"]);
+  });
 }
 
-test("a restart from the beginning keeps the keys of unknown steps in callees after a key rotation", async (t) => {
+async function restartPausedFromBeginning(engine: TestEngine, id: string): Promise<void> {
+  assert.equal(statusOf(engine, id), "paused");
+  await engine.handle(id).act("kill");
+  await engine.advance("1m");
+  await restart(engine, id, { action: "restart" });
+}
+
+/** Fails an order whose callees have steps with an unknown outcome. */
+function failedWithUnknownCalls(t: TestContext, sdk?: string) {
   const bank = new Bank();
   bank.silent.add("x").add("y");
-  const { engine, id, charged, useKeys } = await failed(
-    t,
-    (_ctx, who, pay) => pay(who).catch(() => {}),
-    undefined,
-    bank,
-  );
+  return failed(t, (_ctx, who, pay) => pay(who).catch(() => {}), sdk, bank);
+}
+
+test("a restart from the beginning that lacks the old key can be killed and restarted", async (t) => {
+  const { engine, id, charged, useKeys } = await failedWithUnknownCalls(t);
+  useKeys("new");
+  await restartPausedFromBeginning(engine, await restart(engine, id, { action: "restart" }));
+  assert.deepEqual(charged(), ["bob", "x", "x", "y", "y"]);
+});
+
+test("a restart from the beginning keeps the keys of unknown steps in callees after a key rotation", async (t) => {
+  const { engine, id, charged, useKeys } = await failedWithUnknownCalls(t);
   useKeys("new", "old");
   await restart(engine, id, { action: "restart" });
   assert.deepEqual(charged(), ["bob", "x", "y"]);
