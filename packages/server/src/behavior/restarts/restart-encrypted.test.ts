@@ -11,10 +11,13 @@ import {
   object,
   service,
   type ObjectContext,
+  type RunOptions,
   type ValueCodec,
   type ValuePlace,
 } from "@holdfast/sdk";
 
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
+import type { ActionRequest } from "../../admin/operations/invocations/action-request.ts";
 import { TestEngine } from "../../hosts/embedded/test-engine.ts";
 import { Bank, FROM_FAILED, questionsOf, restart } from "../../hosts/embedded/testing/bank.ts";
 import { journalOf, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
@@ -185,14 +188,86 @@ for (const [name, work] of Object.entries(OTHER_WORK))
     assert.equal(journal.filter(isInheritedAsApplied).length, 2);
   });
 
-test("a restart asks about a call whose encrypted input may contain an ID that changes", async (t) => {
-  const { engine, id } = await failed(t, (ctx, who, pay) => pay(who + ctx.invocationId));
-  const questions = await questionsOf(restart(engine, id, { ...FROM_FAILED, others: "keep" }));
+const OLDER_SDK = "holdfast-sdk-typescript/0.6.0";
+const KEEP_OTHERS = { ...FROM_FAILED, others: "keep" } as const;
+
+/** Restarts an invocation, and returns the warnings of the plan. */
+async function restartWarnings(engine: TestEngine, id: string, request: ActionRequest): Promise<string> {
+  const { plan } = await runCallAction(engine.engine, rowOf(engine, id), { ...request, dryRun: true });
+  await restart(engine, id, request);
+  return plan?.table?.warnings.join("\n") ?? "";
+}
+
+for (const [name, sdk, warning] of [
+  ["this SDK", undefined, /payments\/pay.* If that contains a new result or ID, it runs again/],
+  ["an older SDK", OLDER_SDK, /payments\/pay.* if the encryption key has changed, because .* too old/],
+] as const) {
+  test(`a restart on ${name} keeps concurrent encrypted calls with a warning instead of a question`, async (t) => {
+    const order: Order = async (ctx, { pay }, bank) => {
+      const branches = ["bob", "x", "y"].map((who) =>
+        bank.charge(ctx, who).then(() => ctx.call(pay, `${who} fee`)),
+      );
+      await Promise.allSettled(branches);
+      await Promise.all(branches);
+    };
+    const { engine, id, charged } = await failedOrder(t, order, sdk);
+    assert.match(await restartWarnings(engine, id, KEEP_OTHERS), warning);
+    assert.deepEqual(charged(), ["bob", "bob fee", "x", "x fee", "y", "y fee"]);
+  });
+
+  for (const kind of ["call", "event"])
+    test(`a restart on ${name} needs no name for one encrypted ${kind} in a catch block`, async (t) => {
+      const order: Order = async (ctx, { pay }, bank) => {
+        try {
+          await bank.charge(ctx, "bob");
+        } catch (error) {
+          if (kind === "call") await ctx.call(pay, "fee");
+          else ctx.emit(paid, "fee");
+          throw error;
+        }
+      };
+      const { engine, id, charged } = await failedOrder(t, order, sdk);
+      await restart(engine, id, KEEP_OTHERS);
+      assert.deepEqual(charged(), ["bob", "fee"]);
+    });
+}
+
+test("a restart on an older SDK accepts --keep for encrypted events in a catch block", async (t) => {
+  const order: Order = (ctx, _payments, bank) =>
+    bank.charge(ctx, "bob").catch((error: unknown) => {
+      for (const who of ["x", "y"]) ctx.emit(paid, who);
+      throw error;
+    });
+  const { engine, id, charged } = await failedOrder(t, order, OLDER_SDK);
+  const warnings = await restartWarnings(engine, id, { ...KEEP_OTHERS, keep: ["event paid"] });
+  assert.match(warnings, /not recognized if the handler reaches it again/);
+  assert.deepEqual(charged(), ["bob", "x", "y"]);
+});
+
+test("a restart from the beginning on an older SDK warns about encrypted calls with an unknown outcome", async (t) => {
+  const { engine, id, charged } = await failedWithUnknownCalls(t, OLDER_SDK);
+  assert.match(await restartWarnings(engine, id, { action: "restart" }), /if the encryption key has changed/);
+  assert.deepEqual(charged(), ["bob", "x", "y"]);
+});
+
+/** Pays for each account concurrently, after a step with an encrypted result. */
+function payAfterQuote(accounts: readonly string[], options: RunOptions<string>): Order {
+  return async (ctx, { pay }) => {
+    await ctx.run("quote", () => "quote-1", options);
+    await Promise.all(
+      accounts.map((who) => ctx.run(`check ${who}`, () => {}).then(() => ctx.call(pay, who))),
+    );
+  };
+}
+
+test("a restart asks about an encrypted call if an encrypted result is replaced", async (t) => {
+  const { engine, id } = await failedOrder(t, payAfterQuote(["x", "y", "bob"], { undo() {} }));
+  const questions = await questionsOf(restart(engine, id, KEEP_OTHERS));
   assert.deepEqual([...new Set(questions)], ["changed-input: payments/pay"]);
 });
 
 for (const [name, work, sdk, reason] of [
-  ["the SDK is older", emit, "holdfast-sdk-typescript/0.6.0", /too old/],
+  ["the SDK is older", emit, OLDER_SDK, /too old/],
   [
     "they are too large",
     (ctx, who) => {

@@ -2,6 +2,7 @@
 import type { PausableWork } from "@holdfast/engine";
 import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/protocol";
 
+import { truncateForList } from "../../../base/index.ts";
 import { mayOverrideEffect, isStepDone, stepLabel, type Step } from "../journal/journal-step.ts";
 import { tryParseExactJson } from "../values/json-edit.ts";
 import { hasEncryptedPayload, type SuppliedCiphertexts } from "./encrypted-payloads.ts";
@@ -31,7 +32,10 @@ function scalarsOf(values: ReadonlyArray<Uint8Array | undefined>): string[] {
   );
 }
 
-/** Returns a test for payloads that may contain one of these results. A match only leads to a question. */
+/**
+ * Returns a test for payloads that may contain one of these results. A match only leads to a question. All ciphertexts share a
+ * marker, so every encrypted payload matches an encrypted result.
+ */
 function payloadTest(replaced: readonly Step[]): (step: Step) => boolean {
   const all = new Set(scalarsOf(replaced.map(({ value }) => value)));
   const long = [...all].filter(({ length }) => length >= OLD_LENGTH_MIN);
@@ -83,17 +87,16 @@ export function* createRestartCommandMatcher(
     const isSingleAfterFailure = step.index >= cause.end && !hasNamesake(step);
     if (!isSingleAfterFailure && (step.role !== undefined || edit !== undefined))
       return keeps("cannot-keep", "it cannot be distinguished from others with the same name", ["rerun"]);
-    if (hasEncryptedPayload(step)) return confirmEncrypted(decisions, step, ciphertexts);
-    if (isSingleAfterFailure) return true;
+    const isEncrypted = hasEncryptedPayload(step);
     // The engine recognizes a call regardless of its caller's IDs, but the SDK compares the whole payload of other commands.
     const mayChange =
-      isRedeployed ||
-      mayChangePayload(step) ||
-      (step.callee === undefined && stepBodyContainsId(step, idsChangedByRestart(history.row)));
-    const source = isRedeployed ? "the deployment" : "a new result or ID";
-    return (
-      !mayChange || keeps("changed-input", `only its input identifies it, which may change with ${source}`)
-    );
+      !isSingleAfterFailure &&
+      (isRedeployed ||
+        mayChangePayload(step) ||
+        (step.callee === undefined &&
+          (isEncrypted || stepBodyContainsId(step, idsChangedByRestart(history.row)))));
+    if (isEncrypted) return confirmEncrypted(decisions, step, ciphertexts, mayChange);
+    return !mayChange || keepsChangedInput(decisions, step);
   };
   const isFixed = ({ index, issuedAt, role }: Step): boolean =>
     canKeep && ((issuedAt < horizon && (role === "clock" || index < reread)) || index < lastDependent);
@@ -118,21 +121,44 @@ function keepQuestion(
     "keep";
 }
 
-/** The plan cannot see whether an encrypted payload contains a result or an ID that changes, so it always asks. */
+function keepsChangedInput(decisions: RestartPlanContext, step: Step): boolean {
+  const source = decisions.isRedeployed ? "the deployment" : "a new result or ID";
+  return keepQuestion(decisions, step)(
+    "changed-input",
+    `only its input identifies it, which may change with ${source}`,
+  );
+}
+
+/**
+ * `others` does not answer "changed-input", so a new question would reject requests that an earlier release accepted. The plan
+ * therefore only warns about what the ciphertext hides, unless `mayChange` is set or the command would certainly be repeated.
+ */
 function confirmEncrypted(
   decisions: RestartPlanContext,
   step: Step,
   ciphertexts: SuppliedCiphertexts,
+  mayChange: boolean,
 ): boolean {
-  const keeps = keepQuestion(decisions, step);
-  const blocker = ciphertexts.add(step);
-  const only = "only its encrypted input identifies it";
-  if (blocker === undefined)
-    return keeps("changed-input", `${only}, which may change with a new result or ID`);
+  const { cause, choices } = decisions;
+  const blocker = ciphertexts.blocker(step);
+  // The restart may not reach error handling. Without a failed step, the journal does not show where that began.
+  const isReached = step.index < cause.end && cause.kind !== "threw";
   // Only the input of a call has the same ciphertext each time, until the current key changes.
-  return "parameter" in step.command
-    ? keeps("changed-input", `${only}. It runs again if the encryption key has changed, because ${blocker}`)
-    : keeps("cannot-keep", `${only}, but ${blocker}`, ["rerun"]);
+  if (blocker !== undefined && step.callee === undefined && isReached)
+    return keepQuestion(decisions, step)(
+      "cannot-keep",
+      `only its encrypted input identifies it, but ${blocker}`,
+      ["rerun"],
+    );
+  if (mayChange && !keepsChangedInput(decisions, step)) return false;
+  ciphertexts.supplyOrWarn(step, choices);
+  if (!mayChange && blocker === undefined)
+    choices.table.addWarning(
+      truncateForList(
+        `${stepLabel(step)} is recognized by its encrypted input. If that contains a new result or ID, it runs again`,
+      ),
+    );
+  return true;
 }
 
 /** Finds the commands that depend on results that can arrive in a different order, and counts the commands of each name. */

@@ -13,10 +13,12 @@ import {
   type InheritedCommand,
 } from "@holdfast/protocol";
 
+import { truncateForList } from "../../../base/index.ts";
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
-import type { Step } from "../journal/journal-step.ts";
+import { stepLabel, type Step } from "../journal/journal-step.ts";
 import { isEncrypted } from "../journal/step-result-type.ts";
+import type { RestartAnswers } from "./operator-choices.ts";
 
 /** The SDK may compare a command with every ciphertext. The bytes count toward the size of the inheritance. */
 const [CIPHERTEXTS_MAX, CIPHERTEXT_BYTES_MAX] = [1_000, 2 * 2 ** 20];
@@ -47,15 +49,28 @@ export class SuppliedCiphertexts {
   }
 
   /** Returns the reason if the SDK will not be able to compare the command's payload. */
-  add(step: Step): string | undefined {
+  blocker(step: Step): string | undefined {
     const [payload, ...others] = commandPayload(step.command);
     if (!this.#isSupported) return "the handler's SDK is too old to compare encrypted values";
     if (payload === undefined || others.length > 0) return "several encrypted items cannot be compared";
     if (this.#steps.size >= CIPHERTEXTS_MAX || this.#bytes + payload.length > CIPHERTEXT_BYTES_MAX)
       return "the restart has too many encrypted values to compare";
-    this.#steps.add(step);
-    this.#bytes += payload.length;
     return undefined;
+  }
+
+  /** Supplies the command's ciphertext, or adds a warning to the plan if the SDK will not be able to compare it. */
+  supplyOrWarn(step: Step, { table }: RestartAnswers): void {
+    const blocker = this.blocker(step);
+    if (blocker === undefined) {
+      this.#steps.add(step);
+      this.#bytes += commandPayload(step.command)[0]?.length ?? 0;
+      return;
+    }
+    const condition =
+      "parameter" in step.command ? "the encryption key has changed" : "the handler reaches it again";
+    table.addWarning(
+      truncateForList(`${stepLabel(step)} is not recognized if ${condition}, because ${blocker}`),
+    );
   }
 
   /** Returns the ciphertext in base64, if it is supplied. */

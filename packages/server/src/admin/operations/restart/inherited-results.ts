@@ -376,7 +376,8 @@ export function* inheritUnknownSteps(
     )
       cannotKeep({ ...options, history }, step, "it cannot be recognized after the edit");
     else if ("parameter" in command) {
-      if (!takesAnyInput || isInFlight) supplyInput({ ...options, history }, step, ciphertexts);
+      if ((!takesAnyInput || isInFlight) && hasEncryptedPayload(step))
+        ciphertexts.supplyOrWarn(step, options.choices);
       calls.push({
         ...(yield* fingerprintsOf(tables, command, history.row)),
         takesAnyInput,
@@ -392,12 +393,4 @@ export function* inheritUnknownSteps(
   const kept = yield* ciphertexts.callInputs(history);
   for (const { value = "" } of kept) cut.budget.bytes += value.length;
   return { keys, calls, ...(kept.length > 0 && { kept }) };
-}
-
-/** Lets the restart recognize a call by its input after a key rotation, or asks. */
-function supplyInput(context: RestartQuestionArgs, step: Step, ciphertexts: SuppliedCiphertexts): void {
-  const blocker = hasEncryptedPayload(step) ? ciphertexts.add(step) : undefined;
-  if (blocker === undefined) return;
-  const reason = `${stepLabel(step)} may have taken effect, and is not recognized if the encryption key has changed, because ${blocker}`;
-  askOperator(context, step, "changed-input", reason, ["keep"]);
 }
