@@ -19,7 +19,13 @@ import {
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import type { ActionRequest } from "../../admin/operations/invocations/action-request.ts";
 import { TestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Bank, FROM_FAILED, questionsOf, restart } from "../../hosts/embedded/testing/bank.ts";
+import {
+  Bank,
+  FROM_FAILED,
+  questionsOf,
+  restart,
+  restartFailures,
+} from "../../hosts/embedded/testing/bank.ts";
 import { journalOf, rowOf, statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 const paid = event("paid");
@@ -264,6 +270,23 @@ test("a restart asks about an encrypted call if an encrypted result is replaced"
   const { engine, id } = await failedOrder(t, payAfterQuote(["x", "y", "bob"], { undo() {} }));
   const questions = await questionsOf(restart(engine, id, KEEP_OTHERS));
   assert.deepEqual([...new Set(questions)], ["changed-input: payments/pay"]);
+});
+
+for (const [name, options, repeatSteps] of [
+  ["an undone step", { undo() {} }, []],
+  ["a repeated step", {}, ["quote"]],
+] as const)
+  test(`--keep for encrypted calls after ${name} still retries the failed call of that name`, async (t) => {
+    const { engine, id, charged } = await failedOrder(t, payAfterQuote(["x", "y", "bob"], options));
+    const second = await restart(engine, id, { ...KEEP_OTHERS, repeatSteps, keep: ["payments/pay"] });
+    assert.equal(rowOf(engine, second).result?.kind, "value");
+    assert.deepEqual(charged(), ["bob", "x", "y"]);
+  });
+
+test("--keep for encrypted calls in a bulk restart still retries the failed call of that name", async (t) => {
+  const { engine, charged } = await failedOrder(t, payAfterQuote(["x", "y", "bob"], { undo() {} }));
+  await restartFailures(engine, { request: { ...KEEP_OTHERS, keep: ["payments/pay"] } });
+  assert.deepEqual(charged(), ["bob", "x", "y"]);
 });
 
 for (const [name, work, sdk, reason] of [

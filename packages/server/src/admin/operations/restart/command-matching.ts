@@ -3,12 +3,18 @@ import type { PausableWork } from "@holdfast/engine";
 import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
-import { mayOverrideEffect, isStepDone, stepLabel, type Step } from "../journal/journal-step.ts";
+import {
+  keepOrRerunStepName,
+  mayOverrideEffect,
+  isStepDone,
+  stepLabel,
+  type Step,
+} from "../journal/journal-step.ts";
 import { tryParseExactJson } from "../values/json-edit.ts";
 import { hasEncryptedPayload, type SuppliedCiphertexts } from "./encrypted-payloads.ts";
 import { eachJsonScalar } from "./input-edit.ts";
 import { stepBodyContainsId, idsChangedByRestart } from "./restart-point.ts";
-import { askOperator, type RestartPlanContext } from "./step-decisions.ts";
+import { answerFor, askOperator, type RestartPlanContext } from "./step-decisions.ts";
 
 export type RestartCommandMatcher = {
   /** True if the command is recognized by its name and order. Otherwise, only its payload can identify it. */
@@ -150,9 +156,13 @@ function confirmEncrypted(
       `only its encrypted input identifies it, but ${blocker}`,
       ["rerun"],
     );
-  if (mayChange && !keepsChangedInput(decisions, step)) return false;
+  // For a failed call, "keep" would also keep the failure, so that call gets no question.
+  const isAsked = mayChange && (step.failure === undefined || isStepDone(step));
+  if (isAsked) choices.encryptedNames.add(keepOrRerunStepName(step) ?? stepLabel(step));
+  if (isAsked ? !keepsChangedInput(decisions, step) : mayChange && answerFor(decisions, step) === "rerun")
+    return false;
   ciphertexts.supplyOrWarn(step, choices);
-  if (!mayChange && blocker === undefined)
+  if (!isAsked && blocker === undefined)
     choices.table.addWarning(
       truncateForList(
         `${stepLabel(step)} is recognized by its encrypted input. If that contains a new result or ID, it runs again`,

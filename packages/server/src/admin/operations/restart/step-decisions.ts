@@ -92,7 +92,7 @@ export function askOperator(
 }
 
 /** Returns the operator's answer for a command, unless it only follows from `others`. */
-function answerFor(context: RestartQuestionArgs, step: Step): "keep" | "rerun" | undefined {
+export function answerFor(context: RestartQuestionArgs, step: Step): "keep" | "rerun" | undefined {
   const name = keepOrRerunStepName(step);
   if (name === undefined) return undefined;
   const isVoid = step.outcome === "undone" || step.outcome === "no-effect";
