@@ -3,10 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
-	"maps"
 	"time"
 
 	hf "holdfast"
+	"holdfast/hfsql"
 )
 
 var (
@@ -19,18 +19,27 @@ var (
 // deletions holds the invocation ID of each image's delayed deletion, until that deletion starts.
 var deletions = hf.NewState[map[string]string]("deletions")
 
-// replaceDeletion returns the previous ID of an image's deletion. The ID "" stands for none.
-func replaceDeletion(ctx hf.Context, image, id string) (string, error) {
-	before, err := deletions.Get(ctx)
+// setDeletion removes the image's entry if id is "".
+func setDeletion(ctx hf.Context, image, id string) error {
+	ids, err := deletions.Get(ctx)
 	if err != nil {
-		return "", err
+		return err
 	}
-	after := map[string]string{}
-	maps.Copy(after, before)
-	if after[image] = id; id == "" {
-		delete(after, image)
+	if ids == nil {
+		ids = map[string]string{}
 	}
-	return before[image], deletions.Set(ctx, after)
+	if ids[image] = id; id == "" {
+		delete(ids, image)
+	}
+	return deletions.Set(ctx, ids)
+}
+
+func pendingDeletion(ctx hf.Context, image string) (string, error) {
+	ids, err := deletions.Get(ctx)
+	if err == nil && ids[image] == "" {
+		err = fmt.Errorf("choose an image of this app that was replaced in the last three days: %w", ErrNotKept)
+	}
+	return ids[image], err
 }
 
 func scheduleDeletion(ctx hf.Context, app, image string) error {
@@ -42,31 +51,26 @@ func scheduleDeletion(ctx hf.Context, app, image string) error {
 	if err != nil {
 		return err
 	}
-	_, err = replaceDeletion(ctx, image, id)
-	return err
+	return setDeletion(ctx, image, id)
 }
 
 func cancelDeletion(ctx hf.Context, image string) error {
-	id, err := replaceDeletion(ctx, image, "")
+	id, err := pendingDeletion(ctx, image)
 	if err != nil {
 		return err
 	}
-	if id == "" {
-		return fmt.Errorf("choose an image of this app that was replaced in the last three days: %w", ErrNotKept)
+	if err := hf.Cancel(ctx, id); err != nil {
+		return err
 	}
-	return hf.Cancel(ctx, id)
+	return setDeletion(ctx, image, "")
 }
 
 func (a *App) delete(ctx hf.Context, image string) (hf.Void, error) {
-	if _, err := replaceDeletion(ctx, image, ""); err != nil {
+	if err := setDeletion(ctx, image, ""); err != nil {
 		return hf.Void{}, err
 	}
-	// A restart or a restore can bring back a deletion that a rollback has cancelled.
-	err := a.checkDomain(ctx, ctx.Invocation().Key, func(live domain) error {
-		if live.image == image {
-			return fmt.Errorf("%s is live again: %w", image, ErrWasLive)
-		}
-		return nil
+	err := hfsql.Do(ctx, a.DB, "withdraw", func(ctx context.Context, tx hfsql.Tx) error {
+		return takeReadyMark(ctx, tx, image)
 	})
 	if err != nil {
 		return hf.Void{}, err

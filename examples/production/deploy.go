@@ -33,8 +33,7 @@ func (a *App) deploy(ctx hf.Context, release Release) (string, error) {
 	if release.Revision < 1 || !validImage.MatchString(image) || image != ctx.Invocation().Key {
 		return "", fmt.Errorf("use a lowercase app name, a positive revision and the key APP-REVISION: %w", ErrInvalid)
 	}
-	// The switch checks this again. Here, it rejects an outdated release before any effect.
-	if err := a.checkDomain(ctx, release.App, func(live domain) error { return live.accepts(release) }); err != nil {
+	if err := a.checkRevision(ctx, release); err != nil {
 		return "", err
 	}
 
@@ -46,6 +45,9 @@ func (a *App) deploy(ctx hf.Context, release Release) (string, error) {
 		return "", err
 	}
 	if err := rollOut(ctx, image); err != nil {
+		return "", err
+	}
+	if err := a.markReady(ctx, image); err != nil {
 		return "", err
 	}
 	// A successful switch is the point of no return. After a rejected one, everything is undone.

@@ -13,10 +13,16 @@ import (
 // The key of the object is the name of the app, so the switches of one app run one at a time.
 var (
 	Switch        = hf.NewObjectHandler[Release, hf.Void]("domain", "switch")
-	RollBack      = hf.NewObjectHandler[string, hf.Void]("domain", "rollBack")
+	RollBack      = hf.NewObjectHandler[Rollback, hf.Void]("domain", "rollBack")
 	ErrSuperseded = hf.NewError("superseded-release").WithStatus(409)
 	ErrNotKept    = hf.NewError("image-not-kept").WithStatus(409)
 )
+
+// Rollback names the image that it replaces, so a late request cannot replace a newer one.
+type Rollback struct {
+	From string `json:"from"`
+	To   string `json:"to"`
+}
 
 // domain is a row of the table domains, which your routers read. Its revision is the highest that has ever been live.
 type domain struct {
@@ -31,13 +37,14 @@ func (d domain) accepts(release Release) error {
 	return nil
 }
 
-func (a *App) checkDomain(ctx hf.Context, app string, check func(live domain) error) error {
-	return hfsql.Do(ctx, a.DB, "check domain", func(ctx context.Context, tx hfsql.Tx) error {
-		live, err := readDomain(ctx, tx, app, "")
+// checkRevision rejects an outdated release before it has any effect. The switch checks again.
+func (a *App) checkRevision(ctx hf.Context, release Release) error {
+	return hfsql.Do(ctx, a.DB, "check revision", func(ctx context.Context, tx hfsql.Tx) error {
+		live, err := readDomain(ctx, tx, release.App, "")
 		if err != nil {
 			return err
 		}
-		return check(live)
+		return live.accepts(release)
 	}, hfsql.ReadOnly())
 }
 
@@ -48,12 +55,21 @@ func (a *App) switchTo(ctx hf.Context, release Release) (hf.Void, error) {
 }
 
 // rollBack keeps the domain's revision, so a release that was already outdated stays outdated.
-func (a *App) rollBack(ctx hf.Context, image string) (hf.Void, error) {
+func (a *App) rollBack(ctx hf.Context, rollback Rollback) (hf.Void, error) {
+	if _, err := pendingDeletion(ctx, rollback.To); err != nil {
+		return hf.Void{}, err
+	}
 	return hf.Void{}, hf.Cleanup(ctx, func(ctx hf.Context) error {
-		if err := cancelDeletion(ctx, image); err != nil {
+		err := a.route(ctx, func(live domain) (domain, error) {
+			if live.image != rollback.From {
+				return live, fmt.Errorf("%s is live instead of %s: %w", live.image, rollback.From, ErrSuperseded)
+			}
+			return domain{rollback.To, live.revision}, nil
+		})
+		if err != nil {
 			return err
 		}
-		return a.route(ctx, func(live domain) (domain, error) { return domain{image, live.revision}, nil })
+		return cancelDeletion(ctx, rollback.To)
 	})
 }
 
@@ -70,6 +86,14 @@ func (a *App) route(ctx hf.Context, change func(live domain) (domain, error)) er
 			next, err := change(live)
 			if err != nil {
 				return "", err
+			}
+			if err := takeReadyMark(ctx, tx, next.image); err != nil {
+				return "", err
+			}
+			if live.image != "" {
+				if err := addReadyMark(ctx, tx, live.image); err != nil {
+					return "", err
+				}
 			}
 			return live.image, writeDomain(ctx, tx, app, next)
 		})

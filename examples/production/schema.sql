@@ -16,6 +16,8 @@ CREATE TABLE shop.domains (
   revision BIGINT NOT NULL
 );
 
+CREATE TABLE shop.ready_images (image VARCHAR(64) PRIMARY KEY);
+
 CREATE TABLE shop.switches (
   id SERIAL PRIMARY KEY,
   app VARCHAR(40) NOT NULL,

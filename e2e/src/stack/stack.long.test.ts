@@ -84,6 +84,10 @@ describe("the production example", { skip }, () => {
     it("keeps the live image after an operator's mistakes", async () => {
       await using traffic = new Traffic(stack, 0);
       const app = `${traffic.prefix}mistakes`;
+      const rollBack = (from, to) =>
+        stack.shell(
+          `holdfast call domain/${app}/rollBack '{"from": "${app}-${from}", "to": "${app}-${to}"}'`,
+        );
       const assertOnlyLive = async (revision) => {
         await runDeletions(stack);
         const { actions, domains } = await readBooks(stack);
@@ -98,13 +102,11 @@ describe("the production example", { skip }, () => {
 
       for (const revision of [1, 2]) await traffic.finish(await traffic.start(app, revision));
       const deletion = await stack.holdfast(`invocations list domain/${app}/delete`);
-      await stack.shell(`holdfast call domain/${app}/rollBack '"${app}-1"'`);
+      await assert.rejects(rollBack(3, 1), /superseded-release/);
+      await rollBack(2, 1);
       await stack.shell(`holdfast invocations restart ${deletion.id} --yes`);
       await assertOnlyLive(1);
-      await assert.rejects(
-        stack.shell(`holdfast call domain/${app}/rollBack '"${app}-2"'`),
-        /image-not-kept/,
-      );
+      await assert.rejects(rollBack(1, 2), /image-not-kept/);
 
       const third = await traffic.start(app, 3);
       await interruptCommit(stack, traffic, third, () =>
@@ -117,6 +119,23 @@ describe("the production example", { skip }, () => {
       await traffic.finish(fourth);
       await stack.shell(`holdfast invocations restart ${fourth.invocationId} --from 3 --yes`);
       await assertOnlyLive(4);
+
+      // This switch is cancelled before it starts, and restarted after its image has been undone.
+      await stack.shell("holdfast services pause domain --reason test");
+      const fifth = await traffic.start(app, 5);
+      const finished = traffic.finish(fifth);
+      const listWaiting = () =>
+        stack.shell(`holdfast invocations list domain/${app}/switch --status queued,ready --json`);
+      const { id } = JSON.parse(await until(async () => (await listWaiting()) || false));
+      await stack.shell(`holdfast invocations cancel ${id} --yes && holdfast services resume domain`);
+      await finished;
+      await stack.shell(`holdfast invocations restart ${id} --yes`);
+      await assertOnlyLive(4);
+
+      // A restart of the whole workflow is the right repair.
+      await stack.shell(`holdfast invocations restart ${fifth.invocationId} --from failed --yes`);
+      await until(async () => (await readBooks(stack)).domains.some(({ image }) => image === `${app}-5`));
+      await assertOnlyLive(5);
     });
 
   for (const [name, { edit, cause, finds }] of Object.entries(REMOVALS)) {

@@ -9,6 +9,8 @@ export interface Books {
   /** Oldest first. */
   readonly switches: readonly { readonly app: string; readonly image: string }[];
   readonly domains: readonly { readonly app: string; readonly image: string }[];
+  /** The images that a switch would accept. */
+  readonly ready: readonly string[];
 }
 
 export async function readBooks(stack: Stack): Promise<Books> {
@@ -21,7 +23,8 @@ export async function readBooks(stack: Stack): Promise<Books> {
   }
   const query = async (text: string) => (await stack.services.mysql.primary.query(text)) as Books["switches"];
   const switches = await query("SELECT app, image FROM shop.switches ORDER BY id");
-  return { actions, switches, domains: await query("SELECT app, image FROM shop.domains") };
+  const ready = (await query("SELECT image FROM shop.ready_images")).map(({ image }) => image);
+  return { actions, switches, ready, domains: await query("SELECT app, image FROM shop.domains") };
 }
 
 /** What the caller of a deployment without a switch must be told. A healthy one must switch, whatever the trouble. */
@@ -46,6 +49,9 @@ export function judge(deployments: readonly Deployment[], books: Books, areDelet
 
     for (const { kind, image, report } of ofApp) {
       const hasSwitched = switched.includes(image);
+      const isKept = hasSwitched && image !== live && !areDeletionsDue;
+      if (books.ready.includes(image) !== isKept)
+        violations.push(`${image} is ${isKept ? "not" : "still"} marked as ready`);
       // A cancellation can arrive after the point of no return.
       const reports = hasSwitched
         ? { healthy: ["succeeded"], cancelled: ["succeeded", "cancelled"] }[kind as string]

@@ -23,6 +23,7 @@ export interface Reply {
 export class Caller implements Disposable {
   readonly #stack: Stack;
   readonly #agent: Agent;
+  readonly #disposed = new AbortController();
 
   constructor(stack: Stack) {
     this.#stack = stack;
@@ -44,21 +45,23 @@ export class Caller implements Disposable {
   upload(url: string, content: string): Promise<Reply> {
     const { host, pathname, search } = new URL(url);
     const target = `${this.#stack.services.store.endpoint}${pathname}${search}`;
-    return repeat(plainRequest, target, { method: "PUT", headers: { host } }, content);
+    return repeat(this.#disposed.signal, plainRequest, target, { method: "PUT", headers: { host } }, content);
   }
 
   #send(url: string, token: string, value: unknown): Promise<Reply> {
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
     const options = { method: value === undefined ? "GET" : "POST", headers, agent: this.#agent, family: 4 };
-    return repeat(secureRequest, url, options, JSON.stringify(value));
+    return repeat(this.#disposed.signal, secureRequest, url, options, JSON.stringify(value));
   }
 
   [Symbol.dispose](): void {
+    this.#disposed.abort();
     this.#agent.destroy();
   }
 }
 
 function repeat(
+  disposed: AbortSignal,
   request: typeof secureRequest,
   url: string,
   options: RequestOptions,
@@ -66,6 +69,7 @@ function repeat(
 ): Promise<Reply> {
   let problem = "";
   const attempt = async (): Promise<Reply | undefined> => {
+    disposed.throwIfAborted();
     try {
       const response = await new Promise<IncomingMessage>((resolve, reject) => {
         request(url, { ...options, signal: AbortSignal.timeout(REQUEST_MS) }, resolve)

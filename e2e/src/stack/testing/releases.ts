@@ -3,8 +3,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { until } from "@holdfast/testkit";
+
 import { killHandlersAfterCommit } from "./faults.ts";
-import type { Stack } from "./stack.ts";
+import { HANDLERS, type Stack } from "./stack.ts";
 import type { Traffic } from "./traffic.ts";
 
 export interface Edit {
@@ -48,6 +50,10 @@ export const REMOVALS: Readonly<Record<string, Removal>> = {
     edit: { file: "region.go", from: /, hf\.UndoCall\([^]*?\n\t\t\}\)/, to: "" },
     finds: /^us\/instances\/\S+ has "PUT" instead/,
   },
+  "ready-undo": {
+    edit: { file: "guards.go", from: /, hfsql\.Undo\([^]*?\n\t\}\)/, to: "" },
+    finds: /is still marked as ready/,
+  },
   transaction: {
     edit: {
       file: "domain.go",
@@ -79,4 +85,11 @@ export async function releaseWith(stack: Stack, { file, from, to }: Edit): Promi
   } finally {
     writeFileSync(path, original);
   }
+  // The script does not wait for the pods of the versions that it removes.
+  const versions = (
+    await stack.kubectl("get", "deployments", "--output=jsonpath={.items[*].metadata.name}")
+  ).split(" ");
+  const hasNoOthers = async () =>
+    (await stack.pods(HANDLERS)).every(({ name }) => versions.some((each) => name.startsWith(each)));
+  await until(hasNoOthers, "the pods of removed versions to end", { pauseMs: 250 });
 }

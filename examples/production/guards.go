@@ -1,0 +1,57 @@
+package main
+
+// The table ready_images lists the images that run in every region without traffic. A switch, a rollback and a deletion each take
+// the image's row, so only one of them happens. Holdfast's state alone cannot decide that: an operator can cancel, kill or restart
+// a switch without its workflow, restart a successful workflow, or restore an older log.
+
+import (
+	"context"
+	"fmt"
+
+	hf "holdfast"
+	"holdfast/hfsql"
+)
+
+var (
+	ErrNotReady = hf.NewError("image-not-ready").WithStatus(409)
+	ErrWasLive  = hf.NewError("image-was-live").WithStatus(409)
+)
+
+// markReady permits one switch to the image. Undos run newest first, so that permission ends before any instance is stopped.
+func (a *App) markReady(ctx hf.Context, image string) error {
+	return hfsql.Do(ctx, a.DB, "mark ready", func(ctx context.Context, tx hfsql.Tx) error {
+		return addReadyMark(ctx, tx, image)
+	}, hfsql.Undo(func(ctx context.Context, tx hfsql.Tx, _ hf.Void) error {
+		_, err := tx.ExecContext(ctx, "DELETE FROM ready_images WHERE image = ?", image)
+		return err
+	}))
+}
+
+func addReadyMark(ctx context.Context, tx hfsql.Tx, image string) error {
+	_, err := tx.ExecContext(ctx, "REPLACE INTO ready_images (image) VALUES (?)", image)
+	return err
+}
+
+func takeReadyMark(ctx context.Context, tx hfsql.Tx, image string) error {
+	result, err := tx.ExecContext(ctx, "DELETE FROM ready_images WHERE image = ?", image)
+	if err != nil {
+		return err
+	}
+	if count, err := result.RowsAffected(); err != nil || count > 0 {
+		return err
+	}
+	return fmt.Errorf("%s is already live, or has been undone or deleted: %w", image, ErrNotReady)
+}
+
+// undo calls remove unless the image has ever been live. Its error opens an incident, and the image stays until it is replaced.
+func (a *App) undo(ctx context.Context, image string, remove func() error) error {
+	var wasLive bool
+	err := a.Pool.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM switches WHERE image = ?)", image).Scan(&wasLive)
+	if err != nil {
+		return err
+	}
+	if wasLive {
+		return fmt.Errorf("%s is kept, because its switch has committed: %w", image, ErrWasLive)
+	}
+	return remove()
+}
