@@ -18,10 +18,17 @@ var (
 )
 
 // markReady permits one switch to the image. Undos run newest first, so that permission ends before any instance is stopped.
+// Once an image has been live, only its domain changes the mark.
 func (a *App) markReady(ctx hf.Context, image string) error {
 	return hfsql.Do(ctx, a.DB, "mark ready", func(ctx context.Context, tx hfsql.Tx) error {
+		if was, err := wasLive(ctx, tx, image); err != nil || was {
+			return err
+		}
 		return addReadyMark(ctx, tx, image)
 	}, hfsql.Undo(func(ctx context.Context, tx hfsql.Tx, _ hf.Void) error {
+		if was, err := wasLive(ctx, tx, image); err != nil || was {
+			return err
+		}
 		_, err := tx.ExecContext(ctx, "DELETE FROM ready_images WHERE image = ?", image)
 		return err
 	}))
@@ -45,13 +52,17 @@ func takeReadyMark(ctx context.Context, tx hfsql.Tx, image string) error {
 
 // undo calls remove unless the image has ever been live. Its error opens an incident, and the image stays until it is replaced.
 func (a *App) undo(ctx context.Context, image string, remove func() error) error {
-	var wasLive bool
-	err := a.Pool.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM switches WHERE image = ?)", image).Scan(&wasLive)
+	was, err := wasLive(ctx, a.Pool, image)
 	if err != nil {
 		return err
 	}
-	if wasLive {
+	if was {
 		return fmt.Errorf("%s is kept, because its switch has committed: %w", image, ErrWasLive)
 	}
 	return remove()
+}
+
+func wasLive(ctx context.Context, db hfsql.Tx, image string) (was bool, err error) {
+	err = db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM switches WHERE image = ?)", image).Scan(&was)
+	return was, err
 }

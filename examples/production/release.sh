@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# The pipeline: tests the handlers, builds and pushes their image, and routes new calls to it. It is safe to run again.
+# The pipeline: tests the handlers, builds and pushes their image, and routes new calls to it.
+# After a failure, run it again. Running it for an older version returns to that version.
 # Usage: REGISTRY=registry.example/team bash release.sh VERSION [OPTIONS OF deploy-handlers.sh]
 set -euo pipefail
 cd "$(dirname "$0")"

@@ -45,6 +45,8 @@ const WORKFLOWS_PER_SITUATION = Math.ceil(
   byDepth({ sample: 500, full: 2_000 }) / Object.keys(SITUATIONS).length,
 );
 
+const BUSY = "queued,ready,running,backing-off,suspended,paused";
+
 const names = [...Object.keys(SITUATIONS), "operator-mistakes", ...Object.keys(REMOVALS)];
 const selected = process.env.STACK_ONLY?.split(",") ?? names;
 assert.deepEqual(
@@ -117,7 +119,9 @@ describe("the production example", { skip }, () => {
 
       const fourth = await traffic.start(app, 4);
       await traffic.finish(fourth);
-      await stack.shell(`holdfast invocations restart ${fourth.invocationId} --from 3 --yes`);
+      for (const { invocationId } of [third, fourth])
+        await stack.shell(`holdfast invocations restart ${invocationId} --from 3 --yes`);
+      await untilNone(stack, BUSY);
       await assertOnlyLive(4);
 
       // This switch is cancelled before it starts, and restarted after its image has been undone.
@@ -160,12 +164,14 @@ describe("the production example", { skip }, () => {
 /** Starts the deletions that are due in three days, and waits until nothing is in flight. */
 async function runDeletions(stack) {
   await stack.holdfast("invocations reschedule --service domain --handler delete --status scheduled --yes");
+  await untilNone(stack, `scheduled,${BUSY}`);
+}
+
+async function untilNone(stack, statuses) {
   let rest = "";
-  const isIdle = async () =>
-    (rest = await stack.shell(
-      "holdfast invocations list --json --status scheduled,queued,ready,running,backing-off,suspended,paused",
-    )) === "";
-  await until(isIdle, () => `the deletions: ${rest}`, { pauseMs: 1_000 });
+  const isDone = async () =>
+    (rest = await stack.shell(`holdfast invocations list --json --status ${statuses}`)) === "";
+  await until(isDone, () => `the end of these invocations: ${rest}`, { pauseMs: 1_000 });
 }
 
 const TABLE_HEAD = [
