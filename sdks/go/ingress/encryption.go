@@ -51,14 +51,14 @@ func getOutput(place encryption.Place, path ...string) *request {
 // decodeStored decrypts and decodes a value. subject is the start of the message for a value of another type.
 func decodeStored[T any](keys *encryption.Keyring, stored []byte, place encryption.Place, subject func() string) (v T, err error) {
 	data, err := keys.Open(stored, place)
-	if err == nil {
-		if v, err = value.Decode[T](data); err == nil {
-			return v, nil
-		}
-		if !encryption.IsEncrypted(data) {
-			return v, &Error{Code: CodeUnexpectedResponse, Message: fmt.Sprintf("%s: %v", subject(), err), cause: err}
-		}
-		err = encryption.ErrNoKeys
+	if err != nil {
+		return v, &Error{Code: CodeDecryptionFailed, Message: "the request succeeded, but " + err.Error(), cause: err}
 	}
-	return v, &Error{Code: CodeDecryptionFailed, Message: "the request succeeded, but " + err.Error(), cause: err}
+	if v, err = value.Decode[T](data); err == nil {
+		return v, nil
+	}
+	if encryption.IsEncrypted(data) {
+		err = encryption.ErrNoKeys // The code stays that of a client without Encrypt in earlier releases.
+	}
+	return v, &Error{Code: CodeUnexpectedResponse, Message: fmt.Sprintf("%s: %v", subject(), err), cause: err}
 }

@@ -70,11 +70,12 @@ func TestMissingAndWrongKeysPause(t *testing.T) {
 	wantResult(t, s, run.ID, "charged "+secret+", yes")
 	book.wantOneCharge(t)
 
-	for name, client := range map[string]*ingress.Client{
-		"the old key": must(ingress.New(s.IngressURL, ingress.Encrypt(keyring("old")))), "no key": plainClient(s),
+	for code, client := range map[string]*ingress.Client{
+		ingress.CodeDecryptionFailed:   must(ingress.New(s.IngressURL, ingress.Encrypt(keyring("old")))),
+		ingress.CodeUnexpectedResponse: plainClient(s),
 	} {
-		if _, err := ingress.Workflow(client, order, "1").Output(t.Context()); codeOf(err) != ingress.CodeDecryptionFailed {
-			t.Errorf("a client with %s got %v", name, err)
+		if _, err := ingress.Workflow(client, order, "1").Output(t.Context()); codeOf(err) != code {
+			t.Errorf("got %v, want the code %s", err, code)
 		}
 	}
 	if _, err := ingress.New(s.IngressURL, ingress.Encrypt(nil)); codeOf(err) != ingress.CodeRequestInvalid {
