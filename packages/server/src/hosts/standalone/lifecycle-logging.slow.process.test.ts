@@ -13,10 +13,12 @@ import { startServer } from "./server.ts";
 
 const SECRET = "4111-1111";
 
+let declining = true;
+
 const shop = object("shop", {
   pay: async (ctx, _card: string) => {
     await ctx.run("charge", async () => {
-      throw new Error("card declined\nsecond line");
+      if (declining) throw new Error("card declined\nsecond line");
     });
   },
   mail: async (ctx) => {
@@ -61,6 +63,9 @@ it("logs a failed attempt with everything needed to find it, but without its inp
   const sent = await post(`${server.ingressUrl}/shop/ada/pay/send`, SECRET);
   const { invocationId } = (await sent.json()) as { invocationId: string };
   const { level, message, fields } = await logged("attempt-failed");
+  // A call that kept failing would add lines to the log while the server stops.
+  declining = false;
+  assert.equal((await fetch(`${server.ingressUrl}/restate/attach/${invocationId}`)).status, 200);
   const { reason, nextTryMs, ...rest } = fields;
   assert.deepEqual(rest, {
     invocation: invocationId,
