@@ -277,7 +277,7 @@ export class Engine implements EngineAccess {
   }
 
   quiesce(ms: number): Promise<boolean> {
-    return this.#invoker.quiesce(ms);
+    return this.#invoker.shutdown.quiesce(ms);
   }
 
   /** See `PartitionProcessor.beat`. */
@@ -650,13 +650,14 @@ export class Engine implements EngineAccess {
 
   /** See `waitForSlowSteps`. The caller must then call `close`, which gives each step the rest of its drain timeout. */
   serveDuringSlowSteps(): Promise<void> {
-    return this.#invoker.serveDuringSlowSteps(this.#options.drainMs ?? 0);
+    return this.#invoker.shutdown.serveDuringSlowSteps(this.#options.drainMs ?? 0);
   }
 
-  /** See `Invoker.drain`. */
+  /** See `InvokerShutdown.drain`. */
   drain(ms: number): Promise<void> {
     const isShared = this.#options.log.isShared === true;
-    return this.#invoker.drain({ ms, handOverMs: isShared ? Math.min(ms, SHARED_HAND_OVER_MS) : ms }, () => {
+    const handOverMs = isShared ? Math.min(ms, SHARED_HAND_OVER_MS) : ms;
+    return this.#invoker.shutdown.drain({ ms, handOverMs }, () => {
       // Keep the heartbeat going, or another server would take over before the results are recorded.
       if (isShared) this.beat();
       return this.#processor.failure === undefined && !this.#processor.stallsAttempts;

@@ -28,23 +28,21 @@ import {
   ABORT_REASON_KILLED,
   ABORT_REASON_TIMEOUT,
   type AwaitedIds,
-  type EmitEventCommand,
   errorMessage,
   HighChurnMap,
   MessageType,
-  EVENT_BATCH_SIZE_MAX,
 } from "@holdfast/protocol";
 
-import type { AttemptOutcomeLabel, BodyTaskDispatcher, Clock, HandlerMeters } from "../../base/index.ts";
+import type { AttemptOutcomeLabel, BodyTaskDispatcher, HandlerMeters } from "../../base/index.ts";
 import type { RecordUrgency } from "../processor/batcher.ts";
 import type { EngineClock } from "../processor/engine-clock.ts";
 import { type EventBarrier, isEmitEventMessage } from "../processor/event-barrier.ts";
-import { eventRecipients } from "../processor/event-recipients.ts";
 import type { InvocationIdGenerator } from "../processor/invocation-ids.ts";
 import type { EffectRunner } from "../processor/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { attemptOutcome, AttemptSession, type RetryableFailure } from "./attempt-session.ts";
 import { AttemptWatchdog, CONTENDED_SLOT_SUSPEND_MS } from "./attempt-watchdog.ts";
+import { childIdsOf } from "./child-ids.ts";
 import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
 import { AttemptCapacity } from "./early-suspension.ts";
 import { messageToEngineTime } from "./engine-time.ts";
@@ -68,44 +66,11 @@ import {
   type AttemptLoss,
 } from "./lost-attempts.ts";
 import { SessionOpener } from "./session-opener.ts";
-import { type SlowStepDeps, waitForSlowSteps } from "./slow-steps.ts";
+import { InvokerShutdown } from "./shutdown.ts";
 import { FairTickQueue } from "./tick-queue.ts";
 import type { TransportDown, SdkSession, SessionListener, DeploymentLink } from "./transport.ts";
 import { boundSdkFailureMessage, type EncodedSdkMessage } from "./truncate-failure.ts";
 import { idleAttemptIds, HandlerWaitQueries } from "./wait-queries.ts";
-
-// Waits for a moment at which a leader can hand over without interrupting a step.
-
-/** The polling interval, and the idle time after which an attempt without a running step is asked to suspend, in ms. */
-const [POLL_MS, IDLE_MS] = [10, 500];
-
-/** Returns true as soon as no step is running. Returns false after `ms`, or immediately if a step has already taken that long. */
-async function waitForSteps(
-  attempts: { values(): Iterable<AttemptSession> },
-  watch: AttemptWatchdog,
-  clock: Pick<Clock, "elapsed" | "after">,
-  ms: number,
-): Promise<boolean> {
-  const requested = new Set<AttemptSession>();
-  for (const deadline = clock.elapsed() + ms; clock.elapsed() < deadline;) {
-    // Other transports may report a step only after it has ended, so their attempts must end or suspend.
-    const busy = Array.from(attempts.values()).filter(
-      (each) => !each.handsOver || watch.isExecutingStep(each),
-    );
-    if (busy.length === 0) return true;
-    for (const attempt of busy) {
-      const silentMs = attempt.silentMs(clock.elapsed());
-      if (watch.isExecutingStep(attempt)) {
-        if (silentMs >= ms) return false;
-      } else if (silentMs >= IDLE_MS && !requested.has(attempt)) {
-        requested.add(attempt);
-        attempt.session?.requestSuspend();
-      }
-    }
-    await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
-  }
-  return false;
-}
 
 type InvokerOptions = {
   readonly clock: EngineClock;
@@ -146,18 +111,8 @@ const MESSAGES_MS_PER_TICK = 8;
 /** Reading and decoding a stored row takes as long as applying this many messages to rows that are in memory. */
 const MESSAGES_PER_STORE_READ = 3;
 
-const DRAIN_POLL_MS = 10;
-/** The idle time after which a drain stops waiting for an attempt that has no running step. */
-const DRAIN_SILENCE_MS = 500;
-
-/** How long a graceful shutdown waits for running steps, in milliseconds. */
-export type DrainTimeouts = {
-  readonly ms: number;
-  /** The timeout for steps that can be handed over to the next server. */
-  readonly handOverMs: number;
-};
-
 export class Invoker implements EffectRunner {
+  readonly shutdown: InvokerShutdown;
   readonly #options: InvokerOptions;
   readonly #attempts = new HighChurnMap<string, AttemptSession>();
   /** Attempts with messages or a loss to propose, grouped by the meter of their handler. */
@@ -178,13 +133,6 @@ export class Invoker implements EffectRunner {
   readonly #waitingForBudget = new DelayedAttempts();
   readonly #askedToSuspend = new WeakSet<AttemptSession>();
   #areLossesPaused = false;
-  #isDraining = false;
-  /** The part of the drain timeout that each invocation has used during `serveDuringSlowSteps`. */
-  #usedDrainMs: ReadonlyMap<string, number> = new Map();
-  /** The invocations and the handlers that `serveDuringSlowSteps` has left to the next leader. */
-  readonly #deferred = new Set<string>();
-  readonly #deferredHandlers = new Set<string>();
-  #isQuiescing = false;
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
   #limits: Tables["limits"] | undefined;
   #closed = false;
@@ -222,6 +170,17 @@ export class Invoker implements EffectRunner {
     });
     this.#awaited = new HandlerWaitQueries(options.clock);
     this.#cooldowns = new ObjectKeyCooldowns(options.clock, () => this.#startWaitingAttempts());
+    this.shutdown = new InvokerShutdown({
+      clock: options.clock,
+      attempts: this.#attempts,
+      watch: this.#watch,
+      invoker: this,
+      startDelayed: () => this.#startWaitingAttempts(),
+    });
+  }
+
+  get isClosed(): boolean {
+    return this.#closed;
   }
 
   get runningCount(): number {
@@ -330,13 +289,11 @@ export class Invoker implements EffectRunner {
   }
 
   #start(effect: StartAttemptEffect): void {
-    // Start no attempts during a drain. The invocation stays "running", so the next server process starts the attempt.
-    if (this.#isDraining || this.#deferred.has(effect.id)) return;
     const { tables, clock, meters } = this.#options;
     const row = tables.invocations.get(effect.id);
     // A later record may already have ended the attempt. That record's effects are performed next.
     if (row === undefined || row.status !== "running" || row.attempt !== effect.attempt) return;
-    if (this.#deferredHandlers.size > 0 && this.#deferredHandlers.has(handlerKey(row.target))) return;
+    if (!this.shutdown.mayStart(row)) return;
     if (this.#budget.mustWait(row)) {
       this.#waitingForBudget.add(effect);
       this.#budget.scheduleCheck();
@@ -410,7 +367,7 @@ export class Invoker implements EffectRunner {
           this.#count(attempt, "lost");
           attempt.span?.failed(loss.message);
           this.#remove(attempt);
-          if (this.#isDraining) return;
+          if (this.shutdown.phase === "draining") return;
           this.#loseAfterMessages(attempt, loss, loss.pause ? "engine" : "connection");
         }, attempt.meter);
       },
@@ -640,7 +597,7 @@ export class Invoker implements EffectRunner {
   }
 
   #hasCapacity(): boolean {
-    return this.#attempts.size < this.#options.attemptsMax && !this.#isQuiescing;
+    return this.#attempts.size < this.#options.attemptsMax && this.shutdown.phase !== "quiescing";
   }
 
   #startWaiting(): void {
@@ -666,71 +623,6 @@ export class Invoker implements EffectRunner {
     this.#loseAfterMessages(attempt, attemptLossFromTimeout(step, attempt.timeouts.abortTimeoutMs));
   }
 
-  /**
-   * Delays new attempts for up to `ms`, until no step is running. If it returns true, they stay delayed, and the caller must
-   * close the engine. Otherwise, work continues and no step was interrupted.
-   */
-  async quiesce(ms: number): Promise<boolean> {
-    this.#isQuiescing = true;
-    if (await waitForSteps(this.#attempts, this.#watch, this.#options.clock, ms)) return true;
-    this.#isQuiescing = false;
-    if (!this.#closed) this.#startWaitingAttempts();
-    return false;
-  }
-
-  /** See `waitForSlowSteps`. The caller must then close the engine. */
-  async serveDuringSlowSteps(timeoutMs: number): Promise<void> {
-    const running: SlowStepDeps["running"] = () =>
-      Array.from(this.#attempts.values(), (each) => ({
-        id: each.id,
-        handler: handlerKey(each.target),
-        steps: [...this.#watch.executingSteps(each)],
-      }));
-    const defer = (id: string): void => {
-      if (!this.#deferred.has(id)) this.askToSuspend(id, true);
-      this.#deferred.add(id);
-    };
-    const deferHandler = (handler: string): void => {
-      if (this.#deferredHandlers.has(handler)) return;
-      this.#deferredHandlers.add(handler);
-      for (const each of running()) if (each.handler === handler) defer(each.id);
-    };
-    this.#usedDrainMs = await waitForSlowSteps(
-      { clock: this.#options.clock, running, defer, deferHandler },
-      timeoutMs,
-    );
-  }
-
-  /**
-   * Stops starting attempts and lets in-flight attempts finish their running steps. Call `close` after the promise resolves.
-   * `shouldContinue` is called on every poll and returns false if results can no longer be recorded.
-   */
-  async drain({ ms, handOverMs }: DrainTimeouts, shouldContinue: () => boolean): Promise<void> {
-    if (this.#closed) return;
-    const { clock } = this.#options;
-    this.#isDraining = true;
-    const began = clock.elapsed();
-    for (const attempt of this.#attempts.values()) {
-      attempt.recordActivity(began);
-      attempt.session?.requestSuspend(true);
-    }
-    const isRecording = (): boolean => this.isRecording && clock.elapsed() - began < ms;
-    const isAwaited = (attempt: AttemptSession): boolean => {
-      const now = clock.elapsed();
-      const leftMs = ms - (this.#usedDrainMs.get(attempt.id) ?? 0);
-      if (now - began >= Math.min(leftMs, attempt.handsOver ? handOverMs : ms)) return false;
-      return attempt.silentMs(now) < DRAIN_SILENCE_MS || this.#watch.isExecutingStep(attempt);
-    };
-    while (shouldContinue()) {
-      // A step's messages may be waiting for the digest of an earlier call.
-      for (const attempt of this.#attempts.values()) attempt.listener?.flush();
-      if (!isRecording() && !Array.from(this.#attempts.values()).some(isAwaited)) break;
-      await new Promise<void>((resolve) => void clock.after(DRAIN_POLL_MS, resolve));
-    }
-    // The last attempt may have ended in this tick, and closing without a flush would drop its results.
-    if (shouldContinue()) this.flush();
-  }
-
   close(): void {
     this.#closed = true;
     this.#cooldowns.close();
@@ -741,14 +633,14 @@ export class Invoker implements EffectRunner {
       attempt.end();
       attempt.span?.failed("The engine is shutting down");
       attempt.session?.abort(
-        this.#isDraining && attempt.handsOver ? ABORT_REASON_SHUTDOWN : "The engine is shutting down",
+        this.shutdown.phase === "draining" && attempt.handsOver
+          ? ABORT_REASON_SHUTDOWN
+          : "The engine is shutting down",
       );
     }
     this.#attempts.clear();
   }
 }
-
-// Finds attempts that must end early so that a rate limit or pause applies to the handler's next action.
 
 /**
  * Returns true if a step has failed and the SDK would retry it within the same attempt, bypassing the rate limit. The caller
@@ -764,60 +656,4 @@ function mustRequeueRetry(tables: Tables, id: string, failures: readonly Retryab
 function isHeldByPause(tables: Tables, id: string): boolean {
   const row = tables.limits.hasPauses ? tables.invocations.get(id) : undefined;
   return row !== undefined && findPauseRules(tables, row.target).length > 0;
-}
-
-/**
- * Returns the IDs of the invocations that commands create or refer to. The state machine cannot generate them, because it must
- * not use randomness. For an event, the list has its recipients as JSON.
- */
-function childIdsOf(messages: readonly EncodedSdkMessage[], deps: ChildIdDeps, sender: string): string[] {
-  const { ids, tables } = deps;
-  const childIds: string[] = [];
-  for (const { message } of messages) {
-    switch (message.type) {
-      case MessageType.Call:
-      case MessageType.OneWayCall: {
-        const kind = tables.service(message.service)?.handlers.get(message.handler)?.kind;
-        const address = { ...message, idempotencyKey: message.idempotencyKey, isRun: kind === "run" };
-        childIds.push(ids.forInvocation(address, tables));
-        break;
-      }
-      case MessageType.AttachInvocation:
-      case MessageType.GetInvocationOutput: {
-        const { target } = message;
-        if (target.kind === "invocation") childIds.push(target.id);
-        // The state machine looks up a workflow's run itself.
-        else if (target.kind === "workflow") childIds.push("");
-        else childIds.push(ids.forInvocation({ ...target, isRun: false }, tables));
-        break;
-      }
-      case MessageType.EmitEvent:
-        childIds.push(recipientsJson(deps, message));
-        break;
-      case MessageType.Error: {
-        const events = message.invalidEvents?.slice(0, EVENT_BATCH_SIZE_MAX);
-        const target = events && tables.invocations.get(sender)?.target;
-        if (events !== undefined && target !== undefined)
-          childIds.push(newIdsJson(deps, target, events.length));
-        break;
-      }
-      default:
-    }
-  }
-  return childIds;
-}
-
-type ChildIdDeps = Pick<InvokerOptions, "ids" | "tables">;
-
-function recipientsJson({ ids, tables }: ChildIdDeps, command: EmitEventCommand): string {
-  const event = { name: command.event, key: command.key, scope: command.scope || undefined };
-  return JSON.stringify(eventRecipients(tables, event, (address) => ids.forInvocation(address, tables)));
-}
-
-function newIdsJson({ ids, tables }: ChildIdDeps, target: AttemptSession["target"], length: number): string {
-  return JSON.stringify(Array.from({ length }, () => ids.forInvocation({ ...target, isRun: false }, tables)));
-}
-
-function handlerKey({ service, handler }: AttemptSession["target"]): string {
-  return `${service}/${handler}`;
 }

@@ -9,7 +9,7 @@ import { systemClock } from "../../base/clock.ts";
 import { LocalClient } from "../../hosts/embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
 import { registration } from "../processor/testing/partition-harness.ts";
-import { Invoker } from "./invoker.ts";
+import { InvokerShutdown } from "./shutdown.ts";
 
 it("each step gets the whole drain timeout, also if it starts while a stopping leader serves", async (t) => {
   await using opened = new AsyncDisposableStack();
@@ -27,8 +27,8 @@ it("each step gets the whole drain timeout, also if it starts while a stopping l
     await until(() => engine.tables.invocations.get(invocationId).open.size > 0);
   };
   let pollCount = 0;
-  const { drain } = Invoker.prototype;
-  t.mock.method(Invoker.prototype, "drain", function (timeouts, shouldContinue) {
+  const { drain } = InvokerShutdown.prototype;
+  t.mock.method(InvokerShutdown.prototype, "drain", function (timeouts, shouldContinue) {
     return drain.call(this, timeouts, () => (pollCount++, shouldContinue()));
   });
 
