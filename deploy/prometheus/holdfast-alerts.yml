@@ -215,7 +215,7 @@ groups:
 
       # A limit, budget, certificate or disk that will soon affect callers, or a clock that was set back.
       - alert: HoldfastProblem
-        expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable|outbox-unreachable|subscription-failing|version-unserved|webhook-deliveries-rejected"} > 0
+        expr: holdfast_problems{code!~"cluster-no-followers|degraded|failed|deployment-unavailable|outbox-unreachable|subscription-failing|version-unserved|webhook-deliveries-rejected"} > 0
         for: 10m
         labels: { severity: ticket }
         annotations:

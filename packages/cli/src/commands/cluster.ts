@@ -37,6 +37,12 @@ function formatVersion({ version, build }: ClusterServerInfo): string {
   return build === undefined ? version : `${version}+${build}`;
 }
 
+function expiredTermText({ name }: ClusterServerInfo): string {
+  return escapeLine(
+    `The term of ${name} has expired, because it cannot write to the shared log. Another server may be the leader.`,
+  );
+}
+
 function showPartitions(
   partitions: readonly ClusterPartitionInfo[],
   { members = [] }: ClusterInfo,
@@ -44,7 +50,11 @@ function showPartitions(
 ): void {
   out.list(partitions, [
     ["PARTITION", ({ id }) => id, "right"],
-    ["LEADER", ({ servers }) => servers[0]?.name ?? { text: "unavailable", style: "red" }],
+    [
+      "LEADER",
+      ({ servers: [first] }) =>
+        first?.role === "leading" ? first.name : { text: "unavailable", style: "red" },
+    ],
     ["EPOCH", ({ epoch }) => epoch ?? "", "right"],
     ["ENTRIES", ({ position }) => position ?? "", "right"],
     [
@@ -81,6 +91,7 @@ function showPartitions(
 function showPartitionNotes({ id, servers, holders = [] }: ClusterPartitionInfo, out: CliOutput): void {
   for (const { name, unfit } of servers)
     if (unfit !== undefined) out.note(escapeLine(`${name} is unfit to lead partition ${id}: ${unfit}.`));
+  if (servers[0]?.isTermExpired === true) out.note(`Partition ${id}: ${expiredTermText(servers[0])}`);
   const missing = holders.filter((holder) => !servers.some(({ name }) => name === holder));
   if (missing.length > 0)
     out.note(escapeLine(`Partition ${id} is waiting for its copy on ${missing.join(", ")}.`));
@@ -91,7 +102,15 @@ function showPartitionNotes({ id, servers, holders = [] }: ClusterPartitionInfo,
 function showCluster({ servers, epoch, position, checkpointPosition }: ClusterInfo, out: CliOutput): void {
   out.list(servers, [
     ["NAME", ({ name }) => name],
-    ["ROLE", ({ role }) => (role === "leading" ? { text: role, style: "green" } : role)],
+    [
+      "ROLE",
+      ({ role, isTermExpired }) =>
+        isTermExpired === true
+          ? { text: "expired", style: "red" }
+          : role === "leading"
+            ? { text: role, style: "green" }
+            : role,
+    ],
     ["SINCE", ({ since }) => relativeTime(since, out.now)],
     ["BEHIND", ({ behind }) => behind, "right"],
     ["VERSION", formatVersion],
@@ -105,7 +124,8 @@ function showCluster({ servers, epoch, position, checkpointPosition }: ClusterIn
   ]);
   for (const { name, unfit } of servers)
     if (unfit !== undefined) out.note(escapeLine(`${name} is unfit to be the leader: ${unfit}.`));
-  if (servers.length === 1)
+  if (servers[0]?.isTermExpired === true) out.note(expiredTermText(servers[0]));
+  else if (servers.length === 1)
     out.note("The cluster has no followers. No server can take over if the leader fails.");
 }
 

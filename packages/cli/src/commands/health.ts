@@ -9,7 +9,7 @@ import type { CliOutput } from "../output/output.ts";
 export const health: CliCommand = defineCommand({
   description:
     "The exit code is 0 if the server is healthy, 1 if it has a problem (such as an unreachable deployment that an invocation needs), and " +
-    "5 if no server responds. Open incidents are shown but do not affect the exit code; use holdfast incidents for that. With --live, the exit code is 1 only if the process must be " +
+    "5 if no server responds. The loss of the last follower and open incidents are shown but do not affect the exit code; use holdfast incidents for that. With --live, the exit code is 1 only if the process must be " +
     "restarted. With --ready, it is 1 while the server is not accepting work, for example during startup or when its disk is full.",
   options: {
     live: { type: "boolean", help: "check only that the process is alive (liveness probe)" },
@@ -43,7 +43,9 @@ export const health: CliCommand = defineCommand({
     if (options.local) throw usageError("--local requires --live or --ready");
     const info = await admin.health(options.counts ? { counts: true } : {});
     out.result(info, () => show(info, out));
-    return isHealthy(info) ? ExitCode.ok : ExitCode.failed;
+    // A deliberate scale-down also causes this problem, and must not fail a deployment script.
+    const problems = info.problems.filter(({ code }) => code !== "cluster-no-followers");
+    return isHealthy({ ...info, problems }) ? ExitCode.ok : ExitCode.failed;
   },
 });
 

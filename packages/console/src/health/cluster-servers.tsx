@@ -71,6 +71,8 @@ function partitionWarning(
   serverCount: number,
 ): string | undefined {
   if (servers.length === 0) return `The leader of partition ${id} did not respond.`;
+  if (servers[0]?.isTermExpired === true)
+    return `The term of the leader of partition ${id} has expired, because it cannot write to the shared log.`;
   // The panel has one warning for a server that is alone.
   if (serverCount === 1) return undefined;
   if (servers.length === 1)
@@ -89,7 +91,9 @@ function PartitionedServer({
   readonly partitions: readonly ClusterPartitionInfo[];
 }): JSX.Element {
   const roles = partitions.flatMap(({ id, servers }) =>
-    servers.filter((each) => each.name === name).map(({ role, behind }) => ({ id, role, behind })),
+    servers
+      .filter((each) => each.name === name && each.isTermExpired !== true)
+      .map(({ role, behind }) => ({ id, role, behind })),
   );
   const led = roles.filter(({ role }) => role === "leading");
   const followed = roles.filter(({ role }) => role === "following");
@@ -118,18 +122,29 @@ function partitionsText(partitions: ReadonlyArray<{ readonly id: number }>): str
 
 type ServerProps = { readonly server: ClusterServerInfo; readonly now: number };
 
-function Server({ server: { name, role, since, behind, version, address }, now }: ServerProps): JSX.Element {
+function Server({ server, now }: ServerProps): JSX.Element {
+  const { name, role, isTermExpired = false, since, behind, version, address } = server;
   const isLeading = role === "leading";
   return (
     <>
       <strong>
         <SafeText>{name}</SafeText>
       </strong>
+      {isTermExpired ? (
+        <span>
+          <StatusIcon mark="fail" /> Term expired: it cannot write to the shared log
+        </span>
+      ) : (
+        <span>
+          {isLeading && <StatusIcon mark="run" />} {isLeading ? "Leader" : "Follower"} since{" "}
+          <TimestampLabel at={since} now={now} />
+        </span>
+      )}
       <span>
-        {isLeading && <StatusIcon mark="run" />} {isLeading ? "Leader" : "Follower"} since{" "}
-        <TimestampLabel at={since} now={now} />
+        {!isLeading &&
+          !isTermExpired &&
+          (behind === 0 ? "Up to date" : `${formatCount(behind)} entries behind`)}
       </span>
-      <span>{!isLeading && (behind === 0 ? "Up to date" : `${formatCount(behind)} entries behind`)}</span>
       <span class="more">
         {version} at {address}
       </span>

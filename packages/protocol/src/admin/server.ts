@@ -127,6 +127,11 @@ export type ClusterServerInfo = {
   /** The address at which the other servers reach this one. */
   readonly address: string;
   readonly role: "leading" | "following";
+  /**
+   * True for a leader that has been without the shared log for so long that another server may have taken over. It is still listed
+   * first, but its `role` is "following".
+   */
+  readonly isTermExpired?: boolean;
   /** The time at which the server took on its role, by its own clock. */
   readonly since: string;
   readonly position: number;

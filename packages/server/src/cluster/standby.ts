@@ -16,6 +16,8 @@ export type StandbyOptions = Pick<
   readonly loadEndpoints?: Parameters<Engine["start"]>[1];
   /** Called after each batch of another server has been applied. */
   readonly onFollowed?: () => void;
+  /** Called when this server takes over from a leader that did not resign. */
+  readonly onLeaderCrashed?: () => void;
   /** Called once the engine leads and may accept callers. */
   readonly serve: () => Promise<void> | void;
   readonly stopServing: () => void;
@@ -27,6 +29,7 @@ export function createStandby({
   opened,
   loadEndpoints,
   onFollowed,
+  onLeaderCrashed,
   serve,
   stopServing,
   electionDelayMs,
@@ -46,6 +49,7 @@ export function createStandby({
     onResumed,
     failed,
     lead: async (hasCrashed) => {
+      if (hasCrashed) onLeaderCrashed?.();
       await engine.start(hasCrashed, loadEndpoints);
       await serve();
     },

@@ -10,7 +10,7 @@ import {
   requireKafkaClient,
 } from "../../ingress/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import { ServerProblemLog } from "../standalone/problem-log.ts";
+import { warnOfProblems } from "../standalone/problem-log.ts";
 
 export type KafkaOptions = {
   /** The clusters that subscriptions can read from, such as `[{ name: "main", brokers: ["broker:9092"] }]`. */
@@ -44,14 +44,13 @@ export async function startEmbeddedKafka(
   const kafka = new KafkaIngress(engine, { clusters, limits: defaultCallLimits, onWarning });
   // In a cluster, the engine closes first, and the next leader commits the offsets.
   opened.defer(() => kafka.close(!isReplica));
-  if (!hasConsole) {
-    const log = new ServerProblemLog(
-      // Each failed record already causes a warning.
+  // Each failed record already causes a warning.
+  if (!hasConsole)
+    warnOfProblems(
       () => kafka.problems().filter(({ code }) => code !== "subscription-records-failed"),
-      ({ message }, lastedMs) => onWarning(lastedMs === undefined ? message : `Resolved: ${message}`),
+      onWarning,
+      opened,
     );
-    opened.defer(() => log.close());
-  }
   return kafka;
 }
 

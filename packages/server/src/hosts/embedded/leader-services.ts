@@ -11,7 +11,7 @@ import {
 import type { EventLoopLagMeter, MetricSample } from "../../base/index.ts";
 import { defaultCallLimits, WebhookQueue, WebhookQueueWorker } from "../../ingress/index.ts";
 import { type Engine, warnOfStoredSchedules } from "../../runtime/index.ts";
-import { ServerProblemLog } from "../standalone/problem-log.ts";
+import { warnOfProblems } from "../standalone/problem-log.ts";
 import type { OperationHost } from "./client-operations.ts";
 import type { InProcessConsoleServer } from "./embedded-console.ts";
 import { embeddedSubscriptionsApi, startEmbeddedKafka, type KafkaOptions } from "./embedded-kafka.ts";
@@ -49,6 +49,12 @@ export async function startLeaderServices(
   const reporting = { onWarning, hasConsole: consoleServer !== undefined, isReplica: cluster !== undefined };
   const kafka = await startEmbeddedKafka(engine, options.kafka, reporting, opened);
   const webhookQueue = openWebhookQueue(engine, reporting, opened);
+  if (cluster !== undefined && consoleServer === undefined)
+    warnOfProblems(
+      () => cluster.problems().filter(({ code }) => code === "cluster-no-followers"),
+      onWarning,
+      opened,
+    );
   const served = { store: engine.store, processMeter, outbox, kafka, versions, webhookQueue };
   await consoleServer?.serve(engine, { ...served, ...(cluster && { cluster }) }, opened);
   const parts = [versions, outbox, kafka];
@@ -83,11 +89,6 @@ function openWebhookQueue(
   opened.use(
     new WebhookQueueWorker(engine, queue, { jsonDepthMax: defaultCallLimits.jsonDepthMax, onInternalError }),
   );
-  if (hasConsole) return queue;
-  const log = new ServerProblemLog(
-    () => webhookQueueProblems(queue, engine.now()),
-    ({ message }, lastedMs) => onWarning(lastedMs === undefined ? message : `Resolved: ${message}`),
-  );
-  opened.defer(() => log.close());
+  if (!hasConsole) warnOfProblems(() => webhookQueueProblems(queue, engine.now()), onWarning, opened);
   return queue;
 }

@@ -145,7 +145,7 @@ export class ClusterPartitionHost implements Disposable {
     // A leader lists a stopped follower until its last report expires.
     const withoutStopped = (info: ClusterInfo): ClusterInfo => ({
       ...info,
-      servers: info.servers.filter(({ name, role }) => role === "leading" || !down.has(name)),
+      servers: info.servers.filter(({ name }, index) => index === 0 || !down.has(name)),
     });
     const partitions = results.map((each, id) => ({
       id,

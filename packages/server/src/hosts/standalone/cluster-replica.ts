@@ -42,6 +42,7 @@ import {
   defaultCheckpointTriggers,
   probeLeaderAppend,
   type FollowerReport,
+  FollowerLossWatch,
   FollowerReadiness,
   FollowerRoster,
   type HandoverRisk,
@@ -92,6 +93,7 @@ import { logFencingId } from "./shared-log-setup.ts";
 
 /** How often a server records how far it has read the log. */
 const RECORD_ENTRY_MS = 1_000;
+const EXPIRED_ROLE = { role: "following", isTermExpired: true } as const;
 const TRIMMED_WARNING =
   "The shared log was trimmed past the last entry that this server recorded, so the server continues from a newer checkpoint and cannot check for lost entries. " +
   "This is expected after a long absence. If the log's backend was restored or failed over in that time, check for missing work";
@@ -135,11 +137,12 @@ export abstract class ClusterReplica implements ClusterAdmin {
   readonly #checkpoints: SharedCheckpoints;
   readonly #eligibility: LeaderEligibility;
   readonly #mismatches: MismatchReports;
+  readonly #followerLoss: FollowerLossWatch;
   #engine: Engine | undefined;
   #isServing = false;
   /** Belongs to this server's most recent term as the leader. */
   #repair: LogRepair | undefined;
-  /** Set while this server is the leader. */
+  /** Belongs to the same term. */
   #underReplication: UnderReplicationWatch | undefined;
   /** The newest log that passed the checks against the data directory. Recording any other would erase the evidence of a loss. */
   #verifiedLog: SharedLog | undefined;
@@ -166,6 +169,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       onWarning: log.warn,
     });
     this.#mismatches = new MismatchReports(systemClock, entries);
+    this.#followerLoss = new FollowerLossWatch(systemClock, node.name);
     const writeRole = roleChangeLogger(log);
     const takeOverMs = values["cluster.takeOverAfter"];
     this.#eligibility = new LeaderEligibility({
@@ -197,6 +201,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       checkLog: (isUrgent) => this.checkLog(isUrgent),
       onRole: (state) => {
         this.watch.update(state);
+        this.#followerLoss.recordLeader(state.leader?.name);
         if (state.role === "leading") this.readiness.refresh();
         if (this.member.hasSeenAppend) partition?.onLeader({ leader: state.leader, epoch: state.epoch });
         writeRole(state);
@@ -256,6 +261,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       onInterrupted: () => partition?.shared?.tell({ kind: "silent" }),
       onOutcome: (outcome) => {
         this.readiness.record(outcome);
+        if (outcome.lostCount === 0) this.#followerLoss.recordLeader(outcome.leader.name);
         this.partition?.reportProgress();
       },
     });
@@ -404,6 +410,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       engine,
       failed,
       opened: end,
+      onLeaderCrashed: () => this.#followerLoss.recordCrash(),
       serve: async () => {
         await hooks.serve();
         if (end.disposed) throw new HoldfastError("not-leader");
@@ -413,7 +420,6 @@ export abstract class ClusterReplica implements ClusterAdmin {
       },
       stopServing: () => {
         this.#isServing = false;
-        this.#underReplication = undefined;
         hooks.stopServing();
         this.roster.forget();
       },
@@ -468,7 +474,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
     const own = {
       name,
       address,
-      role: "leading",
+      ...(this.member.isExpired ? EXPIRED_ROLE : { role: "leading" as const }),
       since: toIso(since),
       position,
       behind: 0,
@@ -498,11 +504,13 @@ export abstract class ClusterReplica implements ClusterAdmin {
     const { name } = this.#parts.node;
     const ineligibility = this.#eligibility.whyIneligible();
     const holders = this.partition?.assignment?.holders[this.partition.number] ?? [];
-    const running = [name, ...this.roster.present.map((follower) => follower.name)];
+    const followers = this.roster.present.map((follower) => follower.name);
+    const missingCopies = this.#underReplication?.problems(holders, [name, ...followers]) ?? [];
+    const followerLoss = this.#followerLoss.problems(followers);
     return [
       ...(ineligibility === undefined ? [] : [ineligibleLeaderProblem(name, ineligibility)]),
       ...this.roster.problems(name),
-      ...(this.#underReplication?.problems(holders, running) ?? []),
+      ...(missingCopies.length > 0 ? missingCopies : followerLoss),
       ...(this.#bucket?.problems() ?? []),
       ...(this.#repair?.problems() ?? []),
       ...this.#mismatches.problems(),

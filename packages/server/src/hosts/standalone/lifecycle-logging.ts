@@ -18,6 +18,7 @@ import {
 } from "../../base/index.ts";
 import type { ClusterMemberState } from "../../cluster/index.ts";
 import type { FailureLogEntry, AttemptFailureSink, PauseAdvice, RecoveryStats } from "../../runtime/index.ts";
+import { problemEndLabel } from "./problem-log.ts";
 
 export function logServerStarted(
   log: ServerLog,
@@ -64,7 +65,7 @@ export function roleChangeLogger(log: ServerLog): (state: ClusterMemberState) =>
   };
 }
 
-/** Logs the start or the resolution of a problem. `lastedMs` is its duration if it has been resolved. */
+/** Logs the start or the end of a problem. `lastedMs` is its duration if it has ended. */
 export function logServerProblem(log: ServerLog, problem: ServerProblem, lastedMs: number | undefined): void {
   const { code, message, deployment, certificate } = problem;
   const fields = { code, deployment, certificate };
@@ -75,7 +76,7 @@ export function logServerProblem(log: ServerLog, problem: ServerProblem, lastedM
     log.write(
       "info",
       "problem-over",
-      `Resolved after ${formatDuration(lastedMs, 1)}: ${message}`,
+      `${problemEndLabel(problem)} after ${formatDuration(lastedMs, 1)}: ${message}`,
       fields,
       group,
     );

@@ -23,6 +23,7 @@ const RISKS_DATA = new Set(["shared-log-incomplete", "shared-log-mismatch"]);
 /** Display names for the problem codes that are unclear in a title. */
 const PROBLEM_NAMES: Readonly<Record<string, string>> = {
   "certificate-ends": "certificate expiration",
+  "cluster-no-followers": "no followers left",
   "outbox-history-rejected": "outbox rows rejected after a restore",
   "outbox-rows-refused": "outbox rows rejected",
   "checkpoint-storage-unavailable": "unavailable checkpoint storage",

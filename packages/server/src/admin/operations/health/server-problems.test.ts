@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 
-import { ServerProblemLog } from "../../../hosts/standalone/problem-log.ts";
+import { ServerProblemLog, warnOfProblems } from "../../../hosts/standalone/problem-log.ts";
 import { DEPLOYMENT } from "../../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
 import { serverCertificateProblems, serverProblems } from "./server-problems.ts";
@@ -112,17 +112,37 @@ describe("the problem log", () => {
     assert.deepEqual(told, ["1 waits", "Over: 2 wait"]);
   });
 
-  it("logs when a slow disk becomes a full disk", () => {
-    const told: string[] = [];
-    let message = "The disk is slow";
-    const log = new ServerProblemLog(
-      () => [{ code: "degraded", message }],
-      (problem, lastedMs) => told.push(lastedMs === undefined ? problem.message : `Over: ${problem.message}`),
+  /** Returns the warnings for a sequence of checks. */
+  async function warningsFor(t, ...checks): Promise<string[]> {
+    t.mock.timers.enable({ apis: ["setInterval"] });
+    const warnings: string[] = [];
+    await using opened = new AsyncDisposableStack();
+    warnOfProblems(
+      () => checks.shift(),
+      (message) => warnings.push(message),
+      opened,
     );
-    log.poll();
-    message = "The disk is full";
-    log.poll();
-    log.close();
-    assert.deepEqual(told, ["The disk is slow", "The disk is full", "Over: The disk is slow"]);
+    while (checks.length > 0) t.mock.timers.tick(1_000);
+    return warnings;
+  }
+
+  it("logs when a slow disk becomes a full disk, and resolves only the last cause", async (t) => {
+    const [slow, full] = ["slow", "full"].map((message) => [{ code: "degraded", message }]);
+    assert.deepEqual(await warningsFor(t, slow, slow, full, []), ["slow", "full", "Resolved: full"]);
+  });
+
+  for (const codes of [
+    ["degraded", "failed"],
+    ["disk-budget-nearly-used", "disk-budget-exceeded"],
+    ["partition-under-replicated", "cluster-no-followers"],
+    ["subscription-commit-fails", "subscription-failing"],
+  ])
+    it(`does not resolve ${codes[0]} when it becomes ${codes[1]}`, async (t) => {
+      assert.deepEqual(await warningsFor(t, ...codes.map((code) => [{ code, message: code }])), codes);
+    });
+
+  it("does not claim that an expired report is resolved", async (t) => {
+    const lost = { code: "shared-log-mismatch", message: "lost" };
+    assert.deepEqual(await warningsFor(t, [lost], []), ["lost", "No longer reported: lost"]);
   });
 });

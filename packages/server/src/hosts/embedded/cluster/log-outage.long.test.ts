@@ -25,7 +25,7 @@ describe("a long outage of the log", { skip, concurrency: true }, () => {
   });
 
   /** Each replica has its own database user, so that it can lose the log alone. */
-  async function open(t: TestContext, schema: string, cluster = {}) {
+  async function open(t: TestContext, schema: string, cluster = {}, options = {}) {
     const user = `replica_${count++}`;
     postgres.query(`CREATE USER ${user} SUPERUSER`);
     const runs: string[] = [];
@@ -46,9 +46,12 @@ describe("a long outage of the log", { skip, concurrency: true }, () => {
       cluster: { log, takeOverAfter: "4s", requestTimeout: "5m", ...cluster },
       log() {},
       onWarning: (message) => warnings.push(message),
+      ...options,
     });
     t.after(() => engine.close());
     return {
+      engine,
+      warnings,
       cluster: engine.cluster,
       runs,
       gates,
@@ -119,6 +122,43 @@ describe("a long outage of the log", { skip, concurrency: true }, () => {
       assert.deepEqual(runs.toSorted(), [...(ended ? ["long"] : []), "long", "short", "unrecorded"]);
       assert.deepEqual([cluster.leader.epoch, onLeadershipLost.mock.callCount()], [1 + ended, ended]);
     });
+
+  it("the cluster status does not show an expired term as leading", async (t) => {
+    const replica = await open(t, "status", {}, { console: { port: 0 } });
+    await replica.cluster.whenLeader();
+    const status = async () => {
+      const response = await fetch(new URL("/cluster", replica.engine.consoleUrl));
+      const [{ role, isTermExpired }] = (await response.json()).servers;
+      return [response.status, role, isTermExpired];
+    };
+    replica.disconnect();
+    await replica.expired();
+    assert.deepEqual(await status(), [200, "following", true]);
+    replica.reconnect();
+    await replica.cluster.whenLeader();
+    assert.deepEqual(await status(), [200, "leading", undefined]);
+  });
+
+  it("a leader reports the loss of its last peer, unless it has replaced a single replica", async (t) => {
+    const openPair = async (schema: string) => {
+      const leader = await open(t, schema, { takeOverAfter: "1m" });
+      await leader.cluster.whenLeader();
+      const follower = await open(t, schema, { takeOverAfter: "15s" });
+      await eventually(() => leader.cluster.hasSuccessor);
+      return { leader, follower };
+    };
+    const reports = ({ warnings }) => warnings.filter((each) => each.includes("has no followers left"));
+    const [replaced, left, failed] = await Promise.all(["replaced", "left", "failed"].map(openPair));
+    await replaced.leader.engine.close();
+    await replaced.follower.cluster.whenLeader();
+    await left.follower.engine.close();
+    failed.leader.disconnect();
+    await eventually(() => reports(left.leader).length > 0 && reports(failed.follower).length > 0);
+    assert.deepEqual(reports(replaced.follower), []);
+    assert.match(await left.leader.engine.metrics(), /^holdfast_problems\{code="cluster-no-followers"\} 1$/m);
+    failed.leader.reconnect();
+    assert.match(await eventually(() => reports(failed.follower)[1]), /^Resolved: /);
+  });
 
   it("a term can expire during onLeader", async (t) => {
     const terms = [];
