@@ -192,6 +192,11 @@ const cluster: readonly CliCommandInfo[] = [
     summary: "transfer leadership to another server",
     load: async () => (await import("./commands/cluster.ts")).handOver,
   },
+  {
+    name: "finish-upgrade",
+    summary: "start the new data format, after which the cluster cannot go back",
+    load: async () => (await import("./commands/cluster.ts")).finishUpgrade,
+  },
 ];
 
 const alerts: readonly CliCommandInfo[] = commands(() => import("./commands/alerts.ts"), {

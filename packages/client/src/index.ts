@@ -46,6 +46,7 @@ export type {
   ClusterInfo,
   ClusterPartitionInfo,
   ClusterServerInfo,
+  PendingUpgrade,
   ConfigEntryInfo,
   DecisionInfo,
   CountedBy,

@@ -39,6 +39,7 @@ export type SessionMessage = {
   message: ProtocolMessage | undefined;
 };
 
+/** Starts a term. A leader repeats it within its term, without `running`, to start a newer edition. */
 export type EngineStartedRecord = {
   readonly kind: "engine-started";
   readonly epoch: number;

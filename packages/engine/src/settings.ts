@@ -79,6 +79,12 @@ export const defaultApplySettings: Required<ApplySettings> = {
   edition: STATE_MACHINE_VERSION,
 };
 
+/**
+ * The settings for records that precede the first "engine-started" record, such as an embedded engine's registration. Their edition
+ * never changes, because members of different versions must compute the same result.
+ */
+export const initialApplySettings: ApplySettings = { ...defaultApplySettings, edition: 9 };
+
 /** How long a failure stays restartable if no retention period is set. Stored logs depend on this value. */
 export const FAILURE_RETENTION_MS = 7 * 24 * 3_600_000;
 

@@ -1,19 +1,33 @@
 /** The versions of stored data, and the behaviors that each edition of the state machine introduced. */
 
 /**
- * Increment this whenever the state machine's result for some record changes. Also increment `STORE_VERSION` and
- * `SHARED_LOG_VERSION`, so that older programs reject the data before they modify it.
- */
-export const STATE_MACHINE_VERSION = 9;
-/**
- * The first thing that a program checks in a data directory. It also changes with the tables, and with the encoding of rows
- * or records. `docs/internals/decisions/checkpoint-store.md` describes each format.
+ * The newest data format. Increment it when the state machine's result for some record changes, or the tables, or the encoding of
+ * rows or records. A program checks it first in a data directory. `docs/internals/decisions/checkpoint-store.md` describes each
+ * format, and the rules for a new one.
  */
 export const STORE_VERSION = 10;
+/** The oldest format that this program can write. A cluster keeps its format until its upgrade is finished. */
+export const STORE_VERSION_MIN = 10;
+/** The newest edition of the state machine. */
+export const STATE_MACHINE_VERSION: number = editionOfFormat(STORE_VERSION);
 /** The newest encoding of a log record. See `codec/record-codec.ts`. */
 export const RECORD_FORMAT_VERSION = 6;
-/** Each entry of a shared log has this number. A server does not apply entries with a higher one. */
-export const SHARED_LOG_VERSION = 6;
+/** Each entry of a shared log has such a number. A server does not apply entries with a higher one than this. */
+export const SHARED_LOG_VERSION: number = sharedLogVersionOf(STORE_VERSION);
+
+/** Since format 6, each format has one edition of the state machine, and one version of the shared log. */
+export function editionOfFormat(format: number): number {
+  return format - 1;
+}
+
+export function sharedLogVersionOf(format: number): number {
+  return format - 4;
+}
+
+/** Returns the format in which this program writes the results of an edition. */
+export function formatOfEdition(edition = 1): number {
+  return Math.max(STORE_VERSION_MIN, edition + 1);
+}
 
 /** The first edition with each behavior. Stored logs depend on the numbers, but not on the names. */
 const BEHAVIORS = {
@@ -123,6 +137,11 @@ const BEHAVIORS = {
   unstoredResultPause: 9,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
+
+/** Returns the first data format with the behavior. */
+export function formatWith(name: GatedBehavior): number {
+  return BEHAVIORS[name] + 1;
+}
 
 /** Old records are applied by the rules of their edition, because later records in their log depend on the old result. */
 export function isBehaviorOn({ edition = 1 }: { readonly edition?: number }, name: GatedBehavior): boolean {

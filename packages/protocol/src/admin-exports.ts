@@ -76,6 +76,7 @@ export type {
   ClusterMemberInfo,
   ClusterPartitionInfo,
   ClusterServerInfo,
+  PendingUpgrade,
   ConfigEntryInfo,
   StorageUsage,
   HealthInfo,

@@ -654,6 +654,18 @@ export const errorCatalogue = {
     message: "The leader cannot verify that the shared log is complete",
     hint: "The leader keeps its role, because it may have the only copy of acknowledged work. Check the log's backend and the checkpoint storage, and retry.",
   },
+  "upgrade-blocked": {
+    status: 409,
+    source: "admin",
+    message: "The upgrade cannot be finished: {reason}",
+    hint: "Upgrade or stop every older server, wait until holdfast cluster no longer lists it, and retry.",
+  },
+  "upgrade-unfinished": {
+    status: 409,
+    source: "admin",
+    message: "{what} needs data format {format}, which the cluster does not write yet",
+    hint: "To see what holds the format back, run holdfast cluster. Once every server is upgraded, holdfast cluster finish-upgrade starts it.",
+  },
   "limit-exceeded": {
     status: 400,
     source: "admin",

@@ -7,6 +7,7 @@ export {
   PROTOCOL_VIOLATION_CODE,
 } from "./wire/attempt-error-codes.ts";
 export { countNoun, formatNumber, pluralNoun } from "./text/pluralize.ts";
+export { clusterFormatText } from "./admin/cluster-format.ts";
 export { formatExecutionCount, invocationStatusNote } from "./admin/invocation-text.ts";
 export {
   callIdentity,

@@ -12,6 +12,7 @@ export { type Clock, createClock, systemClock } from "./base/clock.ts";
 export { VirtualClock } from "./base/virtual-clock.ts";
 export { LeaderEligibility } from "./cluster/leader-eligibility.ts";
 export { ClusterMember, type StandbyEngine } from "./cluster/member.ts";
+export { openEngineLog } from "./cluster/open-engine-log.ts";
 export { toLogWriterId } from "./cluster/node.ts";
 export { openStoreReplica, type StoreReplicaLocation } from "./cluster/store-replica.ts";
 export { SharedCheckpoints } from "./cluster/shared-checkpoints.ts";

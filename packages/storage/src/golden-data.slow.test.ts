@@ -304,6 +304,12 @@ for (const place of ["log", "checkpoint"]) {
       async (engine) => (place === "checkpoint" ? engine.checkpoint() : undefined),
       newer,
     );
+    if (place === "checkpoint") {
+      // The commit has also raised the format, which is checked first.
+      await assert.rejects(Holdfast.open({ dir, services }), { name: "StoreFormatError" });
+      using database = new DatabaseSync(join(dir, "checkpoint.db"));
+      database.exec(`PRAGMA user_version = ${STORE_VERSION}`);
+    }
     const rejection = {
       name: "RecordVersionError",
       message: new RegExp(`edition ${newer.edition},.*Upgrade Holdfast`),

@@ -1,13 +1,15 @@
 /** The commands for the servers that share a log. */
 
 import {
+  clusterFormatText,
   type ClusterInfo,
   type ClusterPartitionInfo,
   type ClusterServerInfo,
   escapeLine,
+  HoldfastError,
 } from "@holdfast/protocol";
 
-import { mutationFlags, type CliCommand, connectFlags, defineCommand } from "../command.ts";
+import { mutationFlags, type CliCommand, connectFlags, defineCommand, yesFlag } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { CliOutput } from "../output/output.ts";
@@ -27,9 +29,12 @@ export const list: CliCommand = defineCommand({
   ],
   async run({ out, admin }) {
     const info = await admin.cluster();
-    out.result(info, () =>
-      info.partitions === undefined ? showCluster(info, out) : showPartitions(info.partitions, info, out),
-    );
+    out.result(info, () => {
+      if (info.partitions === undefined) showCluster(info, out);
+      else showPartitions(info.partitions, info, out);
+      const format = clusterFormatText(info);
+      if (format !== undefined) out.note(escapeLine(format));
+    });
   },
 });
 
@@ -151,5 +156,26 @@ export const handOver: CliCommand = defineCommand({
       ),
     );
     return hasMoved ? ExitCode.ok : ExitCode.failed;
+  },
+});
+
+export const finishUpgrade: CliCommand = defineCommand({
+  description:
+    "An upgraded cluster keeps its data format until no older server has reported for `cluster.finishUpgradeAfter`. " +
+    "This command ends that wait. It fails while an older server runs, and does nothing if the newest format is in use.",
+  options: { ...yesFlag, ...mutationFlags },
+  examples: [{ line: "holdfast cluster finish-upgrade --yes", help: "start the new data format now" }],
+  async run({ options, out, admin }) {
+    const { format, upgrade, servers } = await admin.cluster();
+    if (format === undefined)
+      throw new HoldfastError("upgrade-blocked", {
+        reason: `the leader ${servers[0]?.name} runs an older version`,
+      });
+    const question = `Older versions cannot open data format ${upgrade?.format}. Start it now?`;
+    const asks = upgrade?.olderServers.length === 0 && !options.yes;
+    if (asks && !(await out.confirm(question))) return ExitCode.failed;
+    const info = await admin.finishUpgrade();
+    out.result(info, () => out.print(escapeLine(clusterFormatText(info) ?? "")));
+    return ExitCode.ok;
   },
 });

@@ -223,6 +223,14 @@ export class AdminClient {
     return handOver(this.#transport);
   }
 
+  /**
+   * Makes an upgraded cluster write its newest data format, after which older versions cannot join. Throws a HoldfastClientError
+   * with the code `upgrade-blocked` while an older server runs.
+   */
+  finishUpgrade(): Promise<ClusterInfo> {
+    return this.#transport.exchange("POST", ["cluster", "finish-upgrade"], {});
+  }
+
   /** Returns all of the server's limits, such as the maximum input size, and the setting that controls each one. */
   async limits(): Promise<readonly LimitInfo[]> {
     return unwrapListResponse(await this.#transport.json(["limits"]));

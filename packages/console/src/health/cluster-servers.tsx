@@ -1,5 +1,6 @@
 /** Lists the servers that share a log, with the leader, each follower's lag, and a handover button. */
 import type { ClusterInfo, ClusterPartitionInfo, ClusterServerInfo } from "@holdfast/client";
+import { clusterFormatText } from "@holdfast/protocol";
 import { SafeText, ConfirmDialog, formatCount, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -19,6 +20,7 @@ export function ClusterServersPanel({ cluster, now, onDone }: ServersProps): JSX
   const all = [servers, ...(partitions ?? []).map((each) => each.servers)].flat();
   const distinct = [...new Map(all.map((server) => [server.name, server])).values()];
   const withoutCopies = members.filter(({ name }) => !all.some((server) => server.name === name));
+  const format = clusterFormatText(cluster);
   const count = distinct.length + withoutCopies.length;
   return (
     <>
@@ -55,6 +57,11 @@ export function ClusterServersPanel({ cluster, now, onDone }: ServersProps): JSX
           </p>
         );
       })}
+      {format !== undefined && (
+        <p class="lead">
+          <SafeText>{format}</SafeText>
+        </p>
+      )}
       {distinct.length === 1 ? (
         <p class="lead">
           <StatusIcon mark="fail" /> There are no followers, so no server can take over if this one fails.

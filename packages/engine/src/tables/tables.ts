@@ -53,8 +53,8 @@ import type {
   HandlerTarget,
   TimerRow,
 } from "../rows.ts";
-import { defaultApplySettings, type ApplySettings } from "../settings.ts";
-import { isBehaviorOn, type GatedBehavior } from "../versions.ts";
+import { initialApplySettings, type ApplySettings } from "../settings.ts";
+import { formatOfEdition, isBehaviorOn, type GatedBehavior } from "../versions.ts";
 import {
   indexLimitRules,
   type LimitRuleIndex,
@@ -218,7 +218,7 @@ export class Tables {
    */
   readonly #handlerSettings = new Map<string, Map<string, Map<string, HandlerSettings>>>();
   #limits: LimitRuleIndex = indexLimitRules();
-  #settings: ApplySettings = defaultApplySettings;
+  #settings: ApplySettings = initialApplySettings;
   /** The number of key lookups that have found a row in the store. */
   storeReads = 0;
 
@@ -293,6 +293,11 @@ export class Tables {
 
   get settings(): ApplySettings {
     return this.#settings;
+  }
+
+  /** The data format that a reader of these tables, and of the records that led to them, must support. */
+  get format(): number {
+    return formatOfEdition(this.#settings.edition);
   }
 
   hasBehavior(name: GatedBehavior): boolean {

@@ -97,6 +97,10 @@ export type ClusterInfo = {
   readonly position: number;
   /** The newest checkpoint that all servers can read; 0 if there is none yet. */
   readonly checkpointPosition: number;
+  /** The data format that the cluster writes. Absent if the leader runs release 0.6.0 or an earlier one. */
+  readonly format?: number;
+  /** Present while the cluster writes an older format than its leader supports. It can then still go back to the older version. */
+  readonly upgrade?: PendingUpgrade;
   /** The leader comes first. */
   readonly servers: readonly ClusterServerInfo[];
   /** Present if there are several partitions. The other fields then describe partition 0. */
@@ -107,8 +111,24 @@ export type ClusterInfo = {
   readonly members?: readonly ClusterMemberInfo[];
 };
 
+export type PendingUpgrade = {
+  /** The format that the cluster will write. */
+  readonly format: number;
+  /** What holds that format back, as a sentence fragment. */
+  readonly reason: string;
+  /** The running servers that do not support that format. */
+  readonly olderServers: readonly string[];
+  /** The expected time of the switch, if only the wait remains. */
+  readonly startsAt?: string;
+};
+
 /** A server that is down keeps its assignment for `cluster.replaceAfter`. */
-export type ClusterMemberInfo = { readonly name: string; readonly status: "up" | "down" };
+export type ClusterMemberInfo = {
+  readonly name: string;
+  readonly status: "up" | "down";
+  /** See `ClusterServerInfo.formatMax`. */
+  readonly formatMax?: number;
+};
 
 /** The log of one partition. If its leader did not respond, `servers` is empty and the numbers are absent. */
 export type ClusterPartitionInfo = {
@@ -118,6 +138,7 @@ export type ClusterPartitionInfo = {
   readonly epoch?: number;
   readonly position?: number;
   readonly checkpointPosition?: number;
+  readonly format?: number;
   /** The leader comes first. */
   readonly servers: readonly ClusterServerInfo[];
 };
@@ -140,6 +161,10 @@ export type ClusterServerInfo = {
   readonly version: string;
   /** Distinguishes programs with the same version. Older servers omit it. */
   readonly build?: string;
+  /** The newest data format that the server supports. Release 0.6.0 and earlier ones omit it. */
+  readonly formatMax?: number;
+  /** The server's `cluster.finishUpgradeAfter`. */
+  readonly finishUpgradeAfterMs?: number;
   /**
    * The reason why the server is a poor choice as leader, as a sentence fragment. Such a server leads only if no other
    * server can.

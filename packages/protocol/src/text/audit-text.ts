@@ -19,6 +19,7 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ["delete schedule", "deleted the schedule"],
   ["delete subscription", "deleted the subscription"],
   ["export journals", "exported the journals of"],
+  ["finish upgrade", "finished the upgrade to"],
   ["hand over", "handed over leadership from"],
   ["kill", "killed"],
   ["make backup", "created a backup of"],

@@ -134,6 +134,7 @@ const ROUTES: readonly Row[] = [
   ["GET", "/whoami", "viewer", server.getOperatorIdentity],
   ["GET", "/cluster", "viewer", getCluster],
   ["POST", "/cluster/hand-over", "operator", handOverLeadershipRoute],
+  ["POST", "/cluster/finish-upgrade", "admin", server.finishUpgradeRoute],
   ["GET", "/limits", "viewer", server.getServerLimits],
   ["GET", "/limits/rules", "viewer", rules.listLimitRules],
   ["PUT", "/limits/rules", "operator", unversionedPutLimitsRoute],

@@ -20,7 +20,11 @@ export function toClusterAssignment({ replicas, members, holders }: MembershipSt
   );
   return {
     replicas,
-    members: sortedByName(members).map(({ name, isDown }) => ({ name, status: isDown ? "down" : "up" })),
+    members: sortedByName(members).map(({ name, isDown, formatMax }) => ({
+      name,
+      status: isDown ? "down" : "up",
+      ...(formatMax === undefined ? {} : { formatMax }),
+    })),
     holders,
     leaders: balancePreferredLeaders(holders.map((list) => list.filter((name) => available.has(name)))),
   };

@@ -36,6 +36,9 @@ export type FollowerReport = {
   readonly version: string;
   /** Older versions omit it. */
   readonly build?: string;
+  /** See `ClusterServerInfo`. */
+  readonly formatMax?: number;
+  readonly finishUpgradeAfterMs?: number;
   /** The time at which the server became a follower, in epoch milliseconds. */
   readonly since: number;
   /** The position up to which the server has read the log. */

@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import { describe, it } from "node:test";
 
+import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
 import { serve, service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
 import { SharedLog } from "@holdfast/storage/shared";
@@ -32,7 +33,8 @@ const WIRES = {
 async function leaderWith(transport, onHead = (_leader) => Promise.resolve()) {
   const stack = new AsyncDisposableStack();
   const memory = new EntryMemory();
-  const logOf = (writer) => SharedLog.open({ store: new MemoryEntryStore(memory), writer, edition: 1 });
+  const logOf = (writer) =>
+    SharedLog.open({ store: new MemoryEntryStore(memory), writer, edition: SHARED_LOG_VERSION });
   let stoodMs = 0;
   const leader = {
     /** The number of attempts that the handlers have received in full. */

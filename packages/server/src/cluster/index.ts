@@ -20,6 +20,7 @@ export {
   FOLLOWER_REPORT_HEADER,
   startFollowerReports,
 } from "./follower-roster.ts";
+export { FormatUpgrade } from "./format-upgrade.ts";
 export { createForwarder, serveForwardedRequests, routePeerRequests } from "./forwarding.ts";
 export { checkLogBeforeHandover, type HandoverRisk } from "./handover-check.ts";
 export {
@@ -45,6 +46,7 @@ export {
   toLogWriterId,
   unreachableLeaderText,
 } from "./node.ts";
+export { openEngineLog } from "./open-engine-log.ts";
 export { type PartitionLeader, PartitionPeers } from "./partition-peers.ts";
 export { decodeProcedureValue, encodeProcedureValue } from "./partition-rpc.ts";
 export {

@@ -602,3 +602,27 @@ for (const [followsUntilMs, isKnown] of [
     assert.equal(ask.mock.callCount(), Number(isKnown));
     assert.deepEqual(onExpired.mock.calls[0].arguments, [24_000, isKnown]);
   });
+
+for (const olderRuns of [true, false])
+  it(`after a leader that could not read its entries, a server leads only if no such server runs: ${olderRuns}`, async () => {
+    const [memory, clock] = [new EntryMemory(), new VirtualClock(0)];
+    const previous = await openLog(memory, "zero 10.0.0.9:1");
+    await previous.lead();
+    await previous.resign();
+    const store = new MemoryEntryStore(memory);
+    const newer = memberOn(memory, {
+      clock,
+      node: { name: "two", host: "10.0.0.2", port: 1 },
+      openLog: () => SharedLog.open({ store, writer: "two 10.0.0.2:1", edition: 2 }),
+    });
+    // Even an unfit server must win.
+    const older = memberOn(memory, { clock, whyIneligible: () => "it is slow" });
+    const members = olderRuns ? [newer, older] : [newer];
+    for (const member of members) await member.start();
+    await advance(clock, 10_000);
+    assert.deepEqual(
+      members.map(({ state }) => state.role),
+      olderRuns ? ["following", "leading"] : ["leading"],
+    );
+    for (const member of members) await Promise.all([member.close(), advance(clock, 3_000)]);
+  });

@@ -31,6 +31,8 @@ const SUCCESSOR_MS = 1_500;
 const SUCCESSOR = "successor: ";
 /** The head start that an unfit server gives the others, in ms. */
 const INELIGIBLE_DELAY_MS = 1_500;
+/** The head start of members that could not read this server's entries, in ms. It exceeds the delays of unfit and resting ones. */
+const OLDER_MEMBERS_DELAY_MS = 4_000;
 /**
  * If an unfit leader stepped down and no other server took over, the unfit leader waits this long before stepping down
  * again, in ms.
@@ -385,7 +387,7 @@ export class ClusterMember {
         const timeoutMs = isForOther ? SUCCESSOR_MS : isFree ? 0 : await silence.timeoutMs(readAt);
         this.#recordProblem(undefined);
         const isContested = silence.ms >= timeoutMs && end.writer !== SUCCESSOR + node.name;
-        const overdueMs = silence.ms - timeoutMs - (isContested ? (standby.electionDelayMs?.() ?? 0) : 0);
+        const overdueMs = silence.ms - timeoutMs - (isContested ? electionDelayMs(log, standby) : 0);
         const isDue = overdueMs >= INELIGIBLE_DELAY_MS || (overdueMs >= 0 && whyIneligible() === undefined);
         const warning = silence.slowEntryWarning();
         if (isDue && batches.length === 0 && clock.elapsed() >= this.#restUntil && (await log.lead())) {
@@ -596,6 +598,10 @@ export class ClusterMember {
       else this.#options.clock.after(ms, resolve);
     });
   }
+}
+
+function electionDelayMs(log: SharedLog, standby: StandbyEngine): number {
+  return (standby.electionDelayMs?.() ?? 0) + (log.followsOlderEdition ? OLDER_MEMBERS_DELAY_MS : 0);
 }
 
 function messageOf(error: unknown): string {

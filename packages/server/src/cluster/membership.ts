@@ -30,6 +30,8 @@ export type MemberReport = {
   readonly replicas: number;
   /** By partition. `leader` is the leader that the copy has found in the partition's log. */
   readonly copies: Readonly<Record<number, { readonly status: CopyStatus; readonly leader?: LeaderHint }>>;
+  /** See `ClusterServerInfo.formatMax`. */
+  readonly formatMax?: number;
   /** True for a while after an operator's handover. */
   readonly isCoolingDown: boolean;
   /** Set by a server that is stopping, or by another one that has missed its heartbeats. */

@@ -6,6 +6,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
+import { STORE_VERSION_MIN } from "@holdfast/engine/versions";
 import { describeError, type HoldfastError } from "@holdfast/protocol";
 import { type CheckpointStore, StoreCorruptError } from "@holdfast/storage";
 import { removeStoreFiles, restoreStore } from "@holdfast/storage/backup";
@@ -56,7 +57,9 @@ export function storeReplicaLocation(
   return {
     name: directory,
     // Skip the integrity check, because the other servers are waiting. The store is checked in the background.
-    open: () => SqliteStore.open({ dir: directory, checkedBytesMax: 0, onNotice }),
+    // The store gets a newer format only with the records that need it, so that an older version can take over the directory.
+    open: () =>
+      SqliteStore.open({ dir: directory, checkedBytesMax: 0, formatMin: STORE_VERSION_MIN, onNotice }),
     replace: (checkpoint) => restoreStore(checkpoint, directory),
     remove: () => removeStoreFiles(directory),
   };

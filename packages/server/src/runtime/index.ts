@@ -38,6 +38,7 @@ export {
   type EngineOptions,
   LOG_SLOW_AFTER_MS_MIN,
 } from "./engine/engine-options.ts";
+export { requireBehavior } from "./engine/required-behavior.ts";
 export { Engine, rejectedRecordError } from "./engine/engine.ts";
 export { removeEventMarkers } from "./engine/expired-events.ts";
 export { attemptFailureInfo, failureInfo } from "./engine/failure-info.ts";

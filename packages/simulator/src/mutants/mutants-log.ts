@@ -12,7 +12,7 @@ const INVOCATION_TABLE = "packages/engine/src/tables/invocation-table.ts";
 
 const SYNC_OF_APPEND = `this.#run("sync", () => active.file.datasync());
     active.offset += length;`;
-const COMMIT = "if (!(await this.#commit(this.#writes(position), position))) return false;";
+const COMMIT = "if (!(await this.#commit(this.#writes(position), position, format))) return false;";
 
 export const logMutants: readonly Mutant[] = [
   {
@@ -112,7 +112,7 @@ export const logMutants: readonly Mutant[] = [
     breaks: "A checkpoint claims to contain one batch more than it does.",
     file: CHECKPOINTER,
     find: COMMIT,
-    replace: COMMIT.replace("position)))", "position + 1)))"),
+    replace: COMMIT.replace("position, format", "position + 1, format"),
   },
   {
     name: "checkpoint-before-durable",

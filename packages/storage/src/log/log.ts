@@ -31,6 +31,8 @@ export type BatchToAppend = {
   readonly position: number;
   /** The caller must not modify these bytes until the append has resolved. */
   readonly payload: ByteParts;
+  /** The edition of a shared log that a reader of the payload must support. By default, that of the previous entry. */
+  readonly edition?: number;
 };
 
 export interface PartitionLog {

@@ -31,4 +31,4 @@ export { APPEND_TIMEOUT_OPTIONS, parseAppendTimeout } from "./append-timeout.ts"
 export { connectToAnyHost } from "./host-selection.ts";
 export { rechunk } from "./rechunk.ts";
 export { scanForGaps } from "./scan-for-gaps.ts";
-export { LogMovedError, SharedLog, LOG_NONEMPTY_KEY } from "./shared-log.ts";
+export { LogMovedError, SharedLog, type SharedLogOptions, LOG_NONEMPTY_KEY } from "./shared-log.ts";

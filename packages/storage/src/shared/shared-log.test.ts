@@ -433,3 +433,26 @@ test("a trim while the log is being opened is not damage", async (t) => {
   await leader.trim(1);
   assert.equal((await SharedLog.open({ store, writer: "two", edition: 1 })).tail(), 2);
 });
+
+test("a newer leader keeps the log's edition until a batch needs a higher one, and never lowers it", async () => {
+  const memory = new EntryMemory();
+  const openNewer = () =>
+    SharedLog.open({ store: new MemoryEntryStore(memory), writer: "newer", edition: 2, editionMin: 1 });
+  const older = await openLog(memory);
+  await leading(memory);
+  const newer = await openNewer();
+  assert.equal(newer.followsOlderEdition, false);
+  await newer.lead();
+  await newer.append({ ...batchOf(3, 9), edition: 1 }, 2);
+  await newer.resign();
+  assert.equal((await older.next()).length, 4);
+
+  const switching = await openNewer();
+  await switching.lead();
+  await switching.append({ ...batchOf(6, 9), edition: 2 }, 5);
+  await assert.rejects(older.next(), LogVersionError);
+  const last = await openNewer();
+  await last.lead();
+  await last.append({ ...batchOf(8, 9), edition: 1 }, 7);
+  assert.equal(last.end.edition, 2);
+});

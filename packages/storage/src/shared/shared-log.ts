@@ -14,6 +14,8 @@
  * Only one `put` is in flight at a time. With two, the first could be lost and the second could arrive after a new leader
  * has stored one entry. The second would then be at the next position, and would be stored. Followers also rely on this
  * rule: an entry is sent only after its predecessor is durable, so it confirms the entry whose mark it contains.
+ *
+ * An entry has the edition of its predecessor unless its batch needs a higher one, so a newer leader locks out no older member.
  */
 
 import { randomBytes } from "node:crypto";
@@ -65,8 +67,10 @@ export type SharedLogOptions = {
   readonly store: SharedLogStore;
   /** This server's name and address, for the other servers. At most 255 bytes. */
   readonly writer: string;
-  /** The highest record edition that this program supports, which is also the one that it writes. */
+  /** The highest edition that this program supports. */
   readonly edition: number;
+  /** The lowest edition that this program can write. Default: `edition`. */
+  readonly editionMin?: number;
   /** Returns the highest position that may be trimmed, whatever the caller requests. By default, there is no limit. */
   readonly trimMax?: () => number;
   /** Returns eight random bytes, which distinguish `begin` entries from the same server. */
@@ -76,7 +80,18 @@ export type SharedLogOptions = {
 };
 
 /** The newest entry that this process has seen, which identifies the leader. */
-export type LastSharedLogEntry = Pick<DecodedEntry, "kind" | "epoch" | "position" | "writer" | "mark">;
+export type LastSharedLogEntry = Pick<
+  DecodedEntry,
+  "kind" | "edition" | "epoch" | "position" | "writer" | "mark"
+>;
+
+type EntryContents = {
+  readonly kind: LogEntryKind;
+  readonly payload: ByteParts;
+  readonly writer?: string | undefined;
+  /** See `BatchToAppend.edition`. */
+  readonly edition?: number | undefined;
+};
 
 type Append = {
   readonly position: number;
@@ -95,6 +110,7 @@ export class LogMovedError extends Error {
 export class SharedLog implements PartitionLog {
   readonly #options: SharedLogOptions;
   readonly #store: SharedLogStore;
+  readonly #editionMin: number;
   readonly #nonce: () => Uint8Array;
   readonly #now: () => number;
   readonly #wait: (ms: number) => Promise<void>;
@@ -102,7 +118,6 @@ export class SharedLog implements PartitionLog {
   #end: LastSharedLogEntry;
   /** The entry after `#end`, if `poll` has read it but does not know that it is durable. */
   #unconfirmed: DecodedEntry | undefined;
-  #followsOlderEdition = false;
   /** The marks of the entries that a checkpoint may still need. */
   readonly #marks = new Map<number, LogEntryHash>();
   #epoch = 0;
@@ -145,6 +160,7 @@ export class SharedLog implements PartitionLog {
     if (isUsed) throw divergedLogError(first, "it previously had entries, but is now empty");
     return new SharedLog(options, first, {
       kind: "end",
+      edition: options.editionMin ?? options.edition,
       epoch: 0,
       position: last,
       writer: "",
@@ -155,6 +171,7 @@ export class SharedLog implements PartitionLog {
   private constructor(options: SharedLogOptions, first: number, end: LastSharedLogEntry) {
     this.#options = options;
     this.#store = options.store;
+    this.#editionMin = options.editionMin ?? options.edition;
     this.#nonce = options.nonce ?? (() => randomBytes(8));
     this.#now = options.now ?? (() => performance.now());
     this.#wait = options.wait ?? ((ms) => new Promise((resolve) => setTimeout(resolve, ms)));
@@ -188,9 +205,9 @@ export class SharedLog implements PartitionLog {
     return (this.#marks.get(position) ?? this.#unconfirmed?.mark) !== mark;
   }
 
-  /** True if the last entry that `next` returned is from a program that cannot read this program's entries. */
+  /** True if the newest entry is from a program that cannot read this program's entries. */
   get followsOlderEdition(): boolean {
-    return this.#followsOlderEdition;
+    return this.#end.edition < this.#editionMin;
   }
 
   tail(): number {
@@ -371,7 +388,6 @@ export class SharedLog implements PartitionLog {
     for (const entry of entries) {
       this.#marks.set(entry.position, entry.mark);
       this.#end = toLogEnd(entry);
-      this.#followsOlderEdition = entry.edition < this.#options.edition;
     }
     this.#last = this.#end;
     return entries.map(toBatch);
@@ -409,7 +425,7 @@ export class SharedLog implements PartitionLog {
    */
   async lead(): Promise<boolean> {
     this.#requireNotMoved();
-    const begin = this.#entry("begin", this.#nonce(), this.#end.epoch + 1, this.#end);
+    const begin = this.#entry({ kind: "begin", payload: this.#nonce() }, this.#end.epoch + 1, this.#end);
     this.#putAt = this.#now();
     const outcome = await this.#store.put(begin.end.position, begin.bytes);
     if (outcome !== "stored") {
@@ -434,12 +450,12 @@ export class SharedLog implements PartitionLog {
 
   append(batch: BatchToAppend, expectedTail: number): Promise<AppendOutcome> {
     const next = this.#last.position + 1;
-    const { position, payload } = batch;
+    const { position, payload, edition } = batch;
     if (this.#isClosed || !this.#isLeading)
       return Promise.reject(new LogFailedError("Cannot append to the log: it is closed"));
     const rejection = checkAppendPosition(position, expectedTail, next);
     if (rejection !== undefined) return Promise.reject(rejection);
-    return this.#append("records", payload);
+    return this.#append({ kind: "records", payload, edition });
   }
 
   /** The error after which this log accepts no more appends. */
@@ -453,36 +469,34 @@ export class SharedLog implements PartitionLog {
    */
   async resign(writer?: string): Promise<void> {
     if (!this.#isLeading || this.#failure !== undefined) return;
-    await this.#append("end", EMPTY, writer);
+    await this.#append({ kind: "end", payload: EMPTY, writer });
     this.#isLeading = false;
   }
 
   /** Ends the log permanently. `to` is where it continues. Returns false if another server has become leader in the meantime. */
   async move(to: string): Promise<boolean> {
-    const outcome = await this.#append("moved", EMPTY, to);
+    const outcome = await this.#append({ kind: "moved", payload: EMPTY, writer: to });
     this.#isLeading = false;
     return outcome === "ok";
   }
 
-  #append(kind: LogEntryKind, payload: ByteParts, writer = this.#options.writer): Promise<AppendOutcome> {
+  #append(contents: EntryContents): Promise<AppendOutcome> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    const { bytes, end } = this.#entry(kind, payload, this.#epoch, this.#last, writer);
+    const { bytes, end } = this.#entry(contents, this.#epoch, this.#last);
     this.#last = end;
     const { promise, resolve, reject } = Promise.withResolvers<AppendOutcome>();
-    const hasRecords = bytePartsLength(payload) > 0;
+    const hasRecords = bytePartsLength(contents.payload) > 0;
     this.#appends.push({ position: end.position, bytes, end, hasRecords, resolve, reject });
     this.#working ??= this.#work();
     return promise;
   }
 
   #entry(
-    kind: LogEntryKind,
-    payload: ByteParts,
+    { kind, payload, writer = this.#options.writer, edition: needed = 0 }: EntryContents,
     epoch: number,
     after: LastSharedLogEntry,
-    writer = this.#options.writer,
   ): { readonly bytes: Uint8Array; readonly end: LastSharedLogEntry } {
-    const { edition } = this.#options;
+    const edition = Math.max(this.#editionMin, after.edition, needed);
     const position = after.position + 1;
     const { bytes, mark } = encodeSharedLogEntry({
       kind,
@@ -493,7 +507,7 @@ export class SharedLog implements PartitionLog {
       writer,
       payload,
     });
-    return { bytes, end: { kind, epoch, position, writer, mark } };
+    return { bytes, end: { kind, edition, epoch, position, writer, mark } };
   }
 
   /** Processes the pending appends in order until there are none. */
@@ -666,8 +680,8 @@ export class SharedLog implements PartitionLog {
   }
 }
 
-function toLogEnd({ kind, epoch, position, writer, mark }: DecodedEntry): LastSharedLogEntry {
-  return { kind, epoch, position, writer, mark };
+function toLogEnd({ kind, edition, epoch, position, writer, mark }: DecodedEntry): LastSharedLogEntry {
+  return { kind, edition, epoch, position, writer, mark };
 }
 
 function toBatch({ kind, position, payload }: SharedLogEntry): LogBatch {

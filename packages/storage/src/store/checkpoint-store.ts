@@ -298,9 +298,9 @@ export interface CheckpointStore {
   /**
    * Applies the writes in order. The caller must not modify them or their bytes until the promise settles. A rejection, for
    * example on a full disk, means that nothing was committed. The store is then unchanged, and another commit may succeed,
-   * except after a `StoreCorruptError`.
+   * except after a `StoreCorruptError`. A store in an older format than `format` is raised to it in the same transaction.
    */
-  commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void>;
+  commit(writes: Iterable<RowWrite>, appliedPosition: number, format?: number): Promise<void>;
   /**
    * Calls `listener` once, before the first read or commit fails because of damage, or immediately if one already has. The
    * engine uses this to stop even if the damage was found by a mere query. Absent if the store cannot be damaged.

@@ -269,10 +269,10 @@ export class SqliteStore implements CheckpointStore {
     if (this.#damage !== undefined) listener(this.#damage);
   }
 
-  commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void> {
+  commit(writes: Iterable<RowWrite>, appliedPosition: number, format = 0): Promise<void> {
     const rejection = storeCommitBlocker(this, appliedPosition, this.#closed, this.#committing !== undefined);
     if (rejection !== undefined) return Promise.reject(rejection);
-    const committing = this.#commit(writes, appliedPosition).finally(() => {
+    const committing = this.#commit(writes, appliedPosition, format).finally(() => {
       this.#committing = undefined;
     });
     this.#committing = committing;
@@ -362,7 +362,7 @@ export class SqliteStore implements CheckpointStore {
     return this.#thread;
   }
 
-  async #commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void> {
+  async #commit(writes: Iterable<RowWrite>, appliedPosition: number, format: number): Promise<void> {
     const thread = this.#openThread();
     thread.hold();
 
@@ -387,7 +387,7 @@ export class SqliteStore implements CheckpointStore {
       }
 
       // 4. Commit them in one transaction. It is durable when the thread responds.
-      await thread.commit(appliedPosition);
+      await thread.commit(appliedPosition, format);
       this.#appliedPosition = appliedPosition;
     } catch (error) {
       thread.abandon();

@@ -1,4 +1,4 @@
-/** The store formats that this version can read. It writes only the newest, and `store-upgrade.ts` migrates the others to it. */
+/** The store formats that this version can read. `store-upgrade.ts` migrates those with other tables. */
 
 import { crc32 } from "node:zlib";
 
@@ -42,11 +42,13 @@ export const STORE_FORMAT_SPEC: StoreFormat = {
   summaryOf: parseStoreSummary,
 };
 
+const FIRST_SAME_SCHEMA_FORMAT = 5;
+
 /** Older formats whose tables match the current format. Upgrading such a store only changes its format number. */
-export const SAME_SCHEMA_FORMATS: readonly StoreFormat[] = [5, 6, 7, 8, 9].map((version) => ({
-  ...STORE_FORMAT_SPEC,
-  version,
-}));
+export const SAME_SCHEMA_FORMATS: readonly StoreFormat[] = Array.from(
+  { length: STORE_VERSION - FIRST_SAME_SCHEMA_FORMAT },
+  (_, index) => ({ ...STORE_FORMAT_SPEC, version: FIRST_SAME_SCHEMA_FORMAT + index }),
+);
 
 /**
  * In format 3, the group's text columns were stored in each invocation row, the result was only in the row's value, and

@@ -34,6 +34,8 @@ export function markStoreDamaged(path: string): void {
 }
 
 export type PrepareStoreOptions = {
+  /** The format of a new store, to which an older one is also upgraded. A commit can raise it later. Default: the newest. */
+  readonly formatMin?: number | undefined;
   /** The size of the largest store that is fully checked when it is opened. Default: 8 MiB. */
   readonly checkedBytesMax?: number | undefined;
   /** The maximum size of the file. A commit that would exceed it fails. */
@@ -43,14 +45,16 @@ export type PrepareStoreOptions = {
 };
 
 /**
- * Creates the file if needed, migrates it to the current format, and checks its contents. For a large store, only the schema
+ * Creates the file if needed, migrates it from an older format, and checks its contents. For a large store, only the schema
  * is checked.
  */
 export async function prepareStoreFile(path: string, options: PrepareStoreOptions): Promise<void> {
+  const { formatMin = STORE_VERSION } = options;
   closeSync(openSync(path, "a", FILE_MODE));
   let database = openStoreForWriting(path);
   try {
-    if (isBlank(database)) database.exec(`BEGIN IMMEDIATE; ${STORE_SCHEMA_SQL} COMMIT;`);
+    if (isBlank(database))
+      database.exec(`BEGIN IMMEDIATE; ${STORE_SCHEMA_SQL} PRAGMA user_version = ${formatMin}; COMMIT;`);
     const format = requireStoreFormat(database, path);
     const old = OLD_STORE_FORMATS.find((each) => each === format);
     if (old !== undefined) {
@@ -66,11 +70,11 @@ export async function prepareStoreFile(path: string, options: PrepareStoreOption
     if (found !== undefined) throw storeCorruptError(path, found, found.what);
     // An empty store may be replaced by a shared checkpoint that was copied from the damaged store.
     if (isMarked && hasAppliedEntries(database)) rmSync(path + DAMAGED);
-    if (SAME_SCHEMA_FORMATS.includes(format)) {
+    if (SAME_SCHEMA_FORMATS.includes(format) && format.version < formatMin) {
       // Update the format number in one synced commit. The log is opened only afterward, so an older program never finds new
       // records together with the old format number.
-      database.exec(`PRAGMA user_version = ${STORE_VERSION}`);
-      options.onNotice?.(storeUpgradedNotice(path));
+      database.exec(`PRAGMA user_version = ${formatMin}`);
+      options.onNotice?.(storeUpgradedNotice(path, formatMin));
     }
     fsyncPath(dirname(path));
   } catch (error) {

@@ -73,8 +73,8 @@ export class StoreThread {
     }
   }
 
-  async commit(appliedPosition: number): Promise<void> {
-    await this.#request({ kind: "commit", appliedPosition }, "commit to");
+  async commit(appliedPosition: number, format = 0): Promise<void> {
+    await this.#request({ kind: "commit", appliedPosition, format }, "commit to");
   }
 
   abandon(): void {

@@ -101,8 +101,8 @@ export async function upgradeStore(
   onNotice(storeUpgradedNotice(path));
 }
 
-export function storeUpgradedNotice(path: string): string {
-  return `Upgraded ${path} to format ${STORE_VERSION}. Older versions of Holdfast cannot open it`;
+export function storeUpgradedNotice(path: string, format: number = STORE_VERSION): string {
+  return `Upgraded ${path} to format ${format}. Older versions of Holdfast cannot open it`;
 }
 
 /**

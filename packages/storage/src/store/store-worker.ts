@@ -10,7 +10,7 @@ import { StoreWriter } from "./store-writer.ts";
 
 export type StoreWorkerRequest =
   | { readonly kind: "write"; readonly slice: BlockSlice }
-  | { readonly kind: "commit"; readonly appliedPosition: number }
+  | { readonly kind: "commit"; readonly appliedPosition: number; readonly format: number }
   /** Discards the writes since the last commit. This request gets no reply. */
   | { readonly kind: "abandon" }
   | { readonly kind: "settle" }
@@ -87,7 +87,7 @@ function main(port: MessagePort, options: StoreWorkerOptions): void {
         return port.postMessage({ kind: "written", bytes } satisfies StoreWorkerReply);
       }
       case "commit": {
-        attempt((open) => open.commit(request.appliedPosition));
+        attempt((open) => open.commit(request.appliedPosition, request.format));
         const reply: StoreWorkerReply = failure ?? { kind: "committed" };
         failure = undefined;
         port.postMessage(reply);

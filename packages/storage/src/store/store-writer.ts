@@ -11,7 +11,12 @@ import {
 import { parseJournalChunkKey, journalChunkKeySql, OUTLINE_INDEX } from "./journal-chunk-key.ts";
 import { unpackRowWrites } from "./packed-writes.ts";
 import { journalChunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
-import { SQLITE_BUSY_TIMEOUT_MS, WRITER_CACHE_KIB, openStoreForWriting } from "./store-connection.ts";
+import {
+  SQLITE_BUSY_TIMEOUT_MS,
+  WRITER_CACHE_KIB,
+  openStoreForWriting,
+  readPragma,
+} from "./store-connection.ts";
 import { OnlineStoreCopier } from "./store-copy.ts";
 import { storeCorruptError, type StoreDamageLocation } from "./store-damage.ts";
 import { limitSqliteFileSize, statementCache } from "./store-file.ts";
@@ -178,8 +183,8 @@ export class StoreWriter {
     }
   }
 
-  /** Commits the transaction, so that the rows, counts and position become durable together. */
-  commit(appliedPosition: number): void {
+  /** Commits the transaction, so that the rows, counts, position and format become durable together. */
+  commit(appliedPosition: number, format = 0): void {
     const groups = this.#begin();
     for (const id of this.#chunks.keys()) this.#addChunksById(id);
     for (const { id, count, isChanged, ...group } of groups.all()) {
@@ -192,6 +197,8 @@ export class StoreWriter {
     const stored = groups.all().filter(({ count }) => count > 0);
     const checksum = summaryChecksum({ appliedPosition, completedBytes, groups: stored });
     this.#run(WRITE_STATE, appliedPosition, completedBytes, checksum);
+    if (format > Number(readPragma(this.#database, "user_version")))
+      this.#database.exec(`PRAGMA user_version = ${format}`);
     this.#database.exec("COMMIT");
     this.#end();
   }

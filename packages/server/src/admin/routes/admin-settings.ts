@@ -3,6 +3,7 @@ import type {
   AlertTestReport,
   CompatibilityReport,
   ClusterInfo,
+  PendingUpgrade,
   ConfigEntryInfo,
   HealthInfo,
   AcknowledgeIncidentRequest,
@@ -32,6 +33,8 @@ export interface ClusterAdmin {
   readonly partition?:
     | { info(): Promise<Pick<ClusterInfo, "partitions" | "replicas" | "members">> }
     | undefined;
+  /** See `FormatUpgrade`. */
+  readonly upgrade: { status(info: ClusterInfo): PendingUpgrade | undefined; finish(): Promise<void> };
   /** Returns the reason why a handover could lose work, if there is one. */
   checkLog(): Promise<{ readonly message: string } | undefined>;
   /** Hands leadership over to another server. */

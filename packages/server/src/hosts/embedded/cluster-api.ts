@@ -1,5 +1,6 @@
 /** The public types of an embedded engine that uses a shared log. See docs/guides/replicas.md. */
 
+import type { PendingUpgrade } from "@holdfast/protocol";
 import type { DatabasePasswordProvider } from "@holdfast/storage/shared";
 
 export type ClusterOptions = {
@@ -24,6 +25,11 @@ export type ClusterOptions = {
    * endpoint. Default: the system that holds the log.
    */
   readonly checkpoints?: string | undefined;
+  /**
+   * The time without an older replica after which upgraded replicas start to write a new data format, and can no longer go back.
+   * `Infinity` waits for `finishUpgrade`. Default: "10m".
+   */
+  readonly finishUpgradeAfter?: string | number | undefined;
   /** Any string, such as your API's URL. The other replicas see it in `leader` while this one leads. */
   readonly address?: string | undefined;
   /**
@@ -74,6 +80,10 @@ export interface EmbeddedCluster {
   readonly notReadyReason: string | undefined;
   /** True during this replica's term, including `onLeader`, if a follower has caught up and is fit to lead. */
   readonly hasSuccessor: boolean;
+  /** The data format that the replicas write, as far as this replica has read the log. */
+  readonly format: number;
+  /** What holds back a newer data format. Undefined if there is none, or if this replica is not the leader. */
+  readonly pendingUpgrade: PendingUpgrade | undefined;
   /** Resolves once `isLeader` is true. Never settles if the replica closes first. */
   whenLeader(): Promise<void>;
   /** Resolves once `describe` and `peek` on this replica include everything that any replica had acknowledged before the call. */
@@ -82,4 +92,6 @@ export interface EmbeddedCluster {
   confirmLeadership(): Promise<void>;
   /** Starts a handover. Returns false if this replica is not the leader, or if no follower can safely take over. */
   handOver(): Promise<boolean>;
+  /** Starts the newest data format now. Throws `not-leader`, and `upgrade-blocked` while an older replica runs. */
+  finishUpgrade(): Promise<void>;
 }

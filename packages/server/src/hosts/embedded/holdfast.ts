@@ -99,6 +99,7 @@ const OPTIONS: OptionNames<HoldfastOptions> = {
     takeOverAfter: true,
     requestTimeout: true,
     checkpointEntries: true,
+    finishUpgradeAfter: true,
     checkpoints: true,
     address: true,
     onLeader: true,

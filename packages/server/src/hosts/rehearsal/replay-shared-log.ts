@@ -13,14 +13,12 @@ import {
   Tables,
   type PartitionLinkSnapshot,
 } from "@holdfast/engine";
-import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
 import { describeError } from "@holdfast/protocol";
 import {
   type SharedLogStore,
   LogMovedError,
   readLogPartitionMarker,
   type SharedFiles,
-  SharedLog,
 } from "@holdfast/storage/shared";
 
 import { openS3Checkpoints } from "../../admin/index.ts";
@@ -29,6 +27,7 @@ import {
   type CheckpointStorage,
   CheckpointsUnavailableError,
   openStoreReplica,
+  openEngineLog,
   storeReplicaLocation,
 } from "../../cluster/index.ts";
 import type { Config, LoadedConfig } from "../standalone/config.ts";
@@ -91,7 +90,7 @@ async function replay(
   onNotice: (message: string) => void,
   opened: AsyncDisposableStack,
 ): Promise<{ readonly tables: Tables; readonly tail: number }> {
-  const log = await SharedLog.open({ store: entries, writer: "rehearsal", edition: SHARED_LOG_VERSION });
+  const log = await openEngineLog({ store: entries, writer: "rehearsal" });
   if (log.end.kind === "moved") throw new LogMovedError(`The log has moved to ${log.end.writer}`);
   if (log.tail() === 0) throw invalidLogCopy("The shared log at this address is empty");
   const directory = mkdtempSync(join(tmpdir(), "holdfast-rehearsal-"));

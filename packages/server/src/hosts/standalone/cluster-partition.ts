@@ -81,8 +81,8 @@ export class ClusterPartitionHost implements Disposable {
   }
 
   /**
-   * False if this process must not get the partition in a planned move. A leader of an older edition could not follow this
-   * process, and the move would make a downgrade impossible. A takeover does not depend on this value.
+   * False if this process must not get the partition in a planned move. A leader of release 0.5 or earlier could not
+   * follow this process. A takeover does not depend on this value.
    */
   get isCandidate(): boolean {
     const { member } = this.#parts;

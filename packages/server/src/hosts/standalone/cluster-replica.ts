@@ -3,7 +3,7 @@
  * shared checkpoints and follower reports. A subclass decides what the leader serves, and how callers reach the leader.
  */
 
-import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
+import { STORE_VERSION } from "@holdfast/engine/versions";
 import {
   BUILD_ID,
   HOLDFAST_VERSION,
@@ -11,7 +11,7 @@ import {
   HoldfastError,
   type ClusterInfo,
 } from "@holdfast/protocol";
-import { type SharedLogStore, SharedLog } from "@holdfast/storage/shared";
+import type { SharedLogStore, SharedLog } from "@holdfast/storage/shared";
 
 import {
   createEngineBackup,
@@ -45,6 +45,7 @@ import {
   FollowerLossWatch,
   FollowerReadiness,
   FollowerRoster,
+  FormatUpgrade,
   type HandoverRisk,
   hasLastSeenLogEntry,
   ineligibleLeaderProblem,
@@ -55,6 +56,7 @@ import {
   logDamageAdvice,
   LogRepair,
   MismatchReports,
+  openEngineLog,
   openStoreReplica,
   parseLogWriterId,
   type PeerClient,
@@ -84,6 +86,7 @@ import {
 import { ClusterPartitionHost } from "./cluster-partition.ts";
 import type { Config } from "./config.ts";
 import { isDiskNearlyFull } from "./disk-watch.ts";
+import { serveFormatSwitch, switchAllPartitions } from "./format-switch.ts";
 import { roleChangeLogger } from "./lifecycle-logging.ts";
 import type { MemberDataDirectory } from "./member-data-directory.ts";
 import { locationWithReplacedCopy, reclaimReplacedCopy } from "./replaced-copy-policy.ts";
@@ -125,6 +128,14 @@ export abstract class ClusterReplica implements ClusterAdmin {
   readonly roster: FollowerRoster = new FollowerRoster(systemClock, () => this.member.state.position);
   /** Set if this server is one partition of several. */
   readonly partition: ClusterPartitionHost | undefined;
+  readonly upgrade: FormatUpgrade = new FormatUpgrade({
+    clock: systemClock,
+    format: STORE_VERSION,
+    describe: async () => ({ ...this.info(), ...(await this.partition?.info()) }),
+    isStalled: () => this.engine.isLogStalled,
+    switchFormat: () => switchAllPartitions(this.engine, this.#parts.log),
+    onWarning: (message) => this.#parts.log.warn(message),
+  });
   protected readonly completions: CompletionWaiters = new CompletionWaiters();
   protected readonly watch: LeaderWatch = new LeaderWatch(systemClock);
   protected readonly member: ClusterMember;
@@ -184,10 +195,9 @@ export abstract class ClusterReplica implements ClusterAdmin {
       clock: systemClock,
       node,
       openLog: () =>
-        SharedLog.open({
+        openEngineLog({
           store: entries,
           writer: toLogWriterId(node),
-          edition: SHARED_LOG_VERSION,
           trimMax: () => this.#checkpoints.trimMax,
         }),
       openStandby: (shared) => this.#openStandby(shared),
@@ -324,11 +334,16 @@ export abstract class ClusterReplica implements ClusterAdmin {
       position: lastRead.position,
       now: systemClock.now(),
       definitions: this.reportDefinitions?.(),
-      build: BUILD_ID,
+      ...this.#capabilities(),
       ...(this.partition?.isCandidate === true ? { isCandidate: true } : {}),
       ...(unfit === undefined ? {} : { unfit }),
       ...(disk !== undefined && isDiskNearlyFull(disk) ? { lastFreeBytes: disk.freeBytes } : {}),
     };
+  }
+
+  #capabilities(): Required<Pick<FollowerReport, "build" | "formatMax" | "finishUpgradeAfterMs">> {
+    const finishUpgradeAfterMs = this.#parts.values["cluster.finishUpgradeAfter"];
+    return { build: BUILD_ID, formatMax: STORE_VERSION, finishUpgradeAfterMs };
   }
 
   /** Logs the backend's warning whenever it changes, for example after a failover of the database. */
@@ -415,6 +430,8 @@ export abstract class ClusterReplica implements ClusterAdmin {
         await hooks.serve();
         if (end.disposed) throw new HoldfastError("not-leader");
         end.defer(this.#keepCheckpoints(engine, log));
+        serveFormatSwitch(engine, serverLog);
+        if ((this.partition?.number ?? 0) === 0) end.defer(this.upgrade.watch());
         this.#isServing = true;
         this.#underReplication = new UnderReplicationWatch(systemClock, values["cluster.replicas"]);
       },
@@ -479,7 +496,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       position,
       behind: 0,
       version,
-      build: BUILD_ID,
+      ...this.#capabilities(),
     } as const;
     const others = this.roster.present.map((follower) => ({
       ...follower,
@@ -488,7 +505,8 @@ export abstract class ClusterReplica implements ClusterAdmin {
     }));
     const unfit = this.#eligibility.whyIneligible();
     const servers = [unfit === undefined ? own : { ...own, unfit }, ...others];
-    return { epoch, position, checkpointPosition: this.#checkpoints.newest, servers };
+    const { format } = this.engine.tables;
+    return { epoch, position, checkpointPosition: this.#checkpoints.newest, format, servers };
   }
 
   handOver(): void {

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
 import { service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
 import { SharedLog } from "@holdfast/storage/shared";
@@ -91,7 +92,11 @@ test("data without a recorded secret adopts the secret of the first server", asy
 test("a follower stops when it discovers that the leader uses a different secret", async () => {
   const memory = new EntryMemory();
   const recover = async (secret) => {
-    const log = await SharedLog.open({ store: new MemoryEntryStore(memory), writer: secret, edition: 1 });
+    const log = await SharedLog.open({
+      store: new MemoryEntryStore(memory),
+      writer: secret,
+      edition: SHARED_LOG_VERSION,
+    });
     const parts = {
       clock: systemClock,
       log,

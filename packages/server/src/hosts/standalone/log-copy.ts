@@ -12,7 +12,6 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import type { OwnPartition } from "@holdfast/engine";
-import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
 import { HoldfastError, redactUrl } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 import {
@@ -24,7 +23,12 @@ import {
 } from "@holdfast/storage/backup";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
-import { type SharedLogStore, LogMovedError, ZERO_HASH_BYTES, SharedLog } from "@holdfast/storage/shared";
+import {
+  type SharedLogStore,
+  LogMovedError,
+  ZERO_HASH_BYTES,
+  type SharedLog,
+} from "@holdfast/storage/shared";
 
 import { createEngineBackup, openS3Checkpoints, type S3Options } from "../../admin/index.ts";
 import { configError, systemClock } from "../../base/index.ts";
@@ -32,6 +36,7 @@ import {
   checkpointName,
   checkpointLogId,
   type CheckpointStorage,
+  openEngineLog,
   openStoreReplica,
   partitionCheckpointUrl,
   storeReplicaLocation,
@@ -172,11 +177,7 @@ export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copie
   new NodeDisk().makeDirectory(directory);
   const lock = await lockDirectory(directory);
   opened.defer(() => lock.release());
-  const log = await SharedLog.open({
-    store: entries,
-    writer: `copy ${directory}`,
-    edition: SHARED_LOG_VERSION,
-  });
+  const log = await openEngineLog({ store: entries, writer: `copy ${directory}` });
   if (log.tail() < log.head()) throw invalidLogCopy("No log exists at this address");
   // A second copy would repeat the work that was in flight. The path alone could be that of another machine.
   const claim = join(directory, CLAIM_FILE);

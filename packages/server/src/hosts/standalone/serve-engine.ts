@@ -359,6 +359,9 @@ function adminSettings(engine: Engine, config: LoadedConfig, ingressUrl: string)
     startedAt: Date.now(),
     version: {
       ...versionInfo(ingressUrl, values["restate.protocolVersionMax"]),
+      get storageFormat() {
+        return engine.tables.format;
+      },
       ...(engine.identityKey === undefined ? {} : { identityKey: engine.identityKey }),
       ...(engine.restateIdentityKey === undefined ? {} : { restateIdentityKey: engine.restateIdentityKey }),
     },

@@ -412,6 +412,14 @@ export const settings = {
     "Time without a heartbeat from a server after which its partitions are assigned to other servers",
     SECOND,
   ),
+  "cluster.finishUpgradeAfter": allowInfinity(
+    durationSetting(
+      10 * MINUTE,
+      "Time without an older server after which an upgraded cluster starts to write a new data format, and can no longer go back. " +
+        "`Infinity` waits for `holdfast cluster finish-upgrade`. The longest value among the running servers applies",
+      10 * SECOND,
+    ),
+  ),
   "cluster.checkpoints": stringSetting(
     "",
     "Location of the shared checkpoints: s3://bucket/prefix (with backup.endpoint and backup.region). If empty, they are " +

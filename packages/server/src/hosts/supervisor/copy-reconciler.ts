@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { STORE_VERSION } from "@holdfast/engine/versions";
 import { describeError } from "@holdfast/protocol";
 
 import type { Clock, ServerLog } from "../../base/index.ts";
@@ -173,6 +174,7 @@ export class CopyReconciler {
     return {
       replicas,
       copies: Object.fromEntries(copies),
+      formatMax: STORE_VERSION,
       isCoolingDown: clock.elapsed() < this.#cooldownUntil,
       isDown: this.#phase !== "running",
     };

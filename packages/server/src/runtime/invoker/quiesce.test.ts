@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
 import { serve, service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
 import { SharedLog } from "@holdfast/storage/shared";
@@ -23,7 +24,7 @@ it("an engine quiesces only between steps, and starts the delayed attempts if it
   const log = await SharedLog.open({
     store: new MemoryEntryStore(new EntryMemory()),
     writer: "",
-    edition: 1,
+    edition: SHARED_LOG_VERSION,
   });
   await log.lead();
   let elapsed = 0;

@@ -14,6 +14,7 @@ it("a backlog gets one end-of-tick callback, however many appends complete", asy
     beforeClose: () => batcher.requestTick(),
     onDurable: () => batcher.durablePosition % 2 === 1 && batcher.requestAppend(),
     onClosed: ignore,
+    edition: () => 0,
     onFull: ignore,
     onFailed: assert.ifError,
   });
@@ -39,6 +40,7 @@ it("a record that is proposed at the end of a tick is appended without another t
     },
     onDurable: ignore,
     onClosed: ignore,
+    edition: () => 0,
     onFull: ignore,
     onFailed: assert.ifError,
   });
@@ -62,6 +64,7 @@ it("an append that is requested at the end of a tick causes no further ticks whi
     beforeClose: () => batcher.requestAppend(),
     onDurable: ignore,
     onClosed: ignore,
+    edition: () => 0,
     onFull: ignore,
     onFailed: assert.ifError,
   });

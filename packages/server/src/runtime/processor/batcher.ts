@@ -54,6 +54,8 @@ export type RecordBatch = {
   bytes: number;
   /** The number of steps that the batch acknowledges. */
   steps: number;
+  /** See `BatchToAppend.edition`. It is fixed when the batch closes, because every attempt must send the same entry. */
+  edition: number;
   /** When its append started, from `Clock.elapsed`. Undefined before that, and again after the log was out of space. */
   appendedAt: number | undefined;
 };
@@ -77,6 +79,8 @@ export type RecordBatcherDeps = {
   readonly log: PartitionLog;
   readonly batchBytesMax: number;
   readonly logSlowAfterMs: number;
+  /** Returns the edition of a shared log that the records so far need. */
+  readonly edition: () => number;
   /** Runs at the end of a tick, before the batch is closed. Records proposed here still join the batch. */
   readonly beforeClose: () => void;
   /** Called when a batch is durable, in position order. */
@@ -270,6 +274,7 @@ export class RecordBatcher {
     this.#isAppendRequested = false;
     const batch = this.#open;
     batch.bytes = batch.writer.length;
+    batch.edition = this.#deps.edition();
     this.#inFlightBytes += batch.bytes;
     this.#nextPosition += 1;
     this.#open = newBatch(this.#nextPosition, this.#spareWriters.pop() ?? BinaryWriter.referencing());
@@ -296,10 +301,10 @@ export class RecordBatcher {
 
   #append(batch: RecordBatch): void {
     const { clock, log } = this.#deps;
-    const { position, writer } = batch;
+    const { position, writer, edition } = batch;
     batch.appendedAt = clock.elapsed();
     this.#appending += 1;
-    log.append({ position, payload: writer.written() }, position - 1).then((outcome) => {
+    log.append({ position, payload: writer.written(), edition }, position - 1).then((outcome) => {
       try {
         this.#appended(batch, outcome);
       } catch (error) {
@@ -380,6 +385,7 @@ function newBatch(position: number, writer: BinaryWriter): RecordBatch {
     writer,
     bytes: 0,
     steps: 0,
+    edition: 0,
     appendedAt: undefined,
   };
 }

@@ -193,6 +193,7 @@ export class Checkpointer {
     const position = closeBatch();
     if (position <= this.#position) return true;
     tables.freeze();
+    const { format } = tables;
     this.#coveredBytes = this.#bytesSince;
     this.#bytesSince = 0;
     const startedAt = this.#deps.clock.elapsed();
@@ -200,7 +201,7 @@ export class Checkpointer {
     this.#changedAt = undefined;
     while (!tables.encodeFrozen(ENCODE_ROWS, ENCODE_BYTES)) await this.#nextTick();
     if (!(await whenDurable(position))) return false;
-    if (!(await this.#commit(this.#writes(position), position))) return false;
+    if (!(await this.#commit(this.#writes(position), position, format))) return false;
     this.#position = position;
     this.#coveredBytes = 0;
     this.#coveredAt = undefined;
@@ -226,11 +227,11 @@ export class Checkpointer {
     }
   }
 
-  async #commit(writes: Iterable<RowWrite>, position: number): Promise<boolean> {
+  async #commit(writes: Iterable<RowWrite>, position: number, format: number): Promise<boolean> {
     for (;;) {
       if (this.#closed) return false;
       try {
-        await this.#deps.store.commit(writes, position);
+        await this.#deps.store.commit(writes, position, format);
         this.#commitFailure = undefined;
         return true;
       } catch (error) {

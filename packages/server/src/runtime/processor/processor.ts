@@ -20,6 +20,7 @@ import {
   Tables,
   type ApplySettings,
 } from "@holdfast/engine";
+import { editionOfFormat, sharedLogVersionOf } from "@holdfast/engine/versions";
 import { formatDuration, HoldfastError, type Result } from "@holdfast/protocol";
 import { storeRowReader, type LogBatch, type CheckpointStore, type PartitionLog } from "@holdfast/storage";
 
@@ -111,6 +112,7 @@ export class PartitionProcessor {
       log: options.log,
       batchBytesMax: options.batchBytesMax,
       logSlowAfterMs: options.logSlowAfterMs,
+      edition: () => sharedLogVersionOf(tables.format),
       beforeClose: () => (this.#reserve.holdsAttempts ? undefined : this.#attempts?.flush()),
       onDurable: (batch) => this.#onDurable(batch),
       onClosed: ({ bytes }) => {
@@ -224,7 +226,7 @@ export class PartitionProcessor {
     const started = this.#proposeInternal({
       kind: "engine-started",
       epoch: this.#options.log.epoch,
-      settings: this.#options.settings,
+      settings: settingsOfTerm(this.#options, this.tables),
       ...(running.length === 0 ? {} : { running: running.length }),
     });
     restartInterruptedAttempts(running, {
@@ -611,6 +613,12 @@ export class PartitionProcessor {
     await this.#checkpointer.close();
     this.#batcher.stop();
   }
+}
+
+/** A shared log keeps its format after its first term, because older members may still read it. */
+function settingsOfTerm({ settings, log }: PartitionProcessorOptions, { format }: Tables): ApplySettings {
+  if (log.isShared !== true || log.epoch === 1) return settings;
+  return { ...settings, edition: Math.min(settings.edition, editionOfFormat(format)) };
 }
 
 function ignore(): void {}

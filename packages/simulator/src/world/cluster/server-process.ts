@@ -16,6 +16,7 @@ import {
   type HttpHandler,
   InvocationIdSecret,
   LeaderEligibility,
+  openEngineLog,
   openStoreReplica,
   type StoreReplicaLocation,
   SharedCheckpoints,
@@ -23,7 +24,7 @@ import {
   toLogWriterId,
 } from "@holdfast/server/internals";
 import { type CheckpointStore, MemoryStore, type MemoryStoreData } from "@holdfast/storage";
-import { SharedLog } from "@holdfast/storage/shared";
+import type { SharedLog } from "@holdfast/storage/shared";
 
 import { MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import type { Effect } from "../../invariants/world-event.ts";
@@ -35,8 +36,6 @@ import { processClock } from "../process-clock.ts";
 import type { ClusterTuning } from "../tuning.ts";
 import type { LogSystem } from "./log-system.ts";
 
-/** The record edition that this server supports. */
-const EDITION = 1;
 const NONCE_BYTES = 8;
 
 export type ServerMachine = Omit<EngineMachine, "disk" | "latency" | "failCommit"> & {
@@ -124,10 +123,9 @@ export class ServerProcess {
       clock: this.#slowClock,
       node,
       openLog: () =>
-        SharedLog.open({
+        openEngineLog({
           store: this.#entries,
           writer: toLogWriterId(node),
-          edition: EDITION,
           trimMax: () => this.#checkpoints.trimMax,
           nonce: () => nonces.bytes(NONCE_BYTES),
           now: () => clock.elapsed(),

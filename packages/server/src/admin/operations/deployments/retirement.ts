@@ -9,9 +9,9 @@ import {
   triggerWarnings,
 } from "@holdfast/protocol";
 
-import { invalidRequest, toIso } from "../../../base/index.ts";
+import { toIso } from "../../../base/index.ts";
 import { rejectionToError, requireService } from "../../../ingress/index.ts";
-import type { EngineAccess } from "../../../runtime/index.ts";
+import { type EngineAccess, requireBehavior } from "../../../runtime/index.ts";
 import { nameOfRelease } from "../history/release-health.ts";
 import { countAllByField } from "../invocations/invocation-counts.ts";
 import { describeRoutingPlan } from "../triggers/compare.ts";
@@ -27,8 +27,7 @@ export async function changeRetirement(
   { service, isRetired, dryRun }: RetirementRequest,
 ): Promise<RetirementChange> {
   const { tables } = engine;
-  if (!tables.hasBehavior("routingFacts"))
-    throw invalidRequest("Upgrade every server of the cluster before you retire a service");
+  requireBehavior(tables, "routingFacts", "Retiring a service");
   // A service whose code was replaced in place is known only by its invocations. Retiring it keeps older code from reviving it.
   if (
     tables.retirement(service) === undefined &&

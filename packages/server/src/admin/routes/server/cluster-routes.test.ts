@@ -28,6 +28,7 @@ describe("servers that share a log", () => {
   before(async () => {
     const cluster = {
       info,
+      upgrade: { status: () => undefined },
       checkLog: async () => risk,
       handOver: () => void (handedOver += 1),
       measure: () => [],

@@ -140,7 +140,7 @@ export function sendMetrics(req: HttpRequest, res: HttpResponse, samples: readon
   sendBytes(res, 200, METRICS_CONTENT_TYPE[format], [Buffer.from(formatMetrics(samples, format))]);
 }
 
-// The routes `/cluster` and `/cluster/hand-over`, for servers that share a log.
+// The routes under `/cluster`, for servers that share a log.
 
 export async function getCluster(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
@@ -165,6 +165,22 @@ export async function handOverLeadershipRoute(exchange: AdminRequest): Promise<A
   return { status: 202, body: info };
 }
 
+export async function finishUpgradeRoute(exchange: AdminRequest): Promise<AdminResponse> {
+  readQuery(exchange);
+  const { engine, operator } = exchange;
+  const cluster = clusterOf(exchange);
+  const { upgrade } = await infoOf(cluster);
+  await cluster.upgrade.finish();
+  if (upgrade !== undefined)
+    await withAuditEntry(exchange, operator, (audit) =>
+      engine.propose(
+        { kind: "keep-documents" },
+        audit({ action: "finish upgrade", target: `format ${upgrade.format}` }),
+      ),
+    );
+  return { body: await infoOf(cluster) };
+}
+
 function requireSuccessor(followers: readonly ClusterServerInfo[]): void {
   if (followers.length === 0) throw new HoldfastError("no-other-server");
   if (followers.some(({ unfit }) => unfit === undefined)) return;
@@ -180,8 +196,7 @@ function clusterOf({ settings }: AdminRequest): ClusterAdmin {
 }
 
 async function infoOf(cluster: ClusterAdmin): Promise<ClusterInfo> {
-  return {
-    ...cluster.info(),
-    ...(await cluster.partition?.info()),
-  };
+  const info = { ...cluster.info(), ...(await cluster.partition?.info()) };
+  const upgrade = cluster.upgrade.status(info);
+  return { ...info, ...(upgrade && { upgrade }) };
 }

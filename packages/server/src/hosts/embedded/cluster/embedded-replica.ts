@@ -202,6 +202,16 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
       get hasSuccessor() {
         return replica.#term !== undefined && replica.roster.hasSuccessor;
       },
+      get format() {
+        return replica.engine.tables.format;
+      },
+      get pendingUpgrade() {
+        return this.isLeader ? replica.upgrade.status(replica.info()) : undefined;
+      },
+      finishUpgrade: async () => {
+        if (!replica.cluster.isLeader) throw new HoldfastError("not-leader");
+        await replica.upgrade.finish();
+      },
       whenLeader: () => replica.#serving.promise,
       confirmLeadership: () => replica.#term?.confirm() ?? Promise.reject(new HoldfastError("not-leader")),
       catchUp: async () => replica.run("catchUp"),

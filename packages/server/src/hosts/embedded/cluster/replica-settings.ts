@@ -53,6 +53,7 @@ export async function readReplicaSettings(
     "cluster.host": cluster.host,
     "cluster.port": cluster.port,
     "cluster.takeOverAfter": durationOptionToString(cluster.takeOverAfter ?? DEFAULT_TAKE_OVER_AFTER),
+    "cluster.finishUpgradeAfter": durationOptionToString(cluster.finishUpgradeAfter),
     "cluster.checkpointEntries": cluster.checkpointEntries,
     "cluster.checkpoints": cluster.checkpoints,
   });
