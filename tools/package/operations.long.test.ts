@@ -362,5 +362,15 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
     await machine.run("systemctl stop dev");
   });
 
+  it("probes the server that the environment configures", async () => {
+    await machine.run(`${page.single("set -a")}; ${page.single("health --local")}`);
+  });
+
+  // tools/compatibility/cluster-upgrade.long.test.ts runs this command on clusters.
+  it("has no upgrade to finish without a shared log", async () => {
+    const output = await machine.run(`${page.single("set -a")}; ! ${page.single("finish-upgrade")} 2>&1`);
+    assert.match(output, /not-clustered/);
+  });
+
   it("has no untested commands", () => assert.deepEqual(page.left, []));
 });
