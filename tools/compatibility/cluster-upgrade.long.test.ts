@@ -1,120 +1,154 @@
-/** Upgrades a cluster of an earlier release under load, as docs/operations/high-availability.md#upgrade-a-cluster describes. */
+/** Upgrades clusters of earlier releases under load, as docs/operations/upgrades.md#upgrade-a-cluster describes. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { after, before, test } from "node:test";
 
-import { type EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
+import { holdfast, TemporaryDirectory } from "@holdfast/testkit";
 
 import { LOG_BACKENDS } from "../../packages/cli/src/testing/log-backends.ts";
-import { ROOT } from "../source-files.ts";
+import { NEXT_FORMAT, RELEASED_FORMAT, writeNextFormatCheckout } from "./testing/next-format.ts";
 import { BASELINE_RELEASES, installRelease, lacksRelease } from "./testing/releases.ts";
-import { ACCOUNTS, ShopLoad } from "./testing/shop-load.ts";
-import { type Execution, request, startHandlers, startServer, untilReady } from "./testing/shop.ts";
+import { NAMES, ShopCluster } from "./testing/shop-cluster.ts";
+import { programOf, startServer } from "./testing/shop.ts";
 
-const NAMES = ["one", "two", "three"];
-const UPGRADES = BASELINE_RELEASES.flatMap((release) =>
-  LOG_BACKENDS.map((backend) => ({ release, backend })),
-);
+const [RELEASE_0_5, LATEST] = BASELINE_RELEASES;
+const [POSTGRES, MARIADB, NATS] = LOG_BACKENDS;
 
-for (const { release, backend } of UPGRADES) {
+const checkout = new TemporaryDirectory();
+const next = checkout.path;
+before(() => writeNextFormatCheckout(next));
+after(() => checkout[Symbol.dispose]());
+
+function clusterTest(title, { release, topology, backend }, run) {
   const skip = lacksRelease(release.commit) ?? backend.skip;
-  test(
-    `each acknowledged request takes effect once during an upgrade from ${release.name} on ${backend.name}`,
-    { skip },
-    async (t) => {
-      const previous = await installRelease(release.commit);
-      await using resources = new AsyncDisposableStack();
-      const work = resources.use(new TemporaryDirectory());
-      const logUrl = (await backend.start(resources)).url("shop");
-      /** The servers that receive traffic. A stopping server stays, so that requests meet its shutdown. */
-      const servers = new Map<string, EngineProcess>();
-      const anyServer = (): EngineProcess => [...servers.values()][0];
-      const start = async (name: string, checkout: string): Promise<void> => {
-        // Frequent checkpoints make each version verify and trim a log with the other's entries.
-        const settings = { "log.url": logUrl, "cluster.name": name, "cluster.checkpointEntries": 200 };
-        const server = resources.use(await startServer(checkout, { data: work.file(name), settings }));
-        await untilReady(server);
-        servers.set(name, server);
-      };
+  test(`${topology} of ${release.name} on ${backend.name}: ${title}`, { skip }, async (t) => {
+    const previous = await installRelease(release.commit);
+    await using resources = new AsyncDisposableStack();
+    const cluster = resources.use(new ShopCluster(topology, (await backend.start(resources)).url("shop")));
+    await cluster.open(previous);
+    await run(cluster, previous);
+    await cluster.deployHandlers(next);
+    await cluster.progress();
+    t.diagnostic(await cluster.checkBooks());
+  });
+}
 
-      for (const name of NAMES) await start(name, previous);
-      const oldHandlers = resources.use(await startHandlers(previous));
-      await anyServer().register(oldHandlers.url);
-      const load = resources.use(new ShopLoad(() => [...servers.values()]));
-      await load.progress();
+/** Upgrades `count` members, and always the leader if it is still old. Returns the remaining ones. */
+async function upgradeLeaderFirst(cluster, count, options) {
+  const old = new Set(NAMES);
+  while (NAMES.length - old.size < count) {
+    const leader = await cluster.leader();
+    const [name] = old.has(leader) ? [leader] : old;
+    await cluster.replace(name, next, options);
+    old.delete(name);
+  }
+  return [...old];
+}
 
-      const outdated = new Set(NAMES);
-      while (outdated.size > 0) {
-        const leader = await leaderOf(servers);
-        const name = [...outdated].find((each) => each !== leader) ?? leader;
-        const server = servers.get(name);
-        assert.equal((await server.stop()).code, 0, server.output);
-        servers.delete(name);
-        outdated.delete(name);
-        await start(name, ROOT);
-        await load.progress();
-      }
+const formatsOf = (info) => [...new Set((info.partitions ?? [info]).map(({ format }) => format))];
+const retire = (cluster) => cluster.admin("/services/mail/retire", { dryRun: true });
+const cli = (cluster, program, ...args) =>
+  holdfast([...args, "--admin-url", cluster.anyMember.adminUrl], { program: programOf(program) });
 
-      const newHandlers = resources.use(await startHandlers(ROOT));
-      await anyServer().register(newHandlers.url);
-      await load.progress();
-      await load.finish();
-
-      for (const id of load.orders) {
-        const result = await request(anyServer(), `/restate/workflow/order/${id}/attach`);
-        assert.deepEqual(result, [`reserve ${id}`, `payment ${id}`, `ship ${id}`]);
-      }
-      await checkLedgers(anyServer(), load);
-      await until(async () => {
-        const { items } = await (await fetch(`${anyServer().adminUrl}/invocations/count`)).json();
-        return items.every(({ status }) => status === "completed");
-      }, "all invocations have completed");
-      for (const server of servers.values()) assert.equal(server.exit, undefined, server.output);
-
-      await Promise.all([oldHandlers.stop(), newHandlers.stop()]);
-      for (const handlers of [oldHandlers, newHandlers])
-        assert.ok(handlers.executions().some(({ effect }) => effect.startsWith("ship ")));
-      const executions = [...oldHandlers.executions(), ...newHandlers.executions()];
-      const effectCount = checkEffects(executions, load);
-      t.diagnostic(
-        `${effectCount} effects, ${executions.length} executions, ${load.unknownSends.length} unacknowledged sends`,
-      );
+for (const backend of LOG_BACKENDS)
+  clusterTest(
+    "old members keep the leadership until the last one is upgraded",
+    { release: RELEASE_0_5, topology: "servers", backend },
+    async (cluster) => {
+      const [last] = await upgradeLeaderFirst(cluster, 2);
+      assert.equal(await cluster.leader(), last);
+      await cluster.replace(last, next);
     },
   );
-}
 
-function leaderOf(servers: ReadonlyMap<string, EngineProcess>): Promise<string> {
-  return until(async () => {
-    for (const [name, { adminUrl }] of servers)
-      if (/^holdfast_cluster_leading 1$/m.test(await (await fetch(`${adminUrl}/metrics`)).text()))
-        return name;
-    return undefined;
-  }, "a leader");
-}
+for (const scenario of [
+  { topology: "servers", backend: POSTGRES, finishes: "by itself" },
+  { topology: "servers", backend: MARIADB, finishes: "on request" },
+  { topology: "servers", backend: NATS, finishes: "on request" },
+  { topology: "embedded replicas", backend: MARIADB, finishes: "on request" },
+  { topology: "partitions", backend: POSTGRES, finishes: "on request" },
+])
+  clusterTest(
+    `an upgrade goes back halfway, and then finishes ${scenario.finishes}`,
+    { release: LATEST, ...scenario },
+    async (cluster, previous) => {
+      const [old] = await upgradeLeaderFirst(cluster, 2);
+      await letUpgradedMembersLead(cluster, old, previous);
+      await checkHeldBack(cluster, old);
+      await checkBackup(cluster, previous);
+      for (const name of NAMES) if (name !== old) await cluster.replace(name, previous);
 
-/** Each booking and order must be in the state once, and a booking at the position that its caller received. */
-async function checkLedgers(server: EngineProcess, load: ShopLoad): Promise<void> {
-  const ledgers = new Map<string, string[]>();
-  for (const account of ACCOUNTS) ledgers.set(account, await request(server, `/ledger/${account}/read`));
-  for (const { id, account, position } of load.bookings) assert.equal(ledgers.get(account)[position], id);
-  assert.deepEqual(
-    [...ledgers.values()].flat().toSorted(),
-    [...load.bookings.map(({ id }) => id), ...load.orders].toSorted(),
+      const finishUpgradeAfter = "Infinity";
+      await upgradeLeaderFirst(cluster, 3, { finishUpgradeAfter });
+      const waiting = await cluster.status(({ upgrade }) => /waits for an operator/.test(upgrade?.reason));
+      assert.deepEqual(formatsOf(waiting), [RELEASED_FORMAT]);
+      if (scenario.finishes === "by itself")
+        for (const name of NAMES) await cluster.replace(name, next, { finishUpgradeAfter: "10s" });
+      else {
+        const { code, stdout, stderr } = await cli(cluster, next, "cluster", "finish-upgrade", "--yes");
+        assert.deepEqual([code, stdout], [0, `The cluster writes data format ${NEXT_FORMAT}.\n`], stderr);
+      }
+      await checkSwitched(cluster, previous);
+    },
   );
+
+/** Afterward, the old member follows them, from a shared checkpoint that one of them has written. */
+async function letUpgradedMembersLead(cluster, old, previous) {
+  await cluster.replace(old, previous);
+  const { position } = await cluster.status();
+  await cluster.status(({ checkpointPosition }) => checkpointPosition > position);
+  await cluster.replace(old, previous, { directory: "empty" });
 }
 
-/**
- * A step that a change of leader interrupts runs again with the same idempotency key, so an effect is counted once for each key.
- * Returns the number of effects.
- */
-function checkEffects(executions: readonly Execution[], load: ShopLoad): number {
-  const byKey = new Map(executions.map(({ idempotencyKey, effect }) => [idempotencyKey, effect]));
-  const effects = [...byKey.values()];
-  const expected = [
-    ...[...load.calls, ...load.sends].map((id) => `deliver ${id}`),
-    ...load.unknownSends.map((id) => `deliver ${id}`).filter((effect) => effects.includes(effect)),
-    ...load.bookings.map(({ id }) => `book ${id}`),
-    ...load.orders.flatMap((id) => [`reserve ${id}`, `book ${id}`, `ship ${id}`]),
-  ];
-  assert.deepEqual(effects.toSorted(), expected.toSorted());
-  return effects.length;
+async function checkHeldBack(cluster, old) {
+  const info = await cluster.status(({ upgrade }) => upgrade?.olderServers.length === 1);
+  assert.deepEqual([info.format, info.upgrade.format], [RELEASED_FORMAT, NEXT_FORMAT]);
+  assert.match(info.upgrade.reason, new RegExp(`^${old}\\S* runs an older version$`));
+  assert.equal((await cluster.admin("/version")).body.storageFormat, RELEASED_FORMAT);
+  const [finished, retired] = [await cluster.admin("/cluster/finish-upgrade", {}), await retire(cluster)];
+  assert.deepEqual([finished.status, finished.body.error], [409, "upgrade-blocked"]);
+  assert.deepEqual([retired.status, retired.body.error], [409, "upgrade-unfinished"]);
 }
+
+async function checkBackup(cluster, previous) {
+  const [backup, data] = [cluster.work.file("backup.tar"), cluster.work.file("restored")];
+  const created = await cli(cluster, next, "backup", backup);
+  assert.equal(created.code, 0, created.stderr);
+  const restored = await holdfast(["restore", backup, data], { program: programOf(previous) });
+  assert.equal(restored.code, 0, restored.stderr);
+  // A server on the copy would send its in-flight work to the cluster's handlers.
+  const checked = await holdfast(["doctor", data], { program: programOf(previous) });
+  assert.equal(checked.code, 0, checked.stdout + checked.stderr);
+}
+
+async function checkSwitched(cluster, previous) {
+  const info = await cluster.status((each) => formatsOf(each).join() === String(NEXT_FORMAT));
+  assert.equal(info.upgrade, undefined);
+  assert.equal((await retire(cluster)).status, 200);
+  // The format survives a change of the leader.
+  await cluster.replace(await cluster.leader(), next);
+  await cluster.status((each) => formatsOf(each).join() === String(NEXT_FORMAT));
+  const backup = cluster.work.file("switched.tar");
+  assert.equal((await cli(cluster, next, "backup", backup)).code, 0);
+  const restored = await holdfast(["restore", backup, cluster.work.file("late")], {
+    program: programOf(previous),
+  });
+  assert.match(restored.stderr, new RegExp(`uses format ${NEXT_FORMAT}`));
+}
+
+test(
+  "a new log and a server without a shared log use the new format at once",
+  { skip: POSTGRES.skip },
+  async () => {
+    await using resources = new AsyncDisposableStack();
+    const work = resources.use(new TemporaryDirectory());
+    const shared = {
+      "log.url": (await POSTGRES.start(resources)).url("new"),
+      "cluster.finishUpgradeAfter": "Infinity",
+    };
+    for (const [name, settings] of Object.entries({ shared, alone: {} })) {
+      await using server = await startServer(next, { data: work.file(name), settings });
+      const { storageFormat } = await (await fetch(`${server.adminUrl}/version`)).json();
+      assert.equal(storageFormat, NEXT_FORMAT, name);
+    }
+  },
+);

@@ -1,52 +1,5 @@
-/**
- * The application of the upgrade tests. It runs on the SDK of any release, so it must use only the API of release 0.1.
- *
- *     node shop-handlers.ts CHECKOUT
- *
- * It prints its URL, and then one line for each execution of a step.
- */
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
+/** Serves the application of the upgrade tests, and prints its URL: node shop-handlers.ts CHECKOUT */
+import { ledger, mail, order, sdk } from "./shop-services.ts";
 
-import type * as Sdk from "@holdfast/sdk";
-
-const entry = pathToFileURL(join(process.argv[2] ?? "", "packages/sdk/src/node/index.ts"));
-const { object, serve, service, workflow } = (await import(entry.href)) as typeof Sdk;
-
-function effect(ctx: Pick<Sdk.Context, "run">, step: string, request: string): Promise<string> {
-  return ctx.run(step, ({ idempotencyKey }) => {
-    console.log(`executed ${step} ${request} ${idempotencyKey}`);
-    return `${step} ${request}`;
-  });
-}
-
-const anyValue = {
-  "~standard": { version: 1, vendor: "test", validate: (value: unknown) => ({ value }) },
-} as const;
-
-const mail = service("mail", {
-  deliver: (ctx, request: string) => effect(ctx, "deliver", request),
-  discard: async () => true,
-});
-
-const ledger = object("ledger", {
-  add: async (ctx, request: string) => {
-    const entries = ((await ctx.state.get("entries")) ?? []) as readonly string[];
-    await effect(ctx, "book", request);
-    ctx.state.set("entries", [...entries, request]);
-    return entries.length;
-  },
-  read: async (ctx) => (await ctx.state.get("entries")) ?? [],
-});
-
-const order = workflow("order", { promises: { paid: anyValue } }, async (ctx, account: string) => {
-  const reserved = await effect(ctx, "reserve", ctx.key);
-  await ctx.sleep("300ms");
-  const payment = await ctx.promise("paid");
-  await ctx.call(ledger.add, account, ctx.key);
-  await ctx.sleep("300ms");
-  return [reserved, payment, await effect(ctx, "ship", ctx.key)];
-});
-
-const { url } = await serve({ services: [mail, ledger, order], port: 0, host: "127.0.0.1" });
+const { url } = await sdk.serve({ services: [mail, ledger, order], port: 0, host: "127.0.0.1" });
 console.log(`listening ${url}`);

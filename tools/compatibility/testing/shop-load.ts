@@ -1,10 +1,10 @@
-/** Sends continuous traffic to the application in `shop-handlers.ts`, as clients behind a load balancer do. */
+/** Sends continuous traffic to the application in `shop-services.ts`, as clients behind a load balancer do. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { type EngineProcess, type Json, until } from "@holdfast/testkit";
+import { type Json, until } from "@holdfast/testkit";
 
-import { post } from "./shop.ts";
+import { post, type ShopMember } from "./shop.ts";
 
 export const ACCOUNTS: readonly string[] = ["ada", "grace", "lee"];
 const PAUSE_MS = 40;
@@ -20,14 +20,14 @@ export class ShopLoad implements AsyncDisposable {
   readonly bookings: { readonly id: string; readonly account: string; readonly position: number }[] = [];
   /** The sends without an idempotency key that got no acknowledgement. A client cannot repeat them safely. */
   readonly unknownSends: string[] = [];
-  readonly #servers: () => readonly EngineProcess[];
+  readonly #servers: () => readonly ShopMember[];
   readonly #clients: Promise<unknown>;
   #attemptCount = 0;
   #paidCount = 0;
   #isStopping = false;
   #failure: unknown;
 
-  constructor(servers: () => readonly EngineProcess[]) {
+  constructor(servers: () => readonly ShopMember[]) {
     this.#servers = servers;
     const clients = [this.#call, this.#send, this.#book, this.#order].map(async (client) => {
       for (let number = 0; !this.#isStopping; number++) {
@@ -100,7 +100,7 @@ export class ShopLoad implements AsyncDisposable {
   /** Returns undefined if the connection fails or the server is unavailable. Any other error fails the test. */
   async #attempt(path: string, body: unknown, idempotencyKey?: string): Promise<Json> {
     const servers = this.#servers();
-    const { ingressUrl } = servers[this.#attemptCount++ % servers.length] as EngineProcess;
+    const { ingressUrl } = servers[this.#attemptCount++ % servers.length] as ShopMember;
     const [status, text] = await post(ingressUrl + path, body, idempotencyKey)
       .then(async (response) => [response.status, await response.text()] as const)
       .catch(() => [undefined, ""] as const);

@@ -1,8 +1,14 @@
-/** Starts the server and the handlers of a checkout, and sends requests to the application in `shop-handlers.ts`. */
+/** Starts the server and the handlers of a checkout, and sends requests to the application in `shop-services.ts`. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 
 import { Child, type EngineOptions, EngineProcess, type Json, until } from "@holdfast/testkit";
+
+/** A server, or an embedded replica with the routes of `shop-replica.ts`. */
+export type ShopMember = Pick<
+  EngineProcess,
+  "ingressUrl" | "adminUrl" | "output" | "exit" | "stop" | typeof Symbol.asyncDispose
+>;
 
 export function programOf(checkout: string): string {
   return join(checkout, "packages/cli/bin/holdfast.mjs");
@@ -12,10 +18,40 @@ export function startServer(checkout: string, options: EngineOptions): Promise<E
   return EngineProcess.start({ ...options, program: programOf(checkout) });
 }
 
+export async function startReplica(checkout: string, options: object): Promise<ShopMember> {
+  const args = [join(import.meta.dirname, "shop-replica.ts"), checkout, JSON.stringify(options)];
+  const child = new Child({ command: process.execPath, args });
+  const [, ingressUrl = "", adminUrl = ""] = await child.says(/^listening (\S+) (\S+)\n/m);
+  return {
+    ingressUrl,
+    adminUrl,
+    get output() {
+      return child.output;
+    },
+    get exit() {
+      return child.exit;
+    },
+    stop: () => {
+      child.signal("SIGTERM");
+      return child.ended;
+    },
+    [Symbol.asyncDispose]: () => child.kill(),
+  };
+}
+
 export interface Execution {
   /** The step and its request, such as "ship order-1". */
   readonly effect: string;
   readonly idempotencyKey: string;
+}
+
+export function executionsIn(output: string): Execution[] {
+  return [...output.matchAll(/^executed (\S+ \S+) (\S+)\n/gm)].map(
+    ([, effect = "", idempotencyKey = ""]) => ({
+      effect,
+      idempotencyKey,
+    }),
+  );
 }
 
 export interface ShopHandlers extends AsyncDisposable {
@@ -34,11 +70,7 @@ export async function startHandlers(checkout: string): Promise<ShopHandlers> {
     await child.stop();
     await child.ended;
   };
-  const executions = (): Execution[] =>
-    [...child.output.matchAll(/^executed (\S+ \S+) (\S+)\n/gm)].map(
-      ([, effect = "", idempotencyKey = ""]) => ({ effect, idempotencyKey }),
-    );
-  return { url, executions, stop, [Symbol.asyncDispose]: stop };
+  return { url, executions: () => executionsIn(child.output), stop, [Symbol.asyncDispose]: stop };
 }
 
 export function post(url: string, body: unknown, idempotencyKey?: string): Promise<Response> {
@@ -49,7 +81,7 @@ export function post(url: string, body: unknown, idempotencyKey?: string): Promi
 
 /** Repeats a request while the server has no leader or a slow log. Repeating it must be safe. */
 export function request(
-  server: EngineProcess,
+  server: ShopMember,
   path: string,
   body?: unknown,
   idempotencyKey?: string,
@@ -66,7 +98,7 @@ export function request(
   return until(attempt, () => `${path}: ${text}`, { pauseMs: 100 });
 }
 
-export async function untilReady(server: EngineProcess): Promise<void> {
+export async function untilReady(server: ShopMember): Promise<void> {
   await until(
     async () => (await fetch(`${server.adminUrl}/readyz`)).ok,
     () => `/readyz\n${server.output}`,
