@@ -51,10 +51,19 @@ export type FollowerReport = {
   readonly lastFreeBytes?: number;
   /** With several partitions, true if the server accepts this partition in a planned move. */
   readonly isCandidate?: boolean;
-  /** Set by an embedded replica that can take over. Ranks are comparable only within one epoch. */
-  readonly definitions?:
-    | { readonly epoch: number; readonly rank: number; readonly fingerprint: string }
-    | undefined;
+  /** Set by an embedded replica. */
+  readonly definitions?: ReportedDefinitions | undefined;
+};
+
+type ReportedDefinitions = {
+  /** Ranks are comparable only within one epoch. */
+  readonly epoch: number;
+  readonly rank: number;
+  readonly fingerprint: string;
+  /** Release 0.6.0 omits this field, and reports its definitions only while it is standing by. */
+  readonly isStandingBy?: boolean;
+  /** Omitted if they are unknown, or if the leader has the same fingerprint. */
+  readonly capabilities?: readonly string[] | undefined;
 };
 
 export type ReportOutcome = {
@@ -68,7 +77,12 @@ export type ReportOutcome = {
   readonly rejection?: string | undefined;
 };
 
-export type RankedFollower = NonNullable<FollowerReport["definitions"]> & { readonly name: string };
+export type RankedFollower = ReportedDefinitions & {
+  readonly name: string;
+  readonly isFit: boolean;
+  /** True if the follower could take over without a delay. */
+  readonly isAvailable: boolean;
+};
 
 /** `behind` is the number of entries that the follower had not read when it reported. */
 type Follower = Omit<FollowerReport, "now" | "lastFreeBytes" | "isCandidate" | "definitions"> & {
@@ -134,13 +148,14 @@ export class FollowerRoster {
     return this.#available().flatMap(({ follower, isCandidate }) => (isCandidate ? [follower.name] : []));
   }
 
-  /** Returns the embedded replica with the highest rank that could take over without a delay. */
-  highestRanked(epoch: number): RankedFollower | undefined {
-    return this.#available()
-      .flatMap(({ follower: { name }, definitions }) =>
-        definitions?.epoch === epoch ? [{ ...definitions, name }] : [],
-      )
-      .toSorted((a, b) => b.rank - a.rank)[0];
+  /** Returns the embedded replicas that have reported their definitions in this epoch. */
+  ranked(epoch: number): readonly RankedFollower[] {
+    const available = new Set(this.#available().map(({ follower }) => follower.name));
+    return this.#fresh().flatMap(({ follower: { name, unfit }, definitions }) =>
+      definitions?.epoch === epoch
+        ? [{ ...definitions, name, isFit: unfit === undefined, isAvailable: available.has(name) }]
+        : [],
+    );
   }
 
   #available(): readonly Received[] {

@@ -14,7 +14,7 @@ import { DocumentCodec, shape } from "../../../base/index.ts";
 
 /** The services of a manifest, each with its part of the manifest's other schemas. */
 export type Definitions = ReadonlyArray<
-  ServiceManifest & { readonly state?: unknown; readonly schemaHashes?: unknown }
+  ServiceManifest & { readonly state?: unknown; readonly schemaHashes?: readonly string[] | undefined }
 >;
 
 /** `sequence` counts the recorded definitions. */

@@ -36,10 +36,13 @@ import { EmbeddedStreams } from "../local-streams.ts";
 import { type Definitions, definitionsOf } from "./definition-history.ts";
 import { deliverEarlyEvents } from "./early-events.ts";
 import { createFollowerConsole } from "./follower-console.ts";
+import { HandoverPlanner, type LeaderPreference } from "./handover-planner.ts";
 import { createHoldRule, type HoldRule } from "./held-requests.ts";
 import {
+  awaitsHandover,
   compareDefinitions,
   type DefinitionComparison,
+  definitionsReport,
   electionDelayMs,
   HandoverBackoff,
   isSuperseded,
@@ -56,15 +59,14 @@ import { warnOfStalls } from "./stall-warning.ts";
 
 /** The key of the document in which each leader stores its `StoredLeader`. */
 const LEADER_DOCUMENT = "embedded-leader";
-/** How often the leader looks for a follower with a higher rank, in ms. */
+/** How often the leader looks for a preferred follower, in ms. */
 const PREFERENCE_CHECK_MS = 200;
 
-type StoredLeader = ClusterLeader & {
-  /** The rank of the leader's definitions. Release 0.5 omits it, and does not hand over to a higher rank. */
-  readonly rank?: number;
-  /** True if the leader serves the admin requests that followers forward. Release 0.5 omits it. */
-  readonly hasConsole?: boolean;
-};
+type StoredLeader = ClusterLeader &
+  LeaderPreference & {
+    /** True if the leader serves the admin requests that followers forward. Release 0.5 omits it. */
+    readonly hasConsole?: boolean;
+  };
 
 type Deps = ClusterReplicaDeps & {
   readonly settings: ReplicaSettings;
@@ -99,6 +101,10 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   #comparison: (DefinitionComparison & { readonly epoch: number }) | undefined;
   /** Belongs to the router's latest link. */
   #holdRule: HoldRule | undefined;
+  /** The epoch of `#holdRule`, while that rule expects a handover. */
+  #awaitedEpoch: number | undefined;
+  /** The latest epoch in which this replica has warned of its skipped subscribers. */
+  #warnedEpoch: number | undefined;
   readonly #handovers = new HandoverBackoff();
   /** The latest term that this replica has begun to end. */
   #resigningEpoch: number | undefined;
@@ -247,22 +253,24 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
 
   /** Returns the current leader once this replica has applied the start of its term, including its definitions. */
   #readLeader(): StoredLeader | undefined {
-    const text = this.#current && readDocument(this.#current.tables, LEADER_DOCUMENT);
-    if (text === undefined) return undefined;
-    const stored = JSON.parse(text) as StoredLeader;
+    const stored = this.#current && readStoredLeader(this.#current);
+    if (stored === undefined) return undefined;
     const { leader, epoch } = this.member.state;
     const isCurrent =
       this.#executor !== undefined || (stored.name === leader?.name && stored.epoch === epoch);
     return isCurrent ? stored : undefined;
   }
 
-  #compareWith({ epoch, rank }: StoredLeader): DefinitionComparison {
-    if (this.#comparison?.epoch === epoch) return this.#comparison;
+  #compareWith(leader: StoredLeader): DefinitionComparison {
+    const { epoch } = leader;
     const engine = this.readable;
-    this.#comparison = { ...compareDefinitions(engine.tables, this.#definitions), epoch };
-    if (isSuperseded(this.#comparison, rank))
+    if (this.#comparison?.epoch !== epoch)
+      this.#comparison = { ...compareDefinitions(engine.tables, this.#definitions), epoch };
+    if (this.#warnedEpoch !== epoch && isSuperseded(this.#comparison, leader)) {
+      this.#warnedEpoch = epoch;
       for (const warning of skippedSubscriberWarnings(engine.tables, this.#comparison.own, engine.now()))
         queueMicrotask(() => this.#deps.setup.onWarning(warning));
+    }
     return this.#comparison;
   }
 
@@ -272,22 +280,34 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
 
   #whyAwaitingHandover(): string | undefined {
     const leader = this.#readLeader();
-    const outranksLeader = leader?.rank !== undefined && this.#compareWith(leader).rank > leader.rank;
-    return outranksLeader ? "a leader with older definitions has not handed over yet" : undefined;
+    const isAwaited = leader !== undefined && awaitsHandover(this.#compareWith(leader), leader);
+    return isAwaited ? "a leader with older definitions has not handed over yet" : undefined;
   }
 
   protected override reportDefinitions(): FollowerReport["definitions"] {
     const leader = this.#readLeader();
-    if (leader?.rank === undefined || !this.member.isStandingBy) return undefined;
-    const { rank, fingerprint } = this.#compareWith(leader);
-    return { epoch: leader.epoch, rank, fingerprint };
+    return leader && definitionsReport(this.#compareWith(leader), leader, this.member.isStandingBy);
+  }
+
+  #setHoldRule(leader: StoredLeader | undefined): void {
+    const isRetired = (service: string): boolean => this.#current?.tables.retirement(service) !== undefined;
+    this.#holdRule = leader && createHoldRule(this.#compareWith(leader), leader, isRetired);
+    this.#awaitedEpoch =
+      leader && awaitsHandover(this.#compareWith(leader), leader) ? leader.epoch : undefined;
+  }
+
+  #releaseIfPassedOver(): void {
+    if (this.#awaitedEpoch === undefined) return;
+    const leader = this.#readLeader();
+    if (leader?.epoch !== this.#awaitedEpoch || awaitsHandover(this.#compareWith(leader), leader)) return;
+    this.#setHoldRule(leader);
+    this.#router.releaseHeld();
   }
 
   #connect(listener: LinkListener): void {
     const { lead } = this.watch;
     const leader = this.#readLeader();
-    const isRetired = (service: string): boolean => this.#current?.tables.retirement(service) !== undefined;
-    this.#holdRule = leader && createHoldRule(this.#compareWith(leader), leader.rank, isRetired);
+    this.#setHoldRule(leader);
     if (this.#executor !== undefined) {
       const { epoch, signal } = this.#executor.term;
       signal.addEventListener("abort", listener.onClose);
@@ -338,8 +358,12 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     opened.defer(() => this.#releaseEngine(engine, ended));
     let term: LeadershipTerm;
     let recorded: RecordedDefinitions;
+    let planner: HandoverPlanner;
     return {
-      onFollowed: () => this.#router.deliverResponses(),
+      onFollowed: () => {
+        this.#router.deliverResponses();
+        this.#releaseIfPassedOver();
+      },
       electionDelayMs: () => electionDelayMs(compareDefinitions(engine.tables, this.#definitions)),
       loadEndpoints: async () => {
         const { logId, setup } = this.#deps;
@@ -347,9 +371,10 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
         const endpoints = await this.#beginTerm(engine, term).catch(failPermanently);
         this.#definitions = definitionsOf(endpoints.get(EMBEDDED_ENDPOINT));
         recorded = recordDefinitions(engine.tables, this.#definitions, setup.onWarning);
+        planner = new HandoverPlanner(recorded, readStoredLeader(engine), systemClock.elapsed());
         return endpoints;
       },
-      serve: () => this.#serve(engine, term, recorded, services).catch(failPermanently),
+      serve: () => this.#serve(engine, term, { ...recorded, planner }, services).catch(failPermanently),
       onExpired: (hasFollowers) => this.#expireTerm(engine, ended, hasFollowers),
       onResumed: () => {
         if (this.#executor !== undefined) this.#resolveServing();
@@ -357,9 +382,7 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
       prepareToResign: async () => {
         this.#resigningEpoch = term.epoch;
         if (this.roster.present.length > 0) await engine.serveDuringSlowSteps();
-        const best = this.roster.highestRanked(term.epoch);
-        // Replicas with the same definitions already have a head start, and a named one might be stopping too.
-        return best?.rank === recorded.rank ? undefined : best?.name;
+        return planner.decide(this.roster.ranked(term.epoch), systemClock.elapsed()).successor;
       },
       stopServing: () => this.streams.stop(this.#nextStreams.promise),
     };
@@ -381,7 +404,7 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   async #serve(
     engine: Engine,
     term: LeadershipTerm,
-    recorded: RecordedDefinitions,
+    recorded: RecordedDefinitions & { readonly planner: HandoverPlanner },
     opened: AsyncDisposableStack,
   ): Promise<void> {
     const { setup, consoleServer, node, settings } = this.#deps;
@@ -390,12 +413,13 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     // The term can end during any await, after which `opened` accepts no resources.
     await using started = new AsyncDisposableStack();
     const services = await startLeaderServices(engine, { ...setup, consoleServer, cluster: this }, started);
-    const { rank } = recorded;
+    const { rank, planner } = recorded;
     const leader: StoredLeader = {
       name: node.name,
       epoch: term.epoch,
       address: settings.address,
       rank,
+      plan: planner.decide([], systemClock.elapsed()).plan,
       hasConsole: consoleServer !== undefined,
     };
     const documents = [{ key: LEADER_DOCUMENT, text: JSON.stringify(leader) }, ...recorded.documents];
@@ -410,14 +434,38 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     this.#executor = new RequestExecutor(term, services, (record, outcome) =>
       this.#router.observe(record, outcome),
     );
-    opened.use(setInterval(() => this.#handOverIfOutranked(term.epoch, rank), PREFERENCE_CHECK_MS));
+    this.#followPlanner(engine, planner, { ...leader, rank }, opened);
     this.#resolveServing();
   }
 
-  #handOverIfOutranked(epoch: number, rank: number): void {
-    const best = this.roster.highestRanked(epoch);
-    if (best === undefined || this.#isClosing || this.#resigningEpoch === epoch) return;
-    if (this.#handovers.admit(rank, best, systemClock.elapsed())) void this.member.handOver();
+  /** Keeps the stored plan current, and hands over to a preferred follower, until `opened` is disposed of. */
+  #followPlanner(
+    engine: Engine,
+    planner: HandoverPlanner,
+    leader: StoredLeader & { readonly rank: number },
+    opened: AsyncDisposableStack,
+  ): void {
+    let stored = JSON.stringify(leader);
+    let isStoring = false;
+    const store = async (text: string): Promise<void> => {
+      isStoring = true;
+      // The engine rejects proposals while the log is slow or full. The next check tries again.
+      const outcome = await engine
+        .propose({ kind: "keep-documents" }, [{ key: LEADER_DOCUMENT, text }])
+        .catch(() => undefined);
+      if (outcome?.ok === true) stored = text;
+      isStoring = false;
+    };
+    const check = (): void => {
+      if (isStoring || this.#isClosing || this.#resigningEpoch === leader.epoch) return;
+      const now = systemClock.elapsed();
+      const { plan, preferred } = planner.decide(this.roster.ranked(leader.epoch), now);
+      const text = JSON.stringify({ ...leader, plan });
+      if (text !== stored) void store(text);
+      else if (preferred !== undefined && this.#handovers.admit(leader.rank, preferred.fingerprint, now))
+        void this.member.handOver();
+    };
+    opened.use(setInterval(check, PREFERENCE_CHECK_MS));
   }
 
   /**
@@ -464,6 +512,11 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     // An error in the callback is an uncaught exception, and is not mistaken for an unreachable log.
     if (hadTerm && isLost && !this.#isClosing) queueMicrotask(() => this.#deps.settings.onLeadershipLost?.());
   }
+}
+
+function readStoredLeader({ tables }: Engine): StoredLeader | undefined {
+  const text = readDocument(tables, LEADER_DOCUMENT);
+  return text === undefined ? undefined : (JSON.parse(text) as StoredLeader);
 }
 
 /** `ClusterMember` would retry any other error, and this replica would win every election without ever serving. */

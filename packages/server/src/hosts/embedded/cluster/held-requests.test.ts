@@ -15,7 +15,11 @@ const paid = ["emit", [{ name: "paid" }]];
 const [OLDER, NEWER, BEHIND_0_5] = [{ rank: 0, leaderRank: 1 }, { rank: 2, leaderRank: 1 }, { rank: 2 }];
 
 function isHeld({ rank, leaderRank }, own, registered, [name, args, recorded = []]): boolean {
-  const rule = createHoldRule({ own, registered, rank, registeredRank: 1 }, leaderRank, () => false);
+  const rule = createHoldRule(
+    { own, registered, rank, registeredRank: 1 },
+    { rank: leaderRank },
+    () => false,
+  );
   return rule({ name, args: encodeProcedureValue(args), recorded }) !== undefined;
 }
 

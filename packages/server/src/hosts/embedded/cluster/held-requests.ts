@@ -15,8 +15,10 @@ import {
 
 import { decodeProcedureValue } from "../../../cluster/index.ts";
 import type { OperationArgs } from "../client-operations.ts";
+import { VALUE_FIELDS } from "./capabilities.ts";
 import { comparableJson, type Definitions, fingerprintOf, NO_SERVICES_RANK } from "./definition-history.ts";
-import { type DefinitionComparison, isSuperseded } from "./leader-preference.ts";
+import type { LeaderPreference } from "./handover-planner.ts";
+import { awaitsHandover, type DefinitionComparison, isSuperseded } from "./leader-preference.ts";
 import type { OperationRequest } from "./request-link.ts";
 
 /** Returns the reason why a request must wait, as a sentence fragment. */
@@ -25,34 +27,24 @@ export type HoldRule = (request: OperationRequest) => string | undefined;
 type Handler = { readonly service: string; readonly manifest: HandlerManifest };
 
 /** The fields that determine which work a handler receives, and how its values are read. */
-const CONTRACT_FIELDS = [
-  "inputSchema",
-  "outputSchema",
-  "promises",
-  "on",
-  "cancelOn",
-  "isRaw",
-  "verifies",
-  "idempotencyHeader",
-] as const;
+const CONTRACT_FIELDS = [...VALUE_FIELDS, "on", "cancelOn"] as const;
 
-/** Returns the rule for one term. `leaderRank` is undefined for a leader of release 0.5. */
+/** Returns the rule for one term. It changes only if the leader passes over this replica. */
 export function createHoldRule(
   comparison: DefinitionComparison,
-  leaderRank: number | undefined,
+  leader: LeaderPreference,
   isRetired: (service: string) => boolean,
 ): HoldRule {
   const { own, registered } = comparison;
-  const unknown = own.flatMap((service) => unknownHandlers(service, comparison, leaderRank));
+  const unknown = own.flatMap((service) => unknownHandlers(service, comparison, leader));
   // A leader without services can accept work for the registered handlers, but cannot run their verifiers.
-  if (leaderRank === NO_SERVICES_RANK)
+  if (leader.rank === NO_SERVICES_RANK)
     unknown.push(...handlersOf(registered).filter(({ manifest }) => manifest.verifies === true));
   if (unknown.length === 0) return () => undefined;
-  // A newer release decides who subscribes. Waiting for a subscriber that it has removed would block the event's other ones.
-  const holdsEvents = !isSuperseded(comparison, leaderRank);
+  // The preferred release decides who subscribes. Waiting for a subscriber that it has removed would block the event's other ones.
+  const holdsEvents = !isSuperseded(comparison, leader);
   // An event would skip a missing subscriber silently. Other requests get the leader's error, unless it is about to hand over.
-  const holdsOthers =
-    leaderRank !== undefined && (comparison.rank > leaderRank || leaderRank === NO_SERVICES_RANK);
+  const holdsOthers = awaitsHandover(comparison, leader) || leader.rank === NO_SERVICES_RANK;
   return (request) => {
     const isEvent = request.name === "emit" || request.name === "emitAll";
     if (!(isEvent ? holdsEvents : holdsOthers)) return undefined;
@@ -73,14 +65,15 @@ function handlersOf(definitions: Definitions): Handler[] {
 
 function unknownHandlers(
   service: ServiceManifest,
-  { registered, rank, registeredRank }: DefinitionComparison,
-  leaderRank: number | undefined,
+  comparison: DefinitionComparison,
+  leader: LeaderPreference,
 ): Handler[] {
+  const { registered, rank, registeredRank, coversRegistered } = comparison;
   const other = registered.find(({ name }) => name === service.name);
   const handlers = handlersOf([service]);
   if (other === undefined) return handlers;
   // The leader is about to hand over. Holding the whole service preserves the order of the calls to an object.
-  if (rank > registeredRank && leaderRank !== undefined)
+  if (awaitsHandover(comparison, leader) && (rank > registeredRank || coversRegistered))
     return fingerprintOf([service]) === fingerprintOf([other]) ? [] : handlers;
   return handlers.filter(({ manifest }) => {
     const known = other.handlers.find(({ name, kind }) => name === manifest.name && kind === manifest.kind);

@@ -28,7 +28,8 @@ const [v1, v2, v3] = [1, 2, 3].map((number) => release("shop", number));
 const web = release("web", 1);
 
 function tablesWith(services, text?: string) {
-  const row = { url: `${IN_PROCESS_SCHEME}embedded`, manifest: { services } };
+  const schemaHashes = Object.fromEntries(services.map((each) => [each.name, each.schemaHashes]));
+  const row = { url: `${IN_PROCESS_SCHEME}embedded`, manifest: { services, schemaHashes } };
   return { deployments: { loaded: () => [["id", row]] }, documents: { get: () => ({ text }) } };
 }
 
@@ -97,7 +98,8 @@ it("definitions that were registered without a history count as older", () => {
 it("an unreadable history is reported and left unchanged", (t) => {
   const warn = t.mock.fn();
   const tables = tablesWith(v1, '{"version":99}');
-  assert.deepEqual(recordDefinitions(tables, v2, warn), { rank: 0, documents: [] });
+  const { rank, documents } = recordDefinitions(tables, v2, warn);
+  assert.deepEqual([rank, documents], [0, []]);
   assert.deepEqual([warn.mock.callCount(), compareDefinitions(tables, v3).rank], [1, 0]);
 });
 
@@ -111,16 +113,14 @@ it("only replicas that are known to have a lower rank delay their election", () 
   assert.equal(electionDelayMs(compareDefinitions(tablesWith([]), v1)), 0);
 });
 
-it("a leader hands over only to a higher rank, and less often if that fails", () => {
-  const follower = { name: "a", epoch: 1, rank: 1, fingerprint: "crashing" };
+it("a leader hands over less often if that fails", () => {
   const admitted = (backoff: HandoverBackoff, ownRank: number, length: number) =>
     Array.from({ length }, (_, second) => second).filter((second) =>
-      backoff.admit(ownRank, follower, second * 1_000),
+      backoff.admit(ownRank, "crashing", second * 1_000),
     );
   const backoff = new HandoverBackoff();
-  assert.deepEqual(admitted(backoff, 1, 10), []);
   assert.deepEqual(admitted(backoff, 0, 200), [0, 5, 15, 35, 75, 135, 195]);
-  assert.equal(backoff.admit(0, { ...follower, fingerprint: "fixed" }, 200_000), true);
+  assert.equal(backoff.admit(0, "fixed", 200_000), true);
   assert.deepEqual(admitted(new HandoverBackoff(), NO_SERVICES_RANK, 16), [0, 5, 10, 15]);
 });
 
@@ -172,4 +172,30 @@ it("a leader warns of the services that it removes", () => {
   for (const registered of [v1, [...v1, ...web]])
     assert.match(warnings(registered, web), /services "shop", so/);
   assert.deepEqual([warnings(v1, []), warnings(v1, v2)], ["", ""]);
+});
+
+it("definitions cover others only with the same versions of all of their handlers and triggers, and more", () => {
+  const paid = event("paid", { schema: z.string() });
+  const nightly = { cron: "0 2 * * *" };
+  const shop = (options, others = {}) => define(service("shop", { a: handler(options, run), ...others }));
+  const registered = shop({ on: paid, schedule: nightly }, { b: run });
+  for (const [own, expected] of [
+    [registered, "neither"],
+    [undefined, "neither"],
+    [[...registered, ...web], "covers"],
+    [shop({ on: [paid, event("other")], schedule: nightly }, { b: run }), "covers"],
+    [shop({ on: paid, schedule: nightly }), "covered"],
+    [shop({ on: paid }, { b: run }), "covered"],
+    [shop({ schedule: nightly }, { b: run }), "covered"],
+    [shop({ on: paid, schedule: nightly }, { c: run }), "neither"],
+    [shop({ schedule: nightly }, { b: handler({ on: paid }, run) }), "neither"],
+    [shop({ on: paid, schedule: { cron: "0 3 * * *" } }), "neither"],
+    [shop({ on: event("paid", { schema: z.number() }), schedule: nightly }), "neither"],
+    [shop({}, { b: handler({ input: z.number() }, run) }), "neither"],
+  ]) {
+    const comparison = compareDefinitions(tablesWith(registered), own);
+    const actual = comparison.isCovered ? "covered" : comparison.coversRegistered ? "covers" : "neither";
+    assert.equal(actual, expected, JSON.stringify(own));
+    assert.equal(electionDelayMs(comparison), expected === "covered" ? 2_000 : 0);
+  }
 });

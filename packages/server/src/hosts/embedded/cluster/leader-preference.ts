@@ -1,16 +1,16 @@
 /**
- * Moves the leadership to the live replica whose definitions have the highest rank. See `definition-history.ts`.
+ * Compares a replica's definitions with the leader's, by capabilities first and then by rank. See `handover-planner.ts`.
  *
- * Followers report their rank, and the leader hands over only to a strictly higher one, so handovers cannot form a cycle. In an
- * election, a replica with a lower rank only waits longer, so a dead replica blocks nothing. The wrong replica can therefore win.
- * That costs one more handover, and `held-requests.ts` keeps other replicas' work away from it meanwhile.
+ * In an election, a replica that is not preferred only waits longer, so a dead replica blocks nothing. The wrong replica can therefore
+ * win. That costs one more handover, and `held-requests.ts` keeps other replicas' work away from it meanwhile.
  */
 
 import { type DocumentChange, findDeploymentByUrl, IN_PROCESS_SCHEME, type Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { RankedFollower } from "../../../cluster/index.ts";
+import type { FollowerReport } from "../../../cluster/index.ts";
 import { EMBEDDED_ENDPOINT, readDocument } from "../../../runtime/index.ts";
+import { type Capabilities, capabilitiesOf, covers } from "./capabilities.ts";
 import {
   DEFINITION_HISTORY,
   type DefinitionHistory,
@@ -21,12 +21,15 @@ import {
   rankOf,
   withDefinitions,
 } from "./definition-history.ts";
+import type { LeaderPreference, RankedDefinitions } from "./handover-planner.ts";
 
 const HISTORY_DOCUMENT = "embedded-definitions";
-/** The head start that a replica gives the others if its definitions are older, and if they share no service with the log, in ms. */
+/** The head start that a replica gives the others if its definitions are older or covered, and if they share no service with the log, in ms. */
 const [OLDER_DELAY_MS, UNRELATED_DELAY_MS] = [2_000, 4_000];
 /** The interval between handovers to the same definitions doubles within these bounds, in ms. */
 const [REPEAT_MS_MIN, REPEAT_MS_MAX] = [5_000, 60_000];
+/** Less than the distance between any two ranks. */
+const RANK_MARGIN = 0.25;
 
 /** Compares a replica's definitions with those that the most recent leader with services has registered. */
 export type DefinitionComparison = {
@@ -35,10 +38,12 @@ export type DefinitionComparison = {
   readonly fingerprint: string;
   readonly rank: number;
   readonly registeredRank: number;
+  readonly capabilities: Capabilities | undefined;
+  readonly coversRegistered: boolean;
+  readonly isCovered: boolean;
 };
 
-export type RecordedDefinitions = {
-  readonly rank: number;
+export type RecordedDefinitions = RankedDefinitions & {
   readonly documents: readonly DocumentChange[];
   /** If set, the leader must deliver the events after this position before it stores the documents. */
   readonly earlyEventsAfter?: number | undefined;
@@ -70,7 +75,42 @@ export function compareDefinitions(tables: Tables, own: Definitions | undefined)
   const registeredRank =
     history instanceof HoldfastError ? rankIn(history, registered) : history.registeredRank;
   const rank = own === undefined ? Math.max(0, registeredRank) : rankIn(history, own);
-  return { own: own ?? [], registered, fingerprint: fingerprintOf(own ?? registered), rank, registeredRank };
+  const [capabilities, others] = [own && capabilitiesOf(own), capabilitiesOf(registered)];
+  return {
+    own: own ?? [],
+    registered,
+    fingerprint: fingerprintOf(own ?? registered),
+    rank,
+    registeredRank,
+    capabilities,
+    coversRegistered: covers(capabilities, others),
+    isCovered: covers(others, capabilities),
+  };
+}
+
+/** Returns true if a follower must expect the leader to hand over. Only the leader knows whether a third replica prevents that. */
+export function awaitsHandover(own: DefinitionComparison, { rank, plan }: LeaderPreference): boolean {
+  if (rank === undefined) return false;
+  if (rank === NO_SERVICES_RANK) return own.rank > rank;
+  if (own.isCovered || plan?.passedOver.includes(own.fingerprint) === true) return false;
+  return own.rank > rank || (own.coversRegistered && plan !== undefined);
+}
+
+export function definitionsReport(
+  own: DefinitionComparison,
+  leader: LeaderPreference & { readonly epoch: number },
+  isStandingBy: boolean,
+): FollowerReport["definitions"] {
+  const { rank, fingerprint, capabilities } = own;
+  const { epoch, plan } = leader;
+  if (plan !== undefined) {
+    const isNeeded = capabilities !== undefined && fingerprint !== plan.fingerprint;
+    return { epoch, rank, fingerprint, isStandingBy, capabilities: isNeeded ? [...capabilities] : undefined };
+  }
+  if (leader.rank === undefined || !isStandingBy) return undefined;
+  // A leader of release 0.6.0 hands over to any higher rank, so a replica that it covers reports a lower one.
+  const isDeclining = rank > leader.rank && !awaitsHandover(own, leader);
+  return { epoch, rank: isDeclining ? leader.rank - RANK_MARGIN : rank, fingerprint };
 }
 
 /** Returns a new leader's rank, and the changes that record it. Call this before the leader registers its definitions. */
@@ -81,32 +121,34 @@ export function recordDefinitions(
 ): RecordedDefinitions {
   const { registered, history } = readDefinitions(tables);
   warnOfRemovedServices(registered, own, onWarning);
+  const identity = { fingerprint: fingerprintOf(own), capabilities: capabilitiesOf(own) };
   if (history instanceof HoldfastError) {
     onWarning(`Replicas with newer definitions are not preferred as the leader: ${history.message}`);
-    return { rank: rankIn(history, own), documents: [] };
+    return { ...identity, rank: rankIn(history, own), documents: [] };
   }
   const hasNoServices = own.length === 0 && history.entries.length === 0;
   const next = hasNoServices
     ? { ...history, earlyEventsAfter: history.earlyEventsAfter ?? tables.events.log.position }
     : withDefinitions(history, own);
   return {
+    ...identity,
     earlyEventsAfter: hasNoServices ? undefined : history.earlyEventsAfter,
     rank: rankOf(next, own),
     documents: [{ key: HISTORY_DOCUMENT, text: DEFINITION_HISTORY.write(next) }],
   };
 }
 
-export function electionDelayMs({ own, registered, rank, registeredRank }: DefinitionComparison): number {
-  if (rank !== NO_SERVICES_RANK && rank >= registeredRank) return 0;
+export function electionDelayMs(comparison: DefinitionComparison): number {
+  const { own, registered, rank, registeredRank, coversRegistered, isCovered } = comparison;
+  if (coversRegistered || (!isCovered && rank !== NO_SERVICES_RANK && rank >= registeredRank)) return 0;
   return sharesService(own, registered) ? OLDER_DELAY_MS : UNRELATED_DELAY_MS;
 }
 
-/** Returns true if a newer release of the same application leads. */
-export function isSuperseded(
-  { own, registered, rank }: DefinitionComparison,
-  leaderRank: number | undefined,
-): boolean {
-  return leaderRank !== undefined && rank < leaderRank && sharesService(own, registered);
+/** Returns true if another release of the same application leads, and will not hand over to this one. */
+export function isSuperseded(comparison: DefinitionComparison, leader: LeaderPreference): boolean {
+  const { own, registered, rank } = comparison;
+  const isOther = leader.rank !== undefined && leader.rank !== rank;
+  return isOther && !awaitsHandover(comparison, leader) && sharesService(own, registered);
 }
 
 function sharesService(own: Definitions, others: Definitions): boolean {
@@ -132,8 +174,7 @@ export class HandoverBackoff {
   #last: { readonly fingerprint: string; readonly intervalMs: number; readonly at: number } | undefined;
 
   /** Returns true if the leader should hand over now, and counts that attempt. `now` is a `Clock.elapsed` time. */
-  admit(ownRank: number, { rank, fingerprint }: RankedFollower, now: number): boolean {
-    if (rank <= ownRank) return false;
+  admit(ownRank: number, fingerprint: string, now: number): boolean {
     const last = this.#last?.fingerprint === fingerprint ? this.#last : undefined;
     if (last !== undefined && now - last.at < last.intervalMs) return false;
     // A leader without services does no work in the meantime.

@@ -83,3 +83,21 @@ it("a held request blocks no others, and is sent to the next leader", async () =
     assert.rejects(requests[1], { code: "not-ready" }),
   ]);
 });
+
+it("a released request is sent after those that have overtaken it", async () => {
+  const sent = [];
+  let isHeld = true;
+  const router = createRouter(
+    ({ onOpen }) => onOpen(1, ({ name, sequence }) => sent.push([name, sequence])),
+    ({ name }) => (isHeld && name === "cancel" ? "held" : undefined),
+  );
+  const requests = Promise.allSettled([router.run("cancel", ["id"]), router.run("catchUp", [])]);
+  isHeld = false;
+  router.releaseHeld();
+  assert.deepEqual(sent, [
+    ["catchUp", 2],
+    ["cancel", 3],
+  ]);
+  router.close();
+  await requests;
+});

@@ -46,14 +46,14 @@ export type RequestRouterDeps = {
 };
 
 type Pending = PromiseWithResolvers<unknown> & {
-  readonly request: OperationRequest;
+  request: OperationRequest;
   readonly cleanup: DisposableStack;
   /** The epoch of the link on which the request was last sent. */
   sentIn?: number | undefined;
   /** The reason why the request was not sent on the latest link. */
   heldBecause?: string | undefined;
   /** The epoch to which `heldBecause` applies. */
-  checkedIn?: number;
+  checkedIn?: number | undefined;
   /** The awaited result as this replica read it from the log. It is used if the leader has removed the invocation. */
   localResult?: Result;
 };
@@ -148,6 +148,20 @@ export class RequestRouter {
   /** Call this if the replica has skipped entries by loading a checkpoint. They may have contained its records. */
   reportSkippedEntries(): void {
     for (const pending of this.#pending.values()) if (mayHaveEffect(pending)) this.#settle(pending);
+  }
+
+  /** Checks the held requests again. They get new sequence numbers, because later requests may have overtaken them. */
+  releaseHeld(): void {
+    const held = [...this.#pending.values()].filter(
+      ({ heldBecause, request }) => heldBecause !== undefined && request.recorded.length === 0,
+    );
+    for (const pending of held) {
+      this.#pending.delete(pending.request.sequence);
+      pending.request = { ...pending.request, sequence: ++this.#sequence };
+      pending.checkedIn = undefined;
+      this.#pending.set(pending.request.sequence, pending);
+      this.#send(pending);
+    }
   }
 
   /** Starts no further writes, and waits up to `ms` for the outcomes of those that were sent. */

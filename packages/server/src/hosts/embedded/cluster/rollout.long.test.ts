@@ -19,6 +19,7 @@ import {
 import { z } from "zod";
 
 import { Holdfast } from "../../../index.ts";
+import { readDocument } from "../../../runtime/index.ts";
 import { Invoker } from "../../../runtime/invoker/invoker.ts";
 import { paid, v1, v2 } from "../testing/shop-releases.ts";
 import { formatEvents } from "../testing/stream-harness.ts";
@@ -26,6 +27,9 @@ import { formatEvents } from "../testing/stream-harness.ts";
 const whenReady = ({ cluster }: Holdfast) => until(() => cluster.notReadyReason === undefined);
 const whenReported = (leader: Holdfast, replicas: number) =>
   until(async () => (await leader.metrics()).includes(`holdfast_cluster_servers ${replicas}\n`));
+/** Waits until the leader has decided against handing over to this many sets of definitions, including its own. */
+const whenPassedOver = ({ engine }: Holdfast, count: number) =>
+  until(() => JSON.parse(readDocument(engine.tables, "embedded-leader")).plan.passedOver.length === count);
 
 /** Returns the results of the event's subscribers. */
 async function emit(engine: Holdfast, id: string): Promise<unknown[]> {
@@ -123,7 +127,44 @@ describe(
       assert.deepEqual(await emit(old, "c"), ["old"]);
     });
 
-    it("after a release has removed a subscriber, an older replica's events proceed and its calls are rejected", async (t) => {
+    it("a removal takes effect when the last old replica stops, and its rollback immediately", async (t) => {
+      const points = service("points", { add: handler({ on: paid }, async () => "points") });
+      const { leader: first, open } = await start(t, [v1, points]);
+      const second = await open([v1, points]);
+      const removal = await open([v1]);
+      await Promise.all([whenReady(removal), whenPassedOver(first, 2)]);
+      assert.deepEqual([await emit(removal, "a"), removal.cluster.leader.epoch], [["points"], 1]);
+      await first.close();
+      await second.cluster.whenLeader();
+      await whenReady(removal);
+      assert.deepEqual(await emit(removal, "b"), ["points"]);
+      await second.close();
+      assert.deepEqual(await emit(removal, "c"), []);
+      const rollback = await open([v1, points]);
+      assert.deepEqual(await Promise.all([emit(rollback, "d"), rollback.call(points.add, "")]), [
+        ["points"],
+        "points",
+      ]);
+      assert.equal(rollback.cluster.isLeader, true);
+    });
+
+    it("a newer replica that only a follower covers becomes ready, and leads when that follower stops", async (t) => {
+      const [a, b, c] = ["a", "b", "c"].map((name) => service(name, { run: async () => name }));
+      const { leader: covering, open } = await start(t, [v1, a, b]);
+      const leader = await open([v1, c]);
+      await leader.cluster.whenLeader();
+      await whenPassedOver(leader, 2);
+      const covered = await open([v1, a]);
+      // The call is held until the leader has passed over this replica.
+      await assert.rejects(covered.call(a.run), { code: "service-not-found" });
+      await Promise.all([whenReady(covered), whenReady(covering)]);
+      assert.deepEqual([leader.cluster.isLeader, leader.cluster.leader.epoch], [true, 2]);
+      await covering.close();
+      await covered.cluster.whenLeader();
+      assert.equal(await leader.call(a.run), "a");
+    });
+
+    it("after a release has removed a subscriber and changed a schema, an older replica's events proceed and its calls are rejected", async (t) => {
       const { leader: first, open } = await start(t, [v2]);
       const preferred = await open([v1]);
       await preferred.cluster.whenLeader();
@@ -202,7 +243,7 @@ describe(
       const points = service("points", { add: async () => {} });
       const { leader, open } = await start(t, [v1, points]);
       await leader.engine.propose({ kind: "retire-service", service: "points", isRetired: true });
-      await (await open([v1])).cluster.whenLeader();
+      await (await open([v2])).cluster.whenLeader();
       await assert.rejects(leader.call(points.add), {
         code: "service-not-found",
         hint: /services reinstate points/,

@@ -1,6 +1,6 @@
 /**
- * Warns of an older replica's subscribers that the leader lacks. The log cannot distinguish an old replica from a release that
- * returns to earlier definitions, whose author expects these subscribers to run.
+ * Warns of a replica's subscribers that the leader lacks. The log cannot distinguish an old replica from the rollback of a release
+ * that both added and removed something, whose author expects these subscribers to run.
  */
 
 import { isSameHandler, type Tables } from "@holdfast/engine";
@@ -23,7 +23,7 @@ export function skippedSubscriberWarnings(tables: Tables, own: Definitions, now:
     .filter(({ subscriber, event }) => !isSubscribed(subscriber, event))
     .map(
       ({ subscriber, event }) =>
-        `The event "${event}" does not start this replica's subscriber ${subscriber}, because the leader has newer definitions without it. ` +
-        `To restore it, stop the newer replicas, and run: holdfast events redeliver ${event} ${subscriber} --after ${toIso(now)}`,
+        `The event "${event}" does not start this replica's subscriber ${subscriber}, because the leader has other definitions without it. ` +
+        `To restore it, stop the replicas of the other release, and run: holdfast events redeliver ${event} ${subscriber} --after ${toIso(now)}`,
     );
 }
