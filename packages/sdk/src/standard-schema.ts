@@ -43,13 +43,22 @@ export function validateWithSchema(
   return schema["~standard"].validate(value) as StandardResult<unknown> | Promise<StandardResult<unknown>>;
 }
 
+/** The number of issues that an error reports. A large input can have millions. */
+const REPORTED_ISSUES_MAX = 1_000;
+
+/** Returns the issues that an error reports. It avoids `slice`, which would run the constructor of a library's array subclass. */
+export function firstIssues(issues: readonly StandardIssue[]): StandardIssue[] {
+  const length = Math.min(issues.length, REPORTED_ISSUES_MAX);
+  return Array.from({ length }, (_, index) => issues[index] as StandardIssue);
+}
+
 /** Formats issues, e.g. "items[2].price: expected number". */
 export function schemaIssuesText(issues: readonly StandardIssue[]): string {
-  return issues
-    .map(({ message, path }) =>
-      path === undefined || path.length === 0 ? message : `${pathText(path)}: ${message}`,
-    )
-    .join("; ");
+  const texts = firstIssues(issues).map(({ message, path }) =>
+    path === undefined || path.length === 0 ? message : `${pathText(path)}: ${message}`,
+  );
+  if (issues.length > texts.length) texts.push(`and ${issues.length - texts.length} more`);
+  return texts.join("; ");
 }
 
 function pathText(path: NonNullable<StandardIssue["path"]>): string {

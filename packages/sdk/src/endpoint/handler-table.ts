@@ -70,7 +70,12 @@ import {
 import { interceptorHooks, type InterceptorHooks } from "../replay/interceptors/chain.ts";
 import { callInputLocation } from "../replay/session-codec.ts";
 import { type RunnableHandler, HandlerSession } from "../replay/session.ts";
-import { schemaIssuesText, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
+import {
+  firstIssues,
+  schemaIssuesText,
+  type StandardIssue,
+  type StandardSchema,
+} from "../standard-schema.ts";
 import { InterceptingSession } from "./intercepted-attempt.ts";
 import { NonDurableWaitMonitor } from "./non-durable-waits.ts";
 import { openReplayCheckSession, computeReplayVerdict, type ReplayCheckSetup } from "./replay-check.ts";
@@ -300,7 +305,7 @@ function invalidInputError(handler: RuntimeHandler, issues: readonly StandardIss
     `invalid input for ${handler.service}/${handler.name}: ${schemaIssuesText(issues)}`,
     undefined,
     {
-      issues: issues.map(({ message, path }) => ({
+      issues: firstIssues(issues).map(({ message, path }) => ({
         message,
         path: (path ?? []).map((part) => String(typeof part === "object" ? part.key : part)),
       })),

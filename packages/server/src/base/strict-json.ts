@@ -148,7 +148,7 @@ export function findUnsafeKey(text: string, valueFields: readonly string[] = [])
  * Returns the index of the closing quote of the string that starts at `at`. Searches only for quotes, because long documents
  * consist mostly of strings.
  */
-function endOfString(text: string, at: number): number {
+export function endOfString(text: string, at: number): number {
   for (let end = text.indexOf('"', at + 1); end !== -1; end = text.indexOf('"', end + 1)) {
     let backslashes = 0;
     while (text.charCodeAt(end - 1 - backslashes) === BACKSLASH) backslashes += 1;

@@ -25,3 +25,27 @@ it("does not report a declared field with an invalid value as unknown", () => {
   assert.throws(() => check({ App: 1 }), { message: /at \/App: [^(]*$/ });
   assert.throws(() => check({ App: 1, app: 1 }), { message: /at \/App: .*\(and 1 more\)$/ });
 });
+
+function problemsOf(text: string, schema: object): unknown[] {
+  const input = { what: { service: "shop", handler: "import" }, certain: { schema, isRequired: false } };
+  try {
+    checkInput(Buffer.from(text), undefined, input, 10);
+    return [];
+  } catch (error) {
+    return error.details.problems.map(({ at }) => at);
+  }
+}
+
+it("rejects a small body with very many mismatches, and keeps checking later bodies", () => {
+  const lines = { properties: { lines: { items: { required: [..."abcdefgh"] } } } };
+  const body = (count: number): string =>
+    JSON.stringify({ lines: Array.from({ length: count }, () => ({})) });
+  assert.deepEqual(problemsOf(body(40_000), lines), Array(8).fill("/lines/0"));
+  assert.equal(problemsOf(body(3), lines).length, 20);
+});
+
+it("checks every item of a body with very many objects", () => {
+  const list = { type: "array", minItems: 260_001, items: { type: "object" } };
+  assert.deepEqual(problemsOf(`[${"{},".repeat(260_000)}1]`, list), ["/260000"]);
+  assert.deepEqual(problemsOf(`[${"{},".repeat(260_000)}{}]`, list), []);
+});

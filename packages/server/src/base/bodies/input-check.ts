@@ -8,7 +8,8 @@ import { HoldfastError, type ServerSideSchema } from "@holdfast/protocol";
 
 import { isJsonType, jsonErrorReason } from "../http/json-request.ts";
 import { isCertainlyJson } from "../json-scan.ts";
-import { tryDecodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "../strict-json.ts";
+import { countJsonValues, tryDecodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "../strict-json.ts";
+import { parseJsonLazily } from "./lazy-json.ts";
 
 export type InputCheckSpec = {
   /** The handler, promise or awakeable that the body is for, for error messages. */
@@ -28,6 +29,8 @@ export type SchemaProblem = { readonly at: string; readonly message: string };
 const PROBLEMS_MAX = 20;
 /** Validation of a longer text stops at the first mismatch, because a list of millions of mismatches would exhaust memory. */
 const FULL_REPORT_LENGTH_MAX = 128 * 1024;
+/** The same applies to a text with more keys and values, because each "{}" has one mismatch per required field. */
+const FULL_REPORT_VALUES_MAX = 5_000;
 /**
  * Matches JSON text for which a failed schema check is not conclusive. A `$` key may encode a non-JSON value
  * (docs/reference/http-api.md, Values). A character beyond U+FFFF counts as one character in some libraries and patterns,
@@ -42,8 +45,10 @@ const DRAFTS: ReadonlyArray<readonly [RegExp, SchemaDraft]> = [
   [/2019-09/, "2019-09"],
 ];
 
-/** The cached validator of each schema. It is undefined if the library cannot use the schema. */
-const validators = new WeakMap<object, Validator | undefined>();
+type Validators = { readonly stopsEarly: Validator; readonly reportsAll: Validator };
+
+/** The cached validators of each schema. They are undefined if the library cannot use the schema. */
+const validators = new WeakMap<object, Validators | undefined>();
 
 /**
  * Validates a body. Throws `content-type-mismatch`, `body-invalid-json` or `input-invalid`. An empty body means that there
@@ -71,7 +76,7 @@ export function checkInput(
   if (!isJson) checkJsonLimits(text, depthMax);
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = isJson ? parseJsonLazily(text) : JSON.parse(text);
   } catch (error) {
     throw new HoldfastError("body-invalid-json", { reason: jsonErrorReason(error) });
   }
@@ -79,7 +84,7 @@ export function checkInput(
 }
 
 function checkSchema(text: string, value: unknown, input: InputCheckSpec): void {
-  const problems = schemaProblems(input.certain?.schema, value, text.length > FULL_REPORT_LENGTH_MAX);
+  const problems = schemaProblems(input.certain?.schema, value, text);
   if (problems.length > 0 && !INCONCLUSIVE_TEXT.test(text)) throw inputInvalid(input, problems);
 }
 
@@ -88,7 +93,7 @@ export function checkEncodedInput(value: Uint8Array, input: InputCheckSpec): voi
   if (input.certain === undefined) return;
   const text = new TextDecoder().decode(value);
   if (text === "") checkInput(value, undefined, input, 0);
-  else checkSchema(text, JSON.parse(text), input);
+  else checkSchema(text, parseJsonLazily(text), input);
 }
 
 function checkJsonLimits(text: string, depthMax: number): void {
@@ -104,28 +109,35 @@ function checkJsonLimits(text: string, depthMax: number): void {
   }
 }
 
-function schemaProblems(schema: unknown, value: unknown, stopsEarly: boolean): readonly SchemaProblem[] {
+function schemaProblems(schema: unknown, value: unknown, text: string): readonly SchemaProblem[] {
   if (typeof schema !== "object" || schema === null) return [];
-  if (!validators.has(schema)) validators.set(schema, createValidator(schema, false));
-  const validator = stopsEarly ? createValidator(schema, true) : validators.get(schema);
-  if (validator === undefined) return [];
-  let outcome: ReturnType<Validator["validate"]>;
-  try {
-    outcome = validator.validate(value);
-  } catch {
-    // Validation throws if the schema has a dangling reference, which is not detected earlier. Skip the schema, because the
-    // handler runs its own check.
-    validators.set(schema, undefined);
-    return [];
-  }
-  return outcome.valid ? [] : describe(outcome.errors);
+  if (!validators.has(schema)) validators.set(schema, createValidators(schema));
+  const { stopsEarly, reportsAll } = validators.get(schema) ?? {};
+  const first = errorsOf(stopsEarly, value);
+  if (first.length === 0) return [];
+  const isSmall =
+    text.length <= FULL_REPORT_LENGTH_MAX && countJsonValues(text, "").values <= FULL_REPORT_VALUES_MAX;
+  const all = isSmall ? errorsOf(reportsAll, value) : [];
+  return describe(all.length > 0 ? all : first);
 }
 
-function createValidator(schema: object, stopsEarly: boolean): Validator | undefined {
+function errorsOf(validator: Validator | undefined, value: unknown): readonly OutputUnit[] {
+  try {
+    return validator?.validate(value).errors ?? [];
+  } catch {
+    // The schema has a dangling reference, or this value has more errors than fit on the stack. The handler runs its own check.
+    return [];
+  }
+}
+
+function createValidators(schema: object): Validators | undefined {
   const dialect = "$schema" in schema && typeof schema.$schema === "string" ? schema.$schema : "";
   const draft = DRAFTS.find(([pattern]) => pattern.test(dialect))?.[1] ?? "2020-12";
   try {
-    return new Validator(schema as Schema, draft, stopsEarly);
+    return {
+      stopsEarly: new Validator(schema as Schema, draft, true),
+      reportsAll: new Validator(schema as Schema, draft, false),
+    };
   } catch {
     return undefined;
   }
@@ -150,6 +162,7 @@ function unknownFields(errors: readonly OutputUnit[]): readonly OutputUnit[] {
       ({ keyword }, index) => keyword === "false" && errors[index - 1]?.keyword === "additionalProperties",
     )
     .filter(({ instanceLocation }) => !invalid.has(instanceLocation))
+    .slice(0, PROBLEMS_MAX)
     .map((unit) => ({ ...unit, error: "Unknown field. Check its spelling and case." }));
 }
 
