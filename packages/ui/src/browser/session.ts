@@ -2,8 +2,11 @@
 import { createContext, type Provider } from "preact";
 import { useContext, useState } from "preact/hooks";
 
-/** The directory of the page's URL, so that the UI also works under a proxy's path prefix. */
-export const UI_BASE_URL: string = new URL(".", location.origin + location.pathname).href.replace(/\/$/, "");
+/**
+ * The server serves the page at its root, so the page's path is a proxy's prefix, with or without a trailing slash. A proxy
+ * may also give the page a file name.
+ */
+export const UI_BASE_URL: string = location.origin + location.pathname.replace(/\/([^/]+\.html?)?$/, "");
 
 type TokenState = {
   readonly token: string | undefined;
