@@ -159,6 +159,27 @@ test("the error for a missing or non-JSON file includes the path and the reason"
   assert.match(rejection({ file: configFile(t, []) }).message, /must contain a JSON object/);
 });
 
+test("a syntax error has a line and a column, and does not quote the file", (t) => {
+  for (const [lines, expected] of [
+    [["{", '  "data": NaN', "}"], "line 2, column 11: expected a value"],
+    [["{", '  "admin.token": hunter2', "}"], "line 2, column 18: expected a value"],
+    [["{", '  "data": "a",', "}"], "line 2, column 14: a trailing comma"],
+    [["{", '  "admin.hosts": ["a",]', "}"], "line 2, column 22: a trailing comma"],
+    [["{", '  "admin.token": "hunter2"', '  "data": "a"', "}"], 'line 3, column 3: expected "," or "}"'],
+    [["{", "  // comment", "}"], "line 2, column 3: expected a name"],
+    [["{", '  "data": "C:\\data"', "}"], "line 2, column 14: invalid escape"],
+    [["{", '  "data": "a', "}"], "line 2, column 13: a string is not closed"],
+    [["{", '  "data": "a"', ""], "line 2, column 14: the text ends too early"],
+    [["{}", "}"], "line 2, column 1: expected nothing"],
+    [[""], "line 1, column 1: the text ends too early"],
+  ] as const)
+    for (const text of [lines.join("\n"), lines.join("\r"), `\ufeff${lines.join("\r\n")}`]) {
+      const { message } = rejection({ file: configFile(t, text) });
+      assert.ok(message.includes(`is not valid JSON: ${expected}`), message);
+      assert.doesNotMatch(message, /hunter2|\n/);
+    }
+});
+
 test("a file that is nested too deeply is rejected like any other invalid file", (t) => {
   for (const [open, close] of [
     ['{"a":', "}"],

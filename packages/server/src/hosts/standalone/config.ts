@@ -23,6 +23,7 @@ import {
 import { HOST_PORT_PATTERN, jsonLimitReason } from "../../base/index.ts";
 import { readHttpUrl, readAlertReceivers } from "../../monitoring/index.ts";
 import { missingUnitWarning } from "../../runtime/index.ts";
+import { findJsonSyntaxProblem } from "./json-syntax.ts";
 import { readRestateEnvironment } from "./restate-environment.ts";
 import type { Setting } from "./setting-kinds.ts";
 import { environmentName, settings, type SettingKey } from "./settings.ts";
@@ -201,7 +202,10 @@ function readFile(path: string): Array<[string, unknown]> {
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    throw invalid(`the file ${path} is not valid JSON: ${errorMessage(cause)}`);
+    const problem = findJsonSyntaxProblem(text);
+    if (problem === undefined) throw cause;
+    const { line, column, reason } = problem;
+    throw invalid(`the file ${path} is not valid JSON: line ${line}, column ${column}: ${reason}`);
   }
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw invalid(`the file ${path} must contain a JSON object`);
