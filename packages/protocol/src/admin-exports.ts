@@ -239,6 +239,7 @@ export {
   type WaitReason,
   defaultSortDirection,
 } from "./invocation-filter.ts";
+export { ADMIN_TOKEN_HEADER } from "./admin-token.ts";
 export { AUDIT_REASON_HEADER, AUDIT_REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
 export { auditActionText } from "./text/audit-text.ts";
 export {

@@ -678,7 +678,7 @@ export const errorCatalogue = {
     status: 400,
     source: "admin",
     message: 'The setting "{key}" is invalid: {reason}',
-    hint: "To list every setting with its value, its default and its source, run holdfast config.",
+    hint: "See docs/reference/configuration.md. To check a settings file without a server, run holdfast config --config FILE.",
   },
   "host-not-allowed": {
     status: 421,
@@ -715,6 +715,12 @@ export const errorCatalogue = {
     source: "admin",
     message: "This request needs a valid token",
     hint: "Send the header Authorization: Bearer <token>, with a token that is configured on the server.",
+  },
+  "admin-token-invalid": {
+    status: 403,
+    source: "admin",
+    message: "This request needs a valid admin token",
+    hint: "Send a token that is configured on the server in the header x-holdfast-admin-token. A bearer token in Authorization takes precedence.",
   },
   "role-required": {
     status: 403,

@@ -7,6 +7,7 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 
 import type { LiveUpdatesClient } from "./live-updates.ts";
+import { fetchWithToken } from "./token-fetch.ts";
 
 export type ConsoleSession = {
   readonly admin: AdminClient;
@@ -34,11 +35,11 @@ export function useHasMinRole(needs: Role): boolean {
 }
 
 export function createAdminClient(token: string | undefined): AdminClient {
-  return connectAdminWithExactJson(UI_BASE_URL, token);
+  return connectAdminWithExactJson(UI_BASE_URL, fetchWithToken(location.origin + location.pathname, token));
 }
 
 export function isUnauthorizedError(error: unknown): boolean {
-  return error instanceof HoldfastClientError && error.code === "unauthorized";
+  return error instanceof HoldfastClientError && ["unauthorized", "admin-token-invalid"].includes(error.code);
 }
 
 export function isUnreachableError(error: unknown): boolean {

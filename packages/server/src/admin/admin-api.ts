@@ -4,7 +4,6 @@
  */
 
 import {
-  HoldfastError,
   stringifyExactJson,
   type Role,
   AUDIT_REASON_HEADER,
@@ -39,6 +38,7 @@ import {
   restrictIdentity,
   type OperatorInfo,
 } from "./operations/access/operator-auth.ts";
+import { invalidTokenError } from "./operations/access/token-header.ts";
 import { AuditLog, type AuditRetention } from "./operations/audit/audit-log.ts";
 import { auditedEngine } from "./operations/audit/audited-engine.ts";
 import { BulkJobManager, type BulkJobDeps } from "./operations/bulk/bulk-actions.ts";
@@ -300,7 +300,7 @@ export function createAdminApi(
       }
       verifyOrigin(access, req);
       const identity = restrictIdentity(identify(req.headers.authorization), req.forwarded?.operator);
-      if (identity === undefined) throw new HoldfastError("unauthorized");
+      if (identity === undefined) throw invalidTokenError(req);
       const known: OperatorInfo = { ...identity, ...operator, ...reasonOf(req) };
       operator = known;
       rejectCsrfPost(req);

@@ -3,6 +3,7 @@
 export { createAdminApi, STREAMED_RESPONSE_PATHS } from "./admin-api.ts";
 export type { OperatorLogEntry } from "./operations/access/operator-action-log.ts";
 export { adminAuthenticator, readAdminTokens } from "./operations/access/operator-auth.ts";
+export { adoptTokenHeader, invalidTokenError } from "./operations/access/token-header.ts";
 export { actOnInvocationById, wasMoveRejected } from "./operations/actions/move-verdicts.ts";
 export { openBackupLocation, openS3Checkpoints } from "./operations/backup/backup-location.ts";
 export { createEngineBackup, singleUseBackup, throttleChunks } from "./operations/backup/engine-backup.ts";

@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 
-import { STREAMED_RESPONSE_PATHS } from "../../admin/index.ts";
+import { adoptTokenHeader, STREAMED_RESPONSE_PATHS } from "../../admin/index.ts";
 import {
   HttpServer,
   type HttpServerOptions,
@@ -129,6 +129,7 @@ export class HttpListeners implements HealthProbes {
     const options: HttpServerOptions = {
       handler: (req, res) => {
         if (this.isDraining) res.shouldKeepAlive = false;
+        if (source === "admin") adoptTokenHeader(req);
         gate.handle(req, res);
       },
       source,

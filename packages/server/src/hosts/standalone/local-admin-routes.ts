@@ -1,9 +1,10 @@
 /** The admin requests that a cluster server serves itself, even if another server is the leader. */
 
-import { HoldfastError, type Identity } from "@holdfast/protocol";
+import type { Identity } from "@holdfast/protocol";
 
 import {
   adminAuthenticator,
+  invalidTokenError,
   isConsoleRequest,
   readAdminTokens,
   sendConsolePage,
@@ -23,7 +24,7 @@ import { originRules } from "./serve-engine.ts";
 
 type Context = Pick<StartupContext, "config" | "log">;
 
-/** Checks a request against this server's own host names and tokens. Throws `unauthorized` and the errors of `verifyOrigin`. */
+/** Checks a request against this server's own host names and tokens. Throws the errors of `invalidTokenError` and `verifyOrigin`. */
 export function authenticateOperator(values: Config, req: HttpRequest): Identity {
   verifyOrigin(originRules(values).admin, req);
   const identify = adminAuthenticator(
@@ -31,7 +32,7 @@ export function authenticateOperator(values: Config, req: HttpRequest): Identity
     readAdminTokens(values["admin.tokens"]),
   );
   const identity = identify(req.headers.authorization);
-  if (identity === undefined) throw new HoldfastError("unauthorized");
+  if (identity === undefined) throw invalidTokenError(req);
   return identity;
 }
 
