@@ -15,6 +15,7 @@ export { LogMovedError } from "@holdfast/storage/shared";
 
 export { logTo } from "./base/logging/line-writer.ts";
 export type { LogLine } from "./base/logging/log-line.ts";
+export { checkConfig } from "./hosts/standalone/check-config.ts";
 export { loadConfig, type LoadedConfig } from "./hosts/standalone/config.ts";
 export { startServer } from "./hosts/standalone/server.ts";
 export { settings } from "./hosts/standalone/settings.ts";

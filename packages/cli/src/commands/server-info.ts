@@ -1,8 +1,19 @@
 /** The commands that show a server's limits and settings, and the identity of the admin token. */
 
-import { formatBytes, formatDuration, formatSetting, type LimitInfo, UNLIMITED } from "@holdfast/protocol";
+import {
+  type ConfigEntryInfo,
+  escapeLine,
+  formatBytes,
+  formatDuration,
+  formatSetting,
+  type LimitInfo,
+  UNLIMITED,
+} from "@holdfast/protocol";
 
-import { type CliCommand, connectFlags, defineCommand } from "../command.ts";
+import { usageError } from "../cli-error.ts";
+import { type CliCommand, connectFlags, defineCommand, stringFlag } from "../command.ts";
+import type { CliOutput } from "../output/output.ts";
+import type { CliEnv } from "../process-environment.ts";
 
 export const whoami: CliCommand = defineCommand({
   description: "See docs/operations/security.md#roles for the permissions of each role.",
@@ -46,11 +57,22 @@ export const config: CliCommand = defineCommand({
   description: "docs/reference/configuration.md describes every setting.",
   options: {
     changed: { type: "boolean", help: "only settings that differ from their default" },
+    config: stringFlag("FILE", "check this settings file and the environment, without a server"),
     ...connectFlags,
   },
-  examples: [{ line: "holdfast config --changed", help: "show changed settings and their sources" }],
-  async run({ options, out, admin }) {
-    const all = await admin.config();
+  examples: [
+    { line: "holdfast config --changed", help: "show changed settings and their sources" },
+    { line: "holdfast config --config holdfast.json --changed", help: "check a file before a restart" },
+  ],
+  async run(context) {
+    const { options, out, environment } = context;
+    if (options.config === "") throw usageError("--config needs the path of a file");
+    if (options.config !== undefined && options["admin-url"] !== undefined)
+      throw usageError("--config checks a file without a server, so it cannot be combined with --admin-url");
+    const all =
+      options.config === undefined
+        ? await context.admin.config()
+        : await checkFile(options.config, environment, out);
     const items = options.changed ? all.filter(({ source }) => source !== "default") : all;
     out.listResult(items, [
       ["SETTING", ({ key }) => key],
@@ -60,3 +82,11 @@ export const config: CliCommand = defineCommand({
     ]);
   },
 });
+
+async function checkFile(file: string, environment: CliEnv, out: CliOutput): Promise<ConfigEntryInfo[]> {
+  // Load the server's code only here, because the other commands start faster without it.
+  const { checkConfig } = await import("@holdfast/server/serve");
+  const { loadServerConfig } = await import("../server/server-options.ts");
+  const loaded = loadServerConfig({ config: file }, environment);
+  return checkConfig(loaded, (warning) => out.note(`Warning: ${escapeLine(warning)}`));
+}

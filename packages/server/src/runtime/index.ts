@@ -113,7 +113,7 @@ export {
 } from "./invoker/in-process-endpoints.ts";
 export { LEGACY_INCOMPATIBLE_MESSAGE, type WasCodeReplaced } from "./invoker/incompatible-code.ts";
 export { checkManifest } from "./invoker/manifest-check.ts";
-export { cidrMatcher } from "./invoker/egress-rules.ts";
+export { cidrMatcher, invokerNetworkRules } from "./invoker/egress-rules.ts";
 export type { ReplayChecker } from "./invoker/replay-checker.ts";
 export { RESTATE_CLUSTER_NAME } from "./invoker/restate/http-exchange.ts";
 export {

@@ -14,7 +14,7 @@ import {
   SERVER_SETTING_KEYS,
   type SpanSink,
 } from "../../runtime/index.ts";
-import type { Config } from "./config.ts";
+import type { Config, LoadedConfig } from "./config.ts";
 import { attemptFailureLogger } from "./lifecycle-logging.ts";
 import type { ServerOptions } from "./running-server.ts";
 
@@ -32,24 +32,17 @@ export function engineOptions(
   options: ServerOptions,
   { directory, spans, serverLog, ...parts }: StandaloneEngineDeps,
 ): EngineOptions {
-  const { values, sources } = options.config;
-  const input = lookUp(SERVER_SETTING_KEYS, values) as { readonly settings: object };
-  const explicitRetentions = RETENTION_NAMES.filter(
-    (name) => sources[SERVER_SETTING_KEYS.settings[name]] !== "default",
-  );
+  const { values } = options.config;
   return {
     clock: systemClock,
     usesBodyThreads: true,
     bodyQueueBytesMax: values["ingress.receivingBytesMax"],
     ...parts,
-    ...readEngineSettings({ ...input, settings: { ...input.settings, explicitRetentions } }),
+    ...engineSettingsOf(options.config),
     placement: options.partition?.peers.placement,
     drainMs: values["session.drainTimeout"],
     idSecret: new InvocationIdSecret(values["ids.secret"], values["ids.formerSecret"]),
-    networks: {
-      allowed: values["deployments.allowedNetworks"],
-      denied: values["deployments.deniedNetworks"],
-    },
+    networks: networksOf(values),
     retentionIntervalMs: values["retention.interval"],
     hasOutbox: values["outbox.url"] !== "",
     endpoints: createInProcessEndpoints(options.services ?? []),
@@ -65,6 +58,18 @@ export function engineOptions(
     onFailed: (reason) => handleEngineFailure(options, serverLog, reason),
     onWarning: serverLog.warn,
   };
+}
+
+export function engineSettingsOf({ values, sources }: LoadedConfig): ReturnType<typeof readEngineSettings> {
+  const input = lookUp(SERVER_SETTING_KEYS, values) as { readonly settings: object };
+  const explicitRetentions = RETENTION_NAMES.filter(
+    (name) => sources[SERVER_SETTING_KEYS.settings[name]] !== "default",
+  );
+  return readEngineSettings({ ...input, settings: { ...input.settings, explicitRetentions } });
+}
+
+export function networksOf(values: Config): NonNullable<EngineOptions["networks"]> {
+  return { allowed: values["deployments.allowedNetworks"], denied: values["deployments.deniedNetworks"] };
 }
 
 /** Logs an engine failure and exits, or calls `onFailed` if it is set. Nothing may be acknowledged after this point. */

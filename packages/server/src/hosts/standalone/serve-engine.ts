@@ -384,7 +384,7 @@ export function versionInfo(
   };
 }
 
-function configEntries({ values, sources }: LoadedConfig): ConfigEntryInfo[] {
+export function configEntries({ values, sources }: LoadedConfig): ConfigEntryInfo[] {
   return settingEntries().map(([key, setting]) => ({
     key,
     value: setting.isSecret === true ? "(secret)" : redactUrlsInText(String(values[key])),

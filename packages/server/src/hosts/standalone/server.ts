@@ -58,16 +58,20 @@ const SERVER_OPTIONS: OptionNames<ServerOptions> = {
  * API would be exposed to the network without a token, or if the Node version has known vulnerabilities.
  */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
-  const { "log.url": log, "outbox.url": url, "outbox.table": table } = options.config.values;
+  const { "log.url": log } = options.config.values;
   if (options.config.values["partitions.count"] > 1 && options.partition === undefined) {
     const message = "Only holdfast serve can run several partitions";
     throw configError(message, "Remove partitions.count.");
   }
-  // Check the outbox address at startup. Otherwise a follower would notice an invalid address only when it becomes the
-  // leader.
-  if (url !== "") await checkOutboxConfig({ url, table });
-  if (parseKafkaClusters(options.config.values["kafka.clusters"]).size > 0) await requireKafkaClient();
+  await checkTriggerSettings(options.config.values);
   return await (log === "" ? startStandalone(options) : startInCluster(options, prepareServer(options)));
+}
+
+/** Without this check at startup, a follower would notice an invalid address only when it becomes the leader. */
+export async function checkTriggerSettings(values: Config): Promise<void> {
+  const { "outbox.url": url, "outbox.table": table } = values;
+  if (url !== "") await checkOutboxConfig({ url, table });
+  if (parseKafkaClusters(values["kafka.clusters"]).size > 0) await requireKafkaClient();
 }
 
 /** Only `startTestServer` passes `testClock`. It is not in `ServerOptions`, so that no setting or public option reaches it. */

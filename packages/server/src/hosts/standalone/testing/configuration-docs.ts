@@ -16,6 +16,10 @@ The server reads its settings from the following sources. A later source overrid
 
 Run \`holdfast config\` to see the effective value of each setting and where it was set.
 
+To check a file without a server, run \`holdfast config --config FILE\`. The command also reads your environment variables and the
+TLS files that the settings name. It lists the resulting settings, or fails with the error that a start would report. It does not
+check the data directory, the ports, or the settings of a shared log, a cluster, partitions or backups beyond their types.
+
 Write a duration with a unit, such as \`10m\` or \`3d\`. A number without a unit means milliseconds and produces a warning. You can write
 a size with a unit, such as \`10MiB\`. Write a list as comma-separated values or as a JSON array. In a JSON file, you can write
 \`true\` for \`on\` and \`false\` for \`off\`.
