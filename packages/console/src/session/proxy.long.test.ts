@@ -62,12 +62,12 @@ describe("behind a proxy, the console", IN_BROWSER, () => {
     const browser = await page.context().newCDPSession(page);
     let dialogs = 0;
     // A request can be cancelled before it is continued.
-    const send = (...args) => browser.send(...args).catch(() => undefined);
+    const send = (...args) => void browser.send(...args).catch(() => undefined);
     browser.on("Fetch.requestPaused", ({ requestId }) => send("Fetch.continueRequest", { requestId }));
     browser.on("Fetch.authRequired", ({ requestId }) => {
       dialogs += 1;
       const authChallengeResponse = { response: "ProvideCredentials", ...LOGIN };
-      return send("Fetch.continueWithAuth", { requestId, authChallengeResponse });
+      send("Fetch.continueWithAuth", { requestId, authChallengeResponse });
     });
     await browser.send("Fetch.enable", { handleAuthRequests: true });
 

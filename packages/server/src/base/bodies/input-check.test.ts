@@ -37,7 +37,7 @@ function problemsOf(text: string, schema: object): unknown[] {
 }
 
 it("rejects a small body with very many mismatches, and keeps checking later bodies", () => {
-  const lines = { properties: { lines: { items: { required: [..."abcdefgh"] } } } };
+  const lines = { properties: { lines: { items: { required: "abcdefgh".split("") } } } };
   const body = (count: number): string =>
     JSON.stringify({ lines: Array.from({ length: count }, () => ({})) });
   assert.deepEqual(problemsOf(body(40_000), lines), Array(8).fill("/lines/0"));
