@@ -1,19 +1,9 @@
 /** The commands that show a server's limits and settings, and the identity of the admin token. */
 
-import {
-  type ConfigEntryInfo,
-  escapeLine,
-  formatBytes,
-  formatDuration,
-  formatSetting,
-  type LimitInfo,
-  UNLIMITED,
-} from "@holdfast/protocol";
+import { formatBytes, formatDuration, formatSetting, type LimitInfo, UNLIMITED } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import { type CliCommand, connectFlags, defineCommand, stringFlag } from "../command.ts";
-import type { CliOutput } from "../output/output.ts";
-import type { CliEnv } from "../process-environment.ts";
 
 export const whoami: CliCommand = defineCommand({
   description: "See docs/operations/security.md#roles for the permissions of each role.",
@@ -69,10 +59,12 @@ export const config: CliCommand = defineCommand({
     if (options.config === "") throw usageError("--config needs the path of a file");
     if (options.config !== undefined && options["admin-url"] !== undefined)
       throw usageError("--config checks a file without a server, so it cannot be combined with --admin-url");
-    const all =
-      options.config === undefined
-        ? await context.admin.config()
-        : await checkFile(options.config, environment, out);
+    const check = async (file: string): ReturnType<typeof context.admin.config> => {
+      // Load the server's code only here, because the other commands start faster without it.
+      const { checkSettingsFile } = await import("../server/check-settings-file.ts");
+      return checkSettingsFile(file, environment, out);
+    };
+    const all = await (options.config === undefined ? context.admin.config() : check(options.config));
     const items = options.changed ? all.filter(({ source }) => source !== "default") : all;
     out.listResult(items, [
       ["SETTING", ({ key }) => key],
@@ -82,11 +74,3 @@ export const config: CliCommand = defineCommand({
     ]);
   },
 });
-
-async function checkFile(file: string, environment: CliEnv, out: CliOutput): Promise<ConfigEntryInfo[]> {
-  // Load the server's code only here, because the other commands start faster without it.
-  const { checkConfig } = await import("@holdfast/server/serve");
-  const { loadServerConfig } = await import("../server/server-options.ts");
-  const loaded = loadServerConfig({ config: file }, environment);
-  return checkConfig(loaded, (warning) => out.note(`Warning: ${escapeLine(warning)}`));
-}
