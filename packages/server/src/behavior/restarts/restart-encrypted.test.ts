@@ -48,14 +48,19 @@ function paymentsOf(bank: Bank) {
 
 type Order = (ctx: ObjectContext, payments: ReturnType<typeof paymentsOf>, bank: Bank) => Promise<unknown>;
 
-/** Runs `work` for x and y in branches whose order can change, between a hold, which is undone, and a refused charge. */
+/** Runs `work` for x and y in branches whose order can change. */
+function inBranches(ctx: ObjectContext, payments: ReturnType<typeof paymentsOf>, work: Work) {
+  const pay: Pay = (who) => ctx.call(payments.pay, who);
+  return Promise.all(
+    ["x", "y"].map((who) => ctx.run(`check ${who}`, () => {}).then(() => work(ctx, who, pay))),
+  );
+}
+
+/** Runs `work` in branches, between a hold, which is undone, and a refused charge. */
 function failed(t: TestContext, work: Work, sdk?: string, bank = new Bank()) {
   const order: Order = async (ctx, payments) => {
     await bank.charge(ctx, "hold", { undo() {} });
-    const pay: Pay = (who) => ctx.call(payments.pay, who);
-    await Promise.all(
-      ["x", "y"].map((who) => ctx.run(`check ${who}`, () => {}).then(() => work(ctx, who, pay))),
-    );
+    await inBranches(ctx, payments, work);
     await bank.charge(ctx, "bob");
   };
   return failedOrder(t, order, sdk, bank);
@@ -85,7 +90,8 @@ async function failedOrder(t: TestContext, order: Order, sdk?: string, bank = ne
   await engine.advance("1m");
   bank.clearFailures();
   const charged = () => bank.charged.filter((who) => who !== "hold").toSorted();
-  return { bank, engine, id, charged, useKeys: (...ids: string[]) => void (current = codecWith(...ids)) };
+  const useKeys = (...ids: string[]) => void (current = codecWith(...ids));
+  return { bank, engine, id, shop, charged, useKeys };
 }
 
 async function restartKeepingAll(engine: TestEngine, id: string): Promise<string> {
@@ -289,27 +295,63 @@ test("--keep for encrypted calls in a bulk restart still retries the failed call
   assert.deepEqual(charged(), ["bob", "x", "y"]);
 });
 
+test("--keep for encrypted calls in a bulk restart retries the failed call of an invocation without a question", async (t) => {
+  const { bank, engine, shop, charged } = await failedOrder(t, async (ctx, payments, bank) => {
+    await ctx.run("quote", () => "quote-1");
+    if (ctx.key !== "cart") return ctx.call(payments.pay, "bob");
+    await inBranches(ctx, payments, call);
+    return bank.charge(ctx, "bob");
+  });
+  bank.refused.add("bob");
+  await engine.send(shop.run, "single");
+  await engine.advance("1m");
+  bank.clearFailures();
+  const request = { ...KEEP_OTHERS, repeatSteps: ["quote"], keep: ["payments/pay"] };
+  await restartFailures(engine, { request });
+  assert.deepEqual(charged(), ["bob", "bob", "x", "y"]);
+});
+
+const appendTwo: Work = (ctx, who) => ctx.state.list("paid").append(who, who);
+const emitLarge: Work = (ctx, who) => {
+  for (const size of [1, 2, 3, 4, 5, 6]) ctx.emit(event("large"), who.repeat(150_000 + size));
+};
+
 for (const [name, work, sdk, reason] of [
   ["the SDK is older", emit, OLDER_SDK, /too old/],
-  [
-    "they are too large",
-    (ctx, who) => {
-      for (const size of [1, 2, 3, 4, 5, 6]) ctx.emit(event("large"), who.repeat(150_000 + size));
-    },
-    undefined,
-    /too many/,
-  ],
-  [
-    "an append has several items",
-    (ctx, who) => ctx.state.list("paid").append(who, who),
-    undefined,
-    /several/,
-  ],
-] as Array<[string, Work, string | undefined, RegExp]>)
-  test(`a restart does not promise to keep encrypted values if ${name}`, async (t) => {
-    const { engine, id } = await failed(t, work, sdk);
+  ["they are too large", emitLarge, undefined, /too many/],
+  ["an append has several items", appendTwo, undefined, /several/],
+] as Array<[string, Work, string | undefined, RegExp]>) {
+  test(`a restart that must reach encrypted values rejects --keep if ${name}`, async (t) => {
+    const order: Order = async (ctx, payments, bank) => {
+      // The copied journal ends at a command that contains the invocation's ID.
+      await ctx.send(payments.pay, "fee", { id: ctx.invocationId });
+      await inBranches(ctx, payments, work);
+      await bank.charge(ctx, "bob");
+    };
+    const { engine, id } = await failedOrder(t, order, sdk);
     await assert.rejects(restartKeepingAll(engine, id), reason);
   });
+
+  test(`a restart that may not reach encrypted values accepts --keep with a warning if ${name}`, async (t) => {
+    const order: Order = async (ctx, payments, bank) => {
+      const needsReview = await ctx.run("quote", () => bank.refused.has("bob"), { undo() {} });
+      if (needsReview) await inBranches(ctx, payments, work);
+      await bank.charge(ctx, "bob");
+    };
+    const { engine, id, charged } = await failedOrder(t, order, sdk);
+    const before = charged();
+    const questions = readRestartQuestions(await restart(engine, id, KEEP_OTHERS).catch((error) => error));
+    assert.match(questions.map((question) => question.reason).join(), reason);
+    const keep = [...new Set(questions.map((question) => question.name))];
+    assert.match(await restartWarnings(engine, id, { ...KEEP_OTHERS, keep }), reason);
+    assert.deepEqual(charged(), ["bob", ...before]);
+  });
+}
+
+test("a restart pauses if it reaches a kept append of several encrypted items", async (t) => {
+  const { engine, id } = await failed(t, appendTwo);
+  assert.equal(statusOf(engine, await restartKeepingAll(engine, id)), "paused");
+});
 
 for (const difference of ["command type", "idempotency key"])
   test(`a new call with another ${difference} does not take the ciphertext of a kept call`, async (t) => {

@@ -20,7 +20,7 @@ export function* planWithAllQuestions<Plan>(
   const planWith = (choices: RestartChoices): PausableWork<Attempt<Plan>> =>
     planWithFollowUps(planner, new RestartAnswers(choices, takesAll, rootId));
   let attempt = yield* planWithFollowUps(planner, requested);
-  const narrowed = narrowRestartAnswers(given, requested.table.build(), requested.encryptedNames);
+  const narrowed = narrowRestartAnswers(given, requested.table.build());
   if (narrowed !== undefined) attempt = yield* planWith({ ...given, ...narrowed });
   const { unused } = attempt.choices;
   const hasAppliedChoice =

@@ -3,13 +3,7 @@ import type { PausableWork } from "@holdfast/engine";
 import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
-import {
-  keepOrRerunStepName,
-  mayOverrideEffect,
-  isStepDone,
-  stepLabel,
-  type Step,
-} from "../journal/journal-step.ts";
+import { mayOverrideEffect, isStepDone, stepLabel, type Step } from "../journal/journal-step.ts";
 import { tryParseExactJson } from "../values/json-edit.ts";
 import { hasEncryptedPayload, type SuppliedCiphertexts } from "./encrypted-payloads.ts";
 import { eachJsonScalar } from "./input-edit.ts";
@@ -57,7 +51,7 @@ export function* createRestartCommandMatcher(
   before: number,
   reread = Infinity,
 ): PausableWork<RestartCommandMatcher> {
-  const { cause, history, fates, again, horizon, edit, canKeep, isRedeployed } = decisions;
+  const { cause, history, fates, again, horizon, edit, canKeep, isRedeployed, depth } = decisions;
   const tail = history.work.slice(before);
   const { raced, counts } = yield* concurrencyOf(decisions);
   const racedNames = new Set([...raced].map(stepLabel));
@@ -85,6 +79,10 @@ export function* createRestartCommandMatcher(
   const contingent = tail.find(
     (step) => step.index >= afterRace && step.index < cause.end && isKeptAction(step),
   );
+  // Without a failed step, the journal does not show where the error handling began. A callee may receive another input.
+  const isSamePath = !isRedeployed && edit === undefined && depth === 0 && cause.kind !== "threw";
+  const isReissued = ({ index, issuedAt }: Step): boolean =>
+    isSamePath && issuedAt < horizon && index < Math.min(cause.end, reread, afterRace);
   const confirm = (step: Step): boolean => {
     const keeps = keepQuestion(decisions, step);
     if (step === contingent && !keeps("cannot-keep", "it followed a race that may now have another winner"))
@@ -101,8 +99,8 @@ export function* createRestartCommandMatcher(
         mayChangePayload(step) ||
         (step.callee === undefined &&
           (isEncrypted || stepBodyContainsId(step, idsChangedByRestart(history.row)))));
-    if (isEncrypted) return confirmEncrypted(decisions, step, ciphertexts, mayChange);
-    return !mayChange || keepsChangedInput(decisions, step);
+    if (!isEncrypted) return !mayChange || keepsChangedInput(decisions, step);
+    return confirmEncrypted(decisions, step, ciphertexts, { mayChange, isReissued: isReissued(step) });
   };
   const isFixed = ({ index, issuedAt, role }: Step): boolean =>
     canKeep && ((issuedAt < horizon && (role === "clock" || index < reread)) || index < lastDependent);
@@ -127,43 +125,39 @@ function keepQuestion(
     "keep";
 }
 
-function keepsChangedInput(decisions: RestartPlanContext, step: Step): boolean {
+function keepsChangedInput(decisions: RestartPlanContext, step: Step, risk?: string): boolean {
   const source = decisions.isRedeployed ? "the deployment" : "a new result or ID";
-  return keepQuestion(decisions, step)(
-    "changed-input",
-    `only its input identifies it, which may change with ${source}`,
-  );
+  const why = risk ?? `only its input identifies it, which may change with ${source}`;
+  return keepQuestion(decisions, step)("changed-input", why);
 }
 
 /**
- * `others` does not answer "changed-input", so a new question would reject requests that an earlier release accepted. The plan
- * therefore only warns about what the ciphertext hides, unless `mayChange` is set or the command would certainly be repeated.
+ * Release 0.6 accepted "keep" for a command that the SDK cannot compare, which is correct if the handler does not reach it again. The
+ * plan therefore rejects that answer only if `isReissued`: the handler is certain to issue the command again.
  */
 function confirmEncrypted(
   decisions: RestartPlanContext,
   step: Step,
   ciphertexts: SuppliedCiphertexts,
-  mayChange: boolean,
+  { mayChange, isReissued }: { readonly mayChange: boolean; readonly isReissued: boolean },
 ): boolean {
-  const { cause, choices } = decisions;
   const blocker = ciphertexts.blocker(step);
-  // The restart may not reach error handling. Without a failed step, the journal does not show where that began.
-  const isReached = step.index < cause.end && cause.kind !== "threw";
   // Only the input of a call has the same ciphertext each time, until the current key changes.
-  if (blocker !== undefined && step.callee === undefined && isReached)
-    return keepQuestion(decisions, step)(
-      "cannot-keep",
-      `only its encrypted input identifies it, but ${blocker}`,
-      ["rerun"],
-    );
-  // For a failed call, "keep" would also keep the failure, so that call gets no question.
-  const isAsked = mayChange && (step.failure === undefined || isStepDone(step));
-  if (isAsked) choices.encryptedNames.add(keepOrRerunStepName(step) ?? stepLabel(step));
-  if (isAsked ? !keepsChangedInput(decisions, step) : mayChange && answerFor(decisions, step) === "rerun")
+  const risk =
+    step.callee !== undefined || blocker === undefined
+      ? undefined
+      : `the restart cannot recognize it, because ${blocker}`;
+  if (risk !== undefined && isReissued) return keepQuestion(decisions, step)("cannot-keep", risk, ["rerun"]);
+  // For a failed call, "keep" would also keep the failure, which only new code can handle.
+  const wouldFailAgain = step.failure !== undefined && !isStepDone(step) && !decisions.isRedeployed;
+  const isAsked = mayChange && !wouldFailAgain;
+  if (
+    isAsked ? !keepsChangedInput(decisions, step, risk) : mayChange && answerFor(decisions, step) === "rerun"
+  )
     return false;
-  ciphertexts.supplyOrWarn(step, choices);
+  ciphertexts.supplyOrWarn(step, decisions.choices);
   if (!isAsked && blocker === undefined)
-    choices.table.addWarning(
+    decisions.choices.table.addWarning(
       truncateForList(
         `${stepLabel(step)} is recognized by its encrypted input. If that contains a new result or ID, it runs again`,
       ),

@@ -44,8 +44,6 @@ export class RestartAnswers {
   questionCount = 0;
   /** The names and numbers that have matched no subject so far. */
   readonly unused: Set<StepName>;
-  /** The names of the "changed-input" questions about encrypted payloads. */
-  readonly encryptedNames = new Set<StepName>();
   readonly given: RestartChoices;
   /** True if every failed step runs again, and the work after a failure is regular work. */
   readonly takesAll: boolean;
@@ -223,19 +221,18 @@ export function restartChoicesForCallees(choices: RestartChoices): RestartChoice
 /**
  * Restricts a plain name that matches both an "after-undo" question and a row in which the answer means something else. The name
  * then neither keeps nor repeats a failure, and discarding error handling does not repeat the work that followed the undone step.
- * A name that keeps encrypted work does not keep a failure either. Returns undefined if no name is ambiguous.
+ * A name that answers "changed-input" does not keep a failure either. Returns undefined if no name is ambiguous.
  */
 export function narrowRestartAnswers(
   choices: RestartChoices,
   { rows }: RestartTable,
-  encryptedNames?: ReadonlySet<StepName>,
 ): RestartChoices | undefined {
   const byName = Map.groupBy(rows, (row): StepName => row.name);
   const named = new Set(stepsNamedInRestart(choices));
   let isNarrowed = false;
   const narrow = (answer: Answer): readonly StepName[] =>
     (choices[answer] ?? []).flatMap((name) => {
-      const answered = rowsAnsweredByName(byName.get(name) ?? [], answer, encryptedNames?.has(name));
+      const answered = rowsAnsweredByName(byName.get(name) ?? [], answer);
       isNarrowed ||= answered !== undefined;
       // A row's own selector takes precedence over its name.
       return answered?.flatMap(({ selector }) => selector ?? []).filter((each) => !named.has(each)) ?? [name];
@@ -245,14 +242,13 @@ export function narrowRestartAnswers(
 }
 
 /** Returns undefined if the answer applies to all of the rows, which have the same name. */
-function rowsAnsweredByName(
-  rows: readonly RestartRow[],
-  answer: Answer,
-  isEncrypted = false,
-): readonly RestartRow[] | undefined {
+function rowsAnsweredByName(rows: readonly RestartRow[], answer: Answer): readonly RestartRow[] | undefined {
   const asked = rows.filter(({ questions }) => questions.length > 0);
   const others = asked.filter(({ questions }) => questions.every(({ kind }) => kind !== "after-undo"));
-  const isRestricted = others.length < asked.length || (isEncrypted && answer === "keep");
+  const keepsInput =
+    answer === "keep" &&
+    asked.some(({ questions }) => questions.some(({ kind }) => kind === "changed-input"));
+  const isRestricted = others.length < asked.length || keepsInput;
   if (!isRestricted || asked.some(({ name, selector }) => selector === name)) return undefined;
   if (answer === "rerun" && others.length > 0) return others;
   return rows.some(({ questions, failure }) => questions.length === 0 && failure !== undefined)
