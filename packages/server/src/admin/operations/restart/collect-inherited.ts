@@ -1,11 +1,5 @@
 /** Encodes the idempotency keys and the results that a restart keeps. */
-import {
-  inheritedStepKeys,
-  deriveRandomSeed,
-  type InheritedCall,
-  type PausableWork,
-  type Tables,
-} from "@holdfast/engine";
+import { inheritedStepKeys, deriveRandomSeed, type InheritedCall, type PausableWork } from "@holdfast/engine";
 import {
   STEP_NEEDS_UNDO_KEY,
   ALL_STEPS_ID,
@@ -13,11 +7,9 @@ import {
   decodeMessage,
   encodeBase64,
   commandIdentity,
-  isCallInputIdentity,
   stepDedupName,
   MessageType,
   commandBodyHash,
-  commandPayload,
   STEP_OUTCOME_KEY,
   stepIdempotencyKey,
   StepKeyGenerator,
@@ -31,8 +23,8 @@ import type { JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
 import { isStepDone, isObsoleteFailure, type Step } from "../journal/journal-step.ts";
 import type { RestartCommandMatcher } from "./command-matching.ts";
-import type { SuppliedCiphertexts } from "./encrypted-payloads.ts";
 import type { RestartQuestionArgs, RestartStepFate } from "./step-decisions.ts";
+import { callInputIdentity } from "./supplied-payloads.ts";
 
 /** The point at which the restart begins. `before` is the index of the first command that it does not copy. */
 export type RestartCutoff = {
@@ -44,9 +36,6 @@ export type RestartCutoff = {
   /** If true, steps after the cut also get the idempotency keys that they would have had in the original invocation. */
   readonly isSeamless?: boolean;
 };
-
-/** The SDK may compare a command with every payload. Beyond these limits, only the hash identifies a command. */
-const [PAYLOADS_MAX, PAYLOAD_BYTES_MAX] = [1_000, 256 * 1024];
 
 const INTERRUPTED: Failure = {
   code: 500,
@@ -78,37 +67,14 @@ export function inheritCallResult(history: JournalAnalysis, step: Step): Pick<In
   return step.command.type === MessageType.Call ? { result: resultOf(history, step) } : {};
 }
 
-/** An SDK with `evolvesStructs` needs the original's payload to recognize a command whose struct has changed. */
-function payloadEncoder(
-  tables: Tables,
-  { row }: JournalAnalysis,
-  usedBytes: number,
-  ciphertexts: SuppliedCiphertexts,
-): (step: Step) => Pick<InheritedCommand, "value"> {
-  const isNeeded = tables.deployments.get(tables.service(row.target.service)?.deployment ?? "")?.manifest
-    .evolvesStructs;
-  let [count, bytes] = [0, usedBytes];
-  return (step) => {
-    const ciphertext = ciphertexts.of(step);
-    if (ciphertext !== undefined) return { value: ciphertext };
-    const [payload] = commandPayload(step.command);
-    if (isNeeded !== true || payload === undefined) return {};
-    count += 1;
-    bytes += payload.length;
-    return count > PAYLOADS_MAX || bytes > PAYLOAD_BYTES_MAX ? {} : { value: encodeBase64(payload) };
-  };
-}
-
 /** Describes the commands in `steps` other than calls, and the inherited ones that the invocation did not reach. */
 export function* collectInheritedCommands(
-  tables: Tables,
   { history, choices }: RestartQuestionArgs,
-  { before, budget }: RestartCutoff,
+  { before }: RestartCutoff,
   steps: ReadonlySet<Step>,
-  { isOrdered, isExpected, ciphertexts }: RestartCommandMatcher,
+  { isOrdered, isExpected, payloads }: RestartCommandMatcher,
 ): PausableWork<readonly InheritedCommand[]> {
   const { row } = history;
-  const payloadOf = payloadEncoder(tables, history, budget.bytes, ciphertexts);
   const kept: InheritedCommand[] = [];
   const counts = new Map<string, number>();
   // The SDK also counts rejected signals and awakeables. Counting too many only extends the check.
@@ -125,7 +91,8 @@ export function* collectInheritedCommands(
     const identities = [commandIdentity(command), commandBodyHash(command)].filter(
       (each) => each !== undefined,
     );
-    for (const each of identities) counts.set(each, (counts.get(each) ?? 0) + 1);
+    for (const each of [...identities, callInputIdentity(step)])
+      if (each !== undefined) counts.set(each, (counts.get(each) ?? 0) + 1);
     const identity = identities.at(isOrdered(step) ? 0 : -1);
     if (identity === undefined || !steps.has(step)) continue;
     const occurrence = (counts.get(identity) ?? 1) - 1;
@@ -133,7 +100,7 @@ export function* collectInheritedCommands(
       ...resultOf(history, step),
       origin: { journal, completionId: command.completionId },
     };
-    const payload = identity !== identities[0] && payloadOf(step);
+    const payload = identity !== identities[0] && payloads.encode(step);
     kept.push({
       identity,
       occurrence,
@@ -143,7 +110,7 @@ export function* collectInheritedCommands(
     });
   }
   const isUnreached = ({ identity, occurrence }: InheritedCommand): boolean =>
-    !isCallInputIdentity(identity) && (occurrence < 0 || occurrence >= (counts.get(identity) ?? 0));
+    occurrence < 0 || occurrence >= (counts.get(identity) ?? 0);
   const unreached = (row.inherited?.kept ?? []).filter(isUnreached);
   // The operator states that a new step, at which the invocation has paused, is not a renamed one.
   const names = unreached

@@ -5,10 +5,10 @@ import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/pro
 import { truncateForList } from "../../../base/index.ts";
 import { mayOverrideEffect, isStepDone, stepLabel, type Step } from "../journal/journal-step.ts";
 import { tryParseExactJson } from "../values/json-edit.ts";
-import { hasEncryptedPayload, type SuppliedCiphertexts } from "./encrypted-payloads.ts";
 import { eachJsonScalar } from "./input-edit.ts";
 import { stepBodyContainsId, idsChangedByRestart } from "./restart-point.ts";
 import { answerFor, askOperator, type RestartPlanContext } from "./step-decisions.ts";
+import { hasEncryptedPayload, type SuppliedPayloads } from "./supplied-payloads.ts";
 
 export type RestartCommandMatcher = {
   /** True if the command is recognized by its name and order. Otherwise, only its payload can identify it. */
@@ -20,7 +20,7 @@ export type RestartCommandMatcher = {
   /** True if the handler must reach this step before any step that the original did not have. */
   readonly isExpected: (step: Step) => boolean;
   /** Has the encrypted payloads that `confirm` has relied on. */
-  readonly ciphertexts: SuppliedCiphertexts;
+  readonly payloads: SuppliedPayloads;
 };
 
 /** A shorter value appears within other values by chance. With more values, every payload counts as containing one. */
@@ -47,7 +47,7 @@ function payloadTest(replaced: readonly Step[]): (step: Step) => boolean {
 /** `before` is the index of the first reissued command, and `reread` that of the first read that may return a new value. */
 export function* createRestartCommandMatcher(
   decisions: RestartPlanContext,
-  ciphertexts: SuppliedCiphertexts,
+  payloads: SuppliedPayloads,
   before: number,
   reread = Infinity,
 ): PausableWork<RestartCommandMatcher> {
@@ -100,7 +100,7 @@ export function* createRestartCommandMatcher(
         (step.callee === undefined &&
           (isEncrypted || stepBodyContainsId(step, idsChangedByRestart(history.row)))));
     if (!isEncrypted) return !mayChange || keepsChangedInput(decisions, step);
-    return confirmEncrypted(decisions, step, ciphertexts, { mayChange, isReissued: isReissued(step) });
+    return confirmEncrypted(decisions, step, payloads, { mayChange, isReissued: isReissued(step) });
   };
   const isFixed = ({ index, issuedAt, role }: Step): boolean =>
     canKeep && ((issuedAt < horizon && (role === "clock" || index < reread)) || index < lastDependent);
@@ -112,7 +112,7 @@ export function* createRestartCommandMatcher(
     step.role !== undefined &&
     isKeptAction(step) &&
     step.index < Math.min(firstOpen, cause.end, reread);
-  return { isOrdered, confirm, isFixed, isExpected, ciphertexts };
+  return { isOrdered, confirm, isFixed, isExpected, payloads };
 }
 
 /** Returns a function that asks about a command, and returns true if it is kept. */
@@ -138,10 +138,10 @@ function keepsChangedInput(decisions: RestartPlanContext, step: Step, risk?: str
 function confirmEncrypted(
   decisions: RestartPlanContext,
   step: Step,
-  ciphertexts: SuppliedCiphertexts,
+  payloads: SuppliedPayloads,
   { mayChange, isReissued }: { readonly mayChange: boolean; readonly isReissued: boolean },
 ): boolean {
-  const blocker = ciphertexts.blocker(step);
+  const blocker = payloads.blocker(step);
   // Only the input of a call has the same ciphertext each time, until the current key changes.
   const risk =
     step.callee !== undefined || blocker === undefined
@@ -155,7 +155,7 @@ function confirmEncrypted(
     isAsked ? !keepsChangedInput(decisions, step, risk) : mayChange && answerFor(decisions, step) === "rerun"
   )
     return false;
-  ciphertexts.supplyOrWarn(step, decisions.choices);
+  payloads.supplyOrWarn(step, decisions.choices);
   if (!isAsked && blocker === undefined)
     decisions.choices.table.addWarning(
       truncateForList(

@@ -43,7 +43,6 @@ import {
   type RestartCutoff,
 } from "./collect-inherited.ts";
 import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
-import { hasEncryptedPayload, SuppliedCiphertexts } from "./encrypted-payloads.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { reusedUuidWarning, warnOfComputedInputs } from "./plan-warnings.ts";
 import { signalsToDrop } from "./restart-point.ts";
@@ -63,6 +62,7 @@ import {
   type RestartStepFate,
   type RestartPlanOptions,
 } from "./step-decisions.ts";
+import { hasEncryptedPayload, SuppliedPayloads } from "./supplied-payloads.ts";
 
 /** The limits of an inheritance, including that of its callees. It is stored in one row, and sent with each attempt. */
 const INHERITED_MAX = 10_000;
@@ -82,8 +82,8 @@ export function* planRestartInheritance(
 ): PausableWork<InheritedWork> {
   const { history, cause, edit } = decisions;
   const { row, work } = history;
-  const ciphertexts = ciphertextsFor(tables, decisions, cut);
-  const matching = yield* createRestartCommandMatcher(decisions, ciphertexts, cut.before, state.read?.index);
+  const payloads = payloadsFor(tables, decisions, cut);
+  const matching = yield* createRestartCommandMatcher(decisions, payloads, cut.before, state.read?.index);
   const { isOrdered } = matching;
   const fates = new Map(decisions.fates);
   const calls: InheritedCall[] = [];
@@ -117,8 +117,8 @@ export function* planRestartInheritance(
   const keys = yield* inheritStepKeys(history, { ...cut, isSeamless }, (step) => fates.get(step));
   const written = yield* planStateInheritance(decisions, state, cut.before);
   const kept = [
-    ...(yield* collectInheritedCommands(tables, decisions, cut, keptLater, matching)),
-    ...(yield* ciphertexts.callInputs(history, row.inherited?.kept)),
+    ...(yield* payloads.callInputs(history)),
+    ...(yield* collectInheritedCommands(decisions, cut, keptLater, matching)),
     ...written.kept,
   ];
   cut.budget.entries +=
@@ -140,13 +140,13 @@ export function* planRestartInheritance(
   return { inherited, keptLater };
 }
 
-function ciphertextsFor(
+function payloadsFor(
   tables: Tables,
   { history, deployment }: Pick<RestartPlanContext, "history" | "deployment">,
   { budget }: RestartCutoff,
-): SuppliedCiphertexts {
+): SuppliedPayloads {
   const id = deployment ?? tables.service(history.row.target.service)?.deployment ?? "";
-  return new SuppliedCiphertexts(tables.deployments.get(id)?.manifest, budget.bytes);
+  return new SuppliedPayloads(tables.deployments.get(id)?.manifest, budget);
 }
 
 /** A call without a result is also kept if its callee is in flight or has succeeded since. Asks if it followed an undone step. */
@@ -351,7 +351,7 @@ export function* inheritUnknownSteps(
   if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
   const namesakes = Map.groupBy(unknown.size === 0 ? [] : history.work, stepLabel);
   const calls: InheritedCall[] = [];
-  const ciphertexts = ciphertextsFor(tables, { ...options, history }, cut);
+  const payloads = payloadsFor(tables, { ...options, history }, cut);
   for (const step of unknown) {
     yield 3 * ROW_READ_COST;
     const { command } = step;
@@ -377,7 +377,7 @@ export function* inheritUnknownSteps(
       cannotKeep({ ...options, history }, step, "it cannot be recognized after the edit");
     else if ("parameter" in command) {
       if ((!takesAnyInput || isInFlight) && hasEncryptedPayload(step))
-        ciphertexts.supplyOrWarn(step, options.choices);
+        payloads.supplyOrWarn(step, options.choices);
       calls.push({
         ...(yield* fingerprintsOf(tables, command, history.row)),
         takesAnyInput,
@@ -390,7 +390,7 @@ export function* inheritUnknownSteps(
     unknown.has(step) ? "retry" : step.outcome === "undone" ? "repeat" : undefined,
   );
   if (keys.bases.length + keys.steps.length + calls.length === 0) return undefined;
-  const kept = yield* ciphertexts.callInputs(history);
+  const kept = yield* payloads.callInputs(history);
   for (const { value = "" } of kept) cut.budget.bytes += value.length;
   return { keys, calls, ...(kept.length > 0 && { kept }) };
 }
