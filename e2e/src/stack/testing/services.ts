@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 
 import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 import { MysqlPair } from "@holdfast/testkit/mysql-pair";
+import { PrimaryProxy } from "@holdfast/testkit/primary-proxy";
 
 import { startDocker } from "../../servers/docker.ts";
 import { KubernetesCluster } from "../../servers/kubernetes-cluster.ts";
@@ -13,7 +14,6 @@ import { HOST_ADDRESS } from "../../servers/network-namespace.ts";
 import { RegistryServer } from "../../servers/registry-server.ts";
 import { relay } from "../../servers/relay.ts";
 import { S3Server } from "../../servers/s3-server.ts";
-import { PrimaryProxy } from "./primary-proxy.ts";
 
 export type Services = Awaited<ReturnType<typeof startServices>>;
 
@@ -34,7 +34,7 @@ export async function startServices(resources: AsyncDisposableStack) {
   await addVolumes(cluster);
 
   const mysql = resources.use(await startMysql(folder));
-  const primary = await PrimaryProxy.start(mysql);
+  const primary = resources.use(await PrimaryProxy.start(mysql, HOST_ADDRESS));
   const store = resources.use(await S3Server.prepare(folder.file("s3")));
   for (const name of ["backups", "uploads"]) store.addBucket(name);
   await store.start();

@@ -15,9 +15,9 @@ import {
   until,
 } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair, type MysqlFlavor } from "@holdfast/testkit/mysql-pair";
+import { PrimaryProxy } from "@holdfast/testkit/primary-proxy";
 
 import { createDocumentedSchema } from "./testing/documented-schema.ts";
-import { PrimaryProxy } from "./testing/primary-proxy.ts";
 import { PASSWORD } from "./testing/user-databases.ts";
 
 const ORDERS = 4;
@@ -61,7 +61,7 @@ export function mysqlFailoverContract(language: string, startLedger: StartLedger
       async (t) => {
         await using pair = await startPair(flavor);
         await using proxy = await PrimaryProxy.start(pair);
-        const urlOf = (user: string) => `mysql://${user}:${PASSWORD}@${proxy.host}/holdfast`;
+        const urlOf = (user: string) => `mysql://${user}:${PASSWORD}@${proxy.address}/holdfast`;
         const port = await freePort();
         await using handlers = await startLedger(urlOf("app"), port);
         await handlers.says(/listening/);
