@@ -5,20 +5,14 @@
 import { TICKET_USED_MESSAGE, TICKET_USED_CODE } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
-import {
-  asTerminalError,
-  isError,
-  isPauseError,
-  StepExhaustedError,
-  TerminalError,
-  UsageError,
-} from "../errors.ts";
+import { asTerminalError, isPauseError, StepExhaustedError, TerminalError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { errorString } from "../replay/error-conversion.ts";
 import { ENDS_ATTEMPT_SYMBOL } from "../replay/step-runner.ts";
 import type { CommitDedupRow, TxCommitState } from "./commit-deduplication.ts";
 import type { CommitTicketTable, CommitTicketState } from "./commit-ticket-table.ts";
 import { cachedDbDefaults } from "./db-session-settings.ts";
+import { withLockAdvice } from "./lock-advice.ts";
 import { runTransactionBody, type OpenTransaction, type TransactionSpec } from "./transaction-body.ts";
 
 // Distinguishes a commit that the database rejected permanently from one that can be retried.
@@ -115,7 +109,7 @@ async function workOnce(
   const { tickets, name, ticket } = use;
   const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx).catch((error: unknown) => {
-    throw use.db.dialect === "sqlite" ? error : withLockAdvice(name, error);
+    throw withLockAdvice(name, error);
   });
   if (state.kind === "committed") return decodeTransactionResult(use, state.result);
   // The ticket no longer exists. If this attempt has been superseded, the error never reaches the journal. If this is the
@@ -175,24 +169,6 @@ async function earlierCommit(use: TicketedTransaction, error: unknown): Promise<
 
 function isLastError(use: TicketedTransaction, error: unknown, step: StepContext): boolean {
   return asTerminalError(error) !== undefined || step.attempt >= use.attempts;
-}
-
-const advised = new WeakSet<Error>();
-
-/**
- * A database keeps the locks of a client that vanished without closing its connection, by default for hours. Only the message
- * changes, because adapters and the retry policy depend on the error's class and fields.
- */
-function withLockAdvice(name: string, error: unknown): unknown {
-  if (isPauseError(error) || asTerminalError(error) !== undefined || !isError(error)) return error;
-  const message =
-    `cannot lock the ticket of transaction ${JSON.stringify(name)}: ${error.message}. If this persists although the database ` +
-    "is available, the session of a lost handler may hold the lock. End that session, and limit idle sessions with wait_timeout " +
-    "in MySQL or idle_in_transaction_session_timeout in PostgreSQL";
-  // A driver can reject several statements with one error.
-  if (!advised.has(error)) Reflect.set(error, "message", message);
-  advised.add(error);
-  return error;
 }
 
 function unverifiedError(error: unknown, cause: unknown): Error {

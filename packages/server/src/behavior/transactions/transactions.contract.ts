@@ -76,22 +76,36 @@ export function transactionContract(kind) {
     });
 
     if (kind.dialect !== "sqlite")
-      it("names the likely cause if it cannot lock its ticket, but keeps a terminal error", async (t) => {
+      it("names the likely cause of a lock timeout on its ticket, but of no other error", async (t) => {
         const { pool, book, outcome } = await open(t);
-        let error = new Error("lock wait timeout");
-        const db = intercepted(pool, (text, send) => {
-          if (/^(UPDATE|INSERT .* ON CONFLICT) /.test(text)) throw error;
-          return send();
-        });
-        assert.match(
-          await outcome((ctx) =>
+        const isMysql = kind.dialect === "mysql";
+        const bookWith = (lockTicket) => {
+          const db = intercepted(pool, (text, send, session) =>
+            /^(UPDATE|INSERT .* ON CONFLICT) /.test(text) ? lockTicket(send, session) : send(),
+          );
+          return outcome((ctx) =>
             transaction(ctx, db, "book", (tx) => book(tx, 1), { retry: { attempts: 1 } }),
-          ),
-          /cannot lock the ticket of transaction "book": .*lock wait timeout\. .*session of a lost handler/,
+          );
+        };
+        const whileLocked = async (send, session) => {
+          const holder = await (isMysql ? pool.db.getConnection() : pool.db.connect());
+          try {
+            await holder.query("BEGIN");
+            await holder.query("SELECT id FROM holdfast_transactions FOR UPDATE");
+            await session.query(isMysql ? "SET innodb_lock_wait_timeout = 1" : "SET LOCAL lock_timeout = 50");
+            return await send();
+          } finally {
+            await holder.query("ROLLBACK");
+            holder.release();
+          }
+        };
+        assert.match(
+          await bookWith(whileLocked),
+          /cannot lock the ticket of transaction "book": .*lock (wait )?timeout.*session of a lost handler/i,
         );
-        error = new TerminalError("no tenant");
+        assert.match(await bookWith(() => Promise.reject(new Error("connection lost"))), /connection lost$/);
         assert.equal(
-          await outcome((ctx) => transaction(ctx, db, "book", (tx) => book(tx, 1))),
+          await bookWith(() => Promise.reject(new TerminalError("no tenant"))),
           "failed: no tenant",
         );
       });
