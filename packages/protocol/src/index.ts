@@ -282,6 +282,7 @@ export { encodeValue, withInstancesRejected } from "./values/value-encoder.ts";
 export { nearestErrorClass, registeredErrorClass, registerErrorClass } from "./error-class-registry.ts";
 export { UnstorableValueError, ValueDecodeError } from "./values/value-error.ts";
 export { MarkedError, brandErrorClasses } from "./branded-error.ts";
+export { isEncrypted } from "./values/encrypted-value.ts";
 export { hasEncodedBytesPrefix, toRawBytes, requireRawBytes } from "./values/raw-input.ts";
 export {
   isWebhookDeliveryId,

@@ -3,6 +3,7 @@ import {
   decodeValue,
   type InputCommand,
   hasEncodedBytesPrefix,
+  isEncrypted,
   requireRawBytes,
   SCHEDULE_NAME_HEADER,
   toScheduleJson,
@@ -21,7 +22,7 @@ export function isVerifiedWebhook({ headers }: InputCommand): boolean {
 /**
  * Returns true if the input bypasses the codec. A webhook provider has no codec, so a handler that declares `raw` or
  * `verify` accepts the default encoding, even if an encrypting codec rejects it for other handlers. Verified JSON still goes
- * through a codec that does not encrypt, like the JSON of any other HTTP caller.
+ * through a codec that does not encrypt, like the JSON of any other HTTP caller, and so does the ciphertext of a caller with the key.
  */
 export function inputBypassesCodec(
   { environment }: HandlerSession,
@@ -32,7 +33,8 @@ export function inputBypassesCodec(
   return (
     handler.options.verify !== undefined &&
     environment.codec.isRandomized === true &&
-    isVerifiedWebhook(input)
+    isVerifiedWebhook(input) &&
+    !isEncrypted(input.value)
   );
 }
 

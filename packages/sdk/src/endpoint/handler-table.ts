@@ -100,6 +100,19 @@ function warnOfRoundedInput(
   context.log.warn(`${precisionLossMessage("The input", rounded)} This is logged once for each handler.`);
 }
 
+const handlersWithEncryptedResponse = new WeakSet<RuntimeHandler>();
+
+/** The endpoint still starts, because release 0.6 accepted this combination, and a provider may ignore the response. */
+function warnOfEncryptedResponse(session: HandlerSession, handler: RuntimeHandler): void {
+  if (handler.options.responseType === undefined || session.environment.codec.isRandomized !== true) return;
+  if (handlersWithEncryptedResponse.has(handler)) return;
+  handlersWithEncryptedResponse.add(handler);
+  session.warn(
+    "responseType has no effect, because the codec encrypts the result. The provider receives ciphertext. " +
+      "Serve this handler from an endpoint without keys. This is logged once for each handler.",
+  );
+}
+
 export class HandlerRegistry {
   readonly #programs = new Map<string, Map<string, ReplayCheckSetup["program"]>>();
   /** Keyed by "service/handler", followed by `WEBHOOK_VERIFY_SUFFIX`. */
@@ -255,6 +268,7 @@ function callHandler(
   if (handler.tags !== undefined) reportTags(session, handler.tags, value);
   const context = new HandlerContext(session, handler, input);
   warnOfRoundedInput(session, handler, input.value, context);
+  warnOfEncryptedResponse(session, handler);
   try {
     return handler.run(context as never, value as never);
   } finally {

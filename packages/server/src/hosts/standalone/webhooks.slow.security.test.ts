@@ -51,6 +51,7 @@ async function startAll({ settings = {}, isMounted = false, options = {} }) {
       json: note,
       signed: handler({ input: raw, verify }, note),
       signedJson: handler({ verify }, async (ctx, event: { id: string }) => (await note(ctx), event.id)),
+      signedText: handler({ verify, responseType: "text/xml" }, async () => "<Response/>"),
       signedNamed: handler({ input: raw, verify, idempotencyHeader: "x-id" }, note),
       hidden: handler({ input: raw, verify, ingressPrivate: true }, note),
     }),
@@ -315,4 +316,23 @@ it("an encrypting codec accepts a provider's unencrypted bytes only for raw and 
   const { invocationId } = (await all.post("/hooks/json/send", signed(body))).json;
   await until(async () => (await all.admin(`/invocations/${invocationId}`)).json.status === "paused");
   assert.deepEqual(all.ran, []);
+});
+
+it("a verified handler decrypts the input of a caller that has the key", async () => {
+  const codec = aesGcmCodec({ keys: { one: randomBytes(32) }, current: "one" });
+  await using all = await startAll({ options: { codec } });
+  const place = { service: "hooks", handler: "signedJson", key: "" };
+  const body = Buffer.from(codec.encode({ id: "evt_1" }, "input", { kind: "input", ...place })).toString();
+  const { json } = await all.post("/hooks/signedJson", signed(body));
+  assert.equal(codec.decode(Buffer.from(JSON.stringify(json)), { kind: "output", ...place }), "evt_1");
+});
+
+it("a handler with responseType warns once that its provider receives ciphertext", async () => {
+  const codec = aesGcmCodec({ keys: { one: randomBytes(32) }, current: "one" });
+  const logged: string[] = [];
+  const log = ({ message }) => void logged.push(message);
+  await using all = await startAll({ options: { codec, log } });
+  for (const path of ["/hooks/signedJson", "/hooks/signedText", "/hooks/signedText"])
+    assert.equal((await all.post(path, signed("{}"))).json[0], "$encrypted");
+  assert.equal(logged.filter((message) => message.includes("responseType has no effect")).length, 1);
 });

@@ -13,7 +13,7 @@ import {
   deriveRandomSeed,
   type JournalEntry,
 } from "@holdfast/engine";
-import { HoldfastError, MessageType, type Result, type RunCommand } from "@holdfast/protocol";
+import { HoldfastError, MessageType, type Result, type RunCommand, isEncrypted } from "@holdfast/protocol";
 
 import { required, toEncodedValue, truncateForList, invalidRequest } from "../../../base/index.ts";
 import { rejectionToError } from "../../../ingress/index.ts";
@@ -21,7 +21,7 @@ import type { ActionRequest } from "../invocations/action-request.ts";
 import { analyzeJournal } from "../journal/command-history.ts";
 import { allowedManualStepOutcomes } from "../journal/journal-outcomes.ts";
 import { type Step, stepLabel } from "../journal/journal-step.ts";
-import { checkStepResultType, isEncrypted } from "../journal/step-result-type.ts";
+import { checkStepResultType } from "../journal/step-result-type.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 
 /** The default maximum message size of the SDKs, minus room for the other message fields. */

@@ -1,11 +1,8 @@
 /** Prevents an operator from giving one of the SDK's own steps a result of another type. */
 
-import { HoldfastError, MessageType, type StepRole } from "@holdfast/protocol";
+import { HoldfastError, isEncrypted, MessageType, type StepRole } from "@holdfast/protocol";
 
 import type { Step } from "./journal-step.ts";
-
-/** The prefix of values that `aesGcmCodec` stores. */
-const ENCRYPTED = /^\s*\[\s*"\$encrypted"/;
 
 type FixedResult = { readonly type: string; readonly purpose: string; readonly fix: string };
 
@@ -20,10 +17,6 @@ const FIXED_RESULTS: Partial<Record<StepRole, FixedResult>> = {
   ticket: TICKET,
   "undo-ticket": TICKET,
 };
-
-export function isEncrypted(value: Uint8Array): boolean {
-  return ENCRYPTED.test(new TextDecoder().decode(value.subarray(0, 64)));
-}
 
 /** Throws if `value` has the wrong type for the step. The SDK checks the values that only its codec can read. */
 export function checkStepResultType(

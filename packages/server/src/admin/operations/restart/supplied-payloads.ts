@@ -8,6 +8,7 @@ import {
   commandBodyHash,
   commandPayload,
   encodeBase64,
+  isEncrypted,
   type EndpointManifest,
   type InheritedCommand,
 } from "@holdfast/protocol";
@@ -16,7 +17,6 @@ import { truncateForList } from "../../../base/index.ts";
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
 import { stepLabel, type Step } from "../journal/journal-step.ts";
-import { isEncrypted } from "../journal/step-result-type.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
 
 /** The SDK may compare a command with every payload. The bytes count toward the size of the inheritance. */
