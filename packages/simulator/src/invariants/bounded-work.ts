@@ -8,6 +8,10 @@ import type { Checker, Monitor } from "./monitor.ts";
 const ID = "WORK-1";
 /** The row accesses allowed for each unit of the budget and each item in the record. Repeated accesses to a row all count. */
 const ACCESSES_PER_UNIT = 150;
+/** A `receive` record may also remove this many acknowledged messages (docs/internals/decisions/bounded-work.md). */
+const REMOVED_MESSAGES_MAX = 1_000;
+/** A removal reads the message and deletes it. */
+const ACCESSES_PER_REMOVAL = 2;
 
 export class BoundedWorkMonitor implements Monitor {
   readonly ids: readonly string[] = [ID];
@@ -19,8 +23,14 @@ export class BoundedWorkMonitor implements Monitor {
     this.#durable = durable;
   }
 
-  follow({ record: { body }, rowAccesses }: AppliedRecord): void {
-    const limit = ACCESSES_PER_UNIT * (workBudgetPerRecord(this.#durable.tables.settings) + itemsIn(body));
+  follow({ record: { body }, rowAccesses, removedMessages }: AppliedRecord): void {
+    if (removedMessages > REMOVED_MESSAGES_MAX)
+      this.#checker.breaks(
+        ID,
+        `a record removed ${removedMessages} messages, and the limit is ${REMOVED_MESSAGES_MAX}`,
+      );
+    const units = workBudgetPerRecord(this.#durable.tables.settings) + itemsIn(body);
+    const limit = ACCESSES_PER_UNIT * units + ACCESSES_PER_REMOVAL * removedMessages;
     this.#checker.holds(
       ID,
       rowAccesses <= limit,

@@ -55,6 +55,8 @@ export type AppliedRecord = {
   readonly outcome: ApplyOutcome;
   readonly effects: readonly Effect[];
   readonly rowAccesses: number;
+  /** The number of acknowledged messages that the record removed from a partition outbox. */
+  readonly removedMessages: number;
   readonly created: readonly InvocationHistory[];
   readonly removed: readonly InvocationHistory[];
   /** The entries appended to the journals of the affected invocations since those journals were last read. */
@@ -125,6 +127,7 @@ export class DurableState {
       outcome: { ok: true },
       effects,
       rowAccesses: 0,
+      removedMessages: 0,
       created,
       removed,
       appended,
@@ -145,9 +148,11 @@ export class DurableState {
     this.#born.clear();
     const deployment =
       "id" in record.body ? this.tables.invocations.get(record.body.id)?.deployment : undefined;
+    const headBefore = this.#outboxHead(record);
     const accessesBefore = this.tables.touched;
     const { outcome, effects } = this.#partition.apply(record);
     const rowAccesses = this.tables.touched - accessesBefore;
+    const removedMessages = this.#outboxHead(record) - headBefore;
     // The record does not name the invocations that an event or a message starts. They come first, in the order of their creation.
     const unnamed = [...this.#born].flatMap(([id, { source }]) =>
       source.kind === "event" || record.body.kind === "receive" ? [id] : [],
@@ -173,7 +178,24 @@ export class DurableState {
         this.#readUnkept(record, effect.id, deployment ?? "", appended);
     }
     const killed = record.body.kind === "kill" ? before : [];
-    return { killed, position, record, outcome, effects, rowAccesses, created, removed, appended, isLive };
+    return {
+      killed,
+      position,
+      record,
+      outcome,
+      effects,
+      rowAccesses,
+      removedMessages,
+      created,
+      removed,
+      appended,
+      isLive,
+    };
+  }
+
+  /** Returns the number of the oldest message in the outbox that the record acknowledges, or 0 if it acknowledges none. */
+  #outboxHead({ body }: LogRecord): number {
+    return body.kind === "receive" ? this.tables.partitions.link(body.from).head : 0;
   }
 
   /** Returns the ids of the affected invocations that can be determined only before the record is applied. */

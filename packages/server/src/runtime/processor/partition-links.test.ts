@@ -61,10 +61,12 @@ it("keeps removing a backlog of acknowledged messages while further acknowledgem
       how: "kill",
     });
   const { links, clock, commit } = linksOf(sender);
-  const progress = { received: partitions.link(1).tail - 1, sentAt: 1 };
+  const { head, tail } = partitions.link(1);
+  const progress = { received: tail - 1, sentAt: 1 };
   const endpoint = links.openOutgoing(1, { send() {}, close() {} });
   endpoint.receive(progress);
   while (clock.step(1_000));
+  assert.equal(partitions.link(1).head - head, 1_000, "one record removes at most 1,000 messages");
   endpoint.receive(progress);
   commit();
   while (clock.step(1_500));
