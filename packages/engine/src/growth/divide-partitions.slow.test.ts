@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { CANCEL_SIGNAL_INDEX, MessageType } from "@holdfast/protocol";
 import fc from "fast-check";
 
 import { verifyTables } from "../check/check-tables.ts";
@@ -18,7 +19,7 @@ import { isContinuationTimer } from "../rules/core/work-budget.ts";
 import { pendingPermitRecounts } from "../rules/dispatch/partition-permit-exchange.ts";
 import { StateMachine } from "../state-machine.ts";
 import { splitObjectRowKey, Tables, timerDueAt } from "../tables/tables.ts";
-import { rowsUnder } from "../testing/dump-tables.ts";
+import { differences, dumpTables, rowsUnder } from "../testing/dump-tables.ts";
 import { growInMemory, type OldPartition } from "../testing/grow-in-memory.ts";
 import { inFlightHistory } from "../testing/in-flight-history.ts";
 import { object, service } from "../testing/manifest-builders.ts";
@@ -252,4 +253,42 @@ test("the deadlines of handlers and calls pass after growth", () => {
     [caller, ...ids].map((id) => all[partitionOfId(layout, id)].invocations.get(id).extras?.cancelReason),
     [undefined, ...ids.map(() => "timeout")],
   );
+});
+
+test("the order of probes and deferred cancellations after growth does not depend on the last checkpoint", () => {
+  const records: LogRecord[] = [];
+  const world = new World({
+    services: [service("shop", ["buy"]), service("mail", ["send"])],
+    watcher: { applied: (record) => records.push(record) },
+  });
+  const rule = { concurrency: 1, description: "", disabled: false };
+  world.must({
+    kind: "change-limit-rules",
+    changes: [{ pattern: "handler:mail/*", rule, expectedVersion: -1 }],
+  });
+  const callers = ["f", "e", "d", "c", "b", "a"].map((as) => world.invoke("shop/buy", { as }));
+  for (const id of callers) {
+    const callee = world.attempt(world.attempt(id).call("mail/send", { meta: { cancellation: "once" } }).id);
+    callee.suspend([callee.sleep(60_000)], { signals: [CANCEL_SIGNAL_INDEX] });
+  }
+  // Each caller waits for its callee. The order of the cancellations determines the order of the callees' queue.
+  for (const id of callers)
+    world.attempt(id).send({ type: MessageType.EndCalls, completionId: world.takeCompletionId(id) });
+  assert.equal([...world.tables.tasks.all()].length, callers.length);
+  const grownWithCheckpointAt = (position: number) => {
+    const rows = new MemoryRows();
+    rows.commit(checkpointWrites(load({ rows, records: records.slice(0, position) }).tables));
+    const { sources } = grow(
+      { layout: evenLayout(1), sources: [{ rows, records: records.slice(position) }] },
+      2,
+    );
+    // The exceptions of the placement have no order.
+    return sources.map(
+      (source) => new Map([...dumpTables(load(source).tables)].filter(([row]) => row !== "placement")),
+    );
+  };
+  const expected = grownWithCheckpointAt(records.length);
+  for (const position of records.keys())
+    for (const [partition, dump] of grownWithCheckpointAt(position).entries())
+      assert.deepEqual(differences(expected[partition], dump), [], `checkpoint before record ${position}`);
 });

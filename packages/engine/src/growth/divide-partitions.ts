@@ -122,7 +122,8 @@ function* rebuild(
     });
   if (pendingCounts !== undefined) editBucket(tables, SERVICE_RULE_ROOT).pendingCounts = pendingCounts;
   for (const [bucket, count] of inFlightSlots) editBucket(tables, bucket).running = count;
-  for (const id of ending)
+  // Sort, because the order in which the rows were read depends on the last checkpoint.
+  for (const id of ending.toSorted())
     editTablesUnlogged(tables, (context) => scheduleDeadlockProbe(context, tables.invocations.edit(id)));
   for (const { id } of admitted.toSorted(
     (a, b) => a.rank - b.rank || b.priority - a.priority || a.seq - b.seq || (a.id < b.id ? -1 : 1),

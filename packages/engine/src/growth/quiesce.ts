@@ -71,14 +71,17 @@ export function drainPartitionsOffline(all: readonly Tables[], layout: Partition
 class Quiescer {
   readonly #tables: Tables;
   readonly #partition: StateMachine;
-  readonly #slices = new Set<string>();
+  readonly #slices: Set<string>;
 
   constructor(tables: Tables) {
     this.#tables = tables;
     this.#partition = new StateMachine(tables);
     const settings = { ...defaultApplySettings, ...tables.settings, edition: defaultApplySettings.edition };
     this.#apply({ kind: "engine-started", epoch: tables.meta.epoch, settings });
-    for (const [key, { kind }] of tables.timers.all()) if (FINISHED.has(kind)) this.#slices.add(key);
+    const keys: string[] = [];
+    for (const [key, { kind }] of tables.timers.all()) if (FINISHED.has(kind)) keys.push(key);
+    // A server would fire the timers in the order of their keys. The order of `all` depends on the last checkpoint.
+    this.#slices = new Set(keys.toSorted());
   }
 
   finishSlices(): void {
