@@ -1,9 +1,8 @@
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
-import { basename } from "node:path";
 
 import { atExit } from "./at-exit.ts";
-import { appendTestLog } from "./test-logs.ts";
+import { logOutput } from "./test-logs.ts";
 
 export type ChildOptions = {
   readonly command: string;
@@ -57,19 +56,17 @@ export class Child implements AsyncDisposable {
     this.#logFile = options.logFile;
     this.#process = start(options);
     const { stdin, stdout, stderr } = this.#process;
-    const log = (text: string): void => appendTestLog(`${basename(options.command)}-${this.pid}`, text);
+    const log = logOutput(options.command, this.#process);
     log(`${new Date().toISOString()} ${[options.command, ...options.args].join(" ")}\n`);
     // A program may exit without reading its stdin.
     stdin?.on("error", () => undefined).end(options.stdin);
     if (options.closeOutput === true) stdout?.destroy();
     stdout?.setEncoding("utf8").on("data", (text: string) => {
       this.#stdout += text;
-      log(text);
       this.#notifyWaiters();
     });
     stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.#stderr += text;
-      log(text);
       this.#notifyWaiters();
     });
     const forget = atExit(() => this.signalAll("SIGKILL"));

@@ -31,5 +31,5 @@ export { runBuild, runProgram } from "./run-program.ts";
 export { seededRandom } from "./seeded-random.ts";
 export { startSlowProxy } from "./slow-proxy.ts";
 export { TemporaryDirectory, temporaryDirectory } from "./temporary-directory.ts";
-export { appendTestLog, linkTestLog, logOutput } from "./test-logs.ts";
+export { linkTestLog, logOutput } from "./test-logs.ts";
 export { type WaitOptions, until } from "./until.ts";

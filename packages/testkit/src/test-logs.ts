@@ -9,7 +9,7 @@ import { basename, join, relative } from "node:path";
 const LOG_DIRECTORY = process.env["HOLDFAST_TEST_LOG_DIRECTORY"];
 
 /** Writes immediately, so that the log is complete if the runner has to kill this process. */
-export function appendTestLog(name: string, text: string): void {
+function appendTestLog(name: string, text: string): void {
   if (LOG_DIRECTORY === undefined) return;
   try {
     appendFileSync(join(LOG_DIRECTORY, `${name}.log`), text);
@@ -18,10 +18,11 @@ export function appendTestLog(name: string, text: string): void {
   }
 }
 
-/** Logs the piped output of a process that is not a `Child`. */
-export function logOutput(name: string, { pid, stdout, stderr }: ChildProcess): void {
-  for (const stream of [stdout, stderr])
-    stream?.on("data", (data: unknown) => appendTestLog(`${basename(name)}-${pid}`, String(data)));
+/** Logs the piped output of a process, and returns a function that appends to the same log. `Child` calls it automatically. */
+export function logOutput(name: string, { pid, stdout, stderr }: ChildProcess): (text: string) => void {
+  const log = (text: string): void => appendTestLog(`${basename(name)}-${pid}`, text);
+  for (const stream of [stdout, stderr]) stream?.on("data", (data: unknown) => log(String(data)));
+  return log;
 }
 
 /** Keeps a log that another program writes and later deletes. A hard link also receives the lines that follow. */
