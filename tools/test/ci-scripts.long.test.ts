@@ -100,6 +100,15 @@ describe(".ci/run", { skip }, () => {
     }
   });
 
+  it("prints the notes of a passing test, but not its other diagnostics", async (t) => {
+    const body = 't.diagnostic("NOTE: a plan is outdated"); t.diagnostic("12 kills");';
+    const repository = new SmallRepository(t, { "packages/storage/a.build.test.ts": testFile("a", body) });
+    const { code, stdout } = await repository.start("npm", "run", "test:long").ended;
+    assert.equal(code, 0);
+    assert.match(stdout, /^NOTE: a plan is outdated$/m);
+    assert.doesNotMatch(stdout, /12 kills/);
+  });
+
   it("fails if a test ends its process before the remaining tests have run", async (t) => {
     const exit = `test("exits", async () => {
       const report = process.execArgv.at(-1).split("=")[1];

@@ -46,6 +46,7 @@ export async function runTestFiles(
   }
 
   const skips = results.flatMap((result) => result.skips);
+  const notes = [...skips.map((skip) => `SKIPPED: ${skip}`), ...results.flatMap((result) => result.notes)];
   const flaky = record?.unrepeatedFailures(files) ?? [];
   printFailures(phase, flaky);
   const failures = [...results.flatMap((result) => result.failures), ...flaky];
@@ -56,7 +57,7 @@ export async function runTestFiles(
     extent: `${files.length} files${earlier === 0 ? "" : `, ${earlier} passed earlier`}`,
     failures,
     processes: results,
-    ...(skips.length === 0 ? {} : { notes: skips.map((skip) => `SKIPPED: ${skip}`).join("\n") }),
+    ...(notes.length === 0 ? {} : { notes: notes.join("\n") }),
   };
 }
 

@@ -42,6 +42,8 @@ export interface ProcessResult {
   readonly passed: number;
   /** One printable line per skipped test, with the reason. */
   readonly skips: readonly string[];
+  /** The diagnostics that start with "NOTE: ". Unlike other diagnostics, they are printed even if all tests pass. */
+  readonly notes: readonly string[];
   readonly failures: readonly string[];
   readonly tests: readonly FinishedTest[];
   /** The inputs that the process read, if they were traced. */
@@ -178,7 +180,12 @@ function summarize(
   const killed = outcome.timedOut || outcome.exitCode === undefined;
   if (silent || killed) failures.push(describeBadEnd(files, lines, outcome));
   else if (failures.length > 0 && outcome.output !== "") failures.push(...attach(failures, outcome.output));
-  return { passed, skips, failures, tests: lines.filter((line) => line.kind !== "diagnostic") };
+  const notes = diagnosticsOf(lines).filter((message) => message.startsWith("NOTE: "));
+  return { passed, skips, notes, failures, tests: lines.filter((line) => line.kind !== "diagnostic") };
+}
+
+function diagnosticsOf(lines: readonly TestLine[]): string[] {
+  return lines.flatMap((line) => (line.kind === "diagnostic" ? [line.message] : []));
 }
 
 /** Appends the process's output to its last failure, so that the output is not counted as another failure. */
@@ -189,7 +196,6 @@ function attach(failures: string[], output: string): string[] {
 
 /** Describes why the process ended abnormally although no test failed, and includes its output. */
 function describeBadEnd(files: readonly string[], lines: readonly TestLine[], outcome: TestOutcome): string {
-  const diagnostics = lines.flatMap((line) => (line.kind === "diagnostic" ? [line.message] : []));
   const end = outcome.timedOut
     ? "did not exit: a test is hanging, or a timer, socket or child process is still open"
     : outcome.exitCode === undefined
@@ -198,5 +204,7 @@ function describeBadEnd(files: readonly string[], lines: readonly TestLine[], ou
   const running = outcome.running.map((name) => `still running: ${name}`);
   const last = lines.findLast((line) => line.kind !== "diagnostic");
   if (running.length === 0 && last !== undefined) running.push(`the last test was: ${last.name}`);
-  return [`${files.join(", ")}: ${end}`, ...running, ...diagnostics, outcome.output.trimEnd()].join("\n");
+  return [`${files.join(", ")}: ${end}`, ...running, ...diagnosticsOf(lines), outcome.output.trimEnd()].join(
+    "\n",
+  );
 }

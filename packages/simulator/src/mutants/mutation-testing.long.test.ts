@@ -19,7 +19,9 @@ for (const [index, mutant] of tested.entries()) {
     const found = await detectMutant(mutant, readReproduction(mutant));
     assert.ok(found, `no run fails. ${mutant.breaks}`);
     if (!found.isSaved)
-      t.diagnostic(`${found.text}. To save a new plan: npm run sim:mutants -- --write --only ${mutant.name}`);
+      t.diagnostic(
+        `NOTE: ${found.text}. To save a new plan: npm run sim:mutants -- --write --only ${mutant.name}`,
+      );
   });
 }
 
