@@ -162,7 +162,7 @@ export const handOver: CliCommand = defineCommand({
 export const finishUpgrade: CliCommand = defineCommand({
   description:
     "An upgraded cluster keeps its data format until no older server has reported for `cluster.finishUpgradeAfter`. " +
-    "This command ends that wait. It fails while an older server runs, and does nothing if the newest format is in use.",
+    "This command ends that wait. It fails while an older server reports to the leader, and does nothing if the newest format is in use.",
   options: { ...yesFlag, ...mutationFlags },
   examples: [{ line: "holdfast cluster finish-upgrade --yes", help: "start the new data format now" }],
   async run({ options, out, admin }) {

@@ -89,6 +89,7 @@ it("an outage of the log does not count toward the wait", async () => {
   const cluster = watched({ format: 10, servers: [A] });
   cluster.isStalled = true;
   await cluster.advance(20 * MINUTE);
+  await assert.rejects(cluster.finish(), { code: "upgrade-blocked" });
   cluster.isStalled = false;
   await assertSwitchesAfter(cluster, 10 * MINUTE);
 });
@@ -128,4 +129,13 @@ it("a failed switch is retried with one warning, until the term ends", async (t)
   cluster.stop();
   await cluster.advance(MINUTE);
   assert.equal(switchFormat.mock.callCount(), attempts);
+});
+
+it("a request fails if the term ends during its wait, although the next engine lists no older server", async () => {
+  const cluster = watched({ format: 10, servers: [A] });
+  const rejected = assert.rejects(cluster.upgrade.finish(), { message: /the leader is changing/ });
+  await cluster.advance(1_000);
+  cluster.stop();
+  await Promise.all([rejected, cluster.advance(3_000)]);
+  assert.equal(cluster.switches, 0);
 });

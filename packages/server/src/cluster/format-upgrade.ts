@@ -19,7 +19,7 @@ import { type Clock, toIso } from "../base/index.ts";
 
 /** The interval between looks at the members, in ms. A report counts for five seconds, so none is missed. */
 const POLL_MS = 2_000;
-/** Every follower has reported to a new leader after this long, in ms. */
+/** The time that followers get to report to a new leader, in ms. They report every second once they have read its first entry. */
 const ROLL_CALL_MS = 3_000;
 /** The format of members and partitions that report none. They run release 0.6.0 or an earlier one. */
 const UNREPORTED_FORMAT = 10;
@@ -41,6 +41,8 @@ export class FormatUpgrade {
   readonly #deps: FormatUpgradeDeps;
   /** The time in this term for which all partitions have responded without listing an older member, in ms. */
   #quietMs = 0;
+  /** Identifies the current term. A switch after its end would be applied to the tables of a follower. */
+  #term: symbol | undefined;
 
   constructor(deps: FormatUpgradeDeps) {
     this.#deps = deps;
@@ -49,30 +51,30 @@ export class FormatUpgrade {
   /** Watches the members during one term, until the switch is complete or the returned function is called. */
   watch(): () => void {
     const { clock, onWarning } = this.#deps;
-    let isOver = false;
+    const term = (this.#term = Symbol());
     let warned = "";
     const poll = async (): Promise<void> => {
       try {
-        isOver = (await this.#advance(() => isOver)) || isOver;
+        if (await this.#advance(term)) return;
       } catch (error) {
         const message = `The upgrade could not be finished, and will be retried: ${describeError(error)}`;
-        if (!isOver && message !== warned) onWarning((warned = message));
+        if (this.#term === term && message !== warned) onWarning((warned = message));
       }
-      if (!isOver) cancel = clock.after(POLL_MS, () => void poll());
+      if (this.#term === term) cancel = clock.after(POLL_MS, () => void poll());
     };
     let cancel = clock.after(POLL_MS, () => void poll());
     this.#quietMs = 0;
     return () => {
-      isOver = true;
+      this.#term = undefined;
       cancel();
     };
   }
 
   /** Returns true once every partition writes the newest format. Counting polls leaves out the time in which this process was frozen. */
-  async #advance(isOver: () => boolean): Promise<boolean> {
+  async #advance(term: symbol): Promise<boolean> {
     const { describe, format, isStalled, switchFormat } = this.#deps;
     const cluster = inspect(await describe(), format);
-    if (isOver()) return false;
+    if (this.#term !== term) return false;
     if (cluster.olderServers.length > 0) this.#quietMs = 0;
     else if (cluster.silentPartitions.length === 0 && !isStalled()) {
       if (!cluster.isPending) return true;
@@ -105,13 +107,17 @@ export class FormatUpgrade {
 
   /** Switches without the wait. Throws `upgrade-blocked` if a member might be unable to follow. Does nothing after the switch. */
   async finish(): Promise<void> {
-    const { clock, describe, format, switchFormat } = this.#deps;
+    const { clock, describe, format, isStalled, switchFormat } = this.#deps;
+    const term = this.#term;
     const isPending = async (): Promise<boolean> => {
       const cluster = inspect(await describe(), format);
+      if (term === undefined || this.#term !== term)
+        throw new HoldfastError("upgrade-blocked", { reason: "the leader is changing" });
       const isDone = !cluster.isPending && cluster.silentPartitions.length === 0;
-      const reason = isDone ? undefined : obstacleIn(cluster);
+      if (isDone) return false;
+      const reason = isStalled() ? "the shared log is not accepting writes" : obstacleIn(cluster);
       if (reason !== undefined) throw new HoldfastError("upgrade-blocked", { reason });
-      return !isDone;
+      return true;
     };
     if (!(await isPending())) return;
     await new Promise<void>((resolve) => void clock.after(ROLL_CALL_MS, resolve));

@@ -420,6 +420,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
     this.#engine = engine;
     const end = opened.move();
     const hooks = this.adoptEngine(engine, end);
+    let stopUpgrading: (() => void) | undefined;
     return createStandby({
       ...hooks,
       engine,
@@ -431,12 +432,14 @@ export abstract class ClusterReplica implements ClusterAdmin {
         if (end.disposed) throw new HoldfastError("not-leader");
         end.defer(this.#keepCheckpoints(engine, log));
         serveFormatSwitch(engine, serverLog);
-        if ((this.partition?.number ?? 0) === 0) end.defer(this.upgrade.watch());
+        if ((this.partition?.number ?? 0) === 0) stopUpgrading = this.upgrade.watch();
         this.#isServing = true;
         this.#underReplication = new UnderReplicationWatch(systemClock, values["cluster.replicas"]);
       },
       stopServing: () => {
         this.#isServing = false;
+        // The engine still accepts records while it drains, but the roster no longer lists the older members.
+        stopUpgrading?.();
         hooks.stopServing();
         this.roster.forget();
       },
