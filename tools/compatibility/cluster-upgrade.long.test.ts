@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { holdfast, TemporaryDirectory } from "@holdfast/testkit";
+import { holdfast, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { LOG_BACKENDS } from "../../packages/cli/src/testing/log-backends.ts";
 import { NEXT_FORMAT, RELEASED_FORMAT, writeNextFormatCheckout } from "./testing/next-format.ts";
@@ -74,7 +74,7 @@ for (const scenario of [
       const [old] = await upgradeLeaderFirst(cluster, 2);
       await letUpgradedMembersLead(cluster, old, previous);
       await checkHeldBack(cluster, old);
-      await checkBackup(cluster, previous);
+      await checkBackup(cluster, previous, scenario.backend === NATS ? next : previous);
       for (const name of NAMES) if (name !== old) await cluster.replace(name, previous);
 
       const finishUpgradeAfter = "Infinity";
@@ -109,11 +109,19 @@ async function checkHeldBack(cluster, old) {
   assert.deepEqual([retired.status, retired.body.error], [409, "upgrade-unfinished"]);
 }
 
-async function checkBackup(cluster, previous) {
-  const [backup, data] = [cluster.work.file("backup.tar"), cluster.work.file("restored")];
-  const created = await cli(cluster, next, "backup", backup);
-  assert.equal(created.code, 0, created.stderr);
-  const restored = await holdfast(["restore", backup, data], { program: programOf(previous) });
+/** A store has one copy at a time, and these clusters write a shared checkpoint every few seconds. */
+function backUp(cluster, name) {
+  const path = cluster.work.file(name);
+  return until(async () => {
+    const { code, stderr } = await cli(cluster, next, "backup", path);
+    if (!stderr.includes("another copy is in progress")) assert.equal(code, 0, stderr);
+    return code === 0 && path;
+  }, "a backup");
+}
+
+async function checkBackup(cluster, previous, restorer) {
+  const [backup, data] = [await backUp(cluster, "backup.tar"), cluster.work.file("restored")];
+  const restored = await holdfast(["restore", backup, data], { program: programOf(restorer) });
   assert.equal(restored.code, 0, restored.stderr);
   // A server on the copy would send its in-flight work to the cluster's handlers.
   const checked = await holdfast(["doctor", data], { program: programOf(previous) });
@@ -127,8 +135,7 @@ async function checkSwitched(cluster, previous) {
   // The format survives a change of the leader.
   await cluster.replace(await cluster.leader(), next);
   await cluster.status((each) => formatsOf(each).join() === String(NEXT_FORMAT));
-  const backup = cluster.work.file("switched.tar");
-  assert.equal((await cli(cluster, next, "backup", backup)).code, 0);
+  const backup = await backUp(cluster, "switched.tar");
   const restored = await holdfast(["restore", backup, cluster.work.file("late")], {
     program: programOf(previous),
   });

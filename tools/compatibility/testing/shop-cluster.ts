@@ -59,7 +59,7 @@ export class ShopCluster implements AsyncDisposable {
     this.#release = checkout;
     for (const name of NAMES) await this.start(name, checkout);
     await this.deployHandlers(checkout);
-    this.#load = this.#resources.use(new ShopLoad(() => [...this.#running.values()]));
+    this.#load = new ShopLoad(() => [...this.#running.values()]);
     await this.progress();
   }
 
@@ -177,8 +177,10 @@ export class ShopCluster implements AsyncDisposable {
     return `${effectCount} effects, ${executions.length} executions, ${load.unknownSends.length} unacknowledged sends`;
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#resources.disposeAsync();
+  /** The clients stop first, because they would keep retrying without the members. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#load?.[Symbol.asyncDispose]();
+    await this.#resources.disposeAsync();
   }
 }
 

@@ -158,7 +158,7 @@ function checkpointText({ exists, appliedPosition, damage }: DataDirectoryReport
 
 function formatText({ format, isOlder }: DataDirectoryReport["store"]): string | undefined {
   if (!isOlder) return undefined;
-  return `${format} (outdated): the next start upgrades the checkpoint to the current format, which older versions cannot open`;
+  return `${format} (outdated): the next start upgrades the checkpoint to the current format, which older versions cannot open. A cluster waits until its upgrade is finished`;
 }
 
 function logText(log: DataDirectoryReport["log"]): string {

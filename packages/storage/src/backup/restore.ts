@@ -23,6 +23,8 @@ import {
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 
+import { STORE_VERSION_MIN } from "@holdfast/engine/versions";
+
 import { chownToDirectoryOwner, lockDirectory } from "../directory-lock.ts";
 import { CHECKPOINT_FILE } from "../engine-data.ts";
 import { EmbeddedLog } from "../log/embedded-log.ts";
@@ -233,7 +235,12 @@ function skippedSince(time: number): number {
  * current one.
  */
 async function skipPositions(work: string, skipped: number, { onNotice }: RestoreOptions): Promise<void> {
-  await using store = await SqliteStore.open({ dir: work, ...(onNotice === undefined ? {} : { onNotice }) });
+  // Only a start upgrades the data, so that the previous release can still open the directory.
+  await using store = await SqliteStore.open({
+    dir: work,
+    formatMin: STORE_VERSION_MIN,
+    ...(onNotice === undefined ? {} : { onNotice }),
+  });
   const from = store.appliedPosition();
   const old = join(work, "log");
   const moved = join(work, "log-moved");
