@@ -35,6 +35,7 @@ export const AREAS: readonly Area[] = [
       "packages/log-nats/",
       "packages/storage/src/shared/",
       `${SERVER}cluster/`,
+      `${SERVER}hosts/standalone/tls-renewal.`,
       "packages/cli/src/cluster.",
     ],
   },

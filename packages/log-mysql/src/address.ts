@@ -16,6 +16,7 @@ import {
   normalizeOptionName,
   optionValues,
   mysqlTlsOptions,
+  mysqlTlsPaths,
   MYSQL_TLS_HELP,
   type MysqlTlsOptions,
 } from "./tls-options.ts";
@@ -90,7 +91,7 @@ export function parseMysqlUrl(
       `the option ${JSON.stringify(unknown)} is unknown; the supported options are ${[...others, LOGIN_HELP, MYSQL_TLS_HELP].join(", ")}`,
       "Correct the option, or remove it from the address.",
     );
-  const login = parseDatabaseLogin(options, urls.length, password);
+  const login = parseDatabaseLogin(options, urls.length, password, mysqlTlsPaths(options));
   return { servers: urls.map((url) => parseServer(url, login, socketPath)), options };
 }
 

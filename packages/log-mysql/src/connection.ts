@@ -6,7 +6,13 @@
 import { connectToAnyHost } from "@holdfast/storage/shared";
 
 import type { MysqlServer } from "./address.ts";
-import { isTemporaryMysqlError, LOCK_TIMEOUT, mysqlErrno, UnavailableError } from "./errors.ts";
+import {
+  isMysqlLoginRejected,
+  isTemporaryMysqlError,
+  LOCK_TIMEOUT,
+  mysqlErrno,
+  UnavailableError,
+} from "./errors.ts";
 import {
   MysqlPrimary,
   type MysqlResultRow,
@@ -109,10 +115,9 @@ export class MysqlLogConnection {
       return session;
     } catch (error) {
       session.close();
-      const { code, message } = error as NodeJS.ErrnoException;
       // During a rotation, the password's source and the database briefly disagree.
-      if (server.login.readPassword !== undefined && code === "ER_ACCESS_DENIED_ERROR")
-        throw new UnavailableError(message, { cause: error });
+      if (server.login.readPassword !== undefined && isMysqlLoginRejected(error))
+        throw new UnavailableError((error as Error).message, { cause: error });
       throw error;
     }
   }

@@ -9,6 +9,9 @@ export const [TABLE_ACCESS_DENIED, NO_SUCH_TABLE] = [1142, 1146];
 /** Vitess uses this number for most of its own errors, including a missing primary. */
 export const MYSQL_UNKNOWN_ERRNO = 1105;
 
+/** A server sends the second number if the user's authentication plugin has no password of its own. */
+const ACCESS_DENIED: ReadonlySet<number> = new Set([1045, 1698]);
+
 const TEMPORARY: ReadonlySet<number> = new Set(
   Object.values({
     tooManyConnections: [1040, 1203],
@@ -41,6 +44,12 @@ export class UnavailableError extends Error {
 export function mysqlErrno(error: unknown): number | undefined {
   const { errno, sqlState } = Object(error) as { readonly errno?: unknown; readonly sqlState?: unknown };
   return typeof errno === "number" && sqlState !== undefined ? errno : undefined;
+}
+
+/** Returns true if the server or a proxy has rejected the password or token. Proxies also use their own error numbers. */
+export function isMysqlLoginRejected(error: unknown): boolean {
+  const { sqlState } = Object(error) as { readonly sqlState?: unknown };
+  return sqlState === "28000" || ACCESS_DENIED.has(mysqlErrno(error) ?? 0);
 }
 
 export function isTemporaryMysqlError(error: unknown): boolean {

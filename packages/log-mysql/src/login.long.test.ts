@@ -37,6 +37,23 @@ it("a long token is sent unchanged, but never to a remote host without TLS", asy
   assert.deepEqual(server.tokens, [`ada@127.0.0.1:${server.port}/?${signature}`]);
 });
 
+it("a rejected token is temporary with each code of a server or proxy, unless it is in the URL", async () => {
+  for (const denial of [
+    [1045, "28000"],
+    [1045, "HY000"],
+    [1698, "28000"],
+    [9013, "28000"],
+  ] as const) {
+    await using server = await startMysqlTokenServer({ denial });
+    const url = `mysql://ada:token@127.0.0.1:${server.port}/log`;
+    await assert.rejects(
+      openMysqlLogStore(url, "", undefined, () => "token"),
+      { name: "LogUnavailableError" },
+    );
+    await assert.rejects(openMysqlLogStore(url), { name: "Error", errno: denial[0] });
+  }
+});
+
 describe("with a MySQL server", { skip: lacksMysql("MySQL") }, () => {
   const folder = new TemporaryDirectory();
   let server: MariadbServer;

@@ -5,7 +5,8 @@ import { Socket } from "node:net";
 import type { Connection, ConnectionOptions } from "mysql2/promise";
 
 import type { MysqlServer } from "./address.ts";
-import { SetupError, UnavailableError } from "./errors.ts";
+import { KEY_RETRIEVAL_ADVICE, mysqlAuthPlugins } from "./auth-plugins.ts";
+import { type SetupError, UnavailableError } from "./errors.ts";
 import { withTimeout } from "./timeout.ts";
 
 export type MysqlDriver = Pick<typeof import("mysql2/promise"), "createConnection">;
@@ -22,8 +23,6 @@ export type RunSql = (sql: string) => Promise<ReadonlyArray<readonly unknown[]>>
 
 /** The idle time after which the operating system probes a connection, which also keeps it open in a firewall. */
 const KEEPALIVE_MS = 10_000;
-const KEY_RETRIEVAL_ADVICE =
-  "Enable TLS, or add allowPublicKeyRetrieval=true to the URL if you trust the network";
 
 /** Rejects with the code ERR_MODULE_NOT_FOUND if the driver is not installed. */
 export async function loadMysqlDriver(): Promise<MysqlDriver> {
@@ -51,50 +50,47 @@ export function openMysqlSession(
 
 async function logIn(
   driver: MysqlDriver,
-  { port, login, isProtected, ...server }: MysqlServer,
+  server: MysqlServer,
   options: ConnectionOptions,
   socket: Socket,
 ): Promise<Connection> {
-  const { host, user, socketPath } = server;
-  // Read the password before connecting, because MySQL blocks a host that abandons too many handshakes.
+  const { host, port, user, database, socketPath, login } = server;
+  // Read the secrets before connecting, because MySQL blocks a host that abandons too many handshakes.
   const password = (await login.readPassword?.({ host, port, user })) ?? server.password;
+  const ssl = server.ssl && { ...server.ssl, ...login.readTlsFiles() };
   if (socket.destroyed) throw new UnavailableError("The connection to MySQL is closed");
   if (socketPath === undefined) socket.connect({ host, port }).setNoDelay().setKeepAlive(true, KEEPALIVE_MS);
   else socket.connect({ path: socketPath });
   // Node verifies the certificate against `_host`. Without it, Node would use "localhost" if the host is an IP address.
   Object.assign(socket, { _host: host });
-  // A server that verifies an IAM token asks for the token itself instead of a hash.
-  const authPlugins = isProtected ? { mysql_clear_password: () => () => Buffer.from(`${password}\0`) } : {};
+  let rejection: SetupError | undefined;
+  const settings: ConnectionOptions = {
+    ...options,
+    host,
+    user,
+    password,
+    database,
+    ...(socketPath !== undefined && { socketPath }),
+    ...(ssl && { ssl }),
+    authPlugins: mysqlAuthPlugins(server, password, (error) => (rejection = error)),
+    connectTimeout: 0,
+    stream: socket,
+    rowsAsArray: true,
+  };
+  // Newer drivers need this option, and older ones print a warning for each enumerable option that they do not know.
+  Object.defineProperty(settings, "allowPublicKeyRetrieval", { value: server.allowPublicKeyRetrieval });
   const timeoutMs = Math.max(login.timeoutMs, options.connectTimeout ?? 0);
   const connection = await withTimeout(
     timeoutMs,
-    driver.createConnection({
-      ...server,
-      ...options,
-      password,
-      authPlugins,
-      connectTimeout: 0,
-      stream: socket,
-      rowsAsArray: true,
-    }),
+    driver.createConnection(settings),
     `The login to MySQL timed out after ${timeoutMs} ms (connect_timeout)`,
-  ).catch(throwLoginError);
+  ).catch((error: NodeJS.ErrnoException) => {
+    login.annotateError(error);
+    // The socket file does not exist while the server or its proxy restarts.
+    if (error.code === "ENOENT") throw new UnavailableError(error.message, { cause: error });
+    throw rejection ?? error;
+  });
   return connection.on("error", () => undefined);
-}
-
-/** Replaces the driver's messages that recommend options which a URL cannot have. */
-function throwLoginError(error: NodeJS.ErrnoException): never {
-  // The socket file does not exist while the server or its proxy restarts.
-  if (error.code === "ENOENT") throw new UnavailableError(error.message, { cause: error });
-  const hint = "See docs/reference/log-backends.md.";
-  if (error.code === "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED")
-    throw new SetupError(`MySQL cannot authenticate this user with tls=off. ${KEY_RETRIEVAL_ADVICE}`, hint);
-  if (error.code === "MYSQL_CLEAR_PASSWORD_NOT_ENABLED")
-    throw new SetupError(
-      "MySQL asks for this user's password in plain text. Use tls=verified instead of tls=off",
-      hint,
-    );
-  throw error;
 }
 
 /** Returns a warning if the login succeeded only because MySQL has cached an earlier one. */

@@ -1,17 +1,10 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { after, test } from "node:test";
-
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { test } from "node:test";
 
 import { parseMysqlUrl } from "./address.ts";
+import { mysqlTlsPaths } from "./tls-options.ts";
 
-const folder = new TemporaryDirectory();
-after(() => folder[Symbol.dispose]());
-const [ca, cert, key] = ["ca", "cert", "key"].map((name) => {
-  writeFileSync(folder.file(name), name);
-  return encodeURIComponent(folder.file(name));
-});
+const [ca, cert, key] = ["ca.pem", "cert.pem", "key.pem"];
 const tlsOf = (query: string, host = "localhost") =>
   parseMysqlUrl(`mysql://me@${host}/log?${query}`).servers[0].ssl;
 
@@ -52,9 +45,9 @@ test("each spelling of a TLS mode selects the same checks on every host", () => 
 });
 
 test("sslcert is the client's certificate with a key, and the authority's without one", () => {
-  const filesOf = (query: string) => ["ca", "cert", "key"].map((name) => tlsOf(query)[name]?.toString());
-  assert.deepEqual(filesOf(`sslcert=${cert}&sslkey=${key}`), [undefined, "cert", "key"]);
-  assert.deepEqual(filesOf(`sslcert=${ca}&sslaccept=strict`), ["ca", undefined, undefined]);
+  const filesOf = (query: string) => mysqlTlsPaths(new URLSearchParams(query));
+  assert.deepEqual(filesOf(`sslcert=${cert}&sslkey=${key}`), { cert, key });
+  assert.deepEqual(filesOf(`sslcert=${ca}&sslaccept=strict`), { ca });
 });
 
 test("TLS options that cannot take effect are rejected", () => {

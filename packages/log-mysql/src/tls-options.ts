@@ -3,15 +3,10 @@
  * protection here than in the client that it comes from.
  */
 
-import { readFileSync } from "node:fs";
-
-/** The `ssl` option of the driver. */
+/** The `ssl` option of the driver, without the files. */
 export type MysqlTlsOptions = {
   readonly rejectUnauthorized: boolean;
   readonly verifyIdentity: boolean;
-  readonly ca?: Buffer;
-  readonly cert?: Buffer;
-  readonly key?: Buffer;
 };
 
 /** "on" enables TLS, and lets another option choose the verification. */
@@ -55,7 +50,7 @@ export function isMysqlTlsOption(name: string): boolean {
 
 /** Returns undefined if TLS is off, which is the default only on loopback. */
 export function mysqlTlsOptions(options: URLSearchParams, isLoopback: boolean): MysqlTlsOptions | undefined {
-  const { ca, cert, key } = readFiles(options);
+  const { ca, cert } = parsePaths(options);
   const mode = readMode(options) ?? (isLoopback && (ca ?? cert) === undefined ? "off" : "verified");
   if (mode === "off") {
     if (cert !== undefined) throw new Error("a client certificate cannot be used with tls=off");
@@ -66,8 +61,15 @@ export function mysqlTlsOptions(options: URLSearchParams, isLoopback: boolean): 
   return {
     rejectUnauthorized: mode === "verified" || (ca !== undefined && !ignoresCa(options)),
     verifyIdentity: mode === "verified",
-    ...(ca && { ca }),
-    ...(cert && key && { cert, key }),
+  };
+}
+
+/** Returns the paths of the files that a connection with TLS uses. */
+export function mysqlTlsPaths(options: URLSearchParams): Partial<Record<keyof typeof FILE_OPTIONS, string>> {
+  const { ca, cert, key } = parsePaths(options);
+  return {
+    ...(ca !== undefined && !ignoresCa(options) && { ca }),
+    ...(cert !== undefined && key !== undefined && { cert, key }),
   };
 }
 
@@ -99,11 +101,11 @@ function parseMode(text: string): Mode {
   return mode;
 }
 
-function readFiles(options: URLSearchParams): Record<keyof typeof FILE_OPTIONS, Buffer | undefined> {
+function parsePaths(options: URLSearchParams): Record<keyof typeof FILE_OPTIONS, string | undefined> {
   const [ca, cert, key] = Object.entries(FILE_OPTIONS).map(([name, spellings]) => {
     const [path, ...others] = new Set(optionValues(options, spellings));
     if (others.length > 0) throw new Error(`the option "${name}" is specified more than once`);
-    return path === undefined ? undefined : readFileSync(path);
+    return path;
   });
   // Prisma's `sslcert` is the certificate of the authority. A client certificate always comes with a key.
   if (options.has("sslcert") && (ca ?? key) === undefined) return { ca: cert, cert: undefined, key };

@@ -6,6 +6,7 @@
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import type { DatabaseLogin } from "@holdfast/storage/shared";
 import type {
   JetStreamClient,
   JetStreamManager,
@@ -63,6 +64,7 @@ export class NatsClient {
   readonly #nats: NatsConnection;
   readonly #publisher: JetStreamClient;
   readonly #manager: JetStreamManager;
+  readonly #login: DatabaseLogin;
   /** The time of the last response or server switch. */
   #answeredAt = performance.now();
   /** The last known limit. The client has no server information while it reconnects. */
@@ -95,14 +97,20 @@ export class NatsClient {
     try {
       if (!address.allowOldServers) requireVersion(nats.info?.version ?? "0");
       const manager = await driver.jetstreamManager(nats, { timeout: REQUEST_MS, checkAPI: false });
-      return new NatsClient(driver, nats, manager);
+      return new NatsClient(driver, nats, manager, address.login);
     } catch (error) {
       await nats.close();
       throw error;
     }
   }
 
-  private constructor(driver: NatsDriver, nats: NatsConnection, manager: JetStreamManager) {
+  private constructor(
+    driver: NatsDriver,
+    nats: NatsConnection,
+    manager: JetStreamManager,
+    login: DatabaseLogin,
+  ) {
+    this.#login = login;
     this.#driver = driver;
     this.#nats = nats;
     this.#payloadBytesMax = nats.info?.max_payload ?? DEFAULT_PAYLOAD_BYTES;
@@ -237,6 +245,8 @@ export class NatsClient {
     } catch (error) {
       const code = natsErrorCode(error);
       const now = performance.now();
+      // The client reconnects in the background, so a failed handshake appears only as a request without a response.
+      if (code === undefined) this.#login.annotateError(error);
       // A partitioned server also rejects entries, so a rejection does not count as a healthy response.
       if (code !== undefined && NATS_WRONG_SEQUENCE_CODES.has(code)) throw error;
       if (code !== undefined && code !== UNAVAILABLE) this.#answeredAt = now;

@@ -108,6 +108,18 @@ describe("a NATS login", { skip: natsProgram() === undefined && "needs nats-serv
     await append(store, 2);
   });
 
+  it("treats a rejected or unreadable secret as temporary, unless it is in the URL", async (t) => {
+    const { host, file } = await start(t, withPassword("first"));
+    writeFileSync(file, "outdated");
+    for (const address of [
+      `ada@${host}?password-file=${file}`,
+      `${host}?creds=${file}`,
+      `${host}?creds=${file}-absent`,
+    ])
+      await assert.rejects(openNatsLogStore(`nats://${address}`), { name: "LogUnavailableError" });
+    await assert.rejects(openNatsLogStore(`nats://ada:outdated@${host}`), { name: "AuthorizationError" });
+  });
+
   it("rejects unusable and conflicting secrets without showing them", async (t) => {
     const { host, file } = await start(t, withPassword("first"));
     writeFileSync(file, "hunter2");

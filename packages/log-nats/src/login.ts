@@ -5,7 +5,8 @@
 
 import { readFileSync } from "node:fs";
 
-import type { Authenticator, ConnectionOptions } from "@nats-io/transport-node";
+import type { DatabaseLogin } from "@holdfast/storage/shared";
+import type { Authenticator, ConnectionOptions, TlsOptions } from "@nats-io/transport-node";
 
 import type { NatsDriver } from "./connection.ts";
 import type { ParsedNatsUrl } from "./server-address.ts";
@@ -13,12 +14,13 @@ import type { ParsedNatsUrl } from "./server-address.ts";
 /** The client reconnects ten times per second, which must not flood a secret manager. */
 const CALL_INTERVAL_MS = 1_000;
 const DEFAULT_PORT = 4222;
+const LOGIN_REJECTED = new Set(["AuthorizationError", "UserAuthenticationExpiredError"]);
 
-/** Returns the connection options, with the login from the credentials file, password file or password function. */
-export async function withNatsLogin(
-  driver: NatsDriver,
-  { connection, credsFile, readPassword }: ParsedNatsUrl,
-): Promise<ConnectionOptions> {
+/** Returns the connection options, with the TLS files and the login from the credentials file, password file or password function. */
+export async function withNatsLogin(driver: NatsDriver, address: ParsedNatsUrl): Promise<ConnectionOptions> {
+  const { credsFile, login } = address;
+  const { readPassword } = login;
+  const connection = { ...address.connection, ...(address.connection.tls && { tls: tlsOptions(login) }) };
   if (credsFile !== undefined)
     return { ...connection, authenticator: credsFileAuthenticator(driver, credsFile) };
   if (readPassword === undefined) return connection;
@@ -30,6 +32,26 @@ export async function withNatsLogin(
     ...anonymous,
     authenticator: () => (user === "" ? { auth_token: secret() } : { user, pass: secret() }),
   };
+}
+
+/** Makes a rejected login temporary if its secret can change. During a rotation, the secret and the server briefly disagree. */
+export function classifyNatsLoginError({ credsFile, login }: ParsedNatsUrl, error: Error): Error {
+  const canChange = (credsFile ?? login.readPassword) !== undefined;
+  return canChange && LOGIN_REJECTED.has(error.name) ? new SecretError(error.message) : error;
+}
+
+/** The client evaluates these getters at each handshake. Its own file options would fail while a file is being replaced. */
+function tlsOptions({ readTlsFiles }: DatabaseLogin): TlsOptions {
+  let files: ReturnType<typeof readTlsFiles> | undefined;
+  const read = (name: string): Buffer | undefined => {
+    // The getters of one handshake share a read, so that the certificate matches the key.
+    if (files === undefined) queueMicrotask(() => (files = undefined));
+    return (files ??= readTlsFiles())[name as keyof typeof files];
+  };
+  const getters = Object.keys(readTlsFiles()).map(
+    (name) => [name, { enumerable: true, get: () => read(name) }] as const,
+  );
+  return Object.defineProperties({}, Object.fromEntries(getters));
 }
 
 /** Each connection attempt reads the password for the following attempts. A read that hangs does not block later ones. */
@@ -61,13 +83,22 @@ function credsFileAuthenticator(driver: NatsDriver, file: string): Authenticator
 }
 
 function readCreds(driver: NatsDriver, file: string): Authenticator {
-  // The client's parser requires LF after every line, including the last one.
-  const text = `${readFileSync(file, "utf8")}\n`.replaceAll(/\s*\n\s*/g, "\n");
-  const authenticator = driver.credsAuthenticator(Buffer.from(text));
   try {
+    // The client's parser requires LF after every line, including the last one.
+    const text = `${readFileSync(file, "utf8")}\n`.replaceAll(/\s*\n\s*/g, "\n");
+    const authenticator = driver.credsAuthenticator(Buffer.from(text));
     authenticator();
-  } catch {
-    throw new Error(`${file} does not contain a NATS user JWT and its seed`);
+    return authenticator;
+  } catch (error) {
+    const { syscall, message } = error as NodeJS.ErrnoException;
+    throw new SecretError(
+      syscall === undefined ? `${file} does not contain a NATS user JWT and its seed` : message,
+    );
   }
-  return authenticator;
+}
+
+/** The Holdfast server recognizes this error by its `name` and retries. If the error persists, the server shows the hint. */
+class SecretError extends Error {
+  override readonly name = "LogUnavailableError";
+  readonly hint = "Check the password, token or credentials file.";
 }

@@ -26,7 +26,7 @@ import {
   type NatsDriver,
   REQUEST_MS,
 } from "./connection.ts";
-import { withNatsLogin } from "./login.ts";
+import { classifyNatsLoginError, withNatsLogin } from "./login.ts";
 import { parseNatsUrl } from "./server-address.ts";
 import { encodeSubjectToken, createNatsSharedFiles } from "./shared-files.ts";
 import { openNatsStreams, NATS_NO_STREAM_CODE, type NatsStreamNames } from "./streams.ts";
@@ -68,7 +68,9 @@ export async function openNatsLogStore(
   const driver = await loadDriver();
   const connection = await withNatsLogin(driver, parsed);
   const where = { ...parsed, connection, name: parsed.name + suffix };
-  await NatsClient.tryLogin(driver, where);
+  await NatsClient.tryLogin(driver, where).catch((error: Error) => {
+    throw classifyNatsLoginError(where, error);
+  });
   const writer = await NatsClient.open(driver, where);
   try {
     const { names, bytesMax } = await openNatsStreams(writer, where, inspect);

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 
 import {
   APPEND_TIMEOUT_OPTIONS,
+  type DatabaseLogin,
   type DatabasePasswordProvider,
   isDatabaseLoginOption,
   parseAppendTimeout,
@@ -23,7 +24,7 @@ export type ParsedNatsUrl = {
   readonly filesBytesMax?: number;
   readonly appendTimeoutMs?: number;
   readonly credsFile?: string;
-  readonly readPassword?: DatabasePasswordProvider;
+  readonly login: DatabaseLogin;
   /** Allows servers that are known to lose entries, for tests. */
   readonly allowOldServers: boolean;
 };
@@ -32,14 +33,13 @@ const PARTS = /^(nats|tls):\/\/(?:([^@/]*)@)?([^@/?]+)(?:\/([^?]*))?(?:\?(.*))?$
 const DEFAULT_NAME = "holdfast";
 const NAME = /^[A-Za-z0-9_-]{1,64}$/;
 const HOSTS = /^(?:(?:\[[^\]]+\]|[^:,]+)(?::\d+)?(?:,|$))+$/;
+const TLS_FILES = ["ca", "cert", "key"];
 const OPTIONS = [
   "replicas",
   "bytes-max",
   "files-bytes-max",
   "allow-old-servers",
-  "ca",
-  "cert",
-  "key",
+  ...TLS_FILES,
   "creds",
   "password-file",
   "connect-timeout",
@@ -60,15 +60,13 @@ export function parseNatsUrl(text: string, password?: DatabasePasswordProvider):
   );
   if (unknown !== undefined)
     throw new Error(`Unknown option "${unknown}" in the NATS URL. Valid options: ${OPTIONS.join(", ")}`);
-  const [caFile, certFile, keyFile] = ["ca", "cert", "key"].map((option) => options.get(option) ?? undefined);
-  const files = {
-    ...(caFile === undefined ? {} : { caFile }),
-    ...(certFile === undefined ? {} : { certFile }),
-    ...(keyFile === undefined ? {} : { keyFile }),
-  };
+  const tlsPaths = Object.fromEntries(
+    TLS_FILES.map((option) => [option, options.get(option) ?? ""] as const).filter(([, file]) => file !== ""),
+  );
   const servers = hosts.split(",");
   const credsFile = options.get("creds");
-  const { readPassword, timeoutMs } = parseDatabaseLogin(options, servers.length, password);
+  const secrets = parseDatabaseLogin(options, servers.length, password, tlsPaths);
+  const { readPassword, timeoutMs } = secrets;
   if (credsFile !== null && (login ?? readPassword) !== undefined)
     throw new Error('Option "creds" in the NATS URL cannot be combined with a user, password or token');
   // The default for a database is too long, because even a single NATS server can advertise others to fail over to.
@@ -83,7 +81,9 @@ export function parseNatsUrl(text: string, password?: DatabasePasswordProvider):
       ...(hasTimeout && { timeout: timeoutMs }),
       ...parseLogin(login),
       // Require TLS if the address asks for it. Otherwise the connection is encrypted only if the server offers TLS.
-      ...(scheme.toLowerCase() === "tls" || Object.keys(files).length > 0 ? { tls: files } : {}),
+      ...(scheme.toLowerCase() === "tls" || TLS_FILES.some((option) => options.has(option))
+        ? { tls: {} }
+        : {}),
     },
     name,
     replicas: numberOption(options, "replicas"),
@@ -91,7 +91,7 @@ export function parseNatsUrl(text: string, password?: DatabasePasswordProvider):
     ...(filesBytesMax !== undefined && { filesBytesMax }),
     ...(appendTimeoutMs !== undefined && { appendTimeoutMs }),
     ...(credsFile !== null && { credsFile: resolve(credsFile) }),
-    ...(readPassword && { readPassword }),
+    login: secrets,
     allowOldServers: options.has("allow-old-servers"),
   };
 }

@@ -98,8 +98,13 @@ const VACUUM_WARNERS = new Set(["GetNewTransactionId", "GetNewMultiXactId"]);
 /** SQLSTATE codes. */
 export const UNIQUE_VIOLATION = "23505";
 const INSUFFICIENT_PRIVILEGE = "42501";
-/** The codes with which PostgreSQL and PgBouncer reject a password. */
-const LOGIN_REJECTED = new Set(["28P01", "08P01"]);
+/**
+ * The codes with which a login is rejected. PostgreSQL uses the first for a password, and the second for a token that PAM or
+ * LDAP has rejected. Poolers and proxies also use the others.
+ */
+const LOGIN_REJECTED = new Set(["28P01", "28000", "08P01", "58000", "XX000"]);
+/** The PostgreSQL routine that rejects a connection because of pg_hba.conf, before it asks for a password. */
+const HBA_ROUTINE = "ClientAuthentication";
 /** The errors after which another host should be tried: a lock timeout, and a database that has become read-only. */
 const ELSEWHERE = new Set(["55P03", "25006"]);
 
@@ -161,7 +166,8 @@ export class PgConnection {
     // If the connection breaks between statements, the next statement opens a new one and reports any error.
     opening.then(
       (client) => client.on("error", () => this.#drop(opening)),
-      () => undefined,
+      // A proxy can reject a login with the severity of a rejected statement, after which `#query` keeps the connection.
+      () => this.#drop(opening),
     );
     return opening;
   }
@@ -182,10 +188,12 @@ export class PgConnection {
   }
 
   async #connectTo(connectionString: string, signal: AbortSignal): Promise<Client> {
-    const { timeoutMs, readPassword } = this.#login;
+    const { timeoutMs, readPassword, readTlsFiles, annotateError } = this.#login;
+    const { tls, sslnegotiation } = this.#address;
     const client = new this.#driver.Client({
       connectionString,
-      ...(this.#address.tls === undefined ? {} : { ssl: this.#address.tls }),
+      ...(tls !== undefined && { ssl: tls && { ...tls, ...readTlsFiles() } }),
+      ...(sslnegotiation !== undefined && { sslnegotiation: sslnegotiation as "postgres" | "direct" }),
       keepAlive: true,
     });
     client.on("error", () => undefined);
@@ -206,11 +214,12 @@ export class PgConnection {
       }
       await requireWrites(client, timeoutMs);
     } catch (error) {
+      annotateError(error);
       const reason = classifyError(client, error);
       endImmediately(client);
-      const { code = "", message } = error as NodeJS.ErrnoException;
+      const { code = "", message, routine } = error as NodeJS.ErrnoException & Notice;
       // During a rotation, the password's source and the database briefly disagree.
-      if (readPassword !== undefined && LOGIN_REJECTED.has(code))
+      if (readPassword !== undefined && LOGIN_REJECTED.has(code) && routine !== HBA_ROUTINE)
         throw new UnavailableError(message, { cause: error });
       throw reason;
     }

@@ -4,9 +4,6 @@
  * split into one URL per host.
  */
 
-import { readFileSync } from "node:fs";
-import { getCACertificates, type ConnectionOptions } from "node:tls";
-
 import { closestName } from "@holdfast/protocol";
 import {
   APPEND_TIMEOUT_OPTIONS,
@@ -16,13 +13,17 @@ import {
   parseDatabaseLogin,
 } from "@holdfast/storage/shared";
 
+import { parsePostgresTls, POSTGRES_TLS_OPTIONS, type PostgresTls } from "./tls-options.ts";
+
 export type ParsedPostgresUrl = {
   /** One URL for each host. */
   readonly urls: readonly string[];
   /** The schema of the log's tables, which lets several logs share a database. */
   readonly schema: string;
-  /** Set for `sslrootcert=system`, which the driver would treat as a file name. The driver handles all other options itself. */
-  readonly tls?: ConnectionOptions;
+  /** If this is set, `urls` have no TLS options. */
+  readonly tls?: PostgresTls["tls"];
+  /** The driver's option of the same name, which `urls` cannot have together with `tls`. */
+  readonly sslnegotiation?: string;
   readonly appendTimeoutMs?: number;
 };
 
@@ -61,34 +62,19 @@ export function parsePostgresUrl(text: string, suffix = ""): ParsedPostgresUrl {
     );
   const appendTimeoutMs = parseAppendTimeout(options);
   for (const ours of ["schema", "target_session_attrs", ...APPEND_TIMEOUT_OPTIONS]) options.delete(ours);
-  const trust = options.get("sslrootcert") === "system" ? { tls: takeSystemTls(options) } : {};
+  const [tls, sslnegotiation] = [parsePostgresTls(options)?.tls, options.get("sslnegotiation")];
+  if (tls !== undefined) for (const name of POSTGRES_TLS_OPTIONS) options.delete(name);
   const rest = options.size === 0 ? "" : `?${options}`;
   return {
     schema,
     urls: hosts.split(",").map((host) => `${scheme}${user}${host}${path}${rest}`),
-    ...trust,
+    ...(tls !== undefined && { tls, ...(sslnegotiation !== null && { sslnegotiation }) }),
     ...(appendTimeoutMs !== undefined && { appendTimeoutMs }),
   };
 }
 
 export function parsePostgresLogin(text: string, password?: DatabasePasswordProvider): DatabaseLogin {
   const [hosts = "", , query] = PARTS.exec(text.trim())?.slice(3) ?? [];
-  return parseDatabaseLogin(new URLSearchParams(query), hosts.split(",").length, password);
-}
-
-/**
- * Returns TLS options that trust the system's and Node's certificate authorities. Removes the URL parameters that would make
- * the driver ignore the returned options.
- */
-function takeSystemTls(options: URLSearchParams): ConnectionOptions {
-  const mode = options.get("sslmode");
-  if (mode === "disable" || mode === "no-verify")
-    throw new Error(`sslrootcert=system has no effect with sslmode=${mode}: use sslmode=verify-full`);
-  const [cert, key] = [options.get("sslcert"), options.get("sslkey")];
-  for (const name of ["ssl", "sslmode", "sslrootcert", "sslcert", "sslkey"]) options.delete(name);
-  return {
-    ca: [...getCACertificates("system"), ...getCACertificates("default")],
-    ...(cert === null ? {} : { cert: readFileSync(cert) }),
-    ...(key === null ? {} : { key: readFileSync(key) }),
-  };
+  const options = new URLSearchParams(query);
+  return parseDatabaseLogin(options, hosts.split(",").length, password, parsePostgresTls(options)?.paths);
 }

@@ -18,6 +18,37 @@ async function logIn(...login: Parameters<typeof openPostgresConnection>): Promi
   }
 }
 
+it("a rejected token is temporary with each code of a proxy, and every statement logs in again", async () => {
+  let [code, logins] = ["", 0];
+  await using proxy = createServer((socket) =>
+    socket
+      .on("error", () => undefined)
+      .once("data", () => {
+        logins++;
+        const fields = `SERROR\0C${code}\0Mrejected\0\0`;
+        socket.end(`E\0\0\0${String.fromCodePoint(fields.length + 4)}${fields}`);
+      }),
+  ).listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  const url = `postgres://ada:token@127.0.0.1:${proxy.address().port}/log`;
+  for (code of ["28P01", "28000", "08P01", "58000", "XX000"]) {
+    await assert.rejects(
+      logIn(url, () => "token"),
+      { name: "LogUnavailableError" },
+    );
+    const connection = await openPostgresConnection(url);
+    logins = 0;
+    await assert.rejects(connection.query("SELECT 1"), { code });
+    await assert.rejects(connection.query("SELECT 1"), { code });
+    assert.equal(logins, 2);
+  }
+  code = "3D000";
+  await assert.rejects(
+    logIn(url, () => "token"),
+    { code },
+  );
+});
+
 describe("logins to PostgreSQL", { skip: postgresPrograms() === undefined && "needs PostgreSQL" }, () => {
   let server: PostgresServer;
   before(
@@ -43,6 +74,22 @@ describe("logins to PostgreSQL", { skip: postgresPrograms() === undefined && "ne
       assert.deepEqual(target, { host: server.folder, port: server.port, user: "ada" });
       return token;
     });
+  });
+
+  it("a token that PAM rejects is temporary, but a rejection by pg_hba.conf is not", async () => {
+    server.query("CREATE ROLE iam LOGIN; CREATE ROLE blocked LOGIN");
+    const rules = ["iam 127.0.0.1/32 pam", "blocked 127.0.0.1/32 reject", "all 127.0.0.1/32 trust"];
+    writeFileSync(join(server.folder, "pg_hba.conf"), rules.map((rule) => `host all ${rule}\n`).join(""));
+    server.query("SELECT pg_reload_conf()");
+    const fail = (user: string) =>
+      until(() =>
+        logIn(`${server.url().replace("postgres@", `${user}@`)}?connect_timeout=60`, () => "token").catch(
+          (error) => error,
+        ),
+      );
+    const [rejected, blocked] = [await fail("iam"), await fail("blocked")];
+    assert.deepEqual([rejected.name, rejected.cause.code], ["LogUnavailableError", "28000"]);
+    assert.deepEqual([blocked.name, blocked.code], ["error", "28000"]);
   });
 
   it("connect_timeout limits the login", async () => {

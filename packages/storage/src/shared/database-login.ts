@@ -1,7 +1,10 @@
-/** The login options that the PostgreSQL and MySQL backends have in common: the password's source and the connection timeout. */
+/** The login options that the log backends have in common: the password's source, the TLS files and the connection timeout. */
 
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { readFileSync, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
+import { createSecureContext } from "node:tls";
 
 /** Returns the password or token for a new connection. An IAM token is valid for only one host, port and user. */
 export type DatabasePasswordProvider = (login: {
@@ -10,11 +13,21 @@ export type DatabasePasswordProvider = (login: {
   readonly user: string;
 }) => string | Promise<string>;
 
+/** The PEM files of the certificate authorities, the client certificate and its key. */
+type TlsFiles<Value> = { readonly ca?: Value; readonly cert?: Value; readonly key?: Value };
+
 export type DatabaseLogin = {
   /** The limit for a login to one host. */
   readonly timeoutMs: number;
   /** Undefined if the URL's password applies. Always settles, and rejects only with a temporary error. */
   readonly readPassword: DatabasePasswordProvider | undefined;
+  /**
+   * Returns the files for a new connection. While a file is being replaced, its last valid content applies. Throws a
+   * temporary error if there is none, so it never throws after it has succeeded once.
+   */
+  readonly readTlsFiles: () => TlsFiles<Buffer>;
+  /** Extends the message of a connection's error if the last valid content of a TLS file is in use, because it may have expired. */
+  readonly annotateError: (error: unknown) => void;
 };
 
 /** The minimum is also the default for several hosts, because an outage is reported only after every host has failed. */
@@ -34,6 +47,7 @@ export function parseDatabaseLogin(
   options: URLSearchParams,
   hostCount: number,
   provider?: DatabasePasswordProvider,
+  tlsPaths: TlsFiles<string> = {},
 ): DatabaseLogin {
   const timeoutMs = parseTimeout(options) ?? (hostCount > 1 ? TIMEOUT_MS_MIN : SINGLE_HOST_TIMEOUT_MS);
   const [, path] = [...options].find(([name]) => PASSWORD_FILE_OPTION.test(name)) ?? [];
@@ -41,6 +55,7 @@ export function parseDatabaseLogin(
   return {
     timeoutMs,
     readPassword: source && guardProvider(source, Math.max(timeoutMs, PASSWORD_TIMEOUT_MS_MIN)),
+    ...tlsFileReader(tlsPaths),
   };
 }
 
@@ -91,4 +106,85 @@ function guardProvider(provider: DatabasePasswordProvider, timeoutMs: number): D
 /** The Holdfast server recognizes this error by its `name`, and retries. */
 class PasswordUnavailableError extends Error {
   override readonly name = "LogUnavailableError";
+}
+
+/** The authorities are renewed independently of the client certificate, which is valid only together with its key. */
+function tlsFileReader({
+  ca,
+  ...pair
+}: TlsFiles<string>): Pick<DatabaseLogin, "readTlsFiles" | "annotateError"> {
+  const groups = [new TlsFileGroup(ca === undefined ? {} : { ca }), new TlsFileGroup(pair)];
+  return {
+    readTlsFiles: () => groups.reduce((files, group) => ({ ...files, ...group.read() }), {}),
+    annotateError(error) {
+      for (const { problem } of groups)
+        if (problem !== undefined && error instanceof Error && !error.message.includes(problem))
+          error.message += `. The previous TLS files are still in use, because ${problem}`;
+    },
+  };
+}
+
+/** Files that are replaced together. Reads are synchronous, because the NATS client cannot wait for its options. */
+class TlsFileGroup {
+  /** The reason why the last `read` returned the previous content. */
+  problem: string | undefined;
+  readonly #paths: ReadonlyArray<readonly [keyof TlsFiles<string>, string]>;
+  #last: TlsFiles<Buffer> | undefined;
+
+  constructor(paths: TlsFiles<string>) {
+    // Symbolic links stay unresolved, because Kubernetes replaces a secret by changing one.
+    this.#paths = Object.entries(paths).map(([name, path]) => [name as keyof typeof paths, resolve(path)]);
+  }
+
+  read(): TlsFiles<Buffer> {
+    try {
+      this.#last = this.#readValid();
+      this.problem = undefined;
+    } catch (error) {
+      const problem = `${this.#paths.map(([, path]) => path).join(" and ")} cannot be used: ${(error as Error).message}`;
+      if (this.#last === undefined) throw new TlsFileError(problem);
+      this.problem = problem;
+    }
+    return this.#last;
+  }
+
+  #readValid(): TlsFiles<Buffer> {
+    const files: TlsFiles<Buffer> = Object.fromEntries(
+      this.#paths.map(([name, path]) => {
+        const last = this.#last?.[name];
+        // A second read from a pipe would block the process.
+        return [name, last !== undefined && !statSync(path).isFile() ? last : readFileSync(path)];
+      }),
+    );
+    const { ca, cert, key } = files;
+    if (ca !== undefined) requireCertificates(ca);
+    if (cert !== undefined && key !== undefined) requireKeyPair(cert, key);
+    return files;
+  }
+}
+
+/** Node accepts an empty or truncated list of certificates without an error. */
+function requireCertificates(pem: Buffer): void {
+  const text = pem.toString();
+  if (
+    !/-----END [A-Z0-9 ]*CERTIFICATE-----/.test(text) ||
+    text.lastIndexOf("-----BEGIN") > text.lastIndexOf("-----END")
+  )
+    throw new Error("the certificate file is incomplete or not in PEM format");
+}
+
+function requireKeyPair(cert: Buffer, key: Buffer): void {
+  requireCertificates(cert);
+  if (!/-----END [A-Z ]*PRIVATE KEY-----/.test(key.toString()))
+    throw new Error("the key file is incomplete or not in PEM format");
+  if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)))
+    throw new Error("the key does not match the certificate");
+  // A driver would otherwise throw the remaining errors, such as a key that is too short, during its handshake.
+  createSecureContext({ cert, key });
+}
+
+/** The Holdfast server recognizes this error by its `name` and retries. If the error persists, the server shows the hint. */
+class TlsFileError extends Error {
+  override readonly name = "LogUnavailableError";
+  readonly hint = "Check the TLS files that the address names.";
 }

@@ -20,6 +20,13 @@ test("a rejection by the log's backend comes with a suggested fix", () => {
     [{ code: "HANDSHAKE_SSL_ERROR" }, /tls=verify-ca/],
     [{ cause: { code: "SELF_SIGNED_CERT_IN_CHAIN" } }, /sslrootcert=FILE/],
     [{ code: "ERR_TLS_CERT_ALTNAME_INVALID" }, /must match the server's certificate/],
+    [{ code: "UNABLE_TO_VERIFY_LEAF_SIGNATURE" }, /sslmode=require also verifies/],
+    [
+      { code: "28000", message: 'no pg_hba.conf entry for host "10.0.0.1", no encryption' },
+      /sslmode=verify-full/,
+    ],
+    [{ code: "08P01", message: "SSL required" }, /sslmode=verify-full/],
+    [{ message: "The server does not support SSL connections" }, /sslmode=disable/],
     [{ code: "28P01", message: 'password authentication failed for user "certificates"' }, /the password/],
   ] as const)
     assert.match(backendErrorHint(error), hint);

@@ -48,10 +48,18 @@ export class LogUnreachableError extends Error {
   override readonly name = "LogUnreachableError";
 }
 
+/** The `config-invalid` errors whose cause can be a renewal in progress, such as a missing certificate file. */
+const renewalErrors = new WeakSet<object>();
+
+/** Returns true if an error of `openSharedLog` or `awaitLogRequest` can resolve without a change to the settings. */
+export function isTemporaryLogError(error: unknown): error is Error {
+  return error instanceof LogUnreachableError || renewalErrors.has(error as object);
+}
+
 export const LOG_RESTORE_HINT =
   "Replace the main log and the logs of all partitions with a backup from one point in time, or restore a Holdfast backup.";
 
-/** The name of the error that Holdfast's own backend packages throw for a temporary failure. */
+/** The name of the error that Holdfast's own backend packages throw for a temporary failure. If it has a `hint`, a failure that persists is a configuration error. */
 const UNAVAILABLE = "LogUnavailableError";
 /** The name of their error for a problem that an operator must fix. That error has a `hint`. */
 const SETUP = "LogSetupError";
@@ -91,19 +99,29 @@ const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
     "The database user needs these privileges: GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON name.* TO user.",
   ],
   [/^ER_SECURE_TRANSPORT_REQUIRED$/, "Add tls=verified to the address."],
-  [/^ENOENT$/, "Check the file that the address names."],
   [/^HANDSHAKE_NO_SSL_SUPPORT$/, "Enable TLS in the database, or add tls=off to the address."],
   [
     /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|^HANDSHAKE_SSL_ERROR$/,
     "The host name in the address must match the server's certificate. If a private CA signed the certificate, add the CA's certificate: " +
-      "sslrootcert=FILE for PostgreSQL, ca=FILE for MySQL and NATS. For a MySQL certificate without the host name, also add tls=verify-ca.",
+      "sslrootcert=FILE for PostgreSQL, ca=FILE for MySQL and NATS. For a MySQL certificate without the host name, also add tls=verify-ca. " +
+      "For PostgreSQL, sslmode=require also verifies the certificate, and sslmode=no-verify only encrypts.",
   ],
+];
+
+/** Suggested fixes for PostgreSQL and its proxies, which have no error codes for these problems. */
+const MESSAGE_HINTS: ReadonlyArray<readonly [RegExp, string]> = [
+  [
+    /no encryption|SSL off|(SSL|TLS)( connection is)? required|requires (SSL|TLS)|connection is insecure/,
+    "The connection is not encrypted. If the database requires TLS, add sslmode=verify-full to the address. Otherwise, check its pg_hba.conf.",
+  ],
+  [/does not support SSL/, "Enable TLS in the database, or use sslmode=disable in the address."],
 ];
 
 /** Returns a suggested fix for a backend's error, or for its cause. */
 export function backendErrorHint(error: unknown): string {
-  const { code = "", cause } = Object(error) as NodeJS.ErrnoException;
-  const [, hint] = HINTS.find(([codes]) => codes.test(code)) ?? [];
+  const { code = "", message = "", cause } = Object(error) as Partial<NodeJS.ErrnoException>;
+  const [, hint] =
+    HINTS.find(([codes]) => codes.test(code)) ?? MESSAGE_HINTS.find(([text]) => text.test(message)) ?? [];
   if (hint === undefined && cause !== undefined) return backendErrorHint(cause);
   return hint ?? "Check the address and the password. Nothing was changed.";
 }
@@ -186,6 +204,11 @@ export async function openSharedLog(
     const { name, hint = "" } = error as NodeJS.ErrnoException & { readonly hint?: string };
     const message = `The shared log in ${backend.name} cannot be opened: ${reason}`;
     if (name === SETUP) throw configError(message, hint);
+    if (name === UNAVAILABLE && hint !== "") {
+      const failure = configError(message, hint);
+      renewalErrors.add(failure);
+      throw failure;
+    }
     if (isLogBackendUnreachable(error))
       throw new LogUnreachableError(`The shared log in ${backend.name} is unreachable: ${reason}`, {
         cause: error,

@@ -20,7 +20,7 @@ import { loadIdentityKey, identityKeyPath } from "../../runtime/index.ts";
 import type { LoadedConfig } from "./config.ts";
 import { requireSameLog } from "./member-data-directory.ts";
 import {
-  LogUnreachableError,
+  isTemporaryLogError,
   openSharedLog,
   awaitLogRequest,
   wrapBackendErrors,
@@ -45,8 +45,8 @@ export const SHARED_LOG_DIR_GENERATION = 0;
 type LogAddress = { readonly url: string; readonly open?: typeof openSharedLog };
 
 /**
- * Opens a shared log and runs `check`, retrying briefly if the backend is unreachable. The backend may still be starting, or
- * several servers may be creating the log concurrently.
+ * Opens a shared log and runs `check`, retrying briefly if the backend is unreachable. The backend may still be starting, a
+ * secret may be in the middle of its renewal, or several servers may be creating the log concurrently.
  */
 export async function openLogWithRetries<Result>(
   {
@@ -70,7 +70,7 @@ export async function openLogWithRetries<Result>(
       return [entries, await check(wrapBackendErrors(entries))];
     } catch (error) {
       await entries?.close();
-      if (!(error instanceof LogUnreachableError) || performance.now() > (until ?? Infinity)) throw error;
+      if (!isTemporaryLogError(error) || performance.now() > (until ?? Infinity)) throw error;
       if (until === undefined) {
         log.warn(`${error.message}. Retrying for up to ${RETRY_TIMEOUT_MS / 1_000} seconds`);
         until = performance.now() + RETRY_TIMEOUT_MS;
