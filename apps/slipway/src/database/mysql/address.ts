@@ -17,7 +17,7 @@ export interface MysqlAddress {
   readonly database: string;
   /** The TLS mode. With "verified", the server's certificate must match the host. */
   readonly tls: (typeof TLS_MODES)[number];
-  /** PEM certificates to trust instead of the default certificate authorities. */
+  /** PEM certificates to trust instead of the default certificate authorities, at startup. New connections use `currentMysqlCa`. */
   readonly ca?: string;
   /** The absolute path from which `ca` was read. */
   readonly caFile?: string;
@@ -37,6 +37,8 @@ const FORM =
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i;
 /** The password that each address last read from its file. */
 const lastPasswords = new WeakMap<MysqlAddress, string>();
+/** The authorities that each address last read from its file. */
+const lastAuthorities = new WeakMap<MysqlAddress, string>();
 
 /** Parses a MySQL URL. File paths are relative to `folder`. Error messages complete the sentence "--database …". */
 export function parseSlipwayMysqlUrl(text: string, folder: string): MysqlAddress {
@@ -99,15 +101,28 @@ function parseLoginOptions(
 
 /** Reads the password file again. While the file is missing or empty, the last password applies. */
 export function currentMysqlPassword(address: MysqlAddress): string {
-  const password = address.passwordFile === undefined ? "" : rereadPassword(address.passwordFile);
+  const password = address.passwordFile === undefined ? "" : trimPassword(rereadFile(address.passwordFile));
   if (password !== "") lastPasswords.set(address, password);
   return lastPasswords.get(address) ?? address.password;
 }
 
-function rereadPassword(path: string): string {
+/** Reads the file of the authorities again. While the file is missing or incomplete, its last complete content applies. */
+export function currentMysqlCa(address: MysqlAddress): {
+  readonly ca: string | undefined;
+  readonly isStale: boolean;
+} {
+  if (address.caFile === undefined) return { ca: address.ca, isStale: false };
+  const text = rereadFile(address.caFile);
+  const isComplete =
+    text.lastIndexOf("-----END CERTIFICATE-----") > text.lastIndexOf("-----BEGIN CERTIFICATE-----");
+  if (isComplete) lastAuthorities.set(address, text);
+  return { ca: lastAuthorities.get(address) ?? address.ca, isStale: !isComplete };
+}
+
+function rereadFile(path: string): string {
   try {
     // A second read from a pipe would block the process.
-    return statSync(path).isFile() ? trimPassword(readFileSync(path, "utf8")) : "";
+    return statSync(path).isFile() ? readFileSync(path, "utf8") : "";
   } catch {
     return "";
   }

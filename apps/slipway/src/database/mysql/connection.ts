@@ -26,7 +26,7 @@ import {
   type DatabaseOwnerRow,
 } from "./ownership.ts";
 import { isDdlAlreadyApplied, toDatabaseError } from "./server-errors.ts";
-import { MysqlSession, type MysqlResult } from "./session.ts";
+import { awaitsPasswordRotation, MysqlSession, type MysqlResult } from "./session.ts";
 
 const RETRY_MS = 50;
 const RETRY_MS_MAX = 1_000;
@@ -168,7 +168,7 @@ export class ReconnectingMysqlClient {
     work: (session: MysqlSession) => Promise<Result>,
     isStart = false,
   ): Promise<Result> {
-    const { onWait } = this.#options;
+    const { address, onWait } = this.#options;
     for (let waitMs = 0; !this.#isClosed; waitMs = Math.min(Math.max(2 * waitMs, RETRY_MS), RETRY_MS_MAX)) {
       try {
         const result = await work(this.#session ?? (await this.#connect().catch(asDatabaseError)));
@@ -183,7 +183,7 @@ export class ReconnectingMysqlClient {
         this.#drop();
         if (this.#isClosed) break;
         const isFinal = problem.code === "database_refused" && (isStart || this.#opened === undefined);
-        if (onWait === undefined || isFinal) throw problem;
+        if (onWait === undefined || (isFinal && !awaitsPasswordRotation(address))) throw problem;
         this.#isWaiting = true;
         onWait(problem);
       }

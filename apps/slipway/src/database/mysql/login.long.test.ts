@@ -3,11 +3,18 @@ import { rmSync, writeFileSync } from "node:fs";
 import { it } from "node:test";
 
 import { isSharedLogEmpty } from "@holdfast/server";
-import { freePort, startMysqlTokenServer, startSlowProxy, TemporaryDirectory } from "@holdfast/testkit";
+import {
+  freePort,
+  makeCertificate,
+  startMysqlTokenServer,
+  startSlowProxy,
+  TemporaryDirectory,
+} from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
 import { parseSlipwayMysqlUrl, toSharedLogUrl } from "./address.ts";
 import { AutocommitClient } from "./autocommit-client.ts";
+import { ReconnectingMysqlClient } from "./connection.ts";
 
 // The host "127.1" is loopback, but Slipway treats it as remote.
 
@@ -56,4 +63,56 @@ it("applies the login options to the database and to the shared log", { skip: la
 
   rmSync(folder.file("password"));
   await logIn(addresses[1]);
+});
+
+it("retries a rejected token at startup, and then reports the denial", async () => {
+  using folder = new TemporaryDirectory();
+  writeFileSync(folder.file("token"), "outdated");
+  const start = async (denial) => {
+    await using server = await startMysqlTokenServer({ denial });
+    const address = parseSlipwayMysqlUrl(
+      `mysql://ada@127.0.0.1:${server.port}/x?password-file=token`,
+      folder.path,
+    );
+    const client = new ReconnectingMysqlClient({ address, onWait: () => undefined });
+    await assert.rejects(client.check(), { code: "database_refused", message: /denied access/ });
+    assert.ok(server.tokens.length > 1);
+  };
+  await Promise.all(
+    [
+      [1045, "28000"],
+      [1698, "28000"],
+      [9013, "28000"],
+    ].map(start),
+  );
+});
+
+it("reads the certificate authorities at each connection", { skip: lacksMariadb() }, async () => {
+  using folder = new TemporaryDirectory();
+  const issue = (name: string): string => {
+    const issuer = makeCertificate({ names: [name] });
+    const { cert, key } = makeCertificate({ names: ["127.0.0.1"], issuer });
+    writeFileSync(folder.file("cert"), cert);
+    writeFileSync(folder.file("key"), key);
+    return issuer.cert;
+  };
+  const ca = folder.file("ca");
+  writeFileSync(ca, issue("first"));
+  await using server = await MariadbServer.start(
+    folder.path,
+    ["cert", "key"].map((name) => `--ssl-${name}=${folder.file(name)}`),
+  );
+  const address = parseSlipwayMysqlUrl(`${await server.createDatabase()}?ca=ca`, folder.path);
+  await logIn(address);
+
+  const renewed = issue("second");
+  await server.restart();
+  await assert.rejects(logIn(address), { code: "database_away", message: /"ca" file does not verify it/ });
+  writeFileSync(ca, renewed.slice(0, -40));
+  await assert.rejects(logIn(address), { code: "database_away", message: /missing or incomplete/ });
+  writeFileSync(ca, renewed);
+  await logIn(address);
+  assert.equal(await isSharedLogEmpty(toSharedLogUrl(address)), true);
+  rmSync(ca);
+  await logIn(address);
 });

@@ -20,12 +20,14 @@ const TRANSIENT: readonly (readonly [string, readonly number[]])[] = [
   ["its cluster is not accepting writes", [1047, 1180, 3098, 3100, 3101, 2003, 2006, 2013, 9001]],
 ];
 
+const ACCESS_DENIED = [
+  [1045, 1130, 1698, 1820, 1862, 3118, 4151],
+  "The database denied access to this user.",
+  'Check the user name and password, whether the user may connect from this machine, and whether TLS is required. Write "%" in a password as "%25".',
+] as const;
+
 const REJECTIONS: readonly (readonly [readonly number[], string, string])[] = [
-  [
-    [1045, 1130, 1698, 1820, 1862, 3118, 4151],
-    "The database denied access to this user.",
-    'Check the user name and password, whether the user may connect from this machine, and whether TLS is required. Write "%" in a password as "%25".',
-  ],
+  ACCESS_DENIED,
   [[3159], "The database accepts only TLS connections.", "Add ?tls=verified or ?ca=FILE to the URL."],
   [[1049], "The database does not exist on the server.", "To create it, run: CREATE DATABASE name"],
   [
@@ -61,7 +63,8 @@ export function toDatabaseError(error: unknown): DatabaseError | undefined {
   const has = (numbers: readonly number[]): boolean => numbers.includes(Number(errno));
   const passing = TRANSIENT.find(([, numbers]) => has(numbers));
   if (passing !== undefined) return dbUnavailableError(passing[0]);
-  const [, ...rejection] = REJECTIONS.find(([numbers]) => has(numbers)) ?? [];
+  const [, ...rejection] =
+    REJECTIONS.find(([numbers]) => has(numbers)) ?? (isLoginRejected(error) ? ACCESS_DENIED : []);
   if (rejection.length > 0) return dbRejectedError(...(rejection as string[]));
   if (code === "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED")
     return dbRejectedError(
@@ -83,7 +86,7 @@ export function toDatabaseError(error: unknown): DatabaseError | undefined {
       "The database does not support TLS.",
       "Enable TLS on the database server, or add ?tls=off to the URL.",
     );
-  if (code === "HANDSHAKE_SSL_ERROR" && /certificate|cert's/i.test(String(message))) {
+  if (isCertificateUntrusted(error)) {
     const help =
       "The certificate must match the host name. If a private CA signed it, add ?ca=FILE to the URL.";
     return dbRejectedError("The database's certificate is not trusted.", String(message), help);
@@ -92,6 +95,17 @@ export function toDatabaseError(error: unknown): DatabaseError | undefined {
   return dbUnavailableError(
     typeof code === "string" ? (NETWORK[code] ?? `${DB_LOST_REASON} (${code})`) : DB_LOST_REASON,
   );
+}
+
+/** Returns true if the server or a proxy has rejected the password or token. Proxies also use their own error numbers. */
+export function isLoginRejected(error: unknown): boolean {
+  const { errno, sqlState } = asRecord(error);
+  return errno === 1045 || errno === 1698 || sqlState === "28000";
+}
+
+export function isCertificateUntrusted(error: unknown): boolean {
+  const { code, message } = asRecord(error);
+  return code === "HANDSHAKE_SSL_ERROR" && /certificate|cert's/i.test(String(message));
 }
 
 export function isDdlAlreadyApplied(error: unknown): boolean {

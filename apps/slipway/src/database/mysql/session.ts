@@ -3,8 +3,14 @@ import { connect, type Socket } from "node:net";
 import { createConnection, type Connection, type ResultSetHeader } from "mysql2";
 
 import { dbRejectedError } from "../database-error.ts";
-import { currentMysqlPassword, isLocalMysql, type MysqlAddress } from "./address.ts";
-import { dbUnavailableError, DB_LOST_REASON, DB_READ_ONLY_REASON } from "./server-errors.ts";
+import { currentMysqlCa, currentMysqlPassword, isLocalMysql, type MysqlAddress } from "./address.ts";
+import {
+  dbUnavailableError,
+  DB_LOST_REASON,
+  DB_READ_ONLY_REASON,
+  isCertificateUntrusted,
+  isLoginRejected,
+} from "./server-errors.ts";
 
 /** A server that does not respond within this time is considered hung. */
 export const MYSQL_TIMEOUT_MS = 10_000;
@@ -20,8 +26,18 @@ const SETTINGS = `set session sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTI
   foreign_key_checks = 1, sql_safe_updates = 0, sql_select_limit = 18446744073709551615,
   wait_timeout = ${MYSQL_IDLE_S}, innodb_lock_wait_timeout = 5, lock_wait_timeout = 5`;
 
-/** The addresses whose password file has worked. A later denial is a rotation in progress, not a wrong setting. */
-const provenPasswordFiles = new WeakSet<MysqlAddress>();
+/** How long a start retries a password file that the server rejects. */
+const ROTATION_WAIT_MS = 10_000;
+
+/** The addresses whose files have worked. A later failure of the login is a rotation in progress, not a wrong setting. */
+const provenAddresses = new WeakSet<MysqlAddress>();
+/** The time at which the server first rejected the password file of an address that has never worked. */
+const firstDenials = new WeakMap<MysqlAddress, number>();
+
+/** Returns true if a start should be retried, because the password file and the server may disagree only briefly. */
+export function awaitsPasswordRotation(address: MysqlAddress): boolean {
+  return performance.now() - (firstDenials.get(address) ?? -Infinity) < ROTATION_WAIT_MS;
+}
 
 export type MysqlRow = Readonly<Record<string, unknown>>;
 
@@ -38,13 +54,16 @@ export class MysqlSession {
   readonly #connection: Connection;
   readonly #idleMs: number;
   readonly #loginMs: number;
+  readonly #isCaStale: boolean;
   #loss: Error | undefined = undefined;
   #onLoss: ((error: Error) => void) | undefined = undefined;
   #bytesMax = Number.POSITIVE_INFINITY;
   #version = "";
 
   constructor(address: MysqlAddress, idleMs = MYSQL_TIMEOUT_MS) {
-    const { host, port, user, database, tls, ca, socket, connectTimeoutS } = address;
+    const { host, port, user, database, tls, socket, connectTimeoutS } = address;
+    const { ca, isStale } = currentMysqlCa(address);
+    this.#isCaStale = isStale;
     const [password, isLocal] = [currentMysqlPassword(address), isLocalMysql(address)];
     this.#address = address;
     this.#idleMs = idleMs;
@@ -91,11 +110,9 @@ export class MysqlSession {
 
   /** Resolves when the user is authenticated and the server accepts writes. */
   async begin(): Promise<void> {
-    await this.run(SETTINGS, [], this.#loginMs).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== "ER_ACCESS_DENIED_ERROR" || !provenPasswordFiles.has(this.#address)) throw error;
-      throw dbUnavailableError("it denied access with the password in the password file");
-    });
-    if (this.#address.passwordFile !== undefined) provenPasswordFiles.add(this.#address);
+    await this.run(SETTINGS, [], this.#loginMs).catch((error: unknown) => this.#failLogin(error));
+    provenAddresses.add(this.#address);
+    firstDenials.delete(this.#address);
     const { version, bytes } = await this.row("select version() as version, @@max_allowed_packet as bytes");
     this.#version = String(version);
     this.#bytesMax = Number(bytes);
@@ -160,6 +177,22 @@ export class MysqlSession {
 
   drop(): void {
     this.#lose(dbUnavailableError(DB_LOST_REASON));
+  }
+
+  #failLogin(error: unknown): never {
+    const address = this.#address;
+    const isProven = provenAddresses.has(address);
+    if (address.passwordFile !== undefined && isLoginRejected(error)) {
+      if (isProven) throw dbUnavailableError("it denied access with the password in the password file");
+      if (!firstDenials.has(address)) firstDenials.set(address, performance.now());
+    }
+    if (address.caFile !== undefined && isProven && isCertificateUntrusted(error)) {
+      const reason = this.#isCaStale
+        ? 'the "ca" file is missing or incomplete'
+        : 'the "ca" file does not verify it';
+      throw dbUnavailableError(`its certificate is not trusted, because ${reason}`);
+    }
+    throw error;
   }
 
   #lose(error: Error): void {

@@ -12,6 +12,7 @@ import type { DbAvailability } from "../../database/availability.ts";
 import { DatabaseError } from "../../database/database-error.ts";
 import { currentMysqlPassword, toSharedLogUrl } from "../../database/mysql/address.ts";
 import { AutocommitClient } from "../../database/mysql/autocommit-client.ts";
+import { awaitsPasswordRotation } from "../../database/mysql/session.ts";
 import { listenerUrl, listenOnFreePort } from "../../network/listen.ts";
 import { UsageError, type Config } from "../../platform/config.ts";
 import { identifyDatabase } from "../../platform/database/database-identity.ts";
@@ -179,7 +180,8 @@ export class Replica {
         this.#joinedDatabase ??= await identifyDatabase(this.#config.database, (text) => client.run(text));
         return installation;
       } catch (error) {
-        if (!(error instanceof DatabaseError) || error.code !== "database_away") throw error;
+        const isRotating = [this.#config.database, this.#config.sharedLog].some(awaitsPasswordRotation);
+        if (!(error instanceof DatabaseError) || (error.code !== "database_away" && !isRotating)) throw error;
         if (error.message === reported) continue;
         reported = error.message;
         onDatabase?.(error.reason);
