@@ -2,7 +2,7 @@
 
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 
 import { freePort } from "@holdfast/testkit";
@@ -70,6 +70,11 @@ export class S3Server implements AsyncDisposable {
 
   addBucket(name: string): void {
     mkdirSync(join(this.#directory, name));
+  }
+
+  emptyBucket(name: string): void {
+    rmSync(join(this.#directory, name), { recursive: true });
+    this.addBucket(name);
   }
 
   /** Returns the keys of a bucket's complete objects. */

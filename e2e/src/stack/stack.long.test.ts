@@ -8,6 +8,7 @@ import { byDepth, IS_UPDATING, until, writeSection } from "@holdfast/testkit";
 import { lacksMariadb } from "@holdfast/testkit/mariadb";
 import { lacksMysql } from "@holdfast/testkit/mysql-pair";
 
+import { lacksRelease } from "../../../tools/compatibility/testing/releases.ts";
 import { lacksGo } from "../../../tools/go/testing/go-checks.ts";
 import { debianArchive, debianMissing } from "../../../tools/package/docker/testing/debian.ts";
 import { dockerMissing } from "../servers/docker.ts";
@@ -20,6 +21,7 @@ import { judge, readBooks } from "./testing/books.ts";
 import { PAGE, readPageCommands } from "./testing/example-page.ts";
 import { interruptCommit } from "./testing/faults.ts";
 import { copyExample } from "./testing/go-image.ts";
+import { buildPreviousRelease, PREVIOUS_RELEASE } from "./testing/previous-release.ts";
 import { releaseWith, REMOVALS } from "./testing/releases.ts";
 import { SITUATIONS } from "./testing/situations.ts";
 import { Stack } from "./testing/stack.ts";
@@ -27,6 +29,7 @@ import { Traffic } from "./testing/traffic.ts";
 
 const skip =
   lacksGo ??
+  lacksRelease(PREVIOUS_RELEASE.commit) ??
   nodeMissing() ??
   dockerMissing() ??
   debianMissing() ??
@@ -37,7 +40,7 @@ const skip =
   (s3Program() === undefined && S3_MISSING);
 if (!skip) {
   // The namespace has no network for downloads.
-  if (!isInNetns()) await Promise.all([debianArchive(), copyExample()]);
+  if (!isInNetns()) await Promise.all([debianArchive(), copyExample(), buildPreviousRelease()]);
   await enterNetns();
 }
 

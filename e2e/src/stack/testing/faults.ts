@@ -69,13 +69,17 @@ export async function arrangePods(stack: Stack, leaderNode: "first" | "second"):
   ).values())
     if (pods[0] !== undefined && pods.every(({ node }) => node === pods[0]?.node))
       await move(pods[0], pods[0].node);
-  // A handover cannot choose the successor.
+  await moveLeader(stack, ({ node }) => node === stack.services.nodes[leaderNode].name);
+}
+
+/** Repeats a handover, which cannot choose the successor, until the leader's pod matches. */
+export async function moveLeader(stack: Stack, matches: (pod: Pod) => boolean): Promise<void> {
   const isLeaderThere = async () => {
-    if ((await stack.leader()).node === stack.services.nodes[leaderNode].name) return true;
+    if (matches(await stack.leader())) return true;
     await stack.holdfast("cluster hand-over");
     return false;
   };
-  await until(isLeaderThere, `a leader on the ${leaderNode} node`, { pauseMs: 1_000, msMax: 600_000 });
+  await until(isLeaderThere, "a leader in the chosen pod", { pauseMs: 1_000, msMax: 600_000 });
 }
 
 const LOCKS_OF_SESSION = `SELECT 1 FROM performance_schema.data_locks l

@@ -6,9 +6,18 @@ import { setTimeout as delay } from "node:timers/promises";
 import { until } from "@holdfast/testkit";
 
 import { readBooks } from "./books.ts";
-import { readPageCommands } from "./example-page.ts";
-import { arrangePods, isolate, killHandlersAfterCommit, killPods, loseSecondNode } from "./faults.ts";
+import { CURRENT_VERSION, readPageCommands } from "./example-page.ts";
+import {
+  arrangePods,
+  isolate,
+  killHandlersAfterCommit,
+  killPods,
+  loseSecondNode,
+  moveLeader,
+} from "./faults.ts";
+import { installPreviousRelease, PREVIOUS_RELEASE } from "./previous-release.ts";
 import { ADD_STEP, releaseWith } from "./releases.ts";
+import { assertVersion, ROLLING_UPDATE_EXITS, ServerExits } from "./rolling-update.ts";
 import { addVolumes } from "./services.ts";
 import { SERVERS, type Stack } from "./stack.ts";
 import type { Deployment, Traffic } from "./traffic.ts";
@@ -31,6 +40,38 @@ const OUTAGE_MS = 30_000;
 const ROUND = 40;
 
 export const SITUATIONS: Readonly<Record<string, Situation>> = {
+  // This is first, so that the other situations meet a log and volumes that the previous release has created.
+  upgrade: {
+    description: `Helm upgrades the servers from ${PREVIOUS_RELEASE.name}, rolls them back, and upgrades them again.`,
+    async prepare(stack) {
+      await installPreviousRelease(stack);
+      // The rolling update then replaces the leader first.
+      await moveLeader(stack, ({ name }) => name === "holdfast-2");
+    },
+    async cause(stack, traffic) {
+      const { upgrade, downgrade } = readPageCommands();
+      const updates = [
+        { commands: upgrade, version: CURRENT_VERSION },
+        { commands: downgrade, version: PREVIOUS_RELEASE.name },
+        { commands: upgrade, version: CURRENT_VERSION },
+      ];
+      const exits = await ServerExits.watch(stack);
+      await assertVersion(stack, PREVIOUS_RELEASE.name);
+      for (const [index, { commands, version }] of updates.entries()) {
+        // One version starts this workflow, and the other completes it.
+        const waiting = await startWaiting(stack, traffic, `update${index}`);
+        await stack.shell(commands);
+        await assertVersion(stack, version);
+        await traffic.finish(waiting);
+        await traffic.progress(ROUND);
+        assert.deepEqual(
+          exits.list(),
+          updates.slice(0, index + 1).flatMap(() => ROLLING_UPDATE_EXITS),
+        );
+      }
+    },
+  },
+
   "no-fault": { description: "Nothing fails.", cause: (_stack, traffic) => traffic.progress(ROUND) },
 
   "killed-leader": {

@@ -72,6 +72,8 @@ export class Stack {
     symlinkSync("/usr/bin/docker", join(programs, "docker"));
     const stack = new Stack(services, {
       ...addresses,
+      // The page sets this variable in the reader's only shell.
+      clone,
       PATH: `${programs}:${clone}/dist:${KUBERNETES_PATH}`,
       HOME: cluster.folder,
       KUBECONFIG: cluster.kubeconfig,
