@@ -17,6 +17,7 @@ import { addDemoCommand } from "./commands/demo.ts";
 import { addDeployCommand } from "./commands/deploy.ts";
 import { addDoctorCommand } from "./commands/doctor.ts";
 import { addEdgeCommand } from "./commands/edge.ts";
+import { addFinishUpgradeCommand } from "./commands/finish-upgrade.ts";
 import { addGitCommands } from "./commands/git.ts";
 import { addLogCommands } from "./commands/logs.ts";
 import { addMoveToReplicasCommand } from "./commands/move-to-replicas.ts";
@@ -123,6 +124,7 @@ export function createSlipwayCliProgram(
   addBackupCommand(program, run);
   addMoveDatabaseCommand(program, run);
   addMoveToReplicasCommand(program, run);
+  addFinishUpgradeCommand(program, run);
   return program;
 }
 

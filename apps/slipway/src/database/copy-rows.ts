@@ -1,8 +1,8 @@
-/** Copies all rows between two databases that have the current schema. The databases may use different engines. */
+/** Copies all rows between two databases that have the same schema. The databases may use different engines. */
 
 import { sql, type Kysely } from "kysely";
 
-import { SlipwayDb, openSqliteDialect, type DbReader } from "./database.ts";
+import { SlipwayDb, openSqliteDialect, readMigrations, type DbReader } from "./database.ts";
 
 const PAGE_ROWS = 200;
 /** The maximum size of one INSERT statement, unless a single row is larger. */
@@ -15,11 +15,12 @@ type Plain = Kysely<Record<string, Row>>;
 interface Table {
   readonly name: string;
   readonly key: readonly string[];
+  readonly columns: readonly string[];
 }
 
 /** Replaces all rows of `to` and returns the number of rows copied. The caller must prevent other writes to both databases. */
 export async function replaceDbRows(from: DbReader, to: DbReader): Promise<number> {
-  const tables = await allTables();
+  const tables = await allTables(from);
   const target = plain(to);
   for (const { name } of tables.toReversed()) await target.deleteFrom(name).execute();
   let count = 0;
@@ -34,7 +35,7 @@ export async function replaceDbRows(from: DbReader, to: DbReader): Promise<numbe
 
 /** Compares every value. Returns the name of a table that differs, if there is one. */
 export async function findDifferingTable(one: DbReader, other: DbReader): Promise<string | undefined> {
-  for (const table of await allTables()) {
+  for (const table of await allTables(one)) {
     const others = readPages(other, table);
     for await (const page of readPages(one, table)) {
       const { value: same = [] } = await others.next();
@@ -48,25 +49,27 @@ export async function findDifferingTable(one: DbReader, other: DbReader): Promis
 }
 
 /**
- * Lists the tables by running the migrations on an empty in-memory database. This finds every table and orders each one
+ * Lists the tables by running the migrations of `reader` on an empty in-memory database. This finds every table and orders each one
  * after the tables that it references.
  */
-async function allTables(): Promise<readonly Table[]> {
-  await using empty = await SlipwayDb.open(openSqliteDialect(":memory:"));
-  const { rows } = await sql<{ name: string; column: string }>`
-    select t.name, c.name as "column" from sqlite_master t, pragma_table_info(t.name) c
-    where t.type = 'table' and t.name not like 'kysely%' and c.pk > 0 order by t.rowid, c.pk`.execute(
-    empty.read,
-  );
+async function allTables(reader: DbReader): Promise<readonly Table[]> {
+  const migrations = await readMigrations(reader);
+  await using empty = await SlipwayDb.open(openSqliteDialect(":memory:"), { migrations });
+  const { rows } = await sql<{ name: string; column: string; pk: number }>`
+    select t.name, c.name as "column", c.pk from sqlite_master t, pragma_table_info(t.name) c
+    where t.type = 'table' and t.name not like 'kysely%' order by t.rowid, c.pk`.execute(empty.read);
   return [...Map.groupBy(rows, ({ name }) => name)].map(([name, columns]) => ({
     name,
-    key: columns.map(({ column }) => column),
+    key: columns.filter(({ pk }) => pk > 0).map(({ column }) => column),
+    columns: columns.map(({ column }) => column),
   }));
 }
 
 /** Yields a table's rows in pages, in key order. Every supported database orders keys bytewise. */
-async function* readPages(reader: DbReader, { name, key }: Table): AsyncGenerator<readonly Row[], undefined> {
-  let all = plain(reader).selectFrom(name).selectAll().limit(PAGE_ROWS);
+async function* readPages(reader: DbReader, table: Table): AsyncGenerator<readonly Row[], undefined> {
+  const { name, key } = table;
+  // An interrupted migration in MySQL may have added other columns.
+  let all = plain(reader).selectFrom(name).select(table.columns).limit(PAGE_ROWS);
   for (const column of key) all = all.orderBy(column);
   const [first = ""] = key;
   for (let page = await all.execute(); page.length > 0;) {
@@ -99,8 +102,10 @@ function plain(reader: DbReader): Plain {
   return reader.withoutPlugins() as unknown as Plain;
 }
 
-/** Copies the rows into a new SQLite file. Leaves no WAL or shared-memory files behind. */
+/** Copies the rows into a new SQLite file with the same schema. Leaves no WAL or shared-memory files behind. */
 export async function copyDatabaseToSqlite(from: DbReader, path: string): Promise<number> {
-  await using file = await SlipwayDb.open(openSqliteDialect(path));
+  await using file = await SlipwayDb.open(openSqliteDialect(path), {
+    migrations: await readMigrations(from),
+  });
   return await file.change((change) => replaceDbRows(from, change));
 }

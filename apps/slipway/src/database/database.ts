@@ -4,6 +4,7 @@ import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import {
   CamelCasePlugin,
   Kysely,
+  sql,
   type DialectAdapter,
   SqliteDialect,
   type Dialect,
@@ -23,27 +24,65 @@ export type DbTransaction = Transaction<SlipwayTables>;
 /** A handle for read-only statements, inside or outside a transaction. */
 export type DbReader = Kysely<SlipwayTables>;
 
+export interface SlipwayDbOptions {
+  readonly availability?: DbAvailability;
+  readonly migrations?: readonly string[];
+}
+
 /** Stores Slipway's domain model: the projects and the state of their deployments. */
 export class SlipwayDb implements AsyncDisposable {
   readonly read: DbReader;
   readonly presence: DbAvailability;
   readonly #listeners = new Set<() => void>();
+  #migrations: readonly string[] = [];
 
   private constructor(read: DbReader, availability: DbAvailability) {
     this.read = read;
     this.presence = availability;
   }
 
-  /** Opens the database and brings its schema up to date. Fails if a newer Slipway wrote it. */
-  static async open(dialect: Dialect, availability = new DbAvailability()): Promise<SlipwayDb> {
+  /** Opens the database and applies `migrations`, by default all of them. Fails if a newer Slipway wrote it. */
+  static async open(
+    dialect: Dialect,
+    { availability = new DbAvailability(), migrations = Object.keys(sqlMigrations) }: SlipwayDbOptions = {},
+  ): Promise<SlipwayDb> {
     const read: DbReader = new Kysely<SlipwayTables>({ dialect, plugins: [new CamelCasePlugin()] });
-    const provider = { getMigrations: () => Promise.resolve({ ...sqlMigrations }) };
-    const { error } = await new Migrator({ db: read, provider }).migrateToLatest();
-    if (error === undefined) return new SlipwayDb(read, availability);
-    await read.destroy();
-    throw error instanceof Error
-      ? error
-      : new Error("The database schema migration failed.", { cause: error });
+    const database = new SlipwayDb(read, availability);
+    try {
+      await database.migrate(migrations);
+      return database;
+    } catch (error) {
+      await read.destroy();
+      throw error;
+    }
+  }
+
+  /** The names of the applied migrations, oldest first. */
+  get migrations(): readonly string[] {
+    return this.#migrations;
+  }
+
+  /** False while replicas wait for the migration's data format. It can become true at any time, and then stays true. */
+  hasMigration(name: string): boolean {
+    return this.#migrations.includes(name);
+  }
+
+  /** Applies the missing ones of `names`, and never reverts a migration. Other statements wait meanwhile. Calls must not overlap. */
+  async migrate(names: readonly string[]): Promise<void> {
+    const migrator = (isIncluded: (name: string) => boolean): Migrator => {
+      const included = Object.fromEntries(Object.entries(sqlMigrations).filter(([name]) => isIncluded(name)));
+      return new Migrator({ db: this.read, provider: { getMigrations: () => Promise.resolve(included) } });
+    };
+    const known = await migrator(() => true).getMigrations();
+    const applied = known.filter(({ executedAt }) => executedAt !== undefined).map(({ name }) => name);
+    const { error } = await migrator(
+      (name) => applied.includes(name) || names.includes(name),
+    ).migrateToLatest();
+    if (error !== undefined)
+      throw error instanceof Error
+        ? error
+        : new Error("The database schema migration failed.", { cause: error });
+    this.#migrations = await readMigrations(this.read);
   }
 
   /**
@@ -70,6 +109,12 @@ export class SlipwayDb implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+/** Returns the names of the applied migrations, oldest first. */
+export async function readMigrations(reader: DbReader): Promise<readonly string[]> {
+  const query = sql<{ name: string }>`select name from kysely_migration order by name`;
+  return (await query.execute(reader)).rows.map(({ name }) => name);
 }
 
 /** Opens a SQLite database in a file, or in memory for ":memory:". Commits are synced to disk. */

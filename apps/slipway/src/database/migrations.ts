@@ -6,6 +6,10 @@
  *
  * In MySQL, an interrupted migration starts over, and schema changes that were already applied are detected
  * (`mysql/connection.ts`). A migration's row changes must be idempotent.
+ *
+ * An older Slipway rejects a database with an unknown migration. Each new migration therefore names the engine's new data format,
+ * and replicas apply it only once they write that format. Until then, all code must work without the migration: check
+ * `SlipwayDb.hasMigration`, or reject the request with `requireMigration`.
  */
 
 import { sql, type AlterTableBuilder, type ColumnDefinitionBuilder, type Kysely } from "kysely";
@@ -168,7 +172,15 @@ function addColumn(
   return { up: ({ schema }) => schema.alterTable(table).addColumn(name, type, build).execute() };
 }
 
-export const sqlMigrations: Readonly<Record<string, Migration>> = {
+export interface SlipwayMigration extends Migration {
+  /** The data format that replicas must write before they apply the migration. Required after migration 0017. */
+  readonly format?: number;
+}
+
+/** The data format of release 0.6.0, whose migrations never wait. */
+export const BASE_DATA_FORMAT = 10;
+
+export const sqlMigrations: Readonly<Record<string, SlipwayMigration>> = {
   "0001-first": { up: first },
   "0002-planned-removal": addColumn("deployment", "remove_at", TIME),
   "0003-link-port": addColumn("environment", "port", "integer"),
@@ -187,6 +199,13 @@ export const sqlMigrations: Readonly<Record<string, Migration>> = {
   "0016-named-records": { up: namedRecords },
   "0017-tree-holders": { up: treeHolders },
 };
+
+/** Returns the names of the migrations that a data format allows. */
+export function migrationsOfFormat(format: number): readonly string[] {
+  return Object.entries(sqlMigrations)
+    .filter(([, migration]) => (migration.format ?? BASE_DATA_FORMAT) <= format)
+    .map(([name]) => name);
+}
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {
   await schema

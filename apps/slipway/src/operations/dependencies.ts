@@ -12,7 +12,8 @@ export interface OperationDeps extends WorkflowDeps {
   readonly engine: Pick<
     Holdfast,
     "call" | "send" | "handle" | "promise" | "workflow" | "describe" | "list" | "schedules"
-  >;
+  > &
+    Partial<Pick<Holdfast, "cluster">>;
   readonly services: SlipwayServices;
   /** Call `refresh` after a connection or one of its links has changed. */
   readonly gitPolling?: { refresh(connection: string): Promise<void>; retryFailed(): Promise<void> };
@@ -29,6 +30,8 @@ export class RefusedError extends Error {
     | "release_outdated"
     | "environment_changed"
     | "name_taken"
+    | "upgrade_blocked"
+    | "upgrade_unfinished"
     | "project_denied";
   /** Advice for the command line, which the dashboard can omit. */
   readonly hint: string | undefined;

@@ -34,6 +34,7 @@ import {
   type SettingSpec,
   switchSetting,
   textSetting,
+  waitSetting,
   UsageError,
 } from "./setting-spec.ts";
 
@@ -53,6 +54,8 @@ export interface Config extends PublicAddress, StartupSecrets {
   readonly takeOverMs: number;
   /** Undefined selects the engine's default. */
   readonly sharedLogSlowAfterMs: number | undefined;
+  /** Infinity waits for an operator. Undefined selects the engine's default. */
+  readonly finishUpgradeAfterMs: number | undefined;
   readonly sampleDirectory: string;
   readonly edgePort: number;
   readonly edge: EdgeNetworkSettings;
@@ -212,6 +215,11 @@ export const SLIPWAY_SETTINGS = {
     "time after which a pending write to the shared log makes the leader reject new work; default: 2s",
     '"10s"',
   ),
+  finishUpgradeAfter: waitSetting(
+    "--finish-upgrade-after TIME",
+    "time without an older replica after which a new data format starts, or Infinity to wait for finish-upgrade; default: 10m",
+    10,
+  ),
   registry: textSetting(
     "--registry NAME",
     "registry for images that Slipway builds, such as registry.example/team; default: the built-in registry",
@@ -347,6 +355,7 @@ export function readSlipwayConfig(input: SettingFlags, environment: EnvVars, cwd
     peerPort: value("peerPort"),
     takeOverMs: value("takeOverAfter") ?? TAKE_OVER_MS,
     sharedLogSlowAfterMs: value("sharedLogSlowAfter"),
+    finishUpgradeAfterMs: value("finishUpgradeAfter"),
     advertiseHost: value("advertiseHost"),
     sampleDirectory: SAMPLE_APP_DIR,
     edgePort: value("edgePort"),

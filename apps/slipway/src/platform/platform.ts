@@ -8,7 +8,7 @@ import type { StartedParts } from "../connections/sync/dependencies.ts";
 import { GitPolling } from "../connections/sync/polling.ts";
 import { defineRepositoryObject } from "../connections/sync/repository.ts";
 import type { ImageResolver } from "../images/image-service.ts";
-import type { ReplicaStatus } from "../model/replica-status.ts";
+import type { DataFormatStatus, ReplicaStatus } from "../model/replica-status.ts";
 import type { ProjectScope } from "../model/token-scope.ts";
 import { reconcileAlertCursors } from "../notifications/alert-cursors.ts";
 import { RefusedError, type OperationDeps } from "../operations/dependencies.ts";
@@ -39,6 +39,7 @@ import {
   type PlatformCallbacks,
 } from "./platform-dependencies.ts";
 import { urlOfHost } from "./public-address.ts";
+import { ReplicaUpgrade } from "./replicas/replica-upgrade.ts";
 import { slipwaySystemClock } from "./system-clock.ts";
 import { upgradeLegacyDataDir } from "./upgrade/upgrade.ts";
 
@@ -66,6 +67,7 @@ export class Platform extends SlipwayOperations {
   readonly #engine: Holdfast;
   readonly #parts: PlatformDeps;
   readonly #leader: LeaderParts | undefined;
+  readonly #upgrade: ReplicaUpgrade | undefined;
   readonly #program: string;
   readonly #publicProxy: Config["publicProxy"];
   readonly #schedule: BackupScheduler | undefined;
@@ -91,6 +93,8 @@ export class Platform extends SlipwayOperations {
     this.#engine = parts.engine;
     this.#parts = parts.machine;
     this.#leader = parts.leader;
+    this.#upgrade =
+      parts.engine.cluster && new ReplicaUpgrade({ ...deps, cluster: parts.engine.cluster, onWarning });
     this.#program = slipwayCommandName(parts.config.environment);
     this.#publicProxy = parts.config.publicProxy;
     this.#scheduledCommands = new ScheduleReconciler(deps, onWarning);
@@ -176,6 +180,7 @@ export class Platform extends SlipwayOperations {
       schedule,
       leader,
     });
+    await platform.#upgrade?.start(platform.closing);
     started.resolve({ operations: platform, polling: gitPolling });
     await gitPolling.start();
     for (const conflict of await platform.domains.conflicts()) events.onWarning(conflict);
@@ -200,11 +205,25 @@ export class Platform extends SlipwayOperations {
         dataDirectory,
         program: this.#program,
         backups: this.#schedule?.status,
-        replica: this.#leader && { role, leader: this.#leader.address, epoch: this.#leader.leadership.epoch },
+        replica: this.#leader && {
+          role,
+          leader: this.#leader.address,
+          epoch: this.#leader.leadership.epoch,
+          ...this.#upgrade?.status,
+        },
         urlOf: (host) => this.urlOf(host),
       },
       scope,
     );
+  }
+
+  async finishUpgrade(actor: string): Promise<DataFormatStatus> {
+    if (this.#upgrade === undefined)
+      throw new RefusedError(
+        "conflict",
+        "This Slipway has no replicas, so there is no upgrade to finish. A single server upgrades its data when it starts.",
+      );
+    return await this.#upgrade.finish(actor);
   }
 
   sourceDirectory(deployment: string): string {

@@ -87,3 +87,17 @@ export function durationSetting(
   const expected = `a duration of at least one second, with a unit, such as ${examples}`;
   return { ...textSetting(flag, help), read, expected, standard: undefined };
 }
+
+/** The value is in milliseconds, and may be Infinity. */
+export function waitSetting(flag: string, help: string, secondsMin: number): SettingSpec<number | undefined> {
+  const spec = durationSetting(flag, help, "");
+  const read = (text: string): number | undefined => {
+    const ms = text === "Infinity" ? Infinity : spec.read(text);
+    return ms !== undefined && ms >= secondsMin * 1_000 ? ms : undefined;
+  };
+  return {
+    ...spec,
+    read,
+    expected: `a duration of at least ${secondsMin} seconds, such as "1h", or "Infinity"`,
+  };
+}

@@ -8,7 +8,7 @@ import { alertReceiverText } from "../../model/alert-status.ts";
 import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { formatInstanceFailure } from "../../model/instance-failure.ts";
 import { resolveListedEnvironmentName } from "../../model/preview-name.ts";
-import { replicaStatusText } from "../../model/replica-status.ts";
+import { dataFormatText, replicaStatusText } from "../../model/replica-status.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
 import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
 import { canaryProgressText } from "../../text/canary-report.ts";
@@ -141,7 +141,8 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
       : terminalTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
   );
   printRepositories(context, projects);
-  if (replica !== undefined) context.print(`\nReplicas\n  Connected to ${replicaStatusText(replica)}.`);
+  if (replica !== undefined)
+    context.print(`\nReplicas\n  Connected to ${replicaStatusText(replica)}.\n  ${dataFormatText(replica)}`);
   if (backups !== undefined)
     context.print(`\nBackups\n  ${formatBackupStatus(backups, now).lines.join("\n  ")}`);
   if (alerts !== undefined) context.print(`\nAlerts\n  ${alerts.map(alertReceiverText).join("\n  ")}`);

@@ -37,6 +37,7 @@ const PREREQUISITES = [
   ["advertiseHost", "sharedLog"],
   ["takeOverAfter", "sharedLog"],
   ["sharedLogSlowAfter", "sharedLog"],
+  ["finishUpgradeAfter", "sharedLog"],
   ["peerPort", "sharedLog"],
 ] as const;
 

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import type { PackedBackup } from "@holdfast/server";
 
 import { SlipwayDb, openSqliteDialect, type DbReader } from "../../database/database.ts";
-import { sqlMigrations } from "../../database/migrations.ts";
+import { BASE_DATA_FORMAT, migrationsOfFormat } from "../../database/migrations.ts";
 import { imagesInUse } from "../../database/pushed-images.ts";
 import { environmentsWithProject } from "../../database/queries.ts";
 import { ImageStore } from "../../images/image-store.ts";
@@ -85,7 +85,7 @@ export async function makeBackup(source: SlipwayBackupSource): Promise<SlipwayBa
   const manifest: BackupManifest = {
     format: BACKUP_FORMAT,
     time: time.toISOString(),
-    schema: Object.keys(sqlMigrations),
+    schema: rows.migrations,
     dataDirectory,
     bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0),
     projects: rows.projects.map(({ name, dueAt }) => (dueAt === null ? { name } : { name, dueAt })),
@@ -116,12 +116,14 @@ export async function readLiveEnvironmentIds(reader: DbReader): Promise<readonly
 
 type Rows = Awaited<ReturnType<typeof readRows>>;
 
-/** Migrates the copied database to this version's schema and reads the rows that the backup needs. */
+/** Reads the rows that the backup needs. Adds no migration that would keep release 0.6.0 from restoring the copied database. */
 async function readRows(path: string, dataDirectory: string) {
-  await using database = await SlipwayDb.open(openSqliteDialect(path));
+  const migrations = migrationsOfFormat(BASE_DATA_FORMAT);
+  await using database = await SlipwayDb.open(openSqliteDialect(path), { migrations });
   await importHolderFiles(join(dataDirectory, "store"), database);
   const { read } = database;
   return {
+    migrations: database.migrations,
     holders: await read.selectFrom("treeHolder").selectAll().execute(),
     projects: await read
       .selectFrom("project")

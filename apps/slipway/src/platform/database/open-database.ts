@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { DbAvailability } from "../../database/availability.ts";
 import { replaceDbRows } from "../../database/copy-rows.ts";
 import { DatabaseError, dbRejectedError } from "../../database/database-error.ts";
-import { SlipwayDb, openSqliteDialect } from "../../database/database.ts";
+import { SlipwayDb, openSqliteDialect, type SlipwayDbOptions } from "../../database/database.ts";
 import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
 import type { MysqlOptions } from "../../database/mysql/connection.ts";
 import { dataDirFlags, type DatabaseConfig } from "../config.ts";
@@ -53,7 +53,7 @@ export async function openSlipwayDb(config: DatabaseConfig, waiting?: DbOutageOp
       waiting?.onWarning(`Could not record a database change in the data directory: ${String(error)}`);
     }
   };
-  return openMysql({ address, owner: readDbOwner(directory), onOpen, onCommit, ...onWait }, availability);
+  return openMysql({ address, owner: readDbOwner(directory), onOpen, onCommit, ...onWait }, { availability });
 }
 
 /** Throws unless the settings select the kind of database that holds the rows. */
@@ -77,10 +77,10 @@ export function requireMatchingDbKind(config: DatabaseConfig): DatabaseLocation 
   return found;
 }
 
-export async function openMysql(options: MysqlOptions, availability?: DbAvailability): Promise<SlipwayDb> {
+export async function openMysql(options: MysqlOptions, dbOptions?: SlipwayDbOptions): Promise<SlipwayDb> {
   const { mysqlDialect } = await import("../../database/mysql/dialect.ts");
   try {
-    return await SlipwayDb.open(mysqlDialect(options), availability);
+    return await SlipwayDb.open(mysqlDialect(options), dbOptions);
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;
     throw new DatabaseError(error.code, `${formatMysqlAddress(options.address)}: ${error.message}`);

@@ -4,6 +4,7 @@ import { sql } from "kysely";
 
 import { DbAvailability } from "../../database/availability.ts";
 import { DatabaseError } from "../../database/database-error.ts";
+import { BASE_DATA_FORMAT, migrationsOfFormat } from "../../database/migrations.ts";
 import type { AutocommitClient } from "../../database/mysql/autocommit-client.ts";
 import { LeaderFence, type LeaderFenceOptions } from "../../database/mysql/leader-fence.ts";
 import type { MysqlRow } from "../../database/mysql/session.ts";
@@ -52,7 +53,8 @@ export async function openLeaderDatabase(
       onCommit: record,
       onWait: outageReporter(config.database, availability, options),
     },
-    availability,
+    // `ReplicaUpgrade` applies the later migrations.
+    { availability, migrations: migrationsOfFormat(BASE_DATA_FORMAT) },
   );
   const confirm = (): Promise<void> =>
     fence.confirm(async (text) => (await sql.raw<MysqlRow>(text).execute(database.read)).rows[0]);

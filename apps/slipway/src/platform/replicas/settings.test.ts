@@ -27,3 +27,12 @@ it("sharedLogSlowAfter is validated, and becomes a limit of the engine", () => {
   assert.equal(limitOf({}, { SLIPWAY_SHARED_LOG_SLOW_AFTER: "1m" }), 60_000);
   assert.throws(() => limitOf({ sharedLogSlowAfter: "10" }), /--shared-log-slow-after.*with a unit/);
 });
+
+it("finishUpgradeAfter is a duration or Infinity", () => {
+  const read = (flags, environment = {}) => readSlipwayConfig(flags, environment, "/").finishUpgradeAfterMs;
+  assert.equal(read({}), undefined);
+  assert.equal(read({ finishUpgradeAfter: "1h" }), 3_600_000);
+  assert.equal(read({}, { SLIPWAY_FINISH_UPGRADE_AFTER: "Infinity" }), Infinity);
+  for (const finishUpgradeAfter of ["never", "9s"])
+    assert.throws(() => read({ finishUpgradeAfter }), /--finish-upgrade-after.*or "Infinity"/);
+});

@@ -7,6 +7,7 @@ import type { WithEnvironmentPlan } from "../../model/environment-plan.ts";
 import type { GitConnectRequest, GitConnectResult, GitDisconnectResult } from "../../model/git-connection.ts";
 import type { ExternalImage } from "../../model/interfaces/images.ts";
 import type { LogSource } from "../../model/log-sources.ts";
+import type { DataFormatStatus } from "../../model/replica-status.ts";
 import type { TokenRole } from "../../model/token-scope.ts";
 import type { AuditEntryDto } from "../../operations/audit.ts";
 import type { CanaryActionReply } from "../../operations/canaries.ts";
@@ -548,6 +549,11 @@ export class SlipwayClient {
   /** Returns the edge proxy's address, the instances in each region, and the remaining capacity. */
   machine(): Promise<SlipwayHostView> {
     return this.#call("GET", "/v1/machine");
+  }
+
+  /** Starts the newest data format on replicas. A leader of release 0.6.0 responds with 404. */
+  finishUpgrade(): Promise<DataFormatStatus> {
+    return this.#call("POST", "/v1/upgrade/finish", { isRepeatable: true });
   }
 
   /** Streams a backup while it is being created. The X-Slipway-Bytes header gives its approximate size. */

@@ -79,7 +79,7 @@ export async function resolveEnvironmentId(
 
 /** Everything that the API exposes: the operations, plus the features that need a running Slipway. */
 export type ApiBackend = SlipwayOperations &
-  Pick<Platform, "acceptUpload" | "backups" | "urlOf" | "machine" | "deploy" | "traffic">;
+  Pick<Platform, "acceptUpload" | "backups" | "urlOf" | "machine" | "finishUpgrade" | "deploy" | "traffic">;
 
 const REASON_CHARACTERS_MAX = 1_000;
 const NAME_CHARACTERS_MAX = 191;

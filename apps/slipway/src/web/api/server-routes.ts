@@ -51,6 +51,13 @@ export function slipwayServerRoutes(product: ApiBackend): readonly ApiRoute[] {
         return new Response(contents, { headers });
       },
     }),
+    apiRoute("POST", "/v1/upgrade/finish", {
+      summary:
+        "Starts the newest data format on replicas, and migrates the database. Older releases cannot run afterward.",
+      role: "admin",
+      scope: "server",
+      handle: ({ actor }) => product.finishUpgrade(actor),
+    }),
     apiRoute("GET", "/v1/audit", {
       summary: "Lists audit log entries, newest first.",
       role: "admin",

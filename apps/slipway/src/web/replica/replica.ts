@@ -208,6 +208,7 @@ export class Replica {
         host: advertiseHost,
         port: peerPort,
         takeOverAfter: takeOverMs,
+        finishUpgradeAfter: this.#config.finishUpgradeAfterMs,
         ephemeralDir: true,
         // The process exits when its term ends, but must keep repairing routes during an outage of the database.
         keepTermDuringOutage: true,
