@@ -79,7 +79,7 @@ export const AREAS: readonly Area[] = [
     paths: ["packages/cli/src/init/real-projects.", "packages/cli/src/init/other-runtimes."],
   },
   { name: "examples", paths: ["examples/", "packages/ai/"] },
-  { name: "compatibility", paths: ["tools/compatibility/"] },
+  { name: "compatibility", paths: ["tools/compatibility/", "e2e/src/upgrade/"] },
   { name: "harnesses", paths: ["bench/", "fuzz/", "packages/testkit/", "tools/test/"] },
   {
     name: "go-sdk",

@@ -10,7 +10,7 @@ export const HEAVY_FILES: readonly string[] = [
   "fault-tests/src/cluster.",
   "fault-tests/src/partitions",
   "tools/compatibility/cluster-upgrade.",
-  "tools/compatibility/slipway-upgrade.",
+  "e2e/src/upgrade/",
   `${SLIPWAY}src/platform/canary.`,
   // A Kubernetes node with pods.
   `${SLIPWAY}demos/kubernetes/`,

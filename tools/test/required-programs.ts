@@ -116,7 +116,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
   "systemd-nspawn": { paths: ["tools/package/operations."] },
   versitygw: {
     areas: [...KUBERNETES, "partition-faults", "partition-faults-mysql", "slipway", "slipway-replicas"],
-    paths: [CONNECTORS, GIT_FAILOVER, STACK, "tools/compatibility/slipway-upgrade."],
+    paths: [CONNECTORS, GIT_FAILOVER, STACK, "e2e/src/upgrade/"],
   },
   wine: { areas: ["release"], paths: ["tools/platforms/windows", "tools/platforms/slipway-windows."] },
 };

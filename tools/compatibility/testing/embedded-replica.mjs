@@ -15,7 +15,7 @@ const engine = await Holdfast.open({
   limits: { logSlowAfterMs: 60_000 },
 });
 process.once("disconnect", () => void engine.close());
-process.on("message", async ({ emits }) => {
+async function respond({ emits }) {
   const { started = [] } = emits ? await engine.emit(paid, "") : {};
   const results = await Promise.all(started.map(({ invocationId }) => engine.handle(invocationId).attach()));
   const { isLeader, notReadyReason, leader, hasSuccessor } = engine.cluster;
@@ -26,5 +26,6 @@ process.on("message", async ({ emits }) => {
     epoch: leader?.epoch,
     results,
   });
-});
+}
+process.on("message", (message) => void respond(message));
 process.send("open");

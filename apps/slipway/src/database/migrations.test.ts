@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { STORE_VERSION } from "../../../../packages/engine/src/versions.ts";
+import { versionInfo } from "@holdfast/server";
+
 import { BASE_DATA_FORMAT, sqlMigrations } from "./migrations.ts";
 
 const LAST_WITHOUT_FORMAT = "0017-tree-holders";
@@ -15,7 +16,7 @@ it("every migration after release 0.6.0 waits for a data format that the engine 
     if (name <= LAST_WITHOUT_FORMAT) assert.equal(format, undefined, name);
     else {
       assert.ok(
-        format >= least && format <= STORE_VERSION,
+        format >= least && format <= versionInfo("").storageFormat,
         `${name} needs a format from ${least} to STORE_VERSION. See "Add a format" in docs/internals/decisions/checkpoint-store.md.`,
       );
       least = format;

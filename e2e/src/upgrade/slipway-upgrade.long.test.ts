@@ -9,11 +9,11 @@ import { after, before, test } from "node:test";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { lacksMariadb } from "@holdfast/testkit/mariadb";
 
-import { packArchive } from "../../apps/slipway/src/storage/archive-file.ts";
-import { S3_MISSING, s3Program } from "../../e2e/src/servers/s3-server.ts";
-import { NEXT_FORMAT, RELEASED_FORMAT } from "./testing/next-format.ts";
+import { packArchive } from "../../../apps/slipway/src/storage/archive-file.ts";
+import { NEXT_FORMAT, RELEASED_FORMAT } from "../../../tools/compatibility/testing/next-format.ts";
+import { installRelease, lacksRelease, RELEASES } from "../../../tools/compatibility/testing/releases.ts";
+import { S3_MISSING, s3Program } from "../servers/s3-server.ts";
 import { FAULT_TABLE, TEST_MIGRATION, writeNextSlipwayCheckout } from "./testing/next-slipway.ts";
-import { installRelease, lacksRelease, RELEASES } from "./testing/releases.ts";
 import { SlipwayReplicas } from "./testing/slipway-replicas.ts";
 
 const { commit } = RELEASES.at(-1);
@@ -74,7 +74,7 @@ replicasTest(
     single.signal("SIGTERM");
     await single.ended;
 
-    for (const old of [...replicas.running]) {
+    for (const old of replicas.running.slice()) {
       await replicas.stop(old);
       await replicas.add(next);
     }

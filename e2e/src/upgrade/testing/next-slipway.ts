@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { ROOT } from "../../source-files.ts";
-import { NEXT_FORMAT, writeNextFormatCheckout } from "./next-format.ts";
+import { NEXT_FORMAT, writeNextFormatCheckout } from "../../../../tools/compatibility/testing/next-format.ts";
 
+const ROOT = join(import.meta.dirname, "../../../..");
 export const TEST_MIGRATION = "9999-project-labels";
 /** While this table exists in MySQL, the migration fails halfway. */
 export const FAULT_TABLE = "migration_fault";
