@@ -363,7 +363,16 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
   });
 
   it("probes the server that the environment configures", async () => {
-    await machine.run(`${page.single("set -a")}; ${page.single("health --local")}`);
+    await machine.run(`${page.single("set -a")}; ${page.single("health --ready --local")}`);
+  });
+
+  it("checks a settings file", async () => {
+    const check = page.single("config --config", "FILE", "/run/settings.json");
+    await machine.run(`echo '{"backup.keep": 3}' > /run/settings.json; ${check}`);
+    assert.match(
+      await machine.run(`echo '{"backup.keep": NaN}' > /run/settings.json; ! ${check} 2>&1`),
+      /line 1/,
+    );
   });
 
   // tools/compatibility/cluster-upgrade.long.test.ts runs this command on clusters.
