@@ -147,3 +147,19 @@ for (const rankOnlyShare of [0, 0.3])
       }
     }
   });
+
+it("a covered replica keeps waiting while the leader is about to hand over to the replica that covers it", () => {
+  const [old, partial, complete] = [
+    ["a", "b"],
+    ["a", "c"],
+    ["a", "b", "c"],
+  ].map((handlers) => ({ name: handlers.join(""), handlers, isRankOnly: false }));
+  const cluster = new Cluster();
+  cluster.elect(old);
+  assert.equal(cluster.preferredAmong([partial, complete]), complete);
+  // Otherwise, it would send its events to the old leader, which lacks the subscriber "c".
+  assert.equal(cluster.isReady(partial), false);
+  cluster.elect(complete);
+  assert.equal(cluster.preferredAmong([partial, old]), undefined);
+  assert.equal(cluster.isReady(partial), true);
+});

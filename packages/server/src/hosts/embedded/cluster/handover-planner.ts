@@ -24,7 +24,7 @@ export type HandoverPlan = {
   readonly fingerprint: string;
   /** The definitions that a live replica covers. */
   readonly covered: readonly string[];
-  /** The definitions to which the leader will not hand over. Their replicas must not wait for that. */
+  /** The definitions whose replicas must not wait, because the leader will hand over neither to them nor to a replica that covers them. */
   readonly passedOver: readonly string[];
   readonly hasRankOnlyReplica: boolean;
 };
@@ -81,7 +81,10 @@ export class HandoverPlanner {
       return outranks || (follower.isFit && !hasRankOnlyReplica);
     });
     const passedOver = new Set([own, ...followers].map(({ fingerprint }) => fingerprint));
-    for (const { fingerprint } of candidates) passedOver.delete(fingerprint);
+    // A replica that the next leader covers must also wait, or its events would skip the subscribers that this leader lacks.
+    const fitCandidates = candidates.filter(({ isFit }) => isFit);
+    const waiting = [...candidates, ...followers.filter((each) => isCoveredBy(fitCandidates, each))];
+    for (const { fingerprint } of waiting) passedOver.delete(fingerprint);
     const [preferred, best] = [bestOf(candidates), bestOf(followers)];
     return {
       plan: {
