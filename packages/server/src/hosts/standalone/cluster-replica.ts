@@ -121,7 +121,10 @@ export type ReplicaEngineDeps = Required<
   Pick<EngineOptions, "log" | "store" | "completions" | "sharedLogId">
 >;
 
-export type ReplicaEngineHooks = Omit<StandbyOptions, "engine" | "failed" | "opened">;
+export type ReplicaEngineHooks = Omit<StandbyOptions, "engine" | "failed" | "opened"> & {
+  /** Called after `serve`, once the leader also accepts a request to finish an upgrade. */
+  readonly onServing?: () => void;
+};
 
 export abstract class ClusterReplica implements ClusterAdmin {
   readonly fencingId: string;
@@ -435,6 +438,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
         if ((this.partition?.number ?? 0) === 0) stopUpgrading = this.upgrade.watch();
         this.#isServing = true;
         this.#underReplication = new UnderReplicationWatch(systemClock, values["cluster.replicas"]);
+        hooks.onServing?.();
       },
       stopServing: () => {
         this.#isServing = false;

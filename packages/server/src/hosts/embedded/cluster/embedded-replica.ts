@@ -376,9 +376,8 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
       },
       serve: () => this.#serve(engine, term, { ...recorded, planner }, services).catch(failPermanently),
       onExpired: (hasFollowers) => this.#expireTerm(engine, ended, hasFollowers),
-      onResumed: () => {
-        if (this.#executor !== undefined) this.#resolveServing();
-      },
+      onServing: () => this.#resolveServing(),
+      onResumed: () => this.#resolveServing(),
       prepareToResign: async () => {
         this.#resigningEpoch = term.epoch;
         if (this.roster.present.length > 0) await engine.serveDuringSlowSteps();
@@ -435,7 +434,6 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
       this.#router.observe(record, outcome),
     );
     this.#followPlanner(engine, planner, { ...leader, rank }, opened);
-    this.#resolveServing();
   }
 
   /** Keeps the stored plan current, and hands over to a preferred follower, until `opened` is disposed of. */
@@ -491,6 +489,7 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   }
 
   #resolveServing(): void {
+    if (this.#executor === undefined) return;
     this.#isServingResolved = true;
     this.#serving.resolve();
   }

@@ -104,6 +104,13 @@ describe(
       assert.deepEqual(await emit(await open([v2]), "b"), ["b"]);
     });
 
+    it("a replica can finish an upgrade as soon as `whenLeader` resolves", async (t) => {
+      const { leader, open } = await start(t, [v1]);
+      const { cluster } = await open([v1]);
+      await Promise.all([cluster.whenLeader().then(() => cluster.finishUpgrade()), leader.close()]);
+      assert.equal(cluster.pendingUpgrade, undefined);
+    });
+
     it("an older replica replaces a frozen or killed newer one, and gives the leadership back", async (t) => {
       const { leader, open, spawnV2 } = await start(t, [v1]);
       const child = spawnV2();
