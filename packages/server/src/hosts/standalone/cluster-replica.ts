@@ -424,6 +424,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
     const end = opened.move();
     const hooks = this.adoptEngine(engine, end);
     let stopUpgrading: (() => void) | undefined;
+    let hasStopped = false;
     return createStandby({
       ...hooks,
       engine,
@@ -432,7 +433,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       onLeaderCrashed: () => this.#followerLoss.recordCrash(),
       serve: async () => {
         await hooks.serve();
-        if (end.disposed) throw new HoldfastError("not-leader");
+        if (end.disposed || hasStopped) throw new HoldfastError("not-leader");
         end.defer(this.#keepCheckpoints(engine, log));
         serveFormatSwitch(engine, serverLog);
         if ((this.partition?.number ?? 0) === 0) stopUpgrading = this.upgrade.watch();
@@ -441,6 +442,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
         hooks.onServing?.();
       },
       stopServing: () => {
+        hasStopped = true;
         this.#isServing = false;
         // The engine still accepts records while it drains, but the roster no longer lists the older members.
         stopUpgrading?.();
