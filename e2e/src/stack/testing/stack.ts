@@ -104,8 +104,8 @@ export class Stack {
     return stack;
   }
 
-  /** Adds a Service with node ports, which substitutes for a load balancer. */
-  async #connect(): Promise<void> {
+  /** Adds a Service with node ports, which substitutes for a load balancer. Returns the URLs of the ingress and the admin API. */
+  async #addLoadBalancer(name: string): Promise<string[]> {
     const spec = {
       type: "NodePort",
       selector: { app: "holdfast" },
@@ -114,22 +114,29 @@ export class Stack {
     const service = JSON.stringify({
       apiVersion: "v1",
       kind: "Service",
-      metadata: { name: "load-balancer" },
+      metadata: { name },
       spec,
     });
     const ports = await this.services.cluster.kubectl(
       ["create", "--filename=-", "--output=jsonpath={..nodePort}"],
       service,
     );
-    const [ingressUrl = "", adminUrl = ""] = ports.split(" ").map((port) => `https://localhost:${port}`);
+    return ports.split(" ").map((port) => `https://localhost:${port}`);
+  }
+
+  async #connect(): Promise<void> {
+    const [ingressUrl = "", adminUrl = ""] = await this.#addLoadBalancer("load-balancer");
+    // Faults leave connection tracking entries of the traffic's ports. A new connection that reuses one can be refused, and unlike the
+    // traffic, the CLI does not retry.
+    const [cliIngressUrl, cliAdminUrl] = await this.#addLoadBalancer("cli-load-balancer");
     const secret = async (key: string) =>
       atob(await this.kubectl("get", "secret/holdfast", `--output=jsonpath={.data.${key}}`));
     const [callerToken, adminToken] = [await secret("caller-token"), await secret("admin-token")];
     const authorityFile = join(this.project, ".holdfast/ca.crt");
     this.access = { ingressUrl, adminUrl, callerToken, adminToken, authorityFile };
     Object.assign(this.#environment, {
-      HOLDFAST_INGRESS_URL: ingressUrl,
-      HOLDFAST_ADMIN_URL: adminUrl,
+      HOLDFAST_INGRESS_URL: cliIngressUrl,
+      HOLDFAST_ADMIN_URL: cliAdminUrl,
       HOLDFAST_CALLER_TOKEN: callerToken,
       HOLDFAST_TOKEN: adminToken,
       NODE_EXTRA_CA_CERTS: authorityFile,
