@@ -50,6 +50,7 @@ import {
   type RecordedDefinitions,
 } from "./leader-preference.ts";
 import { createLeadershipTerm } from "./leadership-term.ts";
+import { MissedEventWarnings } from "./missed-event-warnings.ts";
 import { readReplicaSettings, type ReplicaSettings } from "./replica-settings.ts";
 import { RequestExecutor } from "./request-executor.ts";
 import { acceptRequestLinks, type LinkListener, openRequestLink } from "./request-link.ts";
@@ -105,6 +106,7 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   #awaitedEpoch: number | undefined;
   /** The latest epoch in which this replica has warned of its skipped subscribers. */
   #warnedEpoch: number | undefined;
+  readonly #missedEvents = new MissedEventWarnings();
   readonly #handovers = new HandoverBackoff();
   /** The latest term that this replica has begun to end. */
   #resigningEpoch: number | undefined;
@@ -274,6 +276,12 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     return this.#comparison;
   }
 
+  #warnOfMissedEvents({ tables }: Engine): void {
+    if (this.#definitions !== undefined || this.#readLeader() === undefined) return;
+    for (const warning of this.#missedEvents.takeDue(tables, systemClock.elapsed()))
+      queueMicrotask(() => this.#deps.setup.onWarning(warning));
+  }
+
   protected override whyAwaitingLeader(): string | undefined {
     return this.#readLeader() === undefined ? "the leader is starting" : this.#whyAwaitingHandover();
   }
@@ -363,6 +371,7 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
       onFollowed: () => {
         this.#router.deliverResponses();
         this.#releaseIfPassedOver();
+        this.#warnOfMissedEvents(engine);
       },
       electionDelayMs: () => electionDelayMs(compareDefinitions(engine.tables, this.#definitions)),
       loadEndpoints: async () => {

@@ -182,6 +182,32 @@ describe(
       assert.deepEqual([await first.call(v2.report), await emit(first, "b")], ["report", ["b"]]);
     });
 
+    it("a restarted replica with a services function warns of the events that a partial leader skips, and they can be redelivered", async (t) => {
+      const mail = service("mail", { send: handler({ on: paid }, async (_ctx, id) => void seen.push(id)) });
+      const [seen, warnings] = [[], []];
+      const options = { console: { port: 0 }, onWarning: (message) => warnings.push(message) };
+      const { leader: full, open } = await start(t, () => [v1, mail], options);
+      const partial = await open([v1]);
+      await full.close();
+      await partial.cluster.whenLeader();
+      const restarted = await open(() => [v1, mail]);
+      assert.deepEqual([await emit(restarted, "a"), await emit(restarted, "b")], [[], []]);
+      const missed = () =>
+        warnings.filter((each) => each.endsWith("events redeliver paid mail/send --missed"));
+      await until(() => missed().length > 0);
+      await restarted.cluster.catchUp();
+      assert.equal(missed().length, 1);
+      await partial.close();
+      await restarted.cluster.whenLeader();
+      const response = await fetch(new URL("/events/redeliver", restarted.consoleUrl), {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify({ name: "paid", service: "mail", handler: "send", missed: true }),
+      });
+      assert.equal(response.status, 200, await response.text());
+      await until(() => seen.length === 2);
+    });
+
     it("a leader without services keeps the triggers, and hands over even to a services function", async (t) => {
       const { leader: worker, open } = await start(t, [v2]);
       const web = await open([]);
