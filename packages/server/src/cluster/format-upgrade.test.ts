@@ -139,3 +139,16 @@ it("a request fails if the term ends during its wait, although the next engine l
   await Promise.all([rejected, cluster.advance(3_000)]);
   assert.equal(cluster.switches, 0);
 });
+
+for (const longestMs of [UNLIMITED, 120 * MINUTE])
+  it(`the wait starts again when the member with the longest setting (${longestMs} ms) stops reporting`, async () => {
+    const cautious = upgraded("b", longestMs);
+    const cluster = watched({ format: 10, servers: [A, cautious] });
+    for (const servers of [[A], [A, cautious]]) {
+      await cluster.advance(servers.length === 1 ? 60 * MINUTE : 9 * MINUTE);
+      cluster.info.servers = servers;
+    }
+    await cluster.advance(20 * MINUTE);
+    cluster.info.servers = [A];
+    await assertSwitchesAfter(cluster, 10 * MINUTE);
+  });

@@ -41,6 +41,8 @@ export class FormatUpgrade {
   readonly #deps: FormatUpgradeDeps;
   /** The time in this term for which all partitions have responded without listing an older member, in ms. */
   #quietMs = 0;
+  /** The longest `finishUpgradeAfterMs` in the previous poll. */
+  #settingMs = 0;
   /** Identifies the current term. A switch after its end would be applied to the tables of a follower. */
   #term: symbol | undefined;
 
@@ -75,6 +77,9 @@ export class FormatUpgrade {
     const { describe, format, isStalled, switchFormat } = this.#deps;
     const cluster = inspect(await describe(), format);
     if (this.#term !== term) return false;
+    // The member with the longest setting may only be restarting, so it gets a whole wait to return.
+    if (cluster.settingMs < this.#settingMs) this.#quietMs = 0;
+    this.#settingMs = cluster.settingMs;
     if (cluster.olderServers.length > 0) this.#quietMs = 0;
     else if (cluster.silentPartitions.length === 0 && !isStalled()) {
       if (!cluster.isPending) return true;
@@ -129,6 +134,7 @@ type Inspection = {
   readonly isPending: boolean;
   readonly olderServers: readonly string[];
   readonly silentPartitions: readonly number[];
+  readonly settingMs: number;
   readonly waitMs: number;
 };
 
@@ -146,6 +152,7 @@ function inspect(info: ClusterInfo, newest: number): Inspection {
     isPending: formats.some((format) => format < newest),
     olderServers: [...new Set(older.map(({ name }) => name))].toSorted(),
     silentPartitions: logs.filter((log) => log.servers.length === 0).map(({ id }) => id),
+    settingMs,
     waitMs: formats.includes(newest) ? ROLL_CALL_MS : settingMs,
   };
 }
