@@ -15,7 +15,7 @@ function createWatch() {
     problemsAt,
     followAt: (seconds: number, leader: string) => {
       now = seconds * 1_000;
-      watch.recordLeader(leader);
+      watch.recordLeader(leader, 1);
     },
     isReportedWhenAlone: () => [...problemsAt(10_000), ...problemsAt(10_060)].length > 0,
   };
@@ -53,6 +53,7 @@ test("a successor that is alone is reported if its leader crashed, was not repla
     ({ watch }) => watch.recordCrash(),
     ({ followAt }) => followAt(600, "old"),
     ({ followAt }) => followAt(1, "third"),
+    ({ watch }) => watch.recordLeader("old", 2),
     ({ problemsAt }) => problemsAt(1, "third"),
   ]) {
     const fixture = createWatch();

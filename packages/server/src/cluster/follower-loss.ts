@@ -28,9 +28,10 @@ export class FollowerLossWatch {
     this.#name = name;
   }
 
-  /** Call this whenever the leader changes, and every second while this server follows. */
-  recordLeader(name: string | undefined): void {
+  /** Call this whenever the leader changes, and every second while this server follows. `followerCount` includes this server. */
+  recordLeader(name: string | undefined, followerCount = 1): void {
     if (name === undefined || name === this.#name) return;
+    this.#expectsFollower ||= followerCount > 1;
     if (this.#lastPeer === undefined) this.#predecessor = { name, since: this.#clock.elapsed() };
     this.#recordPeer(name);
   }

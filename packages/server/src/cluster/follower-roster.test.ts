@@ -32,19 +32,25 @@ test("only the leader confirms a report, and not another server at its address",
   watch.update({ leader, epoch: 1 });
   const client = new PeerClient(SECRET);
   const lostCounts: number[] = [];
+  let followers: number | undefined;
   const stop = startFollowerReports({
     node: follower,
     version: "1.0.0",
     watch,
     client,
     own: () => ({ since: 0, position: 7 }),
-    onOutcome: ({ lostCount }) => lostCounts.push(lostCount),
+    onOutcome: ({ lostCount, followerCount }) => {
+      lostCounts.push(lostCount);
+      followers = followerCount;
+    },
   });
   await until(() => lostCounts.length >= 3);
   const isPinged = await pingLeader(client, leader);
   await other.close();
   const second = await listen(port, "one");
   await until(() => lostCounts.includes(0));
+  roster.take({ "x-holdfast-report": JSON.stringify({ name: "zero", position: 9 }) });
+  await until(() => followers === 2);
   stop();
   assert.deepEqual([lostCounts.slice(0, 3), isPinged], [[1, 2, 3], false]);
   assert.equal(roster.present[0]?.behind, 2);

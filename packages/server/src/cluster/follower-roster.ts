@@ -28,6 +28,7 @@ export const FOLLOWER_REPORT_HEADER = "x-holdfast-report";
 /** Carries `ReportOutcome.rejection` as base64, because it can contain any characters. */
 const REJECTION_HEADER = "x-holdfast-leader-rejection";
 const REJECTION_LENGTH_MAX = 500;
+const FOLLOWER_COUNT_HEADER = "x-holdfast-followers";
 
 export type FollowerReport = {
   readonly name: string;
@@ -75,6 +76,8 @@ export type ReportOutcome = {
   readonly lostCount: number;
   /** The reason why the leader rejects all calls, as a sentence fragment. Older versions omit it. */
   readonly rejection?: string | undefined;
+  /** The number of the leader's followers, including this one. Release 0.6.0 omits it. */
+  readonly followerCount?: number | undefined;
 };
 
 export type RankedFollower = ReportedDefinitions & {
@@ -218,6 +221,7 @@ export function receiveFollowerReports(
     if (roster.take(req.headers)) {
       const reason = whyRejecting?.()?.slice(0, REJECTION_LENGTH_MAX);
       if (reason !== undefined) res.setHeader(REJECTION_HEADER, Buffer.from(reason).toString("base64"));
+      res.setHeader(FOLLOWER_COUNT_HEADER, roster.present.length);
       res.end();
     } else others(req, res);
   };
@@ -250,11 +254,11 @@ export function startFollowerReports(options: {
     { node: leader, epoch }: LeaderTerm,
     position: number,
     isConfirmed: boolean,
-    rejection?: string,
+    response: Pick<ReportOutcome, "rejection" | "followerCount"> = {},
   ): void => {
     if (isOver || watch.termAfter(epoch) !== undefined) return;
     const lostCount = isConfirmed ? 0 : 1 + (latest?.epoch === epoch ? latest.lostCount : 0);
-    latest = { leader, epoch, position, lostCount, rejection };
+    latest = { leader, epoch, position, lostCount, ...response };
     if (!isConfirmed && lostCount % LOST_MAX === 0) {
       watch.interrupt();
       options.onInterrupted?.();
@@ -276,8 +280,9 @@ export function startFollowerReports(options: {
       sent.on("response", (response) => {
         const encoded = response.headers[REJECTION_HEADER];
         const rejection = typeof encoded === "string" ? Buffer.from(encoded, "base64").toString() : undefined;
+        const followerCount = Number(response.headers[FOLLOWER_COUNT_HEADER]) || undefined;
         // Any other status comes from another server at the leader's address, which can be this server itself.
-        settle(lead, own.position, response.statusCode === 200, rejection);
+        settle(lead, own.position, response.statusCode === 200, { rejection, followerCount });
         options.news?.learn(response.headers);
         response.resume();
       });

@@ -274,7 +274,8 @@ export abstract class ClusterReplica implements ClusterAdmin {
       onInterrupted: () => partition?.shared?.tell({ kind: "silent" }),
       onOutcome: (outcome) => {
         this.readiness.record(outcome);
-        if (outcome.lostCount === 0) this.#followerLoss.recordLeader(outcome.leader.name);
+        if (outcome.lostCount === 0)
+          this.#followerLoss.recordLeader(outcome.leader.name, outcome.followerCount);
         this.partition?.reportProgress();
       },
     });
