@@ -1,9 +1,11 @@
-/** Logs each server problem when it starts, when its cause changes, and when it ends. */
+/** Logs each server problem when it starts, when it has a new cause, and when it ends. */
 
 import { serverProblemKey } from "../../admin/index.ts";
 import type { ServerProblem } from "../../base/index.ts";
 
 const INTERVAL_MS = 1_000;
+/** The number of logged causes that are remembered for each problem. */
+const CAUSES_MAX = 10;
 /** The codes in each list are stages of one problem. One of them replaces another without resolving anything. */
 const STAGES: ReadonlyArray<readonly string[]> = [
   ["degraded", "failed"],
@@ -25,12 +27,19 @@ const ENDS_UNCONFIRMED = new Set([
 
 type ProblemListener = (problem: ServerProblem, lastedMs: number | undefined) => void;
 
+type KnownProblem = {
+  readonly problem: ServerProblem;
+  readonly since: number;
+  /** The keys that were logged in the current stage. A driver can alternate between several messages during one outage. */
+  readonly causes: readonly string[];
+};
+
 export class ServerProblemLog {
   readonly #find: () => readonly ServerProblem[];
   readonly #notify: ProblemListener;
   readonly #timer: NodeJS.Timeout;
   /** The problems found by the last check and when each was first seen, keyed by `identityOf`. */
-  readonly #known = new Map<string, { readonly problem: ServerProblem; readonly since: number }>();
+  readonly #known = new Map<string, KnownProblem>();
 
   /** `notify` is called when a problem starts or changes, and again with its duration when it ends. */
   constructor(find: () => readonly ServerProblem[], notify: ProblemListener) {
@@ -44,9 +53,12 @@ export class ServerProblemLog {
     const found = new Map(this.#find().map((problem) => [identityOf(problem), problem]));
     for (const [identity, problem] of found) {
       const known = this.#known.get(identity);
-      if (known === undefined || serverProblemKey(known.problem) !== serverProblemKey(problem))
-        this.#notify(problem, undefined);
-      this.#known.set(identity, { problem, since: known?.since ?? now });
+      const key = serverProblemKey(problem);
+      const logged = known?.problem.code === problem.code ? known.causes : [];
+      const isNew = !logged.includes(key);
+      if (isNew) this.#notify(problem, undefined);
+      const causes = isNew ? [...logged, key].slice(-CAUSES_MAX) : logged;
+      this.#known.set(identity, { problem, since: known?.since ?? now, causes });
     }
     for (const [identity, { problem, since }] of this.#known) {
       if (found.has(identity)) continue;

@@ -131,6 +131,16 @@ describe("the problem log", () => {
     assert.deepEqual(await warningsFor(t, slow, slow, full, []), ["slow", "full", "Resolved: full"]);
   });
 
+  it("logs each of two alternating causes once in an outage", async (t) => {
+    const [reset, closed] = ["reset", "closed"].map((message) => [{ code: "degraded", message }]);
+    assert.deepEqual(await warningsFor(t, reset, closed, reset, closed, [], reset), [
+      "reset",
+      "closed",
+      "Resolved: closed",
+      "reset",
+    ]);
+  });
+
   for (const codes of [
     ["degraded", "failed"],
     ["disk-budget-nearly-used", "disk-budget-exceeded"],
