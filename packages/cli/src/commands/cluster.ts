@@ -38,7 +38,10 @@ export const list: CliCommand = defineCommand({
   },
 });
 
-function formatVersion({ version, build }: ClusterServerInfo): string {
+function formatVersion({
+  version = "",
+  build,
+}: Partial<Pick<ClusterServerInfo, "version" | "build">>): string {
   return build === undefined ? version : `${version}+${build}`;
 }
 
@@ -80,7 +83,7 @@ function showPartitions(
   const statuses = new Map(members.map(({ name, status }) => [name, status]));
   const rows = [...new Set([...byName.keys(), ...statuses.keys()])].map((name) => ({
     name,
-    server: byName.get(name),
+    server: byName.get(name) ?? members.find((member) => member.name === name),
     held: partitions.filter(({ servers }) => servers.some((each) => each.name === name)),
   }));
   out.print();

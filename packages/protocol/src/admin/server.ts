@@ -126,6 +126,9 @@ export type PendingUpgrade = {
 export type ClusterMemberInfo = {
   readonly name: string;
   readonly status: "up" | "down";
+  /** Release 0.6.0 omits `version` and `build`. */
+  readonly version?: string;
+  readonly build?: string;
   /** See `ClusterServerInfo.formatMax`. */
   readonly formatMax?: number;
 };

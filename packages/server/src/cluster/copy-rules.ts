@@ -20,9 +20,11 @@ export function toClusterAssignment({ replicas, members, holders }: MembershipSt
   );
   return {
     replicas,
-    members: sortedByName(members).map(({ name, isDown, formatMax }) => ({
+    members: sortedByName(members).map(({ name, isDown, version, build, formatMax }) => ({
       name,
       status: isDown ? "down" : "up",
+      ...(version === undefined ? {} : { version }),
+      ...(build === undefined ? {} : { build }),
       ...(formatMax === undefined ? {} : { formatMax }),
     })),
     holders,

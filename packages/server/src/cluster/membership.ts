@@ -30,6 +30,9 @@ export type MemberReport = {
   readonly replicas: number;
   /** By partition. `leader` is the leader that the copy has found in the partition's log. */
   readonly copies: Readonly<Record<number, { readonly status: CopyStatus; readonly leader?: LeaderHint }>>;
+  /** See `ClusterMemberInfo`. */
+  readonly version?: string;
+  readonly build?: string;
   /** See `ClusterServerInfo.formatMax`. */
   readonly formatMax?: number;
   /** True for a while after an operator's handover. */

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { STORE_VERSION } from "@holdfast/engine/versions";
-import { describeError } from "@holdfast/protocol";
+import { BUILD_ID, describeError, HOLDFAST_VERSION } from "@holdfast/protocol";
 
 import type { Clock, ServerLog } from "../../base/index.ts";
 import {
@@ -174,6 +174,8 @@ export class CopyReconciler {
     return {
       replicas,
       copies: Object.fromEntries(copies),
+      version: HOLDFAST_VERSION,
+      build: BUILD_ID,
       formatMax: STORE_VERSION,
       isCoolingDown: clock.elapsed() < this.#cooldownUntil,
       isDown: this.#phase !== "running",
