@@ -658,7 +658,7 @@ export const errorCatalogue = {
     status: 409,
     source: "admin",
     message: "The upgrade cannot be finished: {reason}",
-    hint: "Upgrade or stop every older server, wait until holdfast cluster no longer lists it, and retry.",
+    hint: "Upgrade or stop every older server, wait until holdfast cluster omits it or lists it as down, and retry.",
   },
   "upgrade-unfinished": {
     status: 409,
