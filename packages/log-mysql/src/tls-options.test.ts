@@ -64,3 +64,10 @@ test("TLS options that cannot take effect are rejected", () => {
   ] as const)
     assert.throws(() => tlsOf(query), problem, query);
 });
+
+test("an empty path is rejected if its file is needed", () => {
+  assert.throws(() => tlsOf("ca="), /the option "ca" is empty/);
+  assert.throws(() => tlsOf(`cert=${cert}&key=`), /the option "key" is empty/);
+  assert.equal(tlsOf("tls=off&ca="), undefined);
+  assert.equal(tlsOf("tls=unverified&ca=").rejectUnauthorized, false);
+});

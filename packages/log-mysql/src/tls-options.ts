@@ -58,6 +58,9 @@ export function mysqlTlsOptions(options: URLSearchParams, isLoopback: boolean): 
   }
   // Public authorities issue certificates to everyone, so they prove nothing without the host name.
   if (mode === "verify-ca" && ca === undefined) throw new Error("tls=verify-ca requires ca=FILE");
+  const [empty] = Object.entries(mysqlTlsPaths(options)).find(([, path]) => path === "") ?? [];
+  if (empty !== undefined)
+    throw new Error(`the option "${empty}" is empty; specify a file, or remove the option`);
   return {
     rejectUnauthorized: mode === "verified" || (ca !== undefined && !ignoresCa(options)),
     verifyIdentity: mode === "verified",
