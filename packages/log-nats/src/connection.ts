@@ -6,7 +6,6 @@
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { DatabaseLogin } from "@holdfast/storage/shared";
 import type {
   JetStreamClient,
   JetStreamManager,
@@ -64,7 +63,10 @@ export class NatsClient {
   readonly #nats: NatsConnection;
   readonly #publisher: JetStreamClient;
   readonly #manager: JetStreamManager;
-  readonly #login: DatabaseLogin;
+  readonly #address: ParsedNatsUrl;
+  /** The error of the last `#checkLogin`, until a server responds. */
+  #loginProblem: string | undefined;
+  #isCheckingLogin = false;
   /** The time of the last response or server switch. */
   #answeredAt = performance.now();
   /** The last known limit. The client has no server information while it reconnects. */
@@ -97,7 +99,7 @@ export class NatsClient {
     try {
       if (!address.allowOldServers) requireVersion(nats.info?.version ?? "0");
       const manager = await driver.jetstreamManager(nats, { timeout: REQUEST_MS, checkAPI: false });
-      return new NatsClient(driver, nats, manager, address.login);
+      return new NatsClient(driver, nats, manager, address);
     } catch (error) {
       await nats.close();
       throw error;
@@ -108,9 +110,9 @@ export class NatsClient {
     driver: NatsDriver,
     nats: NatsConnection,
     manager: JetStreamManager,
-    login: DatabaseLogin,
+    address: ParsedNatsUrl,
   ) {
-    this.#login = login;
+    this.#address = address;
     this.#driver = driver;
     this.#nats = nats;
     this.#payloadBytesMax = nats.info?.max_payload ?? DEFAULT_PAYLOAD_BYTES;
@@ -241,22 +243,50 @@ export class NatsClient {
     try {
       const response = await request();
       this.#answeredAt = performance.now();
+      this.#loginProblem = undefined;
       return response;
     } catch (error) {
       const code = natsErrorCode(error);
       const now = performance.now();
       // The client reconnects in the background, so a failed handshake appears only as a request without a response.
-      if (code === undefined) this.#login.annotateError(error);
+      if (code === undefined) this.#annotateError(error);
+      else this.#loginProblem = undefined;
       // A partitioned server also rejects entries, so a rejection does not count as a healthy response.
       if (code !== undefined && NATS_WRONG_SEQUENCE_CODES.has(code)) throw error;
       if (code !== undefined && code !== UNAVAILABLE) this.#answeredAt = now;
       else if (now - this.#answeredAt > PATIENCE_MS) {
         this.#answeredAt = now;
+        if (code === undefined) void this.#checkLogin();
         await this.#nats.reconnect().catch(() => undefined);
         // Anything sent while the old connection is closing is lost.
         await sleep(RECONNECT_MS);
       }
       throw error;
+    }
+  }
+
+  #annotateError(error: unknown): void {
+    const problem = this.#loginProblem;
+    if (problem !== undefined && error instanceof Error && !error.message.includes(problem))
+      error.message += `. A new connection failed: ${problem}`;
+    else this.#address.login.annotateError(error);
+  }
+
+  /** The client does not report why a reconnection fails, so a separate connection finds the cause. Never rejects. */
+  async #checkLogin(): Promise<void> {
+    if (this.#isCheckingLogin || this.#nats.isClosed()) return;
+    this.#isCheckingLogin = true;
+    try {
+      await NatsClient.tryLogin(this.#driver, this.#address);
+      this.#loginProblem = undefined;
+    } catch (error) {
+      // The client wraps the errors of TLS.
+      const { cause } = error as Error;
+      const reason = (cause instanceof Error && cause.message !== "" ? cause : error) as Error;
+      this.#address.login.annotateError(reason);
+      this.#loginProblem = reason.message;
+    } finally {
+      this.#isCheckingLogin = false;
     }
   }
 

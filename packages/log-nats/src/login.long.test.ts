@@ -59,6 +59,14 @@ describe("a NATS login", { skip: natsProgram() === undefined && "needs nats-serv
       await append(store, 2);
     });
 
+  it("names a rejected password as the cause of a failed reconnection", async (t) => {
+    const { host, restart } = await start(t, withPassword("first"));
+    const store = await openNatsLogStore(`nats://ada:first@${host}`);
+    t.after(() => store.close());
+    await restart(withPassword("second"));
+    await until(async () => /Authorization Violation/.test(await store.range().then(String, String)));
+  });
+
   it("keeps the message size limit while it reconnects", async (t) => {
     const { host, restart } = await start(t, "max_payload: 65536");
     const address = parseNatsUrl(`nats://${host}?connect-timeout=30`);

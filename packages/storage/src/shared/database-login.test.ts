@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 
 import { parseDatabaseLogin } from "./database-login.ts";
 
@@ -48,4 +48,25 @@ test("the connection timeout has the unit of its spelling, and is always usable"
   for (const value of ["", "0", "1", "-1", "soon"])
     assert.equal(parse({ connect_timeout: value }).timeoutMs, 2_000, value);
   assert.equal(parse("connect_timeout=99999999999").timeoutMs, 2 ** 31 - 1);
+});
+
+test("a list of authorities with a truncated end is used, unless a complete one is known", () => {
+  using folder = new TemporaryDirectory();
+  const ca = folder.file("ca");
+  const { readTlsFiles } = parseDatabaseLogin(new URLSearchParams(), 1, undefined, { ca });
+  const read = (text: string): string => (writeFileSync(ca, text), readTlsFiles().ca.toString());
+  const [first, second] = ["first", "second"].map((name) => makeCertificate({ names: [name] }).cert);
+  const part = first.slice(0, 100);
+  assert.throws(() => read(part), /incomplete/);
+  for (const text of [first + part, second + part, first]) assert.equal(read(text), text);
+  assert.equal(read(second + part), first);
+});
+
+test("an error of OpenSSL is reduced to its reason", () => {
+  const error = Object.assign(new Error("409D:error:0A000415:SSL routines:rec_layer_s3.c:918\n"), {
+    library: "SSL routines",
+    reason: "ssl/tls alert certificate expired",
+  });
+  parse({}).annotateError(error);
+  assert.equal(error.message, "The TLS connection failed: ssl/tls alert certificate expired");
 });

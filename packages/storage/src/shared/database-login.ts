@@ -26,7 +26,10 @@ export type DatabaseLogin = {
    * temporary error if there is none, so it never throws after it has succeeded once.
    */
   readonly readTlsFiles: () => TlsFiles<Buffer>;
-  /** Extends the message of a connection's error if the last valid content of a TLS file is in use, because it may have expired. */
+  /**
+   * Rewrites the message of a connection's error. It omits the internal details of OpenSSL, and says if the last valid content of a
+   * TLS file is in use, because that may have expired.
+   */
   readonly annotateError: (error: unknown) => void;
 };
 
@@ -117,8 +120,12 @@ function tlsFileReader({
   return {
     readTlsFiles: () => groups.reduce((files, group) => ({ ...files, ...group.read() }), {}),
     annotateError(error) {
+      if (!(error instanceof Error)) return;
+      const { library, reason } = error as { readonly library?: unknown; readonly reason?: unknown };
+      if (library !== undefined && typeof reason === "string")
+        error.message = `The TLS connection failed: ${reason}`;
       for (const { problem } of groups)
-        if (problem !== undefined && error instanceof Error && !error.message.includes(problem))
+        if (problem !== undefined && !error.message.includes(problem))
           error.message += `. The previous TLS files are still in use, because ${problem}`;
     },
   };
@@ -157,20 +164,25 @@ class TlsFileGroup {
       }),
     );
     const { ca, cert, key } = files;
-    if (ca !== undefined) requireCertificates(ca);
+    // Without a complete earlier list, the authorities before a truncated end are the best that is known.
+    const lastCa = this.#last?.ca;
+    if (ca !== undefined) requireCertificates(ca, lastCa === undefined || isTruncated(lastCa));
     if (cert !== undefined && key !== undefined) requireKeyPair(cert, key);
     return files;
   }
 }
 
 /** Node accepts an empty or truncated list of certificates without an error. */
-function requireCertificates(pem: Buffer): void {
-  const text = pem.toString();
+function requireCertificates(pem: Buffer, allowsTruncatedEnd = false): void {
   if (
-    !/-----END [A-Z0-9 ]*CERTIFICATE-----/.test(text) ||
-    text.lastIndexOf("-----BEGIN") > text.lastIndexOf("-----END")
+    !/-----END [A-Z0-9 ]*CERTIFICATE-----/.test(pem.toString()) ||
+    (!allowsTruncatedEnd && isTruncated(pem))
   )
     throw new Error("the certificate file is incomplete or not in PEM format");
+}
+
+function isTruncated(pem: Buffer): boolean {
+  return pem.lastIndexOf("-----BEGIN") > pem.lastIndexOf("-----END");
 }
 
 function requireKeyPair(cert: Buffer, key: Buffer): void {

@@ -17,6 +17,8 @@ test("a rejection by the log's backend comes with a suggested fix", () => {
   for (const [error, hint] of [
     [{ code: "42501", message: "keine Berechtigung" }, /GRANT CREATE/],
     [{ code: "ER_DBACCESS_DENIED_ERROR" }, /GRANT SELECT/],
+    [{ code: "ERR_SSL_SSL/TLS_ALERT_CERTIFICATE_EXPIRED" }, /rejected the client certificate/],
+    [{ cause: { code: "ERR_SSL_TLSV1_ALERT_UNKNOWN_CA" } }, /rejected the client certificate/],
     [{ code: "HANDSHAKE_SSL_ERROR" }, /tls=verify-ca/],
     [{ cause: { code: "SELF_SIGNED_CERT_IN_CHAIN" } }, /sslrootcert=FILE/],
     [{ code: "ERR_TLS_CERT_ALTNAME_INVALID" }, /must match the server's certificate/],

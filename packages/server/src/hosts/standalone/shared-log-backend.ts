@@ -101,6 +101,10 @@ const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
   [/^ER_SECURE_TRANSPORT_REQUIRED$/, "Add tls=verified to the address."],
   [/^HANDSHAKE_NO_SSL_SUPPORT$/, "Enable TLS in the database, or add tls=off to the address."],
   [
+    /^ERR_SSL_.*_ALERT_.*(CERTIFICATE|UNKNOWN_CA)/,
+    "The server rejected the client certificate. Check that the address names one, that it has not expired, and that the server trusts its authority.",
+  ],
+  [
     /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|^HANDSHAKE_SSL_ERROR$/,
     "The host name in the address must match the server's certificate. If a private CA signed the certificate, add the CA's certificate: " +
       "sslrootcert=FILE for PostgreSQL, ca=FILE for MySQL and NATS. For a MySQL certificate without the host name, also add tls=verify-ca. " +

@@ -34,13 +34,15 @@ type Backend = {
 };
 
 /** Returns the files of a server and a client, which trust only a new authority. */
-function issue(name: string): { readonly server: Files; readonly client: Files } {
+function issue(name: string): Record<"server" | "client" | "expired", Files> {
   const issuer = makeCertificate({ names: [name] });
   const [server, client] = [["localhost", "127.0.0.1"], ["client"]].map((names) => {
     const { cert, key } = makeCertificate({ names, issuer });
     return { ca: issuer.cert, cert, key };
   });
-  return { server, client };
+  const [validFrom, validUntil] = [new Date("2020-01-01"), new Date("2021-01-01")];
+  const { cert, key } = makeCertificate({ names: ["client"], issuer, validFrom, validUntil });
+  return { server, client, expired: { ca: issuer.cert, cert, key } };
 }
 
 function write(directory: string, files: Partial<Files>): void {
@@ -189,8 +191,11 @@ for (const { name, start, hasOutbox, skip } of BACKENDS)
       mount(second.client);
       await expectResult(/^ok$/);
 
-      write(folder.path, third.client);
       await backend.restart(third.server);
+      await expectResult(/unable to verify|self.signed/);
+      write(folder.path, third.expired);
+      await expectResult(/^[^\n]*expired[^\n]*$/);
+      write(folder.path, third.client);
       await expectResult(/^ok$/);
     });
 
@@ -206,7 +211,7 @@ for (const { name, start, hasOutbox, skip } of BACKENDS)
       for (const [files, problem] of [
         [{ ca: client.ca, cert: client.cert }, /ENOENT/],
         [{ ...client, ca: "" }, /ca cannot be used: the certificate file is incomplete/],
-        [{ ...client, ca: client.ca + client.ca.slice(0, 100) }, /certificate file is incomplete/],
+        [{ ...client, ca: client.ca.slice(0, 100) }, /certificate file is incomplete/],
         [{ ...client, key: client.key.slice(0, 100) }, /key file is incomplete/],
         [{ ...client, key: server.key }, /key does not match/],
         [{ ...client, key: rsaKey }, /key does not match/],
