@@ -17,6 +17,7 @@ import type {
 } from "@nats-io/jetstream";
 import type { MsgHdrs, NatsConnection } from "@nats-io/transport-node";
 
+import { checkLogin } from "./login-check.ts";
 import type { ParsedNatsUrl } from "./server-address.ts";
 
 /**
@@ -77,8 +78,7 @@ export class NatsClient {
    * cluster advertises all of its servers and the client retries those that have already rejected it.
    */
   static async tryLogin(driver: NatsDriver, { connection }: ParsedNatsUrl): Promise<void> {
-    const once = { reconnect: false, ignoreClusterUpdates: true };
-    await (await driver.connect({ timeout: CONNECT_MS, ...connection, ...once })).close();
+    await checkLogin(driver.connect, { timeout: CONNECT_MS, ...connection });
   }
 
   static async open(driver: NatsDriver, address: ParsedNatsUrl): Promise<NatsClient> {
