@@ -10,6 +10,7 @@ import {
   isCommandType,
   isUndoStep,
   MessageType,
+  parseVersionMarkerName,
   UNDO_PREFIX,
   type Failure,
 } from "@holdfast/protocol";
@@ -69,6 +70,7 @@ export class CancellationMonitor implements Monitor {
       cause === undefined ||
         meetsUndo ||
         meetsEndCalls(cause, entries) ||
+        meetsUndoAtVersionMarker(cause, entries) ||
         this.#accidents?.test(cause) !== false ||
         isFailureOfCall(cause, entries),
       () => `${id} ended as cancelled after an error that its program never throws: ${cause}`,
@@ -116,4 +118,26 @@ function isFailureOfCall(cause: string, entries: InvocationHistory["entries"]): 
 function meetsEndCalls(cause: string, entries: InvocationHistory["entries"]): boolean {
   const index = /no longer matches the journal of \w+, at command (\d+)\./.exec(cause)?.[1];
   return entries.filter(({ type }) => isCommandType(type))[Number(index)]?.type === MessageType.EndCalls;
+}
+
+/**
+ * Returns true if the program threw because `ctx.since` was false, and first asked after the undo had begun. The recorded undo step is
+ * then a command that the replay has not issued, which makes the result false.
+ */
+export function meetsUndoAtVersionMarker(cause: string, entries: InvocationHistory["entries"]): boolean {
+  const name = /ctx\.since\(\\"([^\\]+)\\"\) is false/.exec(cause)?.[1];
+  if (name === undefined) return false;
+  let hasUndoBegun = false;
+  for (const entry of entries) {
+    const message = messageOf(entry);
+    if (
+      message.type === MessageType.Signal &&
+      message.note !== undefined &&
+      parseVersionMarkerName(message.note) === name
+    )
+      return hasUndoBegun;
+    hasUndoBegun ||=
+      message.type === MessageType.EndCalls || (message.type === MessageType.Run && isUndoStep(message));
+  }
+  return false;
 }
