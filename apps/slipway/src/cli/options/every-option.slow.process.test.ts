@@ -56,6 +56,7 @@ const REMOTE: Readonly<Record<string, string>> = {
   "tokens remove": "token",
   delete: "<project> --yes",
   restore: "<project>",
+  "finish-upgrade": "--yes",
 };
 
 /** Values that differ from the defaults. Other options get the value "other". */
