@@ -5,7 +5,7 @@
 import type { EventBatchRule } from "@holdfast/protocol";
 
 import type { CancelOnVectorClock, CancelOnFilter, CancelOnEventId } from "./cancel-on-key.ts";
-import type { HandlerTarget } from "./rows.ts";
+import type { HandlerTarget, InvocationOrigin } from "./rows.ts";
 
 /** Identifies a topic. `key` is "" if the event has none. */
 export type EventTopicId = {
@@ -116,6 +116,8 @@ export type SubscriberCall = {
   readonly predecessor?: CancelOnSender;
   /** The clock of the sending handler's partition. */
   readonly clock?: CancelOnVectorClock;
+  /** Set with a restore window, if a handler has sent the event without an ID. */
+  readonly origin?: InvocationOrigin;
 };
 
 /** An accepted event whose subscribers have not all been started. */

@@ -32,6 +32,9 @@ export type {
   EventTopicId,
 } from "./event-rows.ts";
 export { deriveRandomSeed, hashBytes, hashText } from "./hash.ts";
+export { afterRestore, RESTORE_DOCUMENT, type RestoreHistory } from "./restore-history.ts";
+export { openCommitQuestion } from "./records/commit-questions.ts";
+export { activeRestoreWindowMs, originOf } from "./rules/core/origins.ts";
 export { hashJson, matchesJsonHash } from "./json-hash.ts";
 export {
   canonicalStructText,

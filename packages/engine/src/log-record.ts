@@ -167,6 +167,7 @@ export const ACTION_RECORDS = {
     code: 22,
     fields: { completionId: "completion", result: "result", staysPaused: "flag" },
   },
+  "resolve-commit": { action: "resolve-commit", code: 42, fields: { fingerprint: "text", answer: "text" } },
   "abandon-calls": { action: "abandon-calls", code: 32, fields: {} },
   // Only a result of the kind "value" is stored, and only for the outcome "done".
   "record-outcome": {

@@ -3,6 +3,8 @@
  * milliseconds since the Unix epoch, set by the proposer of the record.
  */
 import type {
+  CommitAnswer,
+  CommitQuestion,
   AwaitedIds,
   CancelReason,
   EndpointManifest,
@@ -161,6 +163,13 @@ export type OperatorStepOutcome = {
   readonly value?: string;
 };
 
+/** See `core/origins.ts`. */
+export type InvocationOrigin = {
+  readonly id: string;
+  /** The fingerprint of the command that started the invocation, or "". */
+  readonly context: string;
+};
+
 /** Optional invocation fields, stored like `OptionalCallFields`. Change them with `setExtras` in core/apply-context.ts. */
 export type InvocationExtras = OptionalCallFields & {
   /**
@@ -168,6 +177,12 @@ export type InvocationExtras = OptionalCallFields & {
    * their JSON.
    */
   readonly tags?: Tags;
+  /** Set with a restore window, unless the origin follows from the other fields. Read it with `originOf`. */
+  readonly origin?: InvocationOrigin;
+  /** The last question about lost commits, until it is answered or the invocation completes. It contains payloads. */
+  readonly commitQuestion?: CommitQuestion & { readonly attempt: number };
+  /** The answers to those questions, until the invocation completes. */
+  readonly commitAnswers?: ReadonlyArray<readonly [fingerprint: string, answer: CommitAnswer]>;
   /** The key of the timer that expires the invocation if it has not started in time. */
   readonly expiry?: string;
   /** The key of the timer that cancels the invocation. See `calls/deadlines.ts`. */

@@ -36,6 +36,8 @@ export type ApplySettings = HandlerDurationOptions & {
   readonly streamBytesMax?: number;
   /** How long an event is kept for later waits and for the detection of duplicates, in milliseconds. */
   readonly eventRetentionMs?: number;
+  /** How far back a restore may go, in milliseconds. 0 turns the protection off. Read it with `activeRestoreWindowMs`. */
+  readonly restoreWindowMs?: number;
   /** The number of invocations that one record processes for a large operation. See `core/work-budget.ts`. */
   readonly sliceSize: number;
   /** The maximum number of concurrent attempts. See `dispatch/backlog.ts`. */
@@ -72,6 +74,7 @@ export const defaultApplySettings: Required<ApplySettings> = {
   streamRetentionMs: 24 * 3_600_000,
   streamBytesMax: 32 * 1024 * 1024,
   eventRetentionMs: 7 * 24 * 3_600_000,
+  restoreWindowMs: 0,
   sliceSize: 100,
   attemptsMax: 100_000,
   rejectionsMax: 10,

@@ -5,7 +5,7 @@
  * rows or records. A program checks it first in a data directory. `docs/internals/decisions/checkpoint-store.md` describes each
  * format, and the rules for a new one.
  */
-export const STORE_VERSION = 10;
+export const STORE_VERSION = 11;
 /** The oldest format that this program can write. A cluster keeps its format until its upgrade is finished. */
 export const STORE_VERSION_MIN = 10;
 /** The newest edition of the state machine. */
@@ -135,6 +135,9 @@ const BEHAVIORS = {
   routingFacts: 9,
   registrationIgnoresState: 9,
   unstoredResultPause: 9,
+
+  /** With a restore window, invocations store their origin, and questions about lost commits. See `core/origins.ts`. */
+  origins: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

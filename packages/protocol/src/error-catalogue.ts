@@ -330,6 +330,12 @@ export const errorCatalogue = {
     message: 'Invocation "{invocationId}" is not paused',
     hint: "Pause the invocation first, so that the step is not executed in the meantime: holdfast invocations pause <id>",
   },
+  "no-commit-question": {
+    status: 409,
+    source: "admin",
+    message: "The invocation {id} is not paused by a question about lost commits",
+    hint: "Describe the invocation to see its status. Only a transaction that may have been committed before a restore asks such a question.",
+  },
   "step-not-open": {
     status: 409,
     source: "admin",

@@ -6,6 +6,16 @@ export {
   JOURNAL_MISMATCH_CODE,
   PROTOCOL_VIOLATION_CODE,
 } from "./wire/attempt-error-codes.ts";
+export {
+  COMMIT_ANSWER_ALL_NEW,
+  COMMIT_ANSWER_NEW,
+  type CommitAnswer,
+  type CommitHistoryRules,
+  type CommitQuestion,
+  type LostCommit,
+  type LostPeriod,
+  QUESTION_COMMITS_MAX,
+} from "./wire/commit-history.ts";
 export { countNoun, formatNumber, pluralNoun } from "./text/pluralize.ts";
 export { clusterFormatText } from "./admin/cluster-format.ts";
 export { formatExecutionCount, invocationStatusNote } from "./admin/invocation-text.ts";

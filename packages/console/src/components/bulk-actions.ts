@@ -115,6 +115,7 @@ const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkActionSpec[]>> =
   kill: [BULK_KILL],
   purge: [],
   "complete-step": [],
+  "resolve-commit": [],
   "abandon-calls": [],
   "record-outcome": [],
 };

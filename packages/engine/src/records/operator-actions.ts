@@ -14,6 +14,7 @@ import {
   previewCancel,
   previewKill,
 } from "./cancel-kill.ts";
+import { answerCommitQuestion, previewCommitAnswer } from "./commit-questions.ts";
 import { previewManualStepOutcome, storeManualStepOutcome } from "./manual-step-outcome.ts";
 import { previewMove } from "./move-invocation.ts";
 import {
@@ -51,6 +52,7 @@ const RULES: { readonly [Kind in keyof OperatorRecords]: Rule<OperatorRecords[Ki
     apply: (context, { id, startAt }) => rescheduleInvocation(context, id, startAt),
   },
   "complete-step": { preview: previewCompleteStep, apply: completeStepManually },
+  "resolve-commit": { preview: previewCommitAnswer, apply: answerCommitQuestion },
   "abandon-calls": { preview: previewAbandonCalls, apply: abandonCalleeWait },
   "record-outcome": { preview: previewManualStepOutcome, apply: storeManualStepOutcome },
 };

@@ -13,6 +13,7 @@ import type { Invocation, JournalEntry } from "../rows.ts";
 import { isDetachedInvocation } from "../rules/calls/call-cancellation-modes.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
+import { originOf, withOrigin } from "../rules/core/origins.ts";
 import { runToCompletion, ROW_READ_COST, type PausableWork } from "../rules/core/pausable-work.ts";
 import { rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
 import { extractTags } from "../rules/core/tags.ts";
@@ -75,6 +76,7 @@ export function createRestartedCall(
       // A repeated request still has the input from before an edit.
       inputHash: record.input === undefined || continuation !== undefined ? known.inputHash : 0,
       inherited: record.carryOver?.inherited,
+      extras: withOrigin(context.tables, undefined, () => originOf(known)),
     }),
     // Keep the old seed if any commands are kept, because they can depend on the handler's random numbers.
     seedId: record.fromCommand === 0 ? (record.carryOver?.inherited.seedId ?? record.newId) : known.seedId,

@@ -12,6 +12,7 @@ import {
 import { routeNewId } from "../partition-placement.ts";
 import type { HandlerTarget } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { rootOrigin, withOrigin } from "../rules/core/origins.ts";
 import { callGroupRoutingKey } from "../rules/dispatch/call-partitioning.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { hasWorkflowStarted } from "../rules/journal/unclaimed-promises.ts";
@@ -254,6 +255,7 @@ function start(context: ApplyContext, row: ScheduleRow, due: ScheduleRun): void 
     idempotencyKey: undefined,
     startAt: 0,
     source: { kind: "schedule", id: row.name },
+    extras: withOrigin(tables, undefined, () => rootOrigin("schedule", row.name, run.due)),
   };
   if (forwardSubmission(context, submission)) return;
   const submitted = submitInvocation(context, submission);

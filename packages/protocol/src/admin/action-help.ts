@@ -109,6 +109,20 @@ export const INVOCATION_ACTION_HELP: Readonly<Record<InvocationAction, ActionHel
       ["inv_1bcDe --value @result.json --dry-run", "show which step would receive the result"],
     ],
   },
+  "resolve-commit": {
+    summary: "say whether a paused transaction was committed before a restore, and resume it",
+    description:
+      "After a restore, a transaction pauses if it may be one of the commits that the restore lost, but its input or earlier " +
+      "results differ. Describe the invocation to compare the transaction with those commits.",
+    examples: [
+      [
+        "inv_1bcDe --as 0b6f6e0c-5d0e-4c59-9a5e-0d1f4f6a7b21",
+        "use the result of this commit, and commit nothing",
+      ],
+      ["inv_1bcDe --as new", "commit this transaction"],
+      ["inv_1bcDe --as all-new", "commit it, and ask no more about these commits"],
+    ],
+  },
   "abandon-calls": {
     summary: "let failed invocations end without waiting for their cancelled callees",
     description:

@@ -418,6 +418,24 @@ const INVOCATION_ACTIONS = {
       },
     ],
   },
+  "resolve-commit": {
+    title: "Resolve the transaction of",
+    past: "given an answer about lost commits",
+    unchanged: "already has that answer",
+    appliesTo: ["paused"],
+    role: "operator",
+    isBulk: false,
+    fields: {
+      answer: {
+        kind: "text",
+        option: "as",
+        isRequired: true,
+        help: "ID of the lost commit that is the same work, new, or all-new",
+      },
+    },
+    sample: { answer: "new" },
+    offers: [],
+  },
   "abandon-calls": {
     title: "Abandon the calls of",
     past: "released from waiting for callees",

@@ -9,6 +9,7 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
   ["check journals", "checked journals against"],
   ["clear state", "cleared the state of"],
   ["complete-step", "set a step result for"],
+  ["resolve-commit", "answered the question about lost commits of"],
   ["configure service", "configured the service"],
   ["create Kafka cluster", "created the Kafka cluster"],
   ["create schedule", "created the schedule"],

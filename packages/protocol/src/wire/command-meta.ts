@@ -56,4 +56,9 @@ export type CommandMeta = {
    * any other command without applying it. Never part of the replay comparison.
    */
   readonly isKept?: true;
+  /**
+   * For a call, a send or an event, a digest of the command and of everything that the handler has received. Set only if Start has
+   * `commitHistory`. Never part of the replay comparison.
+   */
+  readonly fingerprint?: string;
 };

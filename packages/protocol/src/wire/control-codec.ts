@@ -8,6 +8,7 @@ import { ProtocolError } from "../protocol-error.ts";
 import type { InheritedStepKeys } from "../step-idempotency-keys.ts";
 import type { Tags } from "../tags.ts";
 import { isSameBytes } from "../values/bytes.ts";
+import { parseCommitHistoryRules, parseCommitQuestion } from "./commit-history.ts";
 import {
   type Layout,
   readExtensionMessage,
@@ -236,6 +237,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.lookAhead !== undefined) writeReplayLookAhead(writer, 142, start.lookAhead);
   if (start.testTime !== undefined) writer.presentUint64(170, start.testTime);
   writer.bool(171, start.isDevelopment === true);
+  if (start.commitHistory !== undefined) writer.string(180, JSON.stringify(start.commitHistory));
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);
@@ -300,6 +302,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field === 142) start.lookAhead = readReplayLookAhead(reader);
     else if (field === 170) start.testTime = reader.uint64();
+    else if (field === 180) start.commitHistory = parseCommitHistoryRules(reader.string());
     else if (field === 150) start.trace = readAttemptTrace(reader);
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }
@@ -414,6 +417,7 @@ function writeError(writer: ProtobufWriter, error: ErrorMessage): void {
   writer.uint32(9, error.behavior);
   if (error.sawCancel === true) writer.bool(101, true);
   for (const event of error.invalidEvents ?? []) writeNested(writer, 102, INVALID_EVENT, event);
+  if (error.commitQuestion !== undefined) writer.string(103, JSON.stringify(error.commitQuestion));
   if (error.awaiting !== undefined) writeInnerAwaiting(writer, 100, error.awaiting);
 }
 
@@ -437,6 +441,7 @@ function readError(reader: ProtobufReader): ErrorMessage {
     else if (field === 9) error.behavior = toErrorBehavior(reader.uint32());
     else if (field === 100) error.awaiting = readInnerAwaiting(reader, "Error");
     else if (field === 102) invalidEvents.push(readNested(reader, INVALID_EVENT));
+    else if (field === 103) error.commitQuestion = parseCommitQuestion(reader.string());
     else if (field !== 101) reader.skip();
     else if (reader.bool()) error.sawCancel = true;
   }

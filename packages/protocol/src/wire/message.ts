@@ -15,6 +15,7 @@ import type { Queueing } from "../queue-options.ts";
 import type { InheritedStepKeys } from "../step-idempotency-keys.ts";
 import type { Tags } from "../tags.ts";
 import type { CommandMeta, HeaderPair } from "./command-meta.ts";
+import type { CommitHistoryRules, CommitQuestion } from "./commit-history.ts";
 import {
   ExtensionMessageType,
   type ExtensionCommand,
@@ -194,6 +195,8 @@ export type StartMessage = FlowControl & {
   testTime?: number;
   /** Set by `holdfast dev`. The SDK may look for mistakes in the handler and log warnings, but must run it unchanged. */
   isDevelopment?: true;
+  /** Present while the engine has a restore window. */
+  commitHistory?: CommitHistoryRules;
   /** Present if the manifest has `needsTrace`. */
   trace?: AttemptTraceContext;
   /** The tags that the engine currently has. Present if the handler has tags. */
@@ -315,6 +318,8 @@ export type ErrorMessage = {
   readonly sawCancel?: true;
   /** Holdfast extension: the events of the input batch that caused the error. The engine may fail them and retry the others. */
   readonly invalidEvents?: readonly BatchEventIssue[];
+  /** Holdfast extension: the question that an operator must answer. Sent only if Start has `commitHistory`. */
+  readonly commitQuestion?: CommitQuestion;
 };
 
 /** Ends an attempt and the invocation, with the last Output as the outcome (empty success when there was none). */

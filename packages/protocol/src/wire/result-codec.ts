@@ -32,6 +32,7 @@ const CLEANUP_FIELD = 111;
 const ROLE_FIELD = 112;
 const KEPT_FIELD = 113;
 const HAS_UNDO_FIELD = 114;
+const FINGERPRINT_FIELD = 115;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultProtoFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -126,6 +127,7 @@ export function writeCommandMeta(writer: ProtobufWriter, meta: CommandMeta): voi
   if (meta.role !== undefined) writer.presentUint32(ROLE_FIELD, STEP_ROLES.indexOf(meta.role));
   if (meta.isKept === true) writer.bool(KEPT_FIELD, true);
   if (meta.hasUndo === true) writer.bool(HAS_UNDO_FIELD, true);
+  if (meta.fingerprint !== undefined) writer.presentString(FINGERPRINT_FIELD, meta.fingerprint);
 }
 
 /** Reads the field that `reader.next()` returned into `meta`, or skips it. An empty name is treated as absent. */
@@ -167,6 +169,9 @@ export function readCommandMeta(reader: ProtobufReader, field: number, meta: Mut
       return;
     case HAS_UNDO_FIELD:
       if (reader.bool()) meta.hasUndo = true;
+      return;
+    case FINGERPRINT_FIELD:
+      meta.fingerprint = reader.string();
       return;
     case UNDOES_FIELD:
       meta.undoes = reader.uint32();

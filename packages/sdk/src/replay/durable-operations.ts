@@ -11,6 +11,8 @@ export interface SettledOperationCounter {
   count: number;
   /** The highest `Operation.position` among those outcomes, apart from cancellations. */
   position: number;
+  /** Called before an operation reads its result. */
+  onResult: ((operation: DurableOp, result: NotificationResult) => void) | undefined;
 }
 
 /**
@@ -255,6 +257,7 @@ export class DurableOp<Value = unknown> {
       this.#pause.result ??= result;
       return;
     }
+    this.promise.receipts?.onResult?.(this as DurableOp, result);
     let value: Value | Promise<Value>;
     try {
       value = this.#read(result);

@@ -17,6 +17,7 @@ import {
   formatDuration,
   INCOMPATIBLE_ERROR_CODE,
   type BatchEventIssue,
+  type CommitQuestion,
   isTransactionTicketUsed,
   type LogEntry,
   MessageType,
@@ -277,6 +278,21 @@ export class InvalidBatchError extends PauseError {
   constructor(message: string, invalidEvents: readonly BatchEventIssue[]) {
     super(message);
     this.invalidEvents = invalidEvents;
+  }
+}
+
+/** Pauses the invocation until an operator has said whether a transaction was committed before a restore. */
+export class CommitQuestionError extends PauseError {
+  readonly #question: CommitQuestion;
+
+  constructor(message: string, question: CommitQuestion) {
+    super(message);
+    this.#question = question;
+  }
+
+  /** Not a property, because a logger would print its payloads. */
+  get question(): CommitQuestion {
+    return this.#question;
   }
 }
 

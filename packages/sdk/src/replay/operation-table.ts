@@ -23,7 +23,7 @@ export class DurableOperationTable {
   readonly named: NamedSignalDispatcher = new NamedSignalDispatcher(this);
   /** The number of the current round. Every delivery starts a new round. */
   round = 0;
-  readonly receipts: SettledOperationCounter = { count: 0, position: 0 };
+  readonly receipts: SettledOperationCounter = { count: 0, position: 0, onResult: undefined };
   /** The number of signal waits and awakeables that the handler has started. The journal has no commands for them. */
   waitsWithoutCommand = 0;
   /** Results that arrived before the code issued their operation. */

@@ -33,6 +33,7 @@ const warnedSubjects = new Set<string>();
 
 interface SerdeSession {
   readonly isV1: boolean;
+  readonly received: { addDecoded(value: unknown): void } | undefined;
   failWith(error: PauseError): void;
 }
 
@@ -82,7 +83,9 @@ export class SessionSerde {
     try {
       if (codec.decode === decodeValue && location.kind !== "step")
         this.#warnOfRounding(bytes, location.kind);
-      return codec.decode(bytes, location);
+      const value = codec.decode(bytes, location);
+      this.#session.received?.addDecoded(value);
+      return value;
     } catch (error) {
       if (error instanceof ValueDecodeError && COMES_FROM_OTHERS.has(location.kind)) {
         throw new TerminalError(`The value of the ${location.kind} cannot be decoded: ${error.message}`, {

@@ -22,6 +22,7 @@ import {
   type AwaitedIds,
   CANCEL_SIGNAL_INDEX,
   type Command,
+  type CommitHistoryRules,
   type EngineSessionPort,
   type EngineMessage,
   type ErrorMessage,
@@ -93,6 +94,7 @@ import { queueMicrotask } from "./microtask-drain.ts";
 import type { NamedSignalDispatcher } from "./named-signals.ts";
 import { DurableOperationTable } from "./operation-table.ts";
 import { PendingSteps } from "./pending-steps.ts";
+import { ReceivedValues } from "./received-values.ts";
 import { isSchemaSignal, ValidationNoteTracker } from "./schema-notes.ts";
 import { SessionSerde } from "./session-codec.ts";
 import { stepExecutionGroupKey } from "./step-executions.ts";
@@ -135,6 +137,8 @@ export class HandlerSession implements SdkSessionPort {
   readonly #steps: PendingSteps;
   /** Undefined unless the attempt reports development warnings. */
   readonly unconsumed: UnconsumedHandleTracker | undefined;
+  /** Undefined unless the engine has a restore window. */
+  readonly received: ReceivedValues | undefined;
   isOver = false;
 
   constructor(
@@ -150,6 +154,7 @@ export class HandlerSession implements SdkSessionPort {
     this.unconsumed = hasDevelopmentWarnings(this, program)
       ? new UnconsumedHandleTracker(this, this.#operations.receipts)
       : undefined;
+    this.received = start.commitHistory && this.#trackReceivedValues(start.commitHistory);
     this.values = new SessionSerde(start, environment, this);
     this.positions = new CtxCallPositions(this.#operations.named);
     this.#commands = new CommandTracker(start, environment, program.callSites, this.positions);
@@ -172,6 +177,15 @@ export class HandlerSession implements SdkSessionPort {
     this.#entriesMissing = start.knownEntries;
     environment.left.attemptBegins(this);
     if (start.knownEntries < 1) this.#failProtocol("a journal must contain at least the input entry");
+  }
+
+  #trackReceivedValues(rules: CommitHistoryRules): ReceivedValues {
+    const { start } = this;
+    const progress = (): string =>
+      `${this.#commands.cancels} ${this.positions.hasRandomValues ? start.randomSeed : ""}`;
+    const received = new ReceivedValues(rules, start, this.environment, progress);
+    this.#operations.receipts.onResult = (operation, result) => received.addResult(operation, result);
+    return received;
   }
 
   get invocationId(): string {
@@ -276,6 +290,7 @@ export class HandlerSession implements SdkSessionPort {
       this.#end(protocolViolationError("a journal without an input"));
       return;
     }
+    this.received?.addInput(input.value);
     this.namedSignals.isAlwaysToNewest = this.#commands.cancellation !== undefined;
     if (this.#commands.cancellation === "strict")
       this.cancellations.strict = new StrictCancellation(this, this.#ending, this.#operations);
@@ -524,12 +539,14 @@ export class HandlerSession implements SdkSessionPort {
       }
       this.#hasAddedEntries = true;
       if (this.isInCleanup) (command as { isCleanup?: true }).isCleanup = true;
+      this.received?.addNewCommand(command);
       this.#commands.add(command, entry);
       this.#send(command);
       return command;
     }
     const mismatch = this.#commands.match(recorded, command, entry);
-    if (mismatch !== undefined) this.#fail(mismatch);
+    if (mismatch === undefined) this.received?.addCommand(recorded);
+    else this.#fail(mismatch);
     if (this.#cancellations?.isHeld === true) this.#continueDeliveries();
     if (this.#commands.remaining === 0) this.#checkReplayWhenQuiet();
     return mismatch === undefined ? recorded : undefined;
@@ -620,6 +637,7 @@ export class HandlerSession implements SdkSessionPort {
     const operation = new DurableOp("run", name, { kind: "completion", id: completionId }, read);
     if (this.#cancellations?.rejects(operation) === true) return operation.promise;
     const role = options?.role ?? "step";
+    if (role === "ticket" || role === "undo-ticket") this.received?.ignore(operation);
     const mayStartLater =
       (options !== undefined && role !== "clock") || !this.#steps.mayStart || this.notes.holdsSteps;
     const step = new StepRunner(this.#steps, operation, {

@@ -44,6 +44,7 @@ import {
   errorStack,
   USER_ERROR_CODE,
   addOutcomeToFailure,
+  CommitQuestionError,
   withLegacyRetryMarker,
 } from "./error-conversion.ts";
 import { inheritedStepResult } from "./inherited-commands.ts";
@@ -553,6 +554,7 @@ export class StepRunner {
       relatedCommandName: this.name,
       relatedCommandType: MessageType.Run,
       behavior,
+      ...(error instanceof CommitQuestionError && { commitQuestion: error.question }),
       ...(nextRetryDelayMs === undefined ? {} : { nextRetryDelayMs }),
     };
   }

@@ -124,6 +124,10 @@ export class CtxCallPositions {
     return this.#inconclusive ?? (this.#hasUncounted ? { kind: "older-sdk" } : undefined);
   }
 
+  get hasRandomValues(): boolean {
+    return this.#calls("uuid") + this.#calls("random") > 0;
+  }
+
   count(method: Method, name: string | undefined): void {
     const methods = (this.#methods ??= new Map<Method, CallSequence>());
     if (!methods.has(method)) methods.set(method, new CallSequence(method));

@@ -10,16 +10,13 @@ import { decodeBase64, encodeBase64, toHex } from "@holdfast/protocol";
 
 import { PauseError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { deleteByIdsSql, ignoreDeleteError } from "./commit-ticket-table.ts";
-import { firstRow, type DatabaseAdapter } from "./database.ts";
-import { cachedDbDefaults, quoteSqlName } from "./db-session-settings.ts";
+import { firstRow } from "./database.ts";
+import { ExpiringTable } from "./expiring-table.ts";
 import type { TransactionSpec } from "./transaction-body.ts";
 
 const TABLE = "holdfast_commits";
 /** The `result` of an undone transaction. It is not valid base64. */
 const UNDONE = "!";
-/** A sweep deletes more rows than the transactions between two sweeps can insert. */
-const [USES_PER_SWEEP, ROWS_PER_SWEEP] = [100, 500];
 
 export type TransactionDedupOptions = {
   readonly key: string;
@@ -31,7 +28,10 @@ export type TxCommitState =
   | { readonly kind: "absent" | "undone" }
   | { readonly kind: "committed"; readonly value: unknown };
 
-const useCounts = new WeakMap<object, number>();
+const commits = new ExpiringTable(TABLE, (dialect) => {
+  const text = dialect === "mysql" ? "longtext" : "text";
+  return `id varchar(64) PRIMARY KEY, expires_ms bigint NOT NULL, step text, result ${text}, UNIQUE (expires_ms, id)`;
+});
 
 export class CommitDedupRow {
   readonly #plan: TransactionSpec;
@@ -49,12 +49,7 @@ export class CommitDedupRow {
   /** Call this outside a transaction, because it may create the table. */
   static async open(plan: TransactionSpec, options: TransactionDedupOptions): Promise<CommitDedupRow> {
     const { db, session } = plan;
-    const { home } = await cachedDbDefaults(db);
-    const table = home === null ? TABLE : `${quoteSqlName(db, home)}.${TABLE}`;
-    if (!useCounts.has(db)) await ensureTable(db, table);
-    const uses = useCounts.get(db) ?? 0;
-    if (uses % USES_PER_SWEEP === 0) deleteExpired(db, table).catch(ignoreDeleteError);
-    useCounts.set(db, uses + 1);
+    const table = await commits.open(db, Date.now());
     // The list and its hash are a stored format.
     const { scope = "", key: objectKey } = session.start;
     const identity = new TextEncoder().encode(JSON.stringify([scope, objectKey, options.key]));
@@ -153,30 +148,4 @@ export class CommitDedupRow {
 /** An expired row counts as absent, so that results do not depend on when the sweep runs. */
 function currentResult(): string {
   return `CASE WHEN expires_ms > ${Date.now()} THEN result END AS result`;
-}
-
-/** Creates the table only if it cannot be read, because the database user may lack the privilege to create tables. */
-async function ensureTable(db: DatabaseAdapter<unknown>, table: string): Promise<void> {
-  const exists = (): Promise<boolean> =>
-    db.query(`SELECT id FROM ${table} WHERE 1 = 0`).then(
-      () => true,
-      () => false,
-    );
-  if (await exists()) return;
-  const [text, engine] = db.dialect === "mysql" ? ["longtext", " ENGINE=InnoDB"] : ["text", ""];
-  const columns = `id varchar(64) PRIMARY KEY, expires_ms bigint NOT NULL, step text, result ${text}, UNIQUE (expires_ms, id)`;
-  try {
-    await db.query(`CREATE TABLE IF NOT EXISTS ${table} (${columns})${engine}`);
-  } catch (error) {
-    // In PostgreSQL, only one of several concurrent statements succeeds.
-    if (!(await exists())) throw error;
-  }
-}
-
-/** Deletes by primary key, because MySQL would lock the range into which other transactions insert. */
-async function deleteExpired(db: DatabaseAdapter<unknown>, table: string): Promise<void> {
-  const isExpired = `expires_ms <= ${Date.now()}`;
-  const rows = await db.query(`SELECT id FROM ${table} WHERE ${isExpired} LIMIT ${ROWS_PER_SWEEP}`);
-  const ids = rows.map((row) => (row as { readonly id: string }).id).filter((id) => /^[0-9a-f]+$/.test(id));
-  if (ids.length > 0) await db.query(`${deleteByIdsSql(db, table, ids)} AND ${isExpired}`);
 }

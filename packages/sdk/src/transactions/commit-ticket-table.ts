@@ -257,7 +257,7 @@ export function requireValidTicket(ticket: unknown): string {
   );
 }
 
-function ticketId(ticket: string): string {
+export function ticketId(ticket: string): string {
   return requireValidTicket(ticket).slice(0, ID_LENGTH);
 }
 

@@ -10,6 +10,8 @@ import type { ValuePlace } from "../replay/environment.ts";
 import { errorString } from "../replay/error-conversion.ts";
 import { ENDS_ATTEMPT_SYMBOL } from "../replay/step-runner.ts";
 import type { CommitDedupRow, TxCommitState } from "./commit-deduplication.ts";
+import type { CommitHistoryTable } from "./commit-history-table.ts";
+import type { CommitHistoryEntry, EarlierCommit } from "./commit-history.ts";
 import type { CommitTicketTable, CommitTicketState } from "./commit-ticket-table.ts";
 import { cachedDbDefaults } from "./db-session-settings.ts";
 import { withLockAdvice } from "./lock-advice.ts";
@@ -59,11 +61,27 @@ export type TicketedTransaction = TransactionSpec & {
   readonly attempts: number;
   /** Set if the transaction has `deduplicate`. An undo has the record of the transaction that it reverses. */
   readonly openRecord: (() => Promise<CommitDedupRow>) | undefined;
+  /** Set if the engine has a restore window. An undo has the entry of the transaction that it reverses. */
+  readonly history: CommitHistoryEntry | undefined;
   /** Runs in the transaction before the function, and returns the function to call instead. */
-  readonly prepare?: (tx: unknown, earlier: TxCommitState | undefined) => Promise<TransactionSpec["work"]>;
+  readonly prepare?: (tx: unknown, earlier: EarlierRecords) => Promise<TransactionSpec["work"]>;
+};
+
+export type EarlierRecords = {
+  readonly commit: TxCommitState | undefined;
+  readonly historyTable: CommitHistoryTable | undefined;
+};
+
+type OpenRecords = {
+  readonly record: CommitDedupRow | undefined;
+  readonly historyTable: CommitHistoryTable | undefined;
 };
 
 export async function commitWithTicket(use: TicketedTransaction, step: StepContext): Promise<unknown> {
+  if (use.history?.mayBeLost === true && use.isUndo !== true) {
+    const lost = await reuseLostCommit(use, use.history, step).catch(throwUnverified);
+    if (lost !== undefined) return lost.value;
+  }
   try {
     // The last attempt timed out, possibly during COMMIT. This execution only checks its outcome.
     if (step.attempt > use.attempts) throw timeoutError(use);
@@ -78,15 +96,60 @@ export async function commitWithTicket(use: TicketedTransaction, step: StepConte
   }
 }
 
+/** The row is adopted together with the ticket's commit, so after a crash, the next attempt finds the result in either of them. */
+async function reuseLostCommit(
+  use: TicketedTransaction,
+  history: CommitHistoryEntry,
+  { signal }: StepContext,
+): Promise<EarlierCommit | undefined> {
+  const { db, tickets, ticket } = use;
+  const table = await history.open();
+  for (;;) {
+    const own = await history.reuseOwn(table, ticket);
+    if (own !== undefined) return own;
+    const lost = await history.findLost(table, signal);
+    if (lost === undefined) return undefined;
+    const adopt = async (tx: unknown): Promise<void> => {
+      const { state, mark } = await tickets.take(ticket, tx);
+      if (state.kind === "gone") throw ticketUsedError();
+      if (state.kind === "taken") throw partialCommitError(use.name);
+      if (state.kind === "committed" || !(await history.adopt(table, lost.id, ticket, tx))) throw LOST_RACE;
+      await tickets.store(ticket, mark, encodeTransactionResult(use, lost.value), tx);
+    };
+    await db
+      .transaction(adopt, { isolationLevel: undefined, readOnly: false, signal })
+      .catch((error: unknown) => {
+        if (error !== LOST_RACE) throw error;
+      });
+    // The ticket may have been committed before the engine had a restore window.
+    const state = await tickets.read(ticket);
+    if (state.kind === "committed") return { id: lost.id, value: decodeTransactionResult(use, state.result) };
+    signal.throwIfAborted();
+  }
+}
+
+/** Rolls back an adoption that another execution or transaction has preceded. */
+const LOST_RACE = new Error("the lost commit has already been reused");
+
+/** A failure means "no effect", so the step must not fail while a lost commit of it cannot be ruled out. */
+export function throwUnverified(error: unknown): never {
+  if (isPauseError(error) || isTicketUsedError(error)) throw error;
+  throw unverifiedError(error, error);
+}
+
+function ticketUsedError(): TerminalError {
+  return new TerminalError(TICKET_USED_MESSAGE, { status: 410, code: TICKET_USED_CODE });
+}
+
 async function commitOnce(use: TicketedTransaction, step: StepContext): Promise<unknown> {
   const { db, tickets, name, ticket, isolationLevel } = use;
   const defaults = await cachedDbDefaults(db);
-  const record = await use.openRecord?.();
+  const records = { record: await use.openRecord?.(), historyTable: await use.history?.open() };
   // Capture the result here, because an adapter might not return it.
   let finished: { readonly value: unknown } | undefined;
   const work = async (tx: unknown): Promise<unknown> => {
     finished = undefined;
-    finished = { value: await workOnce(use, { tx, step, defaults }, record) };
+    finished = { value: await workOnce(use, { tx, step, defaults }, records) };
     return finished.value;
   };
   try {
@@ -104,7 +167,7 @@ async function commitOnce(use: TicketedTransaction, step: StepContext): Promise<
 async function workOnce(
   use: TicketedTransaction,
   open: OpenTransaction,
-  record: CommitDedupRow | undefined,
+  { record, historyTable }: OpenRecords,
 ): Promise<unknown> {
   const { tickets, name, ticket } = use;
   const { tx } = open;
@@ -114,14 +177,15 @@ async function workOnce(
   if (state.kind === "committed") return decodeTransactionResult(use, state.result);
   // The ticket no longer exists. If this attempt has been superseded, the error never reaches the journal. If this is the
   // newest attempt, it records the error and issues a new ticket.
-  if (state.kind === "gone")
-    throw new TerminalError(TICKET_USED_MESSAGE, { status: 410, code: TICKET_USED_CODE });
+  if (state.kind === "gone") throw ticketUsedError();
   if (state.kind === "taken") throw partialCommitError(name);
   const earlier = await record?.lock(tx);
   // Store the result before the commit, so that the transaction is rolled back if the result cannot be stored.
   const storeInTicket = async (value: unknown): Promise<void> => {
     const bytes = encodeTransactionResult(use, value);
     if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBackError(name);
+    if (historyTable !== undefined && use.isUndo !== true)
+      await use.history?.record(historyTable, ticket, value, tx);
   };
   if (earlier?.kind === "committed" && use.isUndo !== true) {
     await storeInTicket(earlier.value);
@@ -131,7 +195,7 @@ async function workOnce(
     await storeInTicket(value);
     await (use.isUndo === true ? record?.markUndone(tx) : record?.markCommitted(value, tx));
   };
-  const work = (await use.prepare?.(tx, earlier)) ?? use.work;
+  const work = (await use.prepare?.(tx, { commit: earlier, historyTable })) ?? use.work;
   return await runTransactionBody({ ...use, work }, { ...open, store });
 }
 

@@ -26,7 +26,8 @@ import { DurablePromise, type DurableOp } from "../replay/durable-operations.ts"
 import { checkCtxOptions } from "../replay/option-checks.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import { IDS_PER_UNDO, MULTI_STEP_UNDO_KEY, type UndoStepRunner, type StepUndo } from "../replay/undo.ts";
-import { CommitDedupRow, type TxCommitState, type TransactionDedupOptions } from "./commit-deduplication.ts";
+import { CommitDedupRow, type TransactionDedupOptions } from "./commit-deduplication.ts";
+import { CommitHistoryEntry } from "./commit-history.ts";
 import { ignoreDeleteError, requireValidTicket, CommitTicketTable } from "./commit-ticket-table.ts";
 import {
   ISOLATION_LEVELS,
@@ -49,6 +50,8 @@ import {
   decodeTransactionResult,
   commitWithTicket,
   partialCommitError,
+  throwUnverified,
+  type EarlierRecords,
   type TicketedTransaction,
 } from "./exactly-once-commit.ts";
 import { runTransactionBody, type TransactionSpec } from "./transaction-body.ts";
@@ -135,8 +138,12 @@ export function transaction<Db extends Database, Output>(
   }
   const deduplication = deduplicate === undefined ? undefined : parseDeduplication(deduplicate);
   const openRecord = deduplication && (() => CommitDedupRow.open(plan, deduplication));
+  const { received } = session;
+  // A key that outlives the restore window identifies the transaction better than a fingerprint does.
+  const isRecorded = received !== undefined && (deduplication?.retentionMs ?? 0) < received.rules.windowMs;
+  const history = isRecorded ? new CommitHistoryEntry(plan, received) : undefined;
   return start(
-    { ...plan, tickets: CommitTicketTable.of(driver), openRecord },
+    { ...plan, tickets: CommitTicketTable.of(driver), openRecord, history },
     limits,
     undo,
   ) as Promise<Output>;
@@ -245,11 +252,16 @@ type StepRunner = {
  * awaits only steps, so a replay takes the same path.
  */
 async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Promise<unknown> {
-  const { session, tickets } = plan;
+  const { session, tickets, history } = plan;
+  const issue = (): Promise<string> =>
+    history?.mayBeLost === true && plan.isUndo !== true
+      ? tickets.issue().catch(throwUnverified)
+      : tickets.issue();
   const attempts = retry === undefined ? Infinity : stepRetryPolicy(retry).attempts;
   const ticketsMax = plan.isUndo === true ? UNDO_TICKETS_MAX : TICKETS_MAX;
   for (let count = 0; count < ticketsMax; count++) {
-    const ticket = requireValidTicket(await steps.issue(() => tickets.issue()));
+    const ticket = requireValidTicket(await steps.issue(issue));
+    history?.addTicket(ticket);
     const one: TicketAttempt = { ticket };
     let isReplayed = true;
     const run = (step: StepContext): Promise<unknown> => {
@@ -258,7 +270,7 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
     };
     try {
       const value = await steps.use(run, one);
-      if (isReplayed && steps.hasUndo === true) verifyBeforeSuccess(plan);
+      if (isReplayed && steps.hasUndo === true) verifyBeforeSuccess(plan, ticket);
       one.recorded = { value };
       cleanUp(session, () => tickets.forget(ticket));
       return value;
@@ -276,11 +288,15 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
 }
 
 /** A restored journal can contain a commit and lack its undo. That is harmless only if the handler fails again. */
-function verifyBeforeSuccess({ session, openRecord }: Plan): void {
-  if (openRecord === undefined || session.start.isTrial === true) return;
+function verifyBeforeSuccess({ session, openRecord, history }: Plan, ticket: string): void {
+  if ((openRecord === undefined && history?.mayBeLost !== true) || session.start.isTrial === true) return;
+  const verify = async (): Promise<void> => {
+    await (await openRecord?.())?.requireNotUndone();
+    if (history?.mayBeLost === true) await history.requireNotUndone(ticket);
+  };
   const { awaitedSchemas } = session.environment;
   (session.successChecks ??= []).push(() => {
-    const check = ignoreReads(() => openRecord().then((record) => record.requireNotUndone()));
+    const check = ignoreReads(verify);
     // A test engine waits for the check before it advances its clock.
     awaitedSchemas?.add(check);
     return check.finally(() => awaitedSchemas?.delete(check));
@@ -315,18 +331,23 @@ function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["
   const { run: undo, ...limits } = typeof input === "function" ? { run: input } : input;
   const { session, tickets, name } = plan;
   const { ticket } = one;
-  const prepare = async (tx: unknown, earlier: TxCommitState | undefined): Promise<Plan["work"]> => {
+  const prepare = async (
+    tx: unknown,
+    { commit: earlier, historyTable }: EarlierRecords,
+  ): Promise<Plan["work"]> => {
     const state = await tickets.revoke(ticket, tx);
+    const recorded = historyTable && (await plan.history?.recordUndo(historyTable, ticket, tx));
     // A partial commit has no result to undo, and skipping it would report its changes as undone.
     if (state.kind === "taken" && one.recorded === undefined && (earlier?.kind ?? "absent") === "absent")
       throw partialCommitError(name);
     return async (handle, execution) => {
       const step = execution as UndoContext;
-      if (earlier?.kind === "undone") return;
+      if (earlier?.kind === "undone" || recorded?.kind === "undone") return;
       if (earlier?.kind === "committed") await undo(handle, earlier.value, step);
       else if (one.recorded !== undefined) await undo(handle, one.recorded.value, step);
       else if (state.kind === "committed")
         await undo(handle, decodeTransactionResult({ session, ticket }, state.result), step);
+      else if (recorded?.kind === "committed") await undo(handle, recorded.value, step);
     };
   };
   const steps = async (runStep: UndoStepRunner): Promise<void> => {

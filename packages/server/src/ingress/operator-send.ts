@@ -31,6 +31,8 @@ type RowSend = {
   readonly source: InvocationSource;
   readonly documents: readonly DocumentChange[];
   readonly replyTo: string;
+  /** If set, the ID of the invocation is derived from this text. */
+  readonly requestId: string | undefined;
 };
 
 export async function sendAsOperator(
@@ -54,7 +56,9 @@ export async function sendAsOperator(
   const req = { headers, url: `/${segments.map(encodeURIComponent).join("/")}` };
   const request = { idempotencyKey, body, depthMax: settings.jsonDepthMax, isRelayed: ofRow !== undefined };
   const prepared = prepareCall(context, req, address, request);
-  const record = toInvokeRecord(engine, call, body, prepared instanceof Promise ? await prepared : prepared);
+  const input = prepared instanceof Promise ? await prepared : prepared;
+  const forwarded = ofRow?.requestId === undefined ? undefined : { requestId: ofRow.requestId };
+  const record = toInvokeRecord(engine, call, body, input, { forwarded });
   const outcome = await (ofRow === undefined ? engine.propose(record) : proposeRow(engine, record, ofRow));
   if (!outcome.ok) throw invokeRejectionError(outcome, record);
   return toSendResponse(engine, record, outcome.detail);

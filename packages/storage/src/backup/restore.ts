@@ -37,6 +37,7 @@ import {
   partitionDirectories,
   writeLayoutFile,
 } from "../partition-layout.ts";
+import { storeRowReader } from "../store/checkpoint-store.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
 import { isOsCreatedFile, FILE_MODE, DIRECTORY_MODE } from "../system-files.ts";
 import {
@@ -45,6 +46,7 @@ import {
   unpackBackup,
   type BackupManifest,
 } from "./archive.ts";
+import { type Restore, RestoreRecordBuilder } from "./restore-record.ts";
 
 const WORK = "restoring";
 /**
@@ -77,6 +79,8 @@ const APPENDED = 256;
 export type RestoreOptions = {
   /** Does not skip positions. This is only for inspecting a backup. A server must never use the resulting directory. */
   readonly keepPositions?: boolean;
+  /** Makes data with a restore window active at once, instead of passive. */
+  readonly activate?: boolean | undefined;
   /** Called with the manifest before anything is written. */
   readonly onManifest?: (manifest: BackupManifest) => void;
   /** Called when a store in an older format is migrated to the current one. */
@@ -107,8 +111,9 @@ export async function restoreBackup(
     mkdirSync(work, { mode: DIRECTORY_MODE });
     const manifest = await unpackInto(work, stream, options);
     const skipped = options.keepPositions === true ? 0 : skippedSince(Date.parse(manifest.time));
+    const restore = { manifest, now: Date.now(), activate: options.activate === true };
     for (const path of restoreLayout(work, manifest)) {
-      await skipPositions(path, skipped, options);
+      await skipPositions(path, skipped, options.keepPositions === true ? undefined : restore, options);
       fsyncPartitionDirectory(path);
     }
     for (const name of readdirSync(work, { recursive: true, encoding: "utf8" }))
@@ -231,10 +236,15 @@ function skippedSince(time: number): number {
 }
 
 /**
- * Shifts the positions of the store and of the log forward by `skipped`. Also migrates a store in an older format to the
+ * Shifts the positions of the store and of the log forward by `skipped`, and records the restore. Also migrates a store in an older format to the
  * current one.
  */
-async function skipPositions(work: string, skipped: number, { onNotice }: RestoreOptions): Promise<void> {
+async function skipPositions(
+  work: string,
+  skipped: number,
+  restore: Restore | undefined,
+  { onNotice }: RestoreOptions,
+): Promise<void> {
   // Only a start upgrades the data, so that the previous release can still open the directory.
   await using store = await SqliteStore.open({
     dir: work,
@@ -246,20 +256,24 @@ async function skipPositions(work: string, skipped: number, { onNotice }: Restor
   const moved = join(work, "log-moved");
   createEmptyLog(moved, from + skipped + 1);
   await using log = await EmbeddedLog.open({ dir: moved, minimumTail: from + skipped });
+  let [last, appending] = [from + skipped, [] as Array<Promise<string>>];
+  const append = (payload: Uint8Array): number =>
+    appending.push(log.append({ position: last + 1, payload }, last++));
+  const finish = async (): Promise<void> => {
+    if ((await Promise.all(appending)).some((outcome) => outcome !== "ok"))
+      throw new Error(`Cannot restore into ${dirname(work)}: the disk is full`);
+    appending = [];
+  };
+  const record = restore && new RestoreRecordBuilder(storeRowReader(store));
   if (existsSync(old)) {
     await using behind = await EmbeddedLog.open({ dir: old, minimumTail: from });
-    let appending: Array<Promise<string>> = [];
-    const finish = async (): Promise<void> => {
-      if ((await Promise.all(appending)).some((outcome) => outcome !== "ok"))
-        throw new Error(`Cannot restore into ${dirname(work)}: the disk is full`);
-      appending = [];
-    };
-    for await (const { position, payload } of behind.read(from + 1)) {
-      appending.push(log.append({ position: position + skipped, payload }, position + skipped - 1));
-      if (appending.length === APPENDED) await finish();
+    for await (const { payload } of behind.read(from + 1)) {
+      record?.replay(payload);
+      if (append(payload) === APPENDED) await finish();
     }
-    await finish();
   }
+  if (restore !== undefined && record !== undefined) append(record.build(restore));
+  await finish();
   await log.close();
   await store.commit([], from + skipped);
   rmSync(old, { recursive: true, force: true });

@@ -65,6 +65,7 @@ import { recordDiscard } from "../../rules/lifecycle/record-ending.ts";
 import { isInvalidKeyRejection } from "../../rules/lifecycle/submit.ts";
 import { closeStepOutput } from "../../rules/streams/streams.ts";
 import { isBehaviorOn } from "../../versions.ts";
+import { storeCommitQuestion } from "../commit-questions.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./command-context.ts";
 import { writeStepOutput } from "./stream.ts";
@@ -162,6 +163,7 @@ function applyMessage(attempt: RecordContext, sent: SessionMessage): Rejection |
       return suspendOn(context, row, message);
     case MessageType.Error:
       if (hasFailedInvalidEvents(attempt, message)) return undefined;
+      storeCommitQuestion(context.tables, row, message);
       failAttempt(context, row, {
         ...classifyFailure(context, message.code),
         message: message.message,

@@ -14,13 +14,14 @@ import { hashBytes } from "../../hash.ts";
 import { hashJson } from "../../json-hash.ts";
 import { colocateId } from "../../partition-placement.ts";
 import type { RemoteInvoke } from "../../partition-rows.ts";
-import type { InheritedCall, Invocation } from "../../rows.ts";
+import type { HandlerTarget, InheritedCall, Invocation, InvocationExtras } from "../../rows.ts";
 import { getCallCancelMode, setCallOwnershipMode } from "../../rules/calls/call-cancellation-modes.ts";
 import { calleeQueueOptions, setCallDeadline } from "../../rules/calls/deadlines.ts";
 import { findCallConflict, restartAncestors } from "../../rules/calls/duplicate-call-conflicts.ts";
 import { addCallWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { cachedInputDigest, setInputDigest } from "../../rules/core/input-digest.ts";
+import { activeRestoreWindowMs, childOrigin } from "../../rules/core/origins.ts";
 import { failureOfCode } from "../../rules/core/rejections.ts";
 import { keyTooLongText } from "../../rules/core/versioned-error-texts.ts";
 import { rejectSplitCallGroup } from "../../rules/dispatch/call-partitioning.ts";
@@ -149,16 +150,7 @@ function submitCallee(
   const digest = cachedInputDigest(callee.parameter);
   if (digest !== undefined) setInputDigest(input, digest);
   const isCompared = callee.idempotencyKey !== undefined && context.tables.hasBehavior("jsonInputHash");
-  const queueing = calleeQueueOptions(callee);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
-  const isJoinableSend = isNamedSend || (callee.type === MessageType.OneWayCall && target.kind === "run");
-  const extras = withCancelOnKey(
-    context.tables,
-    target,
-    row,
-    callee,
-    inheritedExtras(context.tables, row, queueing && { queueing }),
-  );
   const submission: NewInvocation = {
     id,
     target,
@@ -171,8 +163,7 @@ function submitCallee(
     source: { kind: "invocation", id: row.id },
     sentBy: isNamedSend ? `${row.seedId}:${callee.invocationIdCompletionId}` : undefined,
     inherited: earlier?.call.inherited,
-    extras:
-      isJoinableSend && context.tables.hasBehavior("callOwnership") ? { ...extras, isSent: true } : extras,
+    extras: calleeExtras(attempt, callee, target, id),
   };
   const splitGroup = rejectSplitCallGroup(context.tables, submission);
   if (splitGroup !== undefined) return splitGroup;
@@ -191,6 +182,30 @@ function submitCallee(
   if (submitted.kind === "refused") return submitted.rejection;
   consumeInherited(row, earlier?.call);
   return submitted;
+}
+
+function calleeExtras(
+  { context: { tables }, row }: CommandContext,
+  callee: CallCommand | OneWayCallCommand,
+  target: HandlerTarget,
+  id: string,
+): InvocationExtras | undefined {
+  const queueing = calleeQueueOptions(callee);
+  const extras = withCancelOnKey(
+    tables,
+    target,
+    row,
+    callee,
+    inheritedExtras(tables, row, queueing && { queueing }),
+  );
+  if (callee.idempotencyKey !== undefined || target.kind === "run")
+    return callee.type === MessageType.OneWayCall && tables.hasBehavior("callOwnership")
+      ? { ...extras, isSent: true }
+      : extras;
+  // Without a fingerprint, the context is unique, so that no lost commit is reused without a question.
+  return activeRestoreWindowMs(tables) === 0
+    ? extras
+    : { ...extras, origin: childOrigin(row, callee.fingerprint ?? id) };
 }
 
 function prepareRemote(

@@ -9,6 +9,7 @@ import {
 import type { EventRecipient, EventTopicId } from "../../event-rows.ts";
 import { COORDINATOR_ID } from "../../partition-placement.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
+import { activeRestoreWindowMs, childOrigin } from "../../rules/core/origins.ts";
 import { inheritableCancelOn } from "../../rules/events/cancel-on-filters.ts";
 import { handlersCancelledBy } from "../../rules/events/event-topics.ts";
 import { waitForNextEvent } from "../../rules/journal/event-waits.ts";
@@ -31,8 +32,10 @@ export function applyEmitCommand(attempt: CommandContext, command: EmitEventComm
   const { placement, isCoordinator } = tables.partitions;
   const predecessor = inheritableCancelOn(attempt.row, command);
   const clock = tables.events.log.cancelClock;
+  const hasOrigin = event.id === undefined && activeRestoreWindowMs(tables) > 0;
   const starts = plan.starts.map((start) => ({
     ...start,
+    ...(hasOrigin && { origin: childOrigin(attempt.row, command.fingerprint ?? start.id) }),
     ...(predecessor && { predecessor }),
     ...(clock && { clock }),
   }));

@@ -67,6 +67,8 @@ export function recordOutcome(
   const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
   const wasQueued = row.status === "queued";
   if (result.kind === "failure") recordEnding(context.tables, row, result.failure, imposed);
+  if ((row.extras?.commitQuestion ?? row.extras?.commitAnswers) !== undefined)
+    setExtras(row, { commitQuestion: undefined, commitAnswers: undefined });
   endStreams(context, row, result);
   releaseSlot(context, row);
   releaseInFlightSlot(context, row);

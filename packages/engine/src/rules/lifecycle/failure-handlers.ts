@@ -22,6 +22,7 @@ import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { displacedEnding } from "../core/ending-adapter.ts";
 import { isStopEnding } from "../core/endings.ts";
+import { childOrigin, originOf, withOrigin } from "../core/origins.ts";
 import { chargeCopyCost } from "../core/work-budget.ts";
 import { startOrQueueForLock, inheritLockPosition } from "../dispatch/object-locks.ts";
 import { createInvocation, forwardSubmission, type NewInvocation } from "./new-invocation.ts";
@@ -72,6 +73,7 @@ export function startFailureHandler(context: ApplyContext, row: Invocation, fail
     idempotencyKey: undefined,
     startAt: 0,
     source: { kind: "failure", id: row.id },
+    extras: withOrigin(tables, undefined, () => childOrigin(row, `failure ${originOf(row).context}`)),
   };
   setExtras(row, { failureHandler: submission.id });
   if (forwardSubmission(context, submission)) return;

@@ -54,11 +54,12 @@ export function createInvocation(context: ApplyContext, submission: NewInvocatio
 
 /**
  * Returns true if an invocation with this id may already exist. That is possible if the id is derived from a value that the
- * caller chose, or if the request may arrive twice. The ingress marks such a request by setting its input hash.
+ * caller chose, or if the request may arrive twice. The ingress and the outbox mark such a request by setting its input hash.
+ * An invocation with an origin can have an id that is derived from such a request.
  */
-export function mayIdExist({ idempotencyKey, target, source, inputHash }: NewInvocation): boolean {
-  const mayRepeat = source.kind === "ingress" && inputHash !== 0;
-  return idempotencyKey !== undefined || target.kind === "run" || mayRepeat;
+export function mayIdExist({ idempotencyKey, target, source, inputHash, extras }: NewInvocation): boolean {
+  const mayRepeat = (source.kind === "ingress" || source.kind === "outbox") && inputHash !== 0;
+  return idempotencyKey !== undefined || target.kind === "run" || mayRepeat || extras?.origin !== undefined;
 }
 
 function inputEntry(context: ApplyContext, { input, target }: NewInvocation): JournalEntry {

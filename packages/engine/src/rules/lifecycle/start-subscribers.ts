@@ -16,6 +16,7 @@ import type { SubscriberEvent, PendingEventRow, SubscriberCall, EventTopicId } f
 import { EVENT_BATCH_BYTES_MAX } from "../../settings.ts";
 import { eventBatchKey, pendingEventKey } from "../../tables/event-tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
+import { rootOrigin, withOrigin } from "../core/origins.ts";
 import { clearTimer, setTimer, recordTimePlus } from "../core/timers.ts";
 import { scheduleWorkSlice, spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { cancelOnFilterFor, cancellingEvent, cancelOnEventNames } from "../events/cancel-on-filters.ts";
@@ -155,7 +156,7 @@ export function startEventBatch(context: ApplyContext, key: string): void {
 
 function startHandler(
   context: ApplyContext,
-  { id, target }: SubscriberCall,
+  { id, target, origin }: SubscriberCall,
   events: readonly SubscriberEvent[],
   isBatch: boolean,
   cancelKey: CancelOnFilter | undefined,
@@ -170,7 +171,12 @@ function startHandler(
     idempotencyKey: undefined,
     startAt: 0,
     source: { kind: "event", id: `${last.name} ${last.id}` },
-    extras: { eventsAfter: last.position, ...(cancelKey && { cancelKey }) },
+    extras: withOrigin(context.tables, { eventsAfter: last.position, ...(cancelKey && { cancelKey }) }, () =>
+      // After a restore, an event can be in another batch, so all batches of a handler have one origin.
+      isBatch
+        ? rootOrigin("batch", eventBatchKey(target))
+        : (origin ?? rootOrigin("event", target.scope ?? "", last.name, last.id)),
+    ),
   };
   if (!forwardSubmission(context, submission)) submitInvocation(context, submission);
 }

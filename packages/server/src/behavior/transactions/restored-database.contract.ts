@@ -1,44 +1,22 @@
 /** Contract tests for transactions and outbox rows when the engine is restored and the user's database is not. */
 import assert from "node:assert/strict";
-import { Readable } from "node:stream";
-import { buffer } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
 
 import { object, service, TerminalError, transaction } from "@holdfast/sdk";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { until } from "@holdfast/testkit";
 
-import { restoreBackup } from "../../admin/operations/backup/directory-backup.ts";
-import { Holdfast } from "../../hosts/embedded/holdfast.ts";
 import { statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 import { defaultCallLimits } from "../../ingress/ingress-settings.ts";
 import { OutboxHistoryTable } from "../../ingress/outbox/history-table.ts";
 import { createOutboxConnection, readOutboxAddress } from "../../ingress/outbox/outbox-connection.ts";
 import { OutboxConsumer } from "../../ingress/outbox/outbox-consumer.ts";
 import { OutboxTable } from "../../ingress/outbox/outbox-table.ts";
+import { backUp, open } from "./testing/restored-engine.ts";
 import { intercepted, openShop } from "./testing/shop-database.ts";
 
 const ignore = () => {};
 const deduplicate = { key: "order-7", retention: "8d" };
 const mail = service("mail", { send: async () => {} });
-
-async function backUp(engine) {
-  await using backup = await engine.backup();
-  return await buffer(Readable.from(backup.contents).map((chunk) => Buffer.from(chunk)));
-}
-
-async function open(t, backup, services, options = {}) {
-  const directory = new TemporaryDirectory();
-  if (backup !== undefined) await restoreBackup(Readable.from([backup]), directory.path);
-  const engine = await Holdfast.open({
-    dir: directory.path,
-    services,
-    log: ignore,
-    onWarning: ignore,
-    ...options,
-  });
-  t.after(() => engine.close().then(() => directory[Symbol.dispose]()));
-  return engine;
-}
 
 /** Returns the ID of the outbox row of each invocation. */
 function startedRows({ engine }) {

@@ -473,6 +473,10 @@ export const settings = {
     MINUTE,
   ),
   "backup.keep": count(7, "Number of scheduled backups to keep. Older backups are removed"),
+  "backup.restoreWindow": durationSetting(
+    0,
+    "How far back a restore may go without repeating transactions or losing outbox rows. Restored data then starts passive. If 0, restores are not protected",
+  ),
   "backup.endpoint": stringSetting(
     "",
     "URL of the S3-compatible store. If empty, AWS_ENDPOINT_URL is used, or else AWS",

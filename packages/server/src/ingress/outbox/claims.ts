@@ -8,7 +8,9 @@
 
 import { randomUUID } from "node:crypto";
 
-import { readDocument, type EngineAccess } from "../../runtime/index.ts";
+import { activeRestoreWindowMs } from "@holdfast/engine";
+
+import { readDocument, readRestoreHistory, type EngineAccess } from "../../runtime/index.ts";
 
 /**
  * Describes which claims belong to this engine: those that start with `engine`, except for a claim whose number is higher
@@ -62,7 +64,7 @@ export class OutboxClaimIssuer {
     // Earlier versions wrote ENGINE:UUID.
     if (run === undefined || number === undefined) return true;
     const last = this.lastNumberOf(run);
-    if (number <= last) return true;
+    if (number <= last || this.#hasReplacedOriginal()) return true;
     this.#copies.set(`${engine}:${run}`, last);
     return false;
   }
@@ -70,6 +72,15 @@ export class OutboxClaimIssuer {
   /** Returns the last NUMBER that this engine's log contains for a run. */
   lastNumberOf(run: string): string {
     return readDocument(this.#engine.tables, RUNS + run) ?? NO_NUMBER;
+  }
+
+  /**
+   * Restored data with a restore window takes rows only after an operator has activated it in place of the original. It then keeps
+   * the original's claims, because a row that the original had started must get the same ID again.
+   */
+  #hasReplacedOriginal(): boolean {
+    const { tables } = this.#engine;
+    return activeRestoreWindowMs(tables) > 0 && readRestoreHistory(tables) !== undefined;
   }
 
   async #store(key: string, text: string): Promise<void> {

@@ -21,7 +21,7 @@ export type OutboxSettings = {
   readonly table: string;
   /** The delay after a poll that found no rows. */
   readonly intervalMs: number;
-  /** How long started rows stay in the history table. With the default of 0, that table is not used. */
+  /** How long started rows stay in the history table. The restore window is the minimum. With 0, that table is not used. */
   readonly retentionMs?: number;
   readonly limits: OutboxRowLimits;
   readonly onWarning?: (message: string) => void;
@@ -71,7 +71,7 @@ export class Outbox {
     this.#connection = connection;
     const address = readOutboxAddress(settings.url, settings.table);
     const table = new OutboxTable(connection, address);
-    const { retentionMs = 0 } = settings;
+    const retentionMs = Math.max(settings.retentionMs ?? 0, engine.tables.settings.restoreWindowMs ?? 0);
     const history =
       retentionMs > 0 ? { table: new OutboxHistoryTable(connection, address), retentionMs } : undefined;
     this.#consumer = new OutboxConsumer(engine, table, settings.limits, history);

@@ -1,6 +1,8 @@
 /** Starts the invocation that an outbox row requests. The row is validated like a send over HTTP. */
 
-import type { DocumentChange } from "@holdfast/engine";
+import { hash } from "node:crypto";
+
+import { activeRestoreWindowMs, type DocumentChange } from "@holdfast/engine";
 import {
   findLossyInteger,
   HoldfastError,
@@ -93,6 +95,7 @@ export async function startOutboxRow(
           source: { kind: "outbox", id: row.id },
           documents: [receipt],
           replyTo: outboxReplyDocKey(receipt.key),
+          requestId: repeatableRowId(engine, row),
         })
       : sendRowEvent(engine, row, { name, value: body, depthMax: limits.jsonDepthMax }, receipt));
     return undefined;
@@ -100,6 +103,11 @@ export async function startOutboxRow(
     if (!(error instanceof HoldfastError) || affectsEngine(engine, error)) throw error;
     return { code: error.code, message: error.message };
   }
+}
+
+/** With a restore window, returns a text that identifies the row, also when it is started again from the history. */
+function repeatableRowId({ tables }: EngineAccess, { id, claim }: OutboxRow): string | undefined {
+  return activeRestoreWindowMs(tables) === 0 ? undefined : `outbox ${id} ${claim}`;
 }
 
 /**
@@ -174,7 +182,10 @@ async function sendRowEvent(
 ): Promise<void> {
   if ((row.delay ?? row.limitKey ?? row.queue) !== undefined)
     throw new HoldfastError("event-invalid", { reason: "delay, limit_key and queue must be NULL" });
-  const { key = "", idempotencyKey: id, scope } = row;
+  const { key = "", idempotencyKey, scope } = row;
+  const request = repeatableRowId(engine, row);
+  // The event's ID is the origin of its subscribers. It is visible to them, so it must not reveal their IDs.
+  const id = idempotencyKey ?? (request && `outbox-${hash("sha256", request).slice(0, 32)}`);
   const event = requireValidEvent({ name, key, id, scope, value });
   const check = {
     what: { service: "events", handler: name },
@@ -184,5 +195,5 @@ async function sendRowEvent(
   };
   const checked = engine.bodies.runOrReject("checkValue", value, check);
   if (checked instanceof Promise) await checked;
-  await sendEvent(engine, event, [receipt]);
+  await sendEvent(engine, event, [receipt], idempotencyKey === undefined ? request : undefined);
 }

@@ -59,6 +59,7 @@ const RULES = {
     streamRetentionMs: DURATION,
     streamBytesMax: SIZE,
     eventRetentionMs: DURATION,
+    restoreWindowMs: DURATION,
     // The slice size is multiplied, and the product must be a safe integer.
     sliceSize: { ...COUNT, unlimited: 2 ** 32 },
     rejectionsMax: COUNT,
@@ -97,6 +98,7 @@ export const SERVER_SETTING_KEYS = {
     streamBytesMax: "limits.streamBytesMax",
     streamRetentionMs: "retention.streams",
     eventRetentionMs: "retention.events",
+    restoreWindowMs: "backup.restoreWindow",
     inboxMax: "limits.inboxMax",
     restateVersionMax: "restate.protocolVersionMax",
   },

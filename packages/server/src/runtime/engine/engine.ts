@@ -54,6 +54,7 @@ import type { PartitionLinks } from "../processor/partition-links.ts";
 import { PartitionProcessor, type RecoveryStats } from "../processor/processor.ts";
 import type { RetentionSweeper } from "../processor/retention.ts";
 import type { StreamListener } from "../processor/stream-watchers.ts";
+import { missingRepeatableIdSecret } from "../restores/repeatable-ids.ts";
 import { dueTimerRecords } from "../schedules/due-occurrences.ts";
 import { scheduleLintError } from "../schedules/schedule-lint.ts";
 import { InvocationTracer } from "../tracing/invocation-tracer.ts";
@@ -255,6 +256,7 @@ export class Engine implements EngineAccess {
       for (const change of [
         this.#options.idSecret?.pendingChange(this.tables),
         this.checkedRelease.changeAtStart(),
+        missingRepeatableIdSecret(this.tables, this.#options.settings?.restoreWindowMs ?? 0),
       ])
         if (change !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [change]);
       // Register before the processor starts, so that no attempt runs with the previous process's manifest.

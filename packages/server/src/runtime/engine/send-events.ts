@@ -7,13 +7,17 @@ import type { EngineAccess } from "./engine-access.ts";
 
 type EventEngine = Pick<EngineAccess, "tables" | "invocationIdFor" | "propose">;
 
-/** Proposes the event synchronously, and resolves once it is durable. Rejects with a HoldfastError. */
+/**
+ * Proposes the event synchronously, and resolves once it is durable. Rejects with a HoldfastError. The IDs of the subscribers are
+ * derived from `request`, if it is given.
+ */
 export async function sendEvent(
   engine: EventEngine,
   event: EventInput,
   documents?: readonly DocumentChange[],
+  request?: string,
 ): Promise<EmitResponse> {
-  const result = resultOf(await engine.propose(buildEmitEventRecord(engine, event), documents));
+  const result = resultOf(await engine.propose(buildEmitEventRecord(engine, event, request), documents));
   if (result.status !== "Rejected") return result;
   const { error, message } = result;
   throw new HoldfastError(isErrorCode(error) ? error : "internal-error", { name: event.name }, { message });
@@ -61,9 +65,14 @@ function resultOf(outcome: ApplyOutcome): EmitResult {
 export function buildEmitEventRecord(
   engine: Pick<EngineAccess, "tables" | "invocationIdFor">,
   event: EventInput,
+  request?: string,
 ): EmitEventRecord {
   const recipients = eventRecipients(engine.tables, event, (address) =>
-    engine.invocationIdFor({ ...address, isSpread: true }),
+    engine.invocationIdFor({
+      ...address,
+      isSpread: true,
+      request: request && `${request} ${address.service}/${address.handler}`,
+    }),
   );
   return { kind: "emit-event", event, recipients };
 }

@@ -4,7 +4,8 @@ import type { Invocation, Tables } from "@holdfast/engine";
 import { type EmitEventCommand, EVENT_BATCH_SIZE_MAX, MessageType } from "@holdfast/protocol";
 
 import { eventRecipients } from "../processor/event-recipients.ts";
-import type { InvocationIdGenerator } from "../processor/invocation-ids.ts";
+import type { InvocationIdGenerator, InvocationIdInputs } from "../processor/invocation-ids.ts";
+import { repeatableIdInputs } from "../restores/repeatable-ids.ts";
 import type { EncodedSdkMessage } from "./truncate-failure.ts";
 
 type ChildIdDeps = { readonly ids: InvocationIdGenerator; readonly tables: Tables };
@@ -26,7 +27,15 @@ export function childIdsOf(
       case MessageType.OneWayCall: {
         const kind = tables.service(message.service)?.handlers.get(message.handler)?.kind;
         const address = { ...message, idempotencyKey: message.idempotencyKey, isRun: kind === "run" };
-        childIds.push(ids.forInvocation(address, tables));
+        const repeatable = repeatableIdInputs(
+          tables,
+          sender,
+          message.fingerprint,
+          message.invocationIdCompletionId,
+        );
+        childIds.push(
+          ids.forInvocation(repeatable === undefined ? address : { ...address, ...repeatable }, tables),
+        );
         break;
       }
       case MessageType.AttachInvocation:
@@ -39,7 +48,7 @@ export function childIdsOf(
         break;
       }
       case MessageType.EmitEvent:
-        childIds.push(recipientsJson(deps, message));
+        childIds.push(recipientsJson(deps, message, sender));
         break;
       case MessageType.Error: {
         const events = message.invalidEvents?.slice(0, EVENT_BATCH_SIZE_MAX);
@@ -54,9 +63,17 @@ export function childIdsOf(
   return childIds;
 }
 
-function recipientsJson({ ids, tables }: ChildIdDeps, command: EmitEventCommand): string {
+function recipientsJson({ ids, tables }: ChildIdDeps, command: EmitEventCommand, sender: string): string {
   const event = { name: command.event, key: command.key, scope: command.scope || undefined };
-  return JSON.stringify(eventRecipients(tables, event, (address) => ids.forInvocation(address, tables)));
+  const idFor = (address: InvocationIdInputs): string => {
+    // An event has no completion ID, but its fingerprint differs from that of every other event of the sender.
+    const recipient = `${address.service}/${address.handler}`;
+    return ids.forInvocation(
+      { ...address, ...repeatableIdInputs(tables, sender, command.fingerprint, recipient) },
+      tables,
+    );
+  };
+  return JSON.stringify(eventRecipients(tables, event, idFor));
 }
 
 function newIdsJson({ ids, tables }: ChildIdDeps, target: Invocation["target"], length: number): string {

@@ -39,6 +39,7 @@ import type { EngineClock } from "../processor/engine-clock.ts";
 import { type EventBarrier, isEmitEventMessage } from "../processor/event-barrier.ts";
 import type { InvocationIdGenerator } from "../processor/invocation-ids.ts";
 import type { EffectRunner } from "../processor/processor.ts";
+import { commitHistoryRules } from "../restores/commit-history-rules.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { attemptOutcome, AttemptSession, type RetryableFailure } from "./attempt-session.ts";
 import { AttemptWatchdog, CONTENDED_SLOT_SUSPEND_MS } from "./attempt-watchdog.ts";
@@ -322,6 +323,8 @@ export class Invoker implements EffectRunner {
     attempt.capacities = this.#capacitiesOf(transport);
     for (const capacity of attempt.capacities) capacity.used += 1;
     effect.start.fence = this.#options.position();
+    const commitHistory = commitHistoryRules(tables, row, clock.now());
+    if (commitHistory !== undefined) effect.start.commitHistory = commitHistory;
     if (clock.testClock !== undefined) effect.start.testTime = clock.now();
     if (this.#options.isDevelopment === true) effect.start.isDevelopment = true;
     attempt.isMetered = row.hasSlot && isRateLimitedOrPaused(tables, row.target);

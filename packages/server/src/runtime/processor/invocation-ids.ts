@@ -15,6 +15,7 @@ import {
   formatInvocationId,
   newRawInvocationId,
   newUlid,
+  parseInvocationId,
   PARTITION_KEY_BYTES,
   hashPartitionKey,
   deriveRawInvocationId,
@@ -41,6 +42,8 @@ export type InvocationIdInputs = {
   readonly isUngrouped?: boolean | undefined;
   /** Identifies a request that may be repeated. A repeated request gets the same id. */
   readonly request?: string | undefined;
+  /** With `request`, the ID of an invocation of this partition. A call without a place is stored next to that invocation. */
+  readonly near?: string | undefined;
   /** True if a call that any partition can run goes to a random one, instead of staying in this one. */
   readonly isSpread?: boolean | undefined;
 };
@@ -100,7 +103,7 @@ export class InvocationIdGenerator {
         : callGroupRoutingKey(tables, address);
     const partitionKey = this.#partitionKey(
       routingKey,
-      address.request,
+      address,
       address.isSpread === true ? undefined : tables,
     );
     if (isRun && tables !== undefined) {
@@ -125,11 +128,14 @@ export class InvocationIdGenerator {
   /** A call without a place stays in this partition. */
   #partitionKey(
     routingKey: string | undefined,
-    request: string | undefined,
+    { request, near }: InvocationIdInputs,
     tables: Tables | undefined,
   ): Uint8Array {
     if (routingKey !== undefined) return hashPartitionKey(routingKey);
-    const key = request === undefined ? this.#partitionKeyOfNow() : hashPartitionKey(request);
+    const key =
+      request === undefined
+        ? this.#partitionKeyOfNow()
+        : (parseInvocationId(near ?? "")?.subarray(0, PARTITION_KEY_BYTES) ?? hashPartitionKey(request));
     const placement = tables?.partitions.placement;
     return placement === undefined ? key : remapKeyToOwnSlot(placement, key);
   }

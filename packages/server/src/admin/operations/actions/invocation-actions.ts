@@ -1,6 +1,7 @@
 /** Operator actions on an invocation. Each action except a restart is one record, which the state machine accepts or rejects. */
 
 import {
+  openCommitQuestion,
   runToCompletion,
   neverReachedHandler,
   previewAdminAction,
@@ -56,6 +57,12 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   }),
   "complete-step": prepareCompleteStep,
   move: prepareInvocationMove,
+  "resolve-commit": (_, row, { answer = "" }) => {
+    const fingerprint = openCommitQuestion(row)?.fingerprint;
+    // The record must not reach the log without a question, because an older member cannot read it.
+    if (fingerprint === undefined) throw new HoldfastError("no-commit-question", { id: row.id });
+    return { record: { kind: "resolve-commit", id: row.id, fingerprint, answer } };
+  },
   "abandon-calls": (_, { id }) => ({ record: { kind: "abandon-calls", id } }),
   "record-outcome": ({ tables }, { id }, request) =>
     runToCompletion(prepareManualStepOutcome(tables, id, request)),

@@ -22,9 +22,13 @@ export async function backUpDirectory(dir: string): Promise<PackedBackup> {
 }
 
 /**
- * Restores a backup into a new or empty directory.
+ * Restores a backup into a new or empty directory. Data with a restore window is passive, unless `activate` is true.
  * Throws `DirectoryNotEmptyError`, `BackupDamagedError`, or `BackupVersionError` if a newer version made the backup.
  */
-export function restoreBackup(contents: AsyncIterable<Uint8Array>, dir: string): Promise<BackupManifest> {
-  return restore(contents, dir);
+export function restoreBackup(
+  contents: AsyncIterable<Uint8Array>,
+  dir: string,
+  options?: { readonly activate?: boolean },
+): Promise<BackupManifest> {
+  return restore(contents, dir, { activate: options?.activate });
 }

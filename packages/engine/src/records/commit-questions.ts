@@ -1,0 +1,65 @@
+/** Stores an SDK's question about the commits that a restore lost, and an operator's answer. */
+import {
+  COMMIT_ANSWER_ALL_NEW,
+  COMMIT_ANSWER_NEW,
+  type CommitQuestion,
+  type ErrorMessage,
+} from "@holdfast/protocol";
+
+import type { ApplyOutcome } from "../effect.ts";
+import type { OperatorRecords } from "../log-record.ts";
+import type { Invocation } from "../rows.ts";
+import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { rejectCompleted, rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
+import type { Tables } from "../tables/tables.ts";
+import { resumeInvocation } from "./pause-resume.ts";
+
+/** An answer is needed only until its transaction has committed. If it is dropped earlier, the SDK asks again. */
+const ANSWERS_MAX = 100;
+
+export function storeCommitQuestion(tables: Tables, row: Invocation, { commitQuestion }: ErrorMessage): void {
+  if (commitQuestion !== undefined && tables.hasBehavior("origins"))
+    setExtras(row, { commitQuestion: { ...commitQuestion, attempt: row.attempt } });
+}
+
+/** Returns the question that has paused the invocation, if any. */
+export function openCommitQuestion({
+  status,
+  attempt,
+  extras,
+}: Readonly<Invocation>): CommitQuestion | undefined {
+  const question = extras?.commitQuestion;
+  return status === "paused" && question?.attempt === attempt ? question : undefined;
+}
+
+export function answerCommitQuestion(
+  context: ApplyContext,
+  record: OperatorRecords["resolve-commit"],
+): ApplyOutcome {
+  const outcome = previewCommitAnswer(context.tables, record);
+  if (!outcome.ok) return outcome;
+  const { id, fingerprint, answer } = record;
+  const row = context.tables.invocations.edit(id);
+  const answers = [...(row.extras?.commitAnswers ?? []), [fingerprint, answer] as const];
+  setExtras(row, { commitQuestion: undefined, commitAnswers: answers.slice(-ANSWERS_MAX) });
+  return resumeInvocation(context, { kind: "resume", id, deployment: undefined });
+}
+
+export function previewCommitAnswer(
+  tables: Tables,
+  { id, fingerprint, answer }: OperatorRecords["resolve-commit"],
+): ApplyOutcome {
+  const row = tables.invocations.get(id);
+  if (row === undefined) return rejectNoSuchCall(id);
+  if (row.status === "completed") return rejectCompleted(id);
+  const question = openCommitQuestion(row);
+  if (question?.fingerprint !== fingerprint)
+    return rejectRecord(
+      "no-commit-question",
+      `The invocation ${id} is not paused by a question about lost commits`,
+    );
+  const answers = [COMMIT_ANSWER_NEW, COMMIT_ANSWER_ALL_NEW, ...question.lost.map((commit) => commit.id)];
+  return answers.includes(answer)
+    ? { ok: true }
+    : rejectRecord("request-invalid", `The answer must be one of ${answers.join(", ")}`);
+}

@@ -1,0 +1,38 @@
+/** The stored record of the restores that the data has been through. Every partition has it as a document. */
+
+export const RESTORE_DOCUMENT = "restore/history";
+
+/** The number of earlier timelines that are remembered. The commits of a forgotten one would count as lost. */
+const TIMELINES_MAX = 100;
+
+/** Field names are stored on disk. Times are in epoch milliseconds. */
+export type RestoreHistory = {
+  /** The number of the timeline that the last restore started. Before the first restore, the timeline is 0. */
+  readonly timeline: number;
+  /** The earlier timelines, oldest first, each with the engine time from which its records are lost. */
+  readonly earlier: ReadonlyArray<readonly [timeline: number, lostFrom: number]>;
+  /** The time of the restored backup. */
+  readonly backupAt: number;
+  /** Absent while the data is passive. */
+  readonly activatedAt?: number;
+};
+
+/** Returns the history of data that is restored at `now`. The timeline differs from that of every other restore of the backup. */
+export function afterRestore(
+  before: RestoreHistory | undefined,
+  restore: {
+    readonly now: number;
+    readonly backupAt: number;
+    readonly lostFrom: number;
+    readonly isActive: boolean;
+  },
+): RestoreHistory {
+  const { now, backupAt, lostFrom, isActive } = restore;
+  const previous = before?.timeline ?? 0;
+  return {
+    timeline: Math.max(now, previous + 1),
+    earlier: [...(before?.earlier ?? []), [previous, lostFrom] as const].slice(-TIMELINES_MAX),
+    backupAt,
+    ...(isActive && { activatedAt: now }),
+  };
+}

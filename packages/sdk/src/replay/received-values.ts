@@ -1,0 +1,199 @@
+/**
+ * Fingerprints everything that a handler has received: its caller's fingerprint, its input, and the results and state that it has read.
+ * A handler is deterministic, so equal fingerprints before and after a restore mean the same work. Any difference only causes a
+ * question, so a value is left out only if it differs after every restore: a ticket, or the ID of a callee.
+ */
+import {
+  type Command,
+  type CommitHistoryRules,
+  decodeValue,
+  encodeValue,
+  MessageType,
+  type NotificationResult,
+  type StartMessage,
+} from "@holdfast/protocol";
+
+import { addDigest, digestHex, digestOf, type Digest } from "./digest.ts";
+import type { DurableOp } from "./durable-operations.ts";
+import type { Environment } from "./environment.ts";
+import { callInputLocation } from "./session-codec.ts";
+
+/** The evidence has the input and this many of the last results, each up to `EXCERPT_BYTES_MAX`. */
+const EVIDENCE_RESULTS_MAX = 5;
+const EXCERPT_BYTES_MAX = 300;
+
+type Value = string | Uint8Array;
+
+interface Progress {
+  /** Returns what the handler has observed without receiving a value, such as cancellations and random numbers. */
+  (): string;
+}
+
+export class ReceivedValues {
+  readonly rules: CommitHistoryRules;
+  readonly #start: StartMessage;
+  readonly #environment: Environment;
+  readonly #progress: Progress;
+  readonly #startedAt: number;
+  #sequence: Digest = digestOf();
+  readonly #set: Digest = new Int32Array(4);
+  /** The number of transactions since the last value. */
+  #transactions = 0;
+  #events = 0;
+  readonly #ignored = new WeakSet<DurableOp>();
+  /** The input comes first. */
+  readonly #evidence: Array<readonly [label: string, value: Value]> = [];
+
+  constructor(rules: CommitHistoryRules, start: StartMessage, environment: Environment, progress: Progress) {
+    this.rules = rules;
+    this.#start = start;
+    this.#environment = environment;
+    this.#progress = progress;
+    this.#startedAt = environment.elapsed();
+  }
+
+  /** The engine's time. It is too early by the time that the Start message took to arrive, and never too late. */
+  get time(): number {
+    return this.rules.time + Math.floor(this.#environment.elapsed() - this.#startedAt);
+  }
+
+  addInput(input: Uint8Array): void {
+    const { service, handler, key, scope = "" } = this.#start;
+    this.#add(digestOf(this.rules.context, service, handler, key, scope, input), 0);
+    this.#evidence.push([key === "" ? "input" : `input for key ${JSON.stringify(key)}`, input]);
+  }
+
+  ignore(operation: DurableOp): void {
+    this.#ignored.add(operation);
+  }
+
+  addResult(operation: DurableOp, result: NotificationResult): void {
+    const { kind, name, awaits } = operation;
+    if (kind === "event request" || this.#ignored.has(operation)) return;
+    const position = awaits.kind === "completion" ? awaits.id : awaits.kind === "signal" ? awaits.index : 0;
+    if (result.kind === "invocation-id") {
+      // Only the order matters, and only if the handler continues here.
+      if (operation.exposed.awaited) this.#sequence = digestOf(this.#sequence, position);
+      return;
+    }
+    // A list's items can come from a cache, so `addDecoded` does not see them.
+    const value =
+      result.kind === "value" && kind !== "state" ? this.#comparable(result.value) : contentOf(result);
+    this.#addValue(`${kind} ${JSON.stringify(name)}`, value, position);
+  }
+
+  /** Call for every value that the handler decodes. A randomized codec's bytes cannot be compared. */
+  addDecoded(value: unknown): void {
+    if (this.#environment.codec.isRandomized === true) this.#add(digestOf(comparableBytes(value)), 0);
+  }
+
+  /** Sets the command's fingerprint, if it starts invocations. */
+  addNewCommand(command: Command): void {
+    const fingerprint = this.#commandFingerprint(command);
+    if (fingerprint !== undefined) Object.assign(command, { fingerprint });
+    this.addCommand(command);
+  }
+
+  /** Call for every command that a replay has matched, with the recorded one. */
+  addCommand(command: Command): void {
+    if (command.type === MessageType.EmitEvent) this.#events += 1;
+    else if (command.type === MessageType.GetEagerStateKeys)
+      this.#addValue("state keys", JSON.stringify(command.keys), 0);
+    else if (command.type === MessageType.GetEagerState)
+      this.#addValue(
+        `state ${JSON.stringify(command.key)}`,
+        command.value ? this.#comparable(command.value) : "none",
+        0,
+      );
+  }
+
+  /**
+   * Returns the fingerprint for a command that starts invocations. It ignores the order of the results, because the command itself
+   * says what the callee does.
+   */
+  #commandFingerprint(command: Command): string | undefined {
+    let target: ReadonlyArray<string | Uint8Array>;
+    if (command.type === MessageType.Call || command.type === MessageType.OneWayCall)
+      target = [command.service, command.handler, command.key, command.scope ?? "", command.parameter];
+    else if (command.type === MessageType.EmitEvent)
+      target = [
+        String(this.#events),
+        command.event,
+        command.key,
+        command.scope,
+        this.#comparable(command.value),
+      ];
+    else return undefined;
+    return this.#conceal(digestOf(this.#set, this.#progress(), ...target));
+  }
+
+  /** Returns the fingerprint of the next transaction. Its function can capture anything, so the order of the results counts. */
+  nextTransactionFingerprint(name: string): string {
+    this.#transactions += 1;
+    return this.#conceal(digestOf(this.#sequence, this.#progress(), name, this.#transactions));
+  }
+
+  /** Describes the input and the last results for an operator. */
+  describe(): string {
+    return this.#evidence.map(([label, value]) => `${excerpt(label)}: ${this.excerpt(value)}`).join("\n");
+  }
+
+  /** Another codec may be meant to keep values from the server and the database. */
+  excerpt(value: Value): string {
+    return this.#environment.codec.decode === decodeValue ? excerpt(value) : "(hidden by the codec)";
+  }
+
+  #addValue(label: string, value: Value, position: number): void {
+    this.#add(digestOf(label, value), position);
+    if (this.#evidence.length > EVIDENCE_RESULTS_MAX) this.#evidence.splice(1, 1);
+    this.#evidence.push([label, value]);
+  }
+
+  #add(item: Digest, position: number): void {
+    this.#sequence = digestOf(this.#sequence, position, item);
+    addDigest(this.#set, item);
+    this.#transactions = 0;
+  }
+
+  #comparable(bytes: Uint8Array): Value {
+    return this.#environment.codec.isRandomized === true ? "" : bytes;
+  }
+
+  /** A digest of decrypted values would let the server guess them. `aesGcmCodec` encrypts equal inputs to equal bytes. */
+  #conceal(digest: Digest): string {
+    const { codec } = this.#environment;
+    const text = digestHex(digest);
+    if (codec.isRandomized !== true) return text;
+    return digestHex(
+      digestOf(codec.encode(text, "a fingerprint", callInputLocation(this.#start, this.#start))),
+    );
+  }
+}
+
+function contentOf(result: Exclude<NotificationResult, { readonly kind: "invocation-id" }>): Value {
+  switch (result.kind) {
+    case "value":
+      return result.value;
+    case "failure":
+      return `failed with ${result.failure.code}: ${result.failure.message}`;
+    case "state-keys":
+      return JSON.stringify(result.keys);
+    case "void":
+      return "none";
+  }
+}
+
+/** A value that only the codec can encode never equals another. */
+function comparableBytes(value: unknown): Value {
+  try {
+    return encodeValue(value);
+  } catch {
+    return crypto.randomUUID();
+  }
+}
+
+function excerpt(value: Value): string {
+  const start = value.slice(0, EXCERPT_BYTES_MAX);
+  const text = typeof start === "string" ? start.toWellFormed() : new TextDecoder().decode(start);
+  return text.replaceAll(/\p{Cc}/gu, " ") + (value.length > EXCERPT_BYTES_MAX ? "…" : "");
+}

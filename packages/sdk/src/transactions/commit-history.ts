@@ -1,0 +1,183 @@
+/**
+ * Records one transaction in the commit history, and decides after a restore whether it has already been committed. A lost commit is
+ * reused only if its fingerprint is equal, or if an operator says so. Without such a commit, the transaction is new work only if
+ * no other lost commit of its origin is unaccounted for, because any of them could be the same work under changed results.
+ */
+import {
+  COMMIT_ANSWER_ALL_NEW,
+  COMMIT_ANSWER_NEW,
+  QUESTION_COMMITS_MAX,
+  truncateText,
+} from "@holdfast/protocol";
+
+import { PauseError } from "../errors.ts";
+import { systemTimers, type ValuePlace } from "../replay/environment.ts";
+import { CommitQuestionError } from "../replay/error-conversion.ts";
+import type { ReceivedValues } from "../replay/received-values.ts";
+import type { TxCommitState } from "./commit-deduplication.ts";
+import { CommitHistoryTable, type HistoryRow } from "./commit-history-table.ts";
+import { ticketId } from "./commit-ticket-table.ts";
+import type { TransactionSpec } from "./transaction-body.ts";
+
+/** Concurrent transactions may be about to reuse the lost commits, so a question waits until the list has been unchanged this long. */
+const [POLL_MS, UNCHANGED_POLLS] = [500, 4];
+/** The number of an attempt's latest tickets that are excluded from its questions. */
+const KNOWN_TICKETS_MAX = 500;
+const STEP_LENGTH_MAX = 500;
+
+/** The tickets that each attempt has in its journal. Their commits are accounted for, even if they appear to be lost. */
+const knownTickets = new WeakMap<ReceivedValues, string[]>();
+
+/** A commit of this transaction from before a restore. */
+export type EarlierCommit = { readonly id: string; readonly value: unknown };
+
+export class CommitHistoryEntry {
+  readonly #plan: TransactionSpec;
+  readonly #received: ReceivedValues;
+  readonly #fingerprint: string;
+  readonly #evidence: string;
+
+  /** Call this when the handler starts the transaction, before it receives another result. */
+  constructor(plan: TransactionSpec, received: ReceivedValues) {
+    this.#plan = plan;
+    this.#received = received;
+    this.#fingerprint = received.nextTransactionFingerprint(plan.name);
+    this.#evidence = received.describe();
+  }
+
+  /** True if a restore may have lost a commit of this transaction. */
+  get mayBeLost(): boolean {
+    const { lost, unanswered } = this.#received.rules;
+    return lost !== undefined || unanswered === this.#fingerprint;
+  }
+
+  addTicket(ticket: string): void {
+    if (!this.mayBeLost) return;
+    const known = knownTickets.get(this.#received) ?? [];
+    knownTickets.set(this.#received, known);
+    if (known.push(ticketId(ticket)) > 2 * KNOWN_TICKETS_MAX) known.splice(0, KNOWN_TICKETS_MAX);
+  }
+
+  /** Call this outside a transaction. */
+  open(): Promise<CommitHistoryTable> {
+    return CommitHistoryTable.open(this.#plan.db, this.#plan.session.start, this.#received);
+  }
+
+  async record(table: CommitHistoryTable, ticket: string, value: unknown, tx: unknown): Promise<void> {
+    const { session, name } = this.#plan;
+    const result = session.values.encode(
+      value,
+      `result of transaction ${JSON.stringify(name)}`,
+      locationIn(table),
+    );
+    const row = { fingerprint: this.#fingerprint, step: this.#step, evidence: this.#evidence, result };
+    await table.insert({ ...row, id: ticketId(ticket) }, tx);
+  }
+
+  /** Records the undo of the commit of `ticket`. Returns what a restore may have kept from the journal: the commit or its undo. */
+  async recordUndo(table: CommitHistoryTable, ticket: string, tx: unknown): Promise<TxCommitState> {
+    const row = this.mayBeLost ? await table.read(ticketId(ticket), tx) : undefined;
+    await table.markUndone(ticketId(ticket), tx);
+    if (this.#isLostUndo(row)) return { kind: "undone" };
+    const commit = row && this.#toCommit(table, row);
+    return commit === undefined ? { kind: "absent" } : { kind: "committed", value: commit.value };
+  }
+
+  /** Pauses the invocation if a restore has lost the undo of a commit in its journal. */
+  async requireNotUndone(ticket: string): Promise<void> {
+    const table = await this.open();
+    if (!this.#isLostUndo(await table.read(ticketId(ticket)))) return;
+    throw new PauseError(
+      `the handler succeeded, but transaction ${JSON.stringify(this.#plan.name)} was undone before a restore. Cancel the invocation, ` +
+        `or apply the change yourself and resume it after you run: DELETE FROM ${table.name} WHERE id = '${ticketId(ticket)}'`,
+    );
+  }
+
+  /** Returns the commit of a ticket that the backup has without its result. The ticket itself may have been deleted. */
+  async reuseOwn(table: CommitHistoryTable, ticket: string): Promise<EarlierCommit | undefined> {
+    const row = await table.read(ticketId(ticket));
+    if (row?.invocationId !== this.#plan.session.invocationId || row.state === "undone") return undefined;
+    const commit = this.#toCommit(table, row);
+    if (commit !== undefined) await table.adopt(row.id, row.id, this.#fingerprint);
+    return commit;
+  }
+
+  /** Returns the lost commit to reuse, or undefined for new work. Throws a question if the facts do not decide. */
+  async findLost(table: CommitHistoryTable, signal: AbortSignal): Promise<EarlierCommit | undefined> {
+    const { answers, unanswered } = this.#received.rules;
+    const answer = answers?.[this.#fingerprint];
+    const same =
+      (await table.findLost("fingerprint", this.#fingerprint)) ??
+      (answer === undefined ? undefined : await table.findLost("id", answer));
+    if (same !== undefined) return this.#toCommit(table, same);
+    if (answer === COMMIT_ANSWER_ALL_NEW) await table.dismissLost();
+    if (answer === COMMIT_ANSWER_ALL_NEW || answer === COMMIT_ANSWER_NEW) return undefined;
+    const lost = await this.#settledLostCommits(table, signal);
+    // An answer that remains here names a commit that has since expired, or that another transaction has reused.
+    if (lost.length === 0 && answer === undefined && unanswered !== this.#fingerprint) return undefined;
+    throw this.#question(lost);
+  }
+
+  /** Takes a lost commit for `ticket`. Returns false if another transaction has taken it first. */
+  async adopt(table: CommitHistoryTable, lostId: string, ticket: string, tx: unknown): Promise<boolean> {
+    const row = await table.read(lostId, tx);
+    if (row === undefined || row.timeline === this.#received.rules.timeline) return false;
+    await table.adopt(lostId, ticketId(ticket), this.#fingerprint, tx);
+    return true;
+  }
+
+  get #step(): string {
+    const { session, name } = this.#plan;
+    return truncateText(`${session.start.service}/${session.start.handler}/${name}`, STEP_LENGTH_MAX);
+  }
+
+  /** An operator can make a restart undo a commit again. That is a lost undo only if it precedes a restore. */
+  #isLostUndo(row: HistoryRow | undefined): boolean {
+    if (row?.state !== "undone") return false;
+    return (
+      row.invocationId === this.#plan.session.invocationId || row.timeline !== this.#received.rules.timeline
+    );
+  }
+
+  #toCommit(table: CommitHistoryTable, { id, result }: HistoryRow): EarlierCommit | undefined {
+    return result && { id, value: this.#plan.session.environment.codec.decode(result, locationIn(table)) };
+  }
+
+  async #settledLostCommits(table: CommitHistoryTable, signal: AbortSignal): Promise<HistoryRow[]> {
+    for (let [before, unchanged] = ["", 0]; ;) {
+      const lost = await table.listLost(knownTickets.get(this.#received) ?? []);
+      const ids = lost.map(({ id }) => id).join();
+      [before, unchanged] = [ids, ids === before ? unchanged + 1 : 0];
+      if (lost.length === 0 || unchanged === UNCHANGED_POLLS) return lost;
+      await new Promise<void>((resolve) => systemTimers.set(POLL_MS, resolve));
+      signal.throwIfAborted();
+    }
+  }
+
+  #question(lost: readonly HistoryRow[]): CommitQuestionError {
+    const message =
+      "this transaction may already have been committed in the period that the restore lost, but its input or earlier results differ. " +
+      `To compare them and decide, run: holdfast invocations describe ${this.#plan.session.invocationId}`;
+    return new CommitQuestionError(message, {
+      fingerprint: this.#fingerprint,
+      step: this.#step,
+      evidence: this.#evidence,
+      lost: lost
+        .slice(0, QUESTION_COMMITS_MAX)
+        .map(({ id, invocationId, step, committedAt, evidence, result }) => ({
+          id,
+          invocationId,
+          step,
+          committedAt,
+          evidence,
+          result: result === undefined ? "(erased)" : this.#received.excerpt(result),
+        })),
+      hasMore: lost.length > QUESTION_COMMITS_MAX,
+    });
+  }
+}
+
+/** Binds a result to its origin, which stays the same when another transaction adopts the row. */
+function locationIn({ origin }: CommitHistoryTable): ValuePlace {
+  return { kind: "step", journal: origin, completionId: 0 };
+}

@@ -1,0 +1,332 @@
+/** Contract tests for the restore window: handlers without options, an engine that is restored, and a database that is not. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { after, before, describe, it } from "node:test";
+
+import { openCommitQuestion } from "@holdfast/engine";
+import {
+  aesGcmCodec,
+  event,
+  handler,
+  object,
+  service,
+  TerminalError,
+  transaction,
+  workflow,
+} from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { backUp, open } from "./testing/restored-engine.ts";
+import { openShop } from "./testing/shop-database.ts";
+
+const WINDOW = { settings: { restoreWindowMs: 8 * 86_400_000 } };
+
+const rowsOf = ({ engine }) => [...engine.tables.invocations.all()].map(([, row]) => row);
+const settled = (engine, count) =>
+  until(() => rowsOf(engine).filter(({ status }) => status === "completed").length === count);
+
+/** Resolves with the first open question, and the ID of its invocation. */
+function nextQuestion(engine) {
+  return until(() => {
+    const row = rowsOf(engine).find((each) => openCommitQuestion(each) !== undefined);
+    return row && { id: row.id, ...openCommitQuestion(row) };
+  });
+}
+
+export function restoreWindowContract(kind) {
+  describe(`a restore window with ${kind.name}`, { skip: kind.skip }, () => {
+    let server;
+    before(async () => (server = await kind.start()));
+    after(() => server.stop());
+
+    /** `pay` books an amount, and returns the number of the commit. `pause` waits until the backup has been made. */
+    async function openBank(t) {
+      const shop = await openShop(t, server);
+      const backedUp = Promise.withResolvers();
+      let commits = 0;
+      const pay = (ctx, cents, options) =>
+        transaction(ctx, shop.db, "book", (tx) => shop.book(tx, cents).then(() => ++commits), options);
+      const pause = (ctx) => ctx.run("wait", () => backedUp.promise);
+      /** Starts an invocation, makes a backup, and lets the invocation end on the original. */
+      const lose = async (services, target, options = {}) => {
+        const original = await open(t, undefined, services, { ...WINDOW, ...options });
+        const { invocationId: id } = await original.send(target);
+        const backup = await backUp(original);
+        backedUp.resolve();
+        const result = await original
+          .handle(id)
+          .attach()
+          .catch(({ message }) => message);
+        await original.close();
+        return { id, result, restore: () => open(t, backup, services, { ...WINDOW, ...options }) };
+      };
+      return { ...shop, pay, pause, lose };
+    }
+
+    for (const codec of [undefined, aesGcmCodec({ keys: { one: randomBytes(32) }, current: "one" })])
+      it(`repeats no commit or step key of a caller and its callees, ${codec ? "with" : "without"} encryption`, async (t) => {
+        const { pay, pause, lose, ledger } = await openBank(t);
+        const keys = new Set();
+        const bank = service("bank", {
+          async book(ctx, cents) {
+            await ctx.run("charge", ({ idempotencyKey }) => keys.add(idempotencyKey).size > 0);
+            return [ctx.uuid(), await pay(ctx, cents)];
+          },
+        });
+        const shop = service("shop", {
+          async pay(ctx) {
+            await pause(ctx);
+            const own = [await pay(ctx, 7), await pay(ctx, 7)];
+            return [own, await Promise.all([1, 2, 2].map((cents) => ctx.call(bank.book, cents)))];
+          },
+        });
+        const { id, result, restore } = await lose([shop, bank], shop.pay, codec && { codec });
+        for (const _ of ["first", "second"]) {
+          const restored = await restore();
+          const again = await restored.handle(id).attach();
+          assert.deepEqual(again[0], result[0]);
+          assert.deepEqual(again[1].flat().toSorted(), result[1].flat().toSorted());
+          await restored.close();
+        }
+        assert.deepEqual([await ledger(), keys.size], [[1, 2, 2, 7, 7], 3]);
+      });
+
+    it("commits the rest of a fan-out that was half done", async (t) => {
+      const { pay, pause, lose, ledger } = await openBank(t);
+      let isRestored = false;
+      const bank = service("bank", {
+        async book(ctx, cents) {
+          if (cents % 2 === 0 && !isRestored) throw new TerminalError("lost");
+          return await pay(ctx, cents);
+        },
+      });
+      const shop = service("shop", {
+        async pay(ctx) {
+          await pause(ctx);
+          await Promise.allSettled([2, 1, 4, 3].map((cents) => ctx.call(bank.book, cents)));
+        },
+      });
+      const { id, restore } = await lose([shop, bank], shop.pay);
+      isRestored = true;
+      await (await restore()).handle(id).attach();
+      assert.deepEqual(await ledger(), [1, 2, 3, 4]);
+    });
+
+    it("recognizes a request that is sent again, but not a key that is reused", async (t) => {
+      const { pay, ledger } = await openBank(t);
+      const bank = service("bank", { book: (ctx, cents) => pay(ctx, cents) });
+      const shop = service("shop", { pay: (ctx, cents) => ctx.call(bank.book, cents) });
+      const order = workflow("order", (ctx, cents) => pay(ctx, cents));
+      const request = async (engine, cents) => {
+        const { invocationId } = await engine.send(shop.pay, cents, { idempotencyKey: `key-${cents}` });
+        await engine.handle(invocationId).attach();
+        await engine.handle(invocationId).act("purge");
+      };
+      const original = await open(t, undefined, [shop, bank, order], WINDOW);
+      for (const _ of ["first", "reused"]) await request(original, 1);
+      await original.call(shop.pay, 9);
+      const backup = await backUp(original);
+      await request(original, 2);
+      const first = await original.call(order, "a", 3);
+      await original.close();
+      const restored = await open(t, backup, [shop, bank, order], WINDOW);
+      await request(restored, 2);
+      assert.equal(await restored.call(order, "a", 3), first);
+      assert.deepEqual(await ledger(), [1, 1, 2, 3, 9]);
+      for (const cents of [1, 2]) await request(restored, cents);
+      assert.deepEqual(await ledger(), [1, 1, 1, 2, 2, 3, 9]);
+    });
+
+    for (const inCallee of [false, true])
+      it(`asks if a step lists other invoices, with the transaction in ${inCallee ? "a callee" : "the handler"}`, async (t) => {
+        const { pay, pause, lose, ledger } = await openBank(t);
+        let unpaid = [1, 2];
+        const bank = service("bank", { book: (ctx, cents) => pay(ctx, cents) });
+        const shop = service("shop", {
+          async pay(ctx) {
+            await pause(ctx);
+            const results = [];
+            for (const cents of await ctx.run("list", () => unpaid))
+              results.push(await (inCallee ? ctx.call(bank.book, cents) : pay(ctx, cents)));
+            return results;
+          },
+        });
+        const { id, restore } = await lose([shop, bank], shop.pay);
+        unpaid = [3, 2, 4, 5];
+        const restored = await restore();
+        const answer = async (choose) => {
+          const question = await nextQuestion(restored);
+          await restored.handle(question.id).act("resolve-commit", { answer: choose(question) });
+          return question;
+        };
+        const first = await answer(() => "new");
+        assert.match(first.evidence, inCallee ? /^input: 3$/ : /run "list": \[3,2,4,5\]/);
+        assert.match(
+          first.lost.map(({ evidence }) => evidence).join(),
+          inCallee ? /input: 1/ : /run "list": \[1,2\]/,
+        );
+        await answer(({ lost }) => lost.find(({ result }) => result === "2").id);
+        assert.equal((await answer(() => "all-new")).lost.length, 1);
+        assert.deepEqual(await restored.handle(id).attach(), [3, 2, 4, 5]);
+        assert.deepEqual(await ledger(), [1, 2, 3, 4, 5]);
+      });
+
+    it("asks if equal calls follow other results, and again after a plain resume", async (t) => {
+      const { pay, pause, lose, ledger } = await openBank(t);
+      let invoice = "a";
+      const bank = service("bank", { fee: (ctx) => pay(ctx, 10) });
+      const shop = service("shop", {
+        async pay(ctx) {
+          await pause(ctx);
+          await ctx.run("next", () => invoice);
+          await ctx.call(bank.fee);
+        },
+      });
+      const { id, restore } = await lose([shop, bank], shop.pay);
+      invoice = "b";
+      const restored = await restore();
+      const first = await nextQuestion(restored);
+      await assert.rejects(
+        restored.handle(first.id).act("resolve-commit", { answer: "yes" }),
+        /must be one of/,
+      );
+      await assert.rejects(restored.handle(id).act("resolve-commit", { answer: "new" }), {
+        code: "no-commit-question",
+      });
+      await restored.handle(first.id).act("resume");
+      assert.equal((await nextQuestion(restored)).attempt, first.attempt + 1);
+      assert.deepEqual(await ledger(), [10]);
+      await restored.handle(first.id).act("resolve-commit", { answer: "new" });
+      await restored.handle(id).attach();
+      assert.deepEqual(await ledger(), [10, 10]);
+      assert.ok(rowsOf(restored).every(({ extras }) => extras?.commitAnswers === undefined));
+    });
+
+    it("asks if a random value has changed", async (t) => {
+      const { pay, ledger } = await openBank(t);
+      const order = workflow("order", async (ctx) => [ctx.uuid(), await pay(ctx, 1)]);
+      const original = await open(t, undefined, [order], WINDOW);
+      const backup = await backUp(original);
+      await original.call(order, "a");
+      const restored = await open(t, backup, [order], WINDOW);
+      await restored.send(order, "a");
+      assert.equal((await nextQuestion(restored)).lost.length, 1);
+      assert.deepEqual(await ledger(), [1]);
+    });
+
+    it("keeps the keys of later steps if the backup has only the ticket", async (t) => {
+      const { db, book, ledger } = await openBank(t);
+      const [began, backedUp, keys] = [Promise.withResolvers(), Promise.withResolvers(), new Set()];
+      const shop = service("shop", {
+        async pay(ctx) {
+          await transaction(
+            ctx,
+            db,
+            "book",
+            (tx) => (began.resolve(), backedUp.promise.then(() => book(tx, 1))),
+          );
+          await ctx.run("charge", ({ idempotencyKey }) => void keys.add(idempotencyKey));
+        },
+      });
+      const original = await open(t, undefined, [shop], WINDOW);
+      const { invocationId } = await original.send(shop.pay);
+      await began.promise;
+      const backup = await backUp(original);
+      backedUp.resolve();
+      await original.handle(invocationId).attach();
+      await (await open(t, backup, [shop], WINDOW)).handle(invocationId).attach();
+      assert.deepEqual([await ledger(), keys.size], [[1], 1]);
+    });
+
+    for (const [isCommitLost, failsAgain, expected] of [
+      [false, true, [-5, 5]],
+      [false, false, "paused"],
+      [true, true, [-5, -5, 5, 5]],
+      [true, false, [-5, 5, 5]],
+    ])
+      it(`balances a lost undo of a ${isCommitLost ? "lost" : "recorded"} commit, if the handler then ${failsAgain ? "fails" : "succeeds"}`, async (t) => {
+        const { pay, book, ledger } = await openBank(t);
+        const [waiting, backedUp] = [Promise.withResolvers(), Promise.withResolvers()];
+        let fails = true;
+        const pause = (ctx) => ctx.run("wait", () => (waiting.resolve(), backedUp.promise));
+        const shop = service("shop", {
+          async pay(ctx) {
+            if (isCommitLost) await pause(ctx);
+            await pay(ctx, 5, { undo: (tx) => book(tx, -5) });
+            if (!isCommitLost) await pause(ctx);
+            await ctx.run("ship", () => (fails ? Promise.reject(new TerminalError("no stock")) : undefined));
+          },
+        });
+        const original = await open(t, undefined, [shop], WINDOW);
+        const { invocationId } = await original.send(shop.pay);
+        await waiting.promise;
+        const backup = await backUp(original);
+        backedUp.resolve();
+        await settled(original, 1);
+        fails = failsAgain;
+        const restored = await open(t, backup, [shop], WINDOW);
+        await until(() => /completed|paused/.test(statusOf(restored, invocationId)));
+        assert.deepEqual(statusOf(restored, invocationId) === "paused" ? "paused" : await ledger(), expected);
+      });
+
+    it("starts every outbox row again, and books it once, also through an event", async (t) => {
+      const { url, run, pay, ledger } = await openBank(t);
+      const [paid, keys] = [event("paid"), new Set()];
+      const charge = async (ctx, cents) => {
+        await ctx.run("charge", ({ idempotencyKey }) => void keys.add(idempotencyKey));
+        await pay(ctx, cents);
+      };
+      const account = object("account", { book: charge });
+      const shop = service("shop", {
+        async pay(ctx, cents) {
+          await ctx.call(account.book, "ada", cents);
+          ctx.emit(paid, 10 * cents);
+        },
+        reward: handler({ on: paid }, charge),
+      });
+      const options = { ...WINDOW, outbox: { url, interval: "5ms" } };
+      const insert = (name, cents) =>
+        run(`INSERT INTO holdfast_outbox (handler, input) VALUES ('${name}', '${cents}')`);
+      const original = await open(t, undefined, [shop, account], options);
+      await until(
+        async () => (await run("SELECT id FROM holdfast_outbox_history").catch(() => [])).length > 0,
+      );
+      const backup = await backUp(original);
+      for (const cents of [1, 1]) await insert("shop/pay", cents);
+      await insert("event:paid", 7);
+      await settled(original, 7);
+      await until(async () => (await run("SELECT id FROM holdfast_outbox")).length === 0);
+      await original.close();
+      // The original has started the last row, but has neither copied nor deleted it.
+      await run(
+        "INSERT INTO holdfast_outbox (id, handler, input, claim) SELECT row_id, handler, '7', claim FROM holdfast_outbox_history WHERE handler = 'event:paid'",
+      );
+      await run("DELETE FROM holdfast_outbox_history WHERE handler = 'event:paid'");
+      await settled(await open(t, backup, [shop, account], options), 7);
+      assert.deepEqual([await ledger(), keys.size], [[1, 1, 7, 10, 10], 5]);
+    });
+
+    it("deletes expired rows, but not while a restore may need them", async (t) => {
+      const { pay, run } = await openBank(t);
+      const shop = service("shop", { pay: (ctx) => pay(ctx, 1) });
+      const expired = async () => (await run("SELECT id FROM holdfast_history WHERE expires_ms = 1")).length;
+      const payOften = (engine) => Promise.all(Array.from({ length: 101 }, () => engine.call(shop.pay)));
+      const original = await open(t, undefined, [shop], WINDOW);
+      await original.call(shop.pay);
+      await run("UPDATE holdfast_history SET expires_ms = 1");
+      const restored = await open(t, await backUp(original), [shop], WINDOW);
+      for (const _ of ["starts a sweep", "follows it"]) await payOften(restored);
+      assert.equal(await expired(), 1);
+      await payOften(original);
+      await until(async () => (await expired()) === 0);
+    });
+
+    it("creates no table without the setting", async (t) => {
+      const { pay, run } = await openBank(t);
+      const shop = service("shop", { pay: (ctx) => pay(ctx, 1) });
+      await (await open(t, undefined, [shop])).call(shop.pay);
+      await assert.rejects(async () => await run("SELECT id FROM holdfast_history"), /holdfast_history/);
+    });
+  });
+}
