@@ -81,6 +81,7 @@ const meta: fc.Arbitrary<CommandMeta> = fc.record(
     undoes: id,
     role: fc.constantFrom(...STEP_ROLES),
     isKept: fc.constant(true as const),
+    fingerprint: text,
     cancelsBefore: fc.nat(3),
     waitsBeforeCancel: fc.integer({ min: 1, max: 300 }),
     positions: fc.array(fc.tuple(text, text), { minLength: 1, maxLength: 3 }),
@@ -212,6 +213,35 @@ const awaitingAs = <Type extends typeof MessageType.Suspension | typeof MessageT
     );
 const suspension = awaitingAs(MessageType.Suspension);
 
+const commitHistory = fc.record(
+  {
+    origin: text,
+    context: text,
+    timeline: time,
+    time,
+    windowMs: time,
+    lost: fc.array(fc.record({ timeline: time, from: time, ownFrom: time }, PLAIN), { maxLength: 3 }),
+    answers: fc.dictionary(text, text, { ...PLAIN, maxKeys: 2 }),
+    unanswered: text,
+  },
+  { ...PLAIN, requiredKeys: ["origin", "context", "timeline", "time", "windowMs"] },
+);
+
+const lostCommit = fc.record(
+  { id: text, invocationId: text, step: text, committedAt: time, evidence: text, result: text },
+  PLAIN,
+);
+const commitQuestion = fc.record(
+  {
+    fingerprint: text,
+    step: text,
+    evidence: text,
+    lost: fc.array(lostCommit, { maxLength: 2 }),
+    hasMore: fc.boolean(),
+  },
+  PLAIN,
+);
+
 const start = fc.record(
   {
     type: fc.constant(MessageType.Start),
@@ -244,6 +274,7 @@ const start = fc.record(
     passedEntries: id,
     givenEntries: id,
     isDevelopment: fc.constant(true as const),
+    commitHistory,
     isFromIngress: fc.constant(true as const),
     mayBeReplaced: fc.constant(true as const),
     recordedOn: text,
@@ -284,6 +315,7 @@ const error = fc.record(
     invalidEvents: fc.array(fc.record({ index: uint32, message: text }, { noNullPrototype: true }), {
       minLength: 1,
     }),
+    commitQuestion,
     sawCancel: fc.constant(true as const),
     behavior: fc.constantFrom(...Object.values(ErrorBehavior)),
   },

@@ -51,6 +51,8 @@ const STREAM = {
 const TOPIC = { event: "paid", key: "ada", scope: "eu" };
 const NOTE = { subject: "input", schema: "f1", isAsync: true, isUnstorable: true } as const;
 const NOW = 1_700_000_000_000;
+const FINGERPRINT = "0123456789abcdef".repeat(2);
+const HISTORY_RULES = { origin: INVOCATION_ID, context: "", timeline: 0, time: NOW, windowMs: 86_400_000 };
 
 const FULL_START: StartMessage = startMessage({
   knownEntries: 9,
@@ -120,6 +122,19 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
   "Start: test time": startMessage({ testTime: 1 }),
   "Start: development": startMessage({ isDevelopment: true }),
   "Start: from the ingress": startMessage({ isFromIngress: true }),
+  "Start: commit history": startMessage({ commitHistory: HISTORY_RULES }),
+  "Start: commit history after a restore": startMessage({
+    commitHistory: {
+      ...HISTORY_RULES,
+      context: "ab".repeat(16),
+      timeline: NOW - 1000,
+      lost: [{ timeline: 0, from: NOW - 5000, ownFrom: NOW - 6000 }],
+      answers: { [FINGERPRINT]: "new" },
+    },
+  }),
+  "Start: unanswered commit question": startMessage({
+    commitHistory: { ...HISTORY_RULES, timeline: NOW - 90_000_000, unanswered: FINGERPRINT },
+  }),
   "Start: strict": startMessage({ isStrict: true, knownEntries: 3 }),
   "Start: strict replay check": startMessage({ isStrict: true, isTrial: true, knownEntries: 3 }),
   "Start: replay check with look-ahead": startMessage({
@@ -163,6 +178,29 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
     awaiting: AWAITED,
     sawCancel: true,
     invalidEvents: [{ index: 1, message: "not a number" }],
+  },
+  "Error: commit question": {
+    type: T.Error,
+    code: 500,
+    message: "may have been committed",
+    stacktrace: "",
+    behavior: 1,
+    commitQuestion: {
+      fingerprint: FINGERPRINT,
+      step: "accounts/debit/book",
+      evidence: "input: 5",
+      lost: [
+        {
+          id: "0b6f6e0c-5d0e-4c59-9a5e-0d1f4f6a7b21",
+          invocationId: INVOCATION_ID,
+          step: "accounts/debit/book",
+          committedAt: NOW,
+          evidence: "input: 7",
+          result: "93",
+        },
+      ],
+      hasMore: false,
+    },
   },
   End: { type: T.End },
   ...variants("ProposeRunCompletion", RESULTS, (result) => ({
@@ -217,6 +255,13 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
     ...CALL_OPTIONS,
     invocationIdCompletionId: 1,
     completionId: 2,
+  },
+  "Call: with a fingerprint": {
+    type: T.Call,
+    ...CALLEE,
+    invocationIdCompletionId: 1,
+    completionId: 2,
+    fingerprint: FINGERPRINT,
   },
   OneWayCall: { type: T.OneWayCall, ...CALLEE, invokeAt: 0, invocationIdCompletionId: 1 },
   "OneWayCall: all options": {
@@ -310,6 +355,13 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
     completionId: 4,
   },
   EmitEvent: { type: T.EmitEvent, ...TOPIC, id: "e1", value: VALUE.value },
+  "EmitEvent: with a fingerprint": {
+    type: T.EmitEvent,
+    ...TOPIC,
+    id: "e1",
+    value: VALUE.value,
+    fingerprint: FINGERPRINT,
+  },
   RequestEvent: {
     type: T.RequestEvent,
     ...TOPIC,
