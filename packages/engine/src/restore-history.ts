@@ -13,8 +13,10 @@ export type RestoreHistory = {
   readonly earlier: ReadonlyArray<readonly [timeline: number, lostFrom: number]>;
   /** The time of the restored backup. */
   readonly backupAt: number;
-  /** Absent while the data is passive. */
+  /** The engine time of the activation. Absent while the data is passive. */
   readonly activatedAt?: number;
+  /** Set if the restore itself has activated the data. The first start then replaces `activatedAt` with its own time. */
+  readonly awaitsFirstStart?: true;
 };
 
 /** Returns the history of data that is restored at `now`. The timeline differs from that of every other restore of the backup. */
@@ -32,7 +34,8 @@ export function afterRestore(
   return {
     timeline: Math.max(now, previous + 1),
     earlier: [...(before?.earlier ?? []), [previous, lostFrom] as const].slice(-TIMELINES_MAX),
-    backupAt,
-    ...(isActive && { activatedAt: now }),
+    // Passive data does not change, so a backup of it is as old as the backup that it came from.
+    backupAt: before !== undefined && before.activatedAt === undefined ? before.backupAt : backupAt,
+    ...(isActive && { activatedAt: now, awaitsFirstStart: true }),
   };
 }

@@ -254,6 +254,12 @@ export const errorCatalogue = {
     message: "The server is not accepting work: {reason}",
     hint: "No work was started. Retry shortly. For details, run holdfast health.",
   },
+  passive: {
+    status: 503,
+    source: "ingress",
+    message: "The data is a passive copy, which accepts no changes and runs nothing",
+    hint: "No work was started. If this copy replaces the original, stop the original, and then run holdfast activate. In a program that embeds the engine, call engine.activate().",
+  },
   "not-leader": {
     status: 409,
     source: "ingress",

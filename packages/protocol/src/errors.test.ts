@@ -24,6 +24,7 @@ test("every entry follows the style rules", () => {
     const serverFaults = [
       "not-ready",
       "paused",
+      "passive",
       "shutting-down",
       "outcome-unknown",
       "partition-unavailable",

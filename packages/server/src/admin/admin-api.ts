@@ -4,6 +4,7 @@
  */
 
 import {
+  HoldfastError,
   stringifyExactJson,
   type Role,
   AUDIT_REASON_HEADER,
@@ -311,6 +312,8 @@ export function createAdminApi(
       const { params } = found;
       api = found.api;
       requireRole(identity, requiredRole(found.handler, query));
+      // Some routes reach other systems before they propose a record.
+      if (engine.isPassive && isWriteRequest(method, segments)) throw new HoldfastError("passive");
       const requestEngine = isWriteRequest(method, segments)
         ? auditedEngine(engine, scope.audit, known, (entry) => settings.onAction?.(auditToLogEntry(entry)))
         : engine;

@@ -51,7 +51,7 @@ export class WebhookQueueWorker {
     this.#engine = engine;
     this.#queue = queue;
     this.#options = options;
-    void this.#poll();
+    engine.whenActive(() => void this.#poll());
   }
 
   [Symbol.dispose](): void {

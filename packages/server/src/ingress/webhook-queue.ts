@@ -154,6 +154,7 @@ export class WebhookQueue {
    * uses only free space, because anyone can send one at any time.
    */
   async add(request: QueuedWebhook, rejection?: StoredEntry["rejection"]): Promise<string | undefined> {
+    if (this.#engine.isPassive) throw new HoldfastError("passive");
     // The engine accepts documents after it has stopped accepting calls, so they could use up the disk reserve.
     if (this.#engine.health().refusal !== undefined) {
       const reason = "the verifier is unavailable, and the server cannot queue the delivery now";

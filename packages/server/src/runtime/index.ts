@@ -169,4 +169,5 @@ export { OtlpGrpcSender } from "./tracing/grpc-sender.ts";
 export { OtlpHttpSender } from "./tracing/http-sender.ts";
 export type { SpanSink } from "./tracing/invocation-tracer.ts";
 export { SpanExporter, type SpanSender } from "./tracing/span-exporter.ts";
-export { readRestoreHistory } from "./restores/restore-history.ts";
+export { PASSIVE_REASON } from "./restores/activation.ts";
+export { isPassiveData, readRestoreHistory } from "./restores/restore-history.ts";

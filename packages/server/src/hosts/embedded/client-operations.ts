@@ -127,6 +127,7 @@ type Signatures = {
   changeSubscriptions(method: keyof Subscriptions, args: readonly unknown[]): unknown;
   unserved(): CompatibilityReport;
   sinceNames(): readonly SinceName[];
+  activate(): void;
 };
 
 export type OperationName = keyof Signatures;
@@ -207,6 +208,7 @@ export const OPERATIONS: { readonly [Name in OperationName]: Operation<Name> } =
   changeSubscriptions: { recovery: "once", run: callSubscriptions },
   unserved: { recovery: "repeat", run: (context) => requireHost(context).unserved() },
   sinceNames: { recovery: "repeat", run: ({ engine }) => versionMarkerUsage(engine) },
+  activate: { recovery: "repeat", run: async ({ engine }) => void (await engine.activate()) },
 };
 
 export function runOperation<Name extends OperationName>(
@@ -294,6 +296,7 @@ function awaitResult({ engine }: OperationContext, id: string): Promise<Result> 
   if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
   const { result } = row;
   if (result === undefined) return new Promise((resolve) => void engine.onCompleted(id, resolve));
+  if (engine.isPassive) return Promise.resolve(result);
   // The result may not be durable yet. An empty proposal resolves once it is.
   return engine.propose({ kind: "timers-fired", keys: [] }).then(() => result);
 }

@@ -15,6 +15,8 @@ export interface EmbeddedHost {
   /** Undefined on a follower. */
   readonly leading: LeaderServices | undefined;
   readonly consoleUrl: string | undefined;
+  /** The most recently recovered engine. */
+  readonly engine: Engine;
   readonly cluster?: EmbeddedCluster;
   /** See `logFencingId`. */
   readonly fencingId?: string;
@@ -59,5 +61,10 @@ export async function openSingleHost(
     directory.recordShutdown(engine.health());
   });
   const leading = await startLeaderServices(engine, { ...setup, consoleServer }, opened);
-  return { backend: directBackend(engine, onWarning, leading), leading, consoleUrl: consoleServer?.url };
+  return {
+    engine,
+    backend: directBackend(engine, onWarning, leading),
+    leading,
+    consoleUrl: consoleServer?.url,
+  };
 }

@@ -34,6 +34,7 @@ import {
   type EngineLimits,
   identityKeyPath,
   loadIdentityKey,
+  PASSIVE_REASON,
   readEngineSettings,
   ENGINE_SETTING_NAMES,
   type SettingOverrides,
@@ -165,6 +166,22 @@ export class Holdfast extends LocalClient {
   }
 
   /**
+   * True if the data was restored with a restore window, and has not been activated. The engine then serves reads, rejects changes
+   * with the error `passive`, and runs no handlers. A follower reports this as far as it has read the log.
+   */
+  get isPassive(): boolean {
+    return this.#parts.host.engine.isPassive;
+  }
+
+  /**
+   * Activates passive data: registers this program's services, and resumes all work. Call it only when the original has stopped
+   * permanently, never at every start. Does nothing if the data is active. Any replica can call it.
+   */
+  async activate(): Promise<void> {
+    await this.#parts.host.backend.run("activate");
+  }
+
+  /**
    * Opens the data directory, and recovers and resumes its invocations. The process stays alive until you call `close`,
    * because work may become due at any time. Rejects if another process has the directory open, if the directory is damaged,
    * or if a newer version wrote it.
@@ -224,6 +241,9 @@ export class Holdfast extends LocalClient {
       cluster === undefined
         ? await openSingleHost(setup, opened)
         : await EmbeddedReplica.open(cluster, setup, opened);
+    // A console logs this as a problem, but only on the leader.
+    if (host.engine.isPassive && (options.console === undefined || cluster !== undefined))
+      onWarning(`The engine runs nothing, because ${PASSIVE_REASON}`);
     return new Holdfast({ dir, running: opened.move(), processMeter, host, onWarning });
   }
 

@@ -82,6 +82,7 @@ import {
   Engine,
   type EngineHealth,
   type EngineOptions,
+  PASSIVE_REASON,
 } from "../../runtime/index.ts";
 import { ClusterPartitionHost } from "./cluster-partition.ts";
 import type { Config } from "./config.ts";
@@ -308,7 +309,8 @@ export abstract class ClusterReplica implements ClusterAdmin {
 
   health(): Pick<EngineHealth, "status" | "reason" | "refusal"> {
     if (this.member.state.role === "leading") return this.engine.health();
-    const refusal = this.readiness.whyNotReady();
+    const refusal =
+      this.readiness.whyNotReady() ?? (this.#engine?.isPassive === true ? PASSIVE_REASON : undefined);
     return { status: "ok", ...(refusal === undefined ? {} : { refusal }) };
   }
 
@@ -437,7 +439,9 @@ export abstract class ClusterReplica implements ClusterAdmin {
         if (end.disposed || hasStopped) throw new HoldfastError("not-leader");
         end.defer(this.#keepCheckpoints(engine, log));
         serveFormatSwitch(engine, serverLog);
-        if ((this.partition?.number ?? 0) === 0) stopUpgrading = this.upgrade.watch();
+        engine.whenActive(() => {
+          if ((this.partition?.number ?? 0) === 0 && !hasStopped) stopUpgrading = this.upgrade.watch();
+        });
         this.#isServing = true;
         this.#underReplication = new UnderReplicationWatch(systemClock, values["cluster.replicas"]);
         hooks.onServing?.();

@@ -174,13 +174,7 @@ export async function serveAdminApi(
     part.close(),
   );
   const consoleUrl = values["incidents.consoleUrl"].trim() || listeners.admin.server.url;
-  const receivers = engine.tables.partitions.isCoordinator
-    ? readAlertReceivers(values["incidents.webhook"], values["incidents.receivers"])
-    : [];
-  const alerts = opened.adopt(
-    new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onInternalError: log.internalError }),
-    (part) => part.close(),
-  );
+  const alerts = opened.adopt(createAlerts(engine, parts, consoleUrl), (part) => part.close());
   const watch = await watchServerProblems({ ...parts, engine, backups, alerts, cluster, values }, opened);
   const history = opened.adopt(
     new MetricsHistory(engine, {
@@ -226,6 +220,19 @@ export async function serveAdminApi(
     },
     log.internalError,
   );
+}
+
+function createAlerts(engine: Engine, { config: { values }, log }: AdminApiDeps, consoleUrl: string): Alerts {
+  const receivers = engine.tables.partitions.isCoordinator
+    ? readAlertReceivers(values["incidents.webhook"], values["incidents.receivers"])
+    : [];
+  return new Alerts(engine, {
+    receivers,
+    consoleUrl,
+    clock: engine.clock,
+    whenActive: (act) => engine.whenActive(act),
+    onInternalError: log.internalError,
+  });
 }
 
 /** Aborts when the ports close or `opened` is disposed of. In a cluster, the ports outlive the engine of a term. */

@@ -15,7 +15,7 @@ import {
   ScheduledBackups,
 } from "../../admin/index.ts";
 import { type Clock, type MetricSample, toSample, type ServerProblem } from "../../base/index.ts";
-import { identityKeyPath } from "../../runtime/index.ts";
+import { type EngineAccess, identityKeyPath } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "./config.ts";
 import { s3Options } from "./s3-options.ts";
 
@@ -25,13 +25,13 @@ export class ServerBackups {
   readonly #keyPath: string | undefined;
   readonly #values: Config;
   readonly #getOwner: () => string;
-  readonly #scheduled: ScheduledBackups | undefined;
+  #scheduled: ScheduledBackups | undefined;
   readonly #closing = new AbortController();
   #isMaking = false;
 
   /** Throws `config-invalid` if the destination for scheduled backups is invalid. */
   constructor(
-    engine: PartitionBackupSource & BackupOwnerEngine,
+    engine: PartitionBackupSource & BackupOwnerEngine & Pick<EngineAccess, "whenActive">,
     { values, sources }: LoadedConfig,
     clock: Clock,
     fencingId?: string,
@@ -50,14 +50,17 @@ export class ServerBackups {
     if (address === "" || (partitions?.placement.partition ?? COORDINATOR_ID) !== COORDINATOR_ID) return;
     const { signal } = this.#closing;
     const location = openBackupLocation(address, { ...s3Options(values), signal });
-    this.#scheduled = new ScheduledBackups({
-      clock,
-      place: location,
-      address,
-      intervalMs: values["backup.interval"],
-      keep: values["backup.keep"],
-      owned: ownedBackupRegistry(engine, this.#getOwner),
-      make: () => this.make(),
+    engine.whenActive(() => {
+      if (signal.aborted) return;
+      this.#scheduled = new ScheduledBackups({
+        clock,
+        place: location,
+        address,
+        intervalMs: values["backup.interval"],
+        keep: values["backup.keep"],
+        owned: ownedBackupRegistry(engine, this.#getOwner),
+        make: () => this.make(),
+      });
     });
   }
 

@@ -423,6 +423,7 @@ export class KafkaIngress {
   }
 
   #change<T>(change: () => Promise<T>): Promise<T> {
+    if (this.#engine.isPassive) return Promise.reject(new HoldfastError("passive"));
     return this.#enqueue(() => change().finally(() => this.#startReaders()));
   }
 

@@ -122,7 +122,7 @@ export class SubscriptionReader {
     const failing = this.#failing;
     await this.close();
     const stored = storedOffsets(engine.tables, subscription.id);
-    if (stored === undefined) return;
+    if (stored === undefined || engine.isPassive) return;
     if (failing !== undefined) throw new Error(failing.message);
     if (!(await finishesWithin(RESPONSE_MS, this.delivery.flush())))
       throw new Error("The log was not written in time");
@@ -170,6 +170,11 @@ export class SubscriptionReader {
 
   async #run(): Promise<void> {
     const { signal } = this.#closing;
+    await new Promise<void>((resolve) => {
+      signal.addEventListener("abort", () => resolve());
+      if (signal.aborted) resolve();
+      this.#parts.engine.whenActive(resolve);
+    });
     let retryMs = RETRY_MS_MIN;
     while (!signal.aborted) {
       try {

@@ -52,10 +52,10 @@ export class Outbox {
   readonly #settings: OutboxSettings;
   readonly #connection: OutboxConnection;
   readonly #counter: OutboxRowCounter;
-  readonly #consumer: OutboxConsumer;
-  readonly #running: Promise<void>;
-  /** The time at which the outbox was opened, in engine time. */
-  readonly #openedAt: number;
+  #consumer: OutboxConsumer;
+  #running: Promise<void> | undefined;
+  /** The time at which polling started, in engine time. */
+  #startedAt = Number.POSITIVE_INFINITY;
   #failing: { readonly since: number; readonly lastAt: number; readonly reason: string } | undefined;
   #isRecovered = false;
   #countAt = 0;
@@ -71,14 +71,19 @@ export class Outbox {
     this.#connection = connection;
     const address = readOutboxAddress(settings.url, settings.table);
     const table = new OutboxTable(connection, address);
-    const retentionMs = Math.max(settings.retentionMs ?? 0, engine.tables.settings.restoreWindowMs ?? 0);
-    const history =
-      retentionMs > 0 ? { table: new OutboxHistoryTable(connection, address), retentionMs } : undefined;
-    this.#consumer = new OutboxConsumer(engine, table, settings.limits, history);
+    this.#consumer = new OutboxConsumer(engine, table, settings.limits);
     this.#counter = new OutboxRowCounter(table);
-    this.#openedAt = engine.now();
     engine.partitions?.serve(OUTBOX_POLL_AGE_RPC, () => engine.now() - this.#consumer.checkedUntil);
-    this.#running = this.#run();
+    engine.whenActive(() => {
+      // The activation applies this process's restore window.
+      const retentionMs = Math.max(settings.retentionMs ?? 0, engine.tables.settings.restoreWindowMs ?? 0);
+      if (retentionMs > 0) {
+        const history = { table: new OutboxHistoryTable(connection, address), retentionMs };
+        this.#consumer = new OutboxConsumer(engine, table, settings.limits, history);
+      }
+      this.#startedAt = engine.now();
+      this.#running = this.#run();
+    });
   }
 
   /** Rejects with `config-invalid` if the address is invalid. An unreachable database is reported by `problems` instead. */
@@ -156,7 +161,7 @@ export class Outbox {
       counts: this.#counter.counts,
       rejectedHistory: this.#consumer.history?.rejected,
       abandonedClaim: abandoned?.[0],
-      heldMs: this.#engine.now() - Math.max(this.#openedAt, this.#consumer.checkedUntil) - 2 * intervalMs,
+      heldMs: this.#engine.now() - Math.max(this.#startedAt, this.#consumer.checkedUntil) - 2 * intervalMs,
     });
   }
 

@@ -22,6 +22,8 @@ import { DEFAULT_ALERT_RECEIVER, type AlertReceiver } from "./receivers.ts";
 export type AlertDispatcherOptions = AlertSenderOptions & {
   readonly receivers: readonly AlertReceiver[];
   readonly consoleUrl: string;
+  /** Delays the delivery of the stored alerts. See `EngineAccess.whenActive`. */
+  readonly whenActive?: (act: () => void) => void;
 };
 
 export type AlertChangeSet = {
@@ -50,7 +52,7 @@ export class Alerts {
     this.#removed = removed;
     this.#legacy = this.#store.readLegacy();
     this.#takeOverLegacyQueue();
-    this.#flushAndSend();
+    (options.whenActive ?? ((act) => act()))(() => this.#flushAndSend());
   }
 
   update({ events, open, changes }: AlertChangeSet): void {

@@ -58,10 +58,10 @@ export class IncidentWatch {
   /** Checks and acknowledgements run one at a time, so a check never works with the state from before an acknowledgement. */
   readonly #enqueue = serialQueue();
   #checking: Promise<void> | undefined;
-  #checkedAt = 0;
+  #checkedAt: number;
   /** The time, on the `elapsed` clock, until which requests are served from the result of the last check. */
   #freshUntil = -Infinity;
-  #stop: () => void;
+  #stop: () => void = () => {};
   #isClosed = false;
 
   constructor(engine: Engine, sources: IncidentWatchDeps) {
@@ -77,7 +77,11 @@ export class IncidentWatch {
     sources.alerts.onDelivered((alert, receiver) =>
       this.#record(alert.incident, alertTimelineEvent(alert, receiver, engine.now())),
     );
-    this.#stop = sources.clock.after(INTERVAL_MS_MIN, () => this.#checkInBackground());
+    this.#checkedAt = engine.tables.meta.now;
+    engine.whenActive(() => {
+      this.#stop();
+      if (!this.#isClosed) this.#stop = sources.clock.after(INTERVAL_MS_MIN, () => this.#checkInBackground());
+    });
   }
 
   /** Returns the current report. Rejects if the check fails, because a stale report could wrongly suggest that all is well. */
@@ -142,7 +146,9 @@ export class IncidentWatch {
     this.#stop();
   }
 
+  /** Passive data shows the incidents that the original had stored. */
   #refresh(): Promise<void> | undefined {
+    if (this.#engine.isPassive) return undefined;
     return this.#engine.clock.elapsed() >= this.#freshUntil ? this.#check() : undefined;
   }
 

@@ -36,6 +36,18 @@ export interface EngineAccess {
   readonly links?: PartitionLinks | undefined;
   /** True if handlers run in this process. */
   readonly hasOwnCode?: boolean;
+  /**
+   * True while the data is a copy that has not been activated. The engine then serves reads, rejects every proposal with `passive`,
+   * and contacts no deployment.
+   */
+  readonly isPassive: boolean;
+  /**
+   * Calls `act` now, or once passive data has been activated durably. It is not called if the engine closes first. Background work
+   * that reaches other systems must start this way.
+   */
+  whenActive(act: () => void): void;
+  /** Activates this partition, and stores `documents` in the same record. Resolves with false if another call was first. */
+  activate(documents?: readonly DocumentChange[]): Promise<boolean>;
   readonly bodies: BodyTaskDispatcher;
   readonly verifications: WebhookVerifications;
   readonly meters: Pick<HandlerMeters, "rejected" | "count">;
@@ -54,7 +66,7 @@ export interface EngineAccess {
   delay(ms: number): Promise<void>;
   /**
    * Proposes a record, and resolves with its outcome once it is durable. Rejects with a `HoldfastError` ("overloaded",
-   * "disk-full", "shutting-down", "request-invalid") if the record was not accepted. A record that was not accepted is never
+   * "disk-full", "shutting-down", "passive", "request-invalid") if the record was not accepted. A record that was not accepted is never
    * applied.
    *
    * @param documents Documents to store in the same record. See `LogRecord`.

@@ -44,7 +44,7 @@ export async function openPartitionLinks(
 ): Promise<PartitionLinks> {
   const { tables, clock } = processor;
   if (tables.partitions.placement === undefined)
-    await processor.propose({ kind: "set-placement", placement });
+    await processor.proposeOwn({ kind: "set-placement", placement });
   const reservedIdOf = ({ target }: { readonly target: HandlerTarget }): string | undefined =>
     target.kind === "run" && runReservationId(tables, target) !== undefined
       ? ids.forInvocation({ ...target, isRun: true }, tables)
@@ -52,6 +52,7 @@ export async function openPartitionLinks(
   const links = new PartitionLinks({
     tables,
     clock,
+    isPassive: () => processor.isPassive,
     submit: (record, done) => processor.submitFromOutside(record, done),
     whenDurable: (notify, reject) => processor.whenDurable(notify, reject),
     reservedIdFor: (message) => {

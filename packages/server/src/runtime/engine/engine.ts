@@ -54,6 +54,7 @@ import type { PartitionLinks } from "../processor/partition-links.ts";
 import { PartitionProcessor, type RecoveryStats } from "../processor/processor.ts";
 import type { RetentionSweeper } from "../processor/retention.ts";
 import type { StreamListener } from "../processor/stream-watchers.ts";
+import { Activation, PASSIVE_REASON } from "../restores/activation.ts";
 import { missingRepeatableIdSecret } from "../restores/repeatable-ids.ts";
 import { dueTimerRecords } from "../schedules/due-occurrences.ts";
 import { scheduleLintError } from "../schedules/schedule-lint.ts";
@@ -106,6 +107,11 @@ export class Engine implements EngineAccess {
   readonly diskBudget: DiskBudget;
   readonly #timeSlicer: TimeSlicer;
   readonly #inFlightCounter: InFlightCounter;
+  // No handler has run in a passive process, so none is suspected if that process crashed.
+  readonly #activation = new Activation(
+    (documents) => this.#startWork(false, documents),
+    (message) => this.#options.onWarning(message),
+  );
   checkedRelease: ReplayCheckCache;
   readonly verifications: WebhookVerifications = new WebhookVerifications(this, (id) =>
     this.#transportFor(id),
@@ -237,7 +243,7 @@ export class Engine implements EngineAccess {
   /**
    * Starts the engine. The log must accept appends from now on. `wasCrash` is true if the previous process on this log did
    * not close its engine. `loadEndpoints` replaces the option `endpoints`. While it is pending, `beat` and `whenLeading` work,
-   * but no handler or timer runs.
+   * but no handler or timer runs. With passive data, the engine only serves reads until `activate`.
    */
   async start(
     wasCrash: boolean = this.#options.wasCrash === true,
@@ -253,24 +259,55 @@ export class Engine implements EngineAccess {
       requireMatchingPlacement(this.tables, placement);
       if (placement !== undefined)
         this.links = await openPartitionLinks(this.#processor, this.#ids, placement);
-      for (const change of [
-        this.#options.idSecret?.pendingChange(this.tables),
-        this.checkedRelease.changeAtStart(),
-        missingRepeatableIdSecret(this.tables, this.#options.settings?.restoreWindowMs ?? 0),
-      ])
-        if (change !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [change]);
-      // Register before the processor starts, so that no attempt runs with the previous process's manifest.
-      for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
-      await this.#processor.start(this.#gate ?? this.#invoker, wasCrash, (keys) =>
-        dueTimerRecords(this, this.links?.timeouts.admit(keys) ?? keys),
-      );
+      if (!this.isPassive) return await this.#startWork(wasCrash);
+      this.#activation.hold();
+      await this.#processor.startPassive();
     } catch (error) {
       this.abandon();
       throw error;
     }
+  }
+
+  /** Passive data stays passive if this fails before the last record, and the call can then be repeated. */
+  async #startWork(wasCrash: boolean, documents?: readonly DocumentChange[]): Promise<void> {
+    const rejection = this.isPassive
+      ? this.#processor.capacityRejectionOf({ kind: "keep-documents" })
+      : undefined;
+    if (rejection !== undefined) throw rejection;
+    for (const change of [
+      this.#options.idSecret?.pendingChange(this.tables),
+      this.checkedRelease.changeAtStart(),
+      missingRepeatableIdSecret(this.tables, this.#options.settings?.restoreWindowMs ?? 0),
+    ])
+      if (change !== undefined) await this.#processor.proposeOwn({ kind: "keep-documents" }, [change]);
+    // Register before the processor starts, so that no attempt runs with the previous process's manifest.
+    for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
+    await this.#processor.start(
+      this.#gate ?? this.#invoker,
+      wasCrash,
+      (keys) => dueTimerRecords(this, this.links?.timeouts.admit(keys) ?? keys),
+      documents,
+    );
     if (this.#options.testClock === undefined) this.#retention.start();
     this.#processor.afterDurable = () => this.#inFlightCounter.check();
     this.#inFlightCounter.check();
+  }
+
+  get isPassive(): boolean {
+    return this.#processor.isPassive;
+  }
+
+  whenActive(act: () => void): void {
+    this.#activation.whenActive(act);
+  }
+
+  activate(documents: readonly DocumentChange[] = []): Promise<boolean> {
+    return this.#activation.activate(documents);
+  }
+
+  /** Stores documents that the members of a cluster need to find each other, even while the data is passive. */
+  storeClusterDocuments(documents: readonly DocumentChange[]): Promise<ApplyOutcome> {
+    return this.#processor.proposeOwn({ kind: "keep-documents" }, documents);
   }
 
   /** Runs one retention sweep. Only for an engine with `testClock`, which does not schedule sweeps. */
@@ -386,6 +423,7 @@ export class Engine implements EngineAccess {
     headers: Readonly<Record<string, string>>,
     options: DiscoveryOptions = {},
   ): Promise<EndpointManifest> {
+    if (this.isPassive) return Promise.reject(new HoldfastError("passive"));
     const input = this.#options.outside?.discover;
     if (input !== undefined) return input(url, headers, options);
     const restateVersionMax = this.#options.settings?.restateVersionMax;
@@ -413,11 +451,13 @@ export class Engine implements EngineAccess {
   }
 
   async postToDeployment(id: string, path: string, body: Uint8Array): Promise<BufferedEndpointResponse> {
+    if (this.isPassive) throw new HoldfastError("passive");
     const url = this.tables.deployments.get(id)?.url ?? id;
     return requestOverTransport(this.#transportFor(id), { url, path, body });
   }
 
   openReplayChecker(code: DeployedCode): ReplayChecker {
+    if (this.isPassive) throw new HoldfastError("passive");
     return new ReplayChecker(this.#createTransport(code), this.#options.clock);
   }
 
@@ -566,7 +606,7 @@ export class Engine implements EngineAccess {
 
   async #registerInProcess(name: string, endpoint: HandlerEndpoint): Promise<void> {
     const url = IN_PROCESS_SCHEME + name;
-    const outcome = await this.#processor.propose({
+    const outcome = await this.#processor.proposeOwn({
       kind: "register-deployment",
       id: this.#ids.forDeployment(),
       url,
@@ -583,6 +623,8 @@ export class Engine implements EngineAccess {
   }
 
   #transportFor(deployment: string): DeploymentLink | TransportDown {
+    if (this.isPassive)
+      return { isGone: false, reason: `The server contacts no deployment, because ${PASSIVE_REASON}` };
     const known = this.#transports.get(deployment);
     if (known !== undefined) return known.transport;
     const row = this.tables.deployments.get(deployment);
@@ -639,7 +681,7 @@ export class Engine implements EngineAccess {
    * the process crashes without calling this.
    */
   async close(): Promise<void> {
-    for (const part of [this.#retention, this.#inFlightCounter, this.bodies]) part.close();
+    for (const part of [this.#activation, this.#retention, this.#inFlightCounter, this.bodies]) part.close();
     const { onWarning } = this.#options;
     const drainMs = this.#options.drainMs ?? 0;
     if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording))
@@ -668,7 +710,8 @@ export class Engine implements EngineAccess {
 
   /** Stops immediately, as if the process had crashed. Recovery tests use this to simulate a crash. */
   abandon(): void {
-    for (const part of [this.links, this.#retention, this.#inFlightCounter, this.bodies]) part?.close();
+    for (const part of [this.#activation, this.links, this.#retention, this.#inFlightCounter, this.bodies])
+      part?.close();
     this.#endAttempts();
     this.#processor.abandon();
   }
@@ -734,7 +777,7 @@ function engineHealth(
         : undefined;
   const status = failure !== undefined ? "failed" : problem !== undefined ? "degraded" : "ok";
   const reason = failure?.message ?? problem;
-  const why = rejection?.details["reason"];
+  const why = rejection?.code === "passive" ? PASSIVE_REASON : rejection?.details["reason"];
   return {
     status,
     ...(reason === undefined ? {} : { reason }),

@@ -17,6 +17,7 @@ it("retries the removal of acknowledged messages if its record is rejected after
   const clock = new VirtualClock(0);
   let rejections = 1;
   const links = new PartitionLinks({
+    isPassive: () => false,
     tables,
     clock,
     submit: (record, done) =>
@@ -36,6 +37,7 @@ function linksOf(world) {
   const clock = new VirtualClock(0);
   const outcomes: Array<() => void> = [];
   const links = new PartitionLinks({
+    isPassive: () => false,
     tables: world.tables,
     clock,
     submit: (record, done) => {

@@ -77,6 +77,8 @@ export type LinkReceiver<Received> = { receive(value: Received): void; closed():
 export type PartitionLinkDeps = {
   readonly tables: Tables;
   readonly clock: Clock;
+  /** A passive partition holds the batches that it receives. */
+  readonly isPassive: () => boolean;
   /** Throws if the partition currently accepts no records. */
   readonly submit: (record: RecordBody, done: (outcome: ApplyOutcome) => void) => void;
   /** Also confirms that this process is still the leader. */
@@ -483,8 +485,9 @@ class Inbox implements LinkReceiver<LinkMessageBatch> {
         (batch.configVersion > tables.partitions.configVersion ||
           (batch.eventPosition ?? 0) > tables.events.log.position);
       const acknowledged = this.#removable();
-      if (isEarly || acknowledged === undefined) {
-        clock.after(POLL_MS, () => this.#submitBatches());
+      const isPassive = this.#deps.isPassive();
+      if (isEarly || isPassive || acknowledged === undefined) {
+        clock.after(isPassive ? RETRY_MS : POLL_MS, () => this.#submitBatches());
         return;
       }
       this.#batches.shift();

@@ -25,6 +25,7 @@ import { formatDuration, HoldfastError, type Result } from "@holdfast/protocol";
 import { storeRowReader, type LogBatch, type CheckpointStore, type PartitionLog } from "@holdfast/storage";
 
 import { HandlerMeters, type MetricSample, toSample, type Clock } from "../../base/index.ts";
+import { activationChanges, isPassiveData, withNeededRestoreWindow } from "../restores/restore-history.ts";
 import {
   chooseAppendUrgency,
   RecordBatcher,
@@ -99,6 +100,9 @@ export class PartitionProcessor {
   #failure: Error | undefined;
   #closing = false;
   #hasTakenOver = false;
+  /** Set from `takeOver` until `start` if the data is passive. */
+  #isPassive = false;
+  #isWatching = false;
 
   private constructor(options: PartitionProcessorOptions, tables: Tables) {
     this.#options = options;
@@ -200,35 +204,71 @@ export class PartitionProcessor {
   /** Prepares to append at the end of the log. Call this before the first proposal, because the log may have advanced. */
   takeOver(): void {
     this.#hasTakenOver = true;
+    this.#isPassive = isPassiveData(this.tables);
     this.#batcher.skipTo(this.#options.log.tail());
     this.clock.startAt(this.tables.meta.now);
+  }
+
+  get isPassive(): boolean {
+    return this.#hasTakenOver ? this.#isPassive : isPassiveData(this.tables);
+  }
+
+  /** Serves reads of passive data until `start`. No timer fires, no attempt starts, and the recorded settings stay in force. */
+  async startPassive(): Promise<void> {
+    this.#watchStorage();
+    // The followers learn of the term from its first entry.
+    if (this.#options.log.isShared === true) await this.proposeOwn({ kind: "keep-documents" });
+  }
+
+  /** Damage before this call would have made recovery fail. */
+  #watchStorage(): void {
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    this.#options.store.onDamaged?.((reason) => this.#fail(reason));
+    this.#options.log.onFailed?.((reason) => {
+      if (!this.#closing) this.#fail(reason);
+    });
   }
 
   /**
    * Starts the partition, or rejects if it fails first. Every invocation that was running when the last process exited gets
    * a new attempt, whose higher number fences off the old attempt's messages. Set `wasCrash` after an unclean shutdown.
+   * The record of the start also activates passive data, and stores `documents`.
    */
-  async start(attempts: EffectRunner, wasCrash: boolean, recordsOfTimers?: TimerRecords): Promise<void> {
+  async start(
+    attempts: EffectRunner,
+    wasCrash: boolean,
+    recordsOfTimers?: TimerRecords,
+    documents: readonly DocumentChange[] = [],
+  ): Promise<void> {
     this.#attempts = attempts;
     this.#recordsOfTimers = recordsOfTimers ?? this.#recordsOfTimers;
     this.meters.start();
-    // Watch for damage from now on. Any earlier damage would have made recovery fail.
-    this.#options.store.onDamaged?.((reason) => this.#fail(reason));
-    this.#options.log.onFailed?.((reason) => {
-      if (!this.#closing) this.#fail(reason);
-    });
+    this.#watchStorage();
     // Each append also shows the other servers of a shared log that this server is alive.
     const nextTick = async (): Promise<boolean> =>
       (await this.#whenDurable(this.#batcher.requestAppend())) && !this.#closing;
     // List these before the timers start, so that invocations started by timers are not restarted.
     const running = await findInterruptedInvocations(this.tables, this.#options.store, nextTick);
     this.#recovery = { ...this.#recovery, continued: running.length };
-    const started = this.#proposeInternal({
+    if (this.#isPassive && this.#closing) throw new HoldfastError("shutting-down");
+    const now = this.clock.now();
+    const record: RecordBody = {
       kind: "engine-started",
       epoch: this.#options.log.epoch,
-      settings: settingsOfTerm(this.#options, this.tables),
+      settings: withNeededRestoreWindow(
+        settingsOfTerm(this.#options, this.tables),
+        this.tables,
+        now,
+        this.#options.onWarning,
+      ),
       ...(running.length === 0 ? {} : { running: running.length }),
-    });
+    };
+    const changes = [...activationChanges(this.tables, now), ...documents];
+    const started = this.#proposeInternal(record, (done) =>
+      this.submit(record, done, "urgent", changes.length === 0 ? undefined : changes),
+    );
+    this.#isPassive = false;
     restartInterruptedAttempts(running, {
       afterCrash: wasCrash ? this.#options.afterCrash : undefined,
       record: (body) => this.#record(body),
@@ -321,7 +361,12 @@ export class PartitionProcessor {
 
   /** Proposes an external record. Rejects under overload, on a full disk and while closing. */
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<ApplyOutcome> {
-    const rejection = this.rejectionOf(body);
+    return this.#isPassive ? Promise.reject(this.rejectionOf(body)) : this.proposeOwn(body, documents);
+  }
+
+  /** Like `propose`, but also accepted while the data is passive. Only for the engine's start and for a cluster's own records. */
+  proposeOwn(body: RecordBody, documents?: readonly DocumentChange[]): Promise<ApplyOutcome> {
+    const rejection = this.capacityRejectionOf(body);
     return rejection === undefined
       ? this.#proposeInternal(body, (done) => this.#held.take(body, done, "urgent", documents))
       : Promise.reject(rejection);
@@ -341,6 +386,12 @@ export class PartitionProcessor {
 
   /** Returns the reason why an external proposal would be rejected. Without a record, the result applies to new calls. */
   rejectionOf(body?: RecordBody): HoldfastError | undefined {
+    const isServing = this.#failure === undefined && !this.#closing;
+    return this.#isPassive && isServing ? new HoldfastError("passive") : this.capacityRejectionOf(body);
+  }
+
+  /** Like `rejectionOf`, but as if the data were active. */
+  capacityRejectionOf(body?: RecordBody): HoldfastError | undefined {
     if (this.#failure !== undefined || this.#closing) return new HoldfastError("shutting-down");
     if (this.#batcher.isFull || this.#reserve.rejects(body)) return new HoldfastError("disk-full");
     const { pendingBytesMax, log } = this.#options;

@@ -7,8 +7,6 @@ import { randomUUID } from "node:crypto";
 
 import { activeRestoreWindowMs, documentRowKey, type DocumentChange, type Tables } from "@holdfast/engine";
 
-import type { InvocationIdInputs } from "../processor/invocation-ids.ts";
-
 /** Without this secret, the sender's client could compute the IDs, and with them those of the awakeables. */
 const SECRET = "restore/secret";
 
@@ -31,7 +29,7 @@ export function repeatableIdInputs(
   senderId: string,
   fingerprint: string | undefined,
   position: string | number,
-): Pick<InvocationIdInputs, "request" | "near"> | undefined {
+): { readonly request: string; readonly near: string } | undefined {
   if (fingerprint === undefined || activeRestoreWindowMs(tables) === 0) return undefined;
   const [secret, sender] = [readSecret(tables), tables.invocations.get(senderId)];
   if (secret === undefined || sender === undefined) return undefined;

@@ -1,6 +1,14 @@
-/** Reads the restores that the data has been through. `restoreBackup` writes them to a document in every partition. */
+/** Reads the restores that the data has been through, which `restoreBackup` writes in every partition, and records the activation. */
 
-import { documentRowKey, RESTORE_DOCUMENT, type RestoreHistory, type Tables } from "@holdfast/engine";
+import {
+  type ApplySettings,
+  type DocumentChange,
+  documentRowKey,
+  RESTORE_DOCUMENT,
+  type RestoreHistory,
+  type Tables,
+} from "@holdfast/engine";
+import { formatDuration } from "@holdfast/protocol";
 
 const parsed = new WeakMap<object, { readonly text: string; readonly history: RestoreHistory }>();
 
@@ -11,4 +19,36 @@ export function readRestoreHistory(tables: Tables): RestoreHistory | undefined {
   if (parsed.get(tables)?.text !== text)
     parsed.set(tables, { text, history: JSON.parse(text) as RestoreHistory });
   return parsed.get(tables)?.history;
+}
+
+export function isPassiveData(tables: Tables): boolean {
+  const history = readRestoreHistory(tables);
+  return history !== undefined && history.activatedAt === undefined;
+}
+
+/** Returns the change that the first start of restored data must record. Lost commits are recognized from `now` on. */
+export function activationChanges(tables: Tables, now: number): DocumentChange[] {
+  const history = readRestoreHistory(tables);
+  if (history === undefined) return [];
+  const { awaitsFirstStart, ...rest } = history;
+  if (history.activatedAt !== undefined && awaitsFirstStart !== true) return [];
+  return [{ key: RESTORE_DOCUMENT, text: JSON.stringify({ ...rest, activatedAt: now }) }];
+}
+
+/** A start without the setting keeps the recorded window while it lasts, because the lost transactions would otherwise commit again. */
+export function withNeededRestoreWindow(
+  settings: ApplySettings,
+  tables: Tables,
+  now: number,
+  onWarning: (message: string) => void,
+): ApplySettings {
+  const history = readRestoreHistory(tables);
+  if (history === undefined || (settings.restoreWindowMs ?? 0) > 0) return settings;
+  const { restoreWindowMs = 0 } = tables.settings;
+  const since = history.awaitsFirstStart === true ? now : (history.activatedAt ?? now);
+  if (restoreWindowMs === 0 || now >= since + restoreWindowMs) return settings;
+  onWarning(
+    `backup.restoreWindow is not set, but the restored data has a window of ${formatDuration(restoreWindowMs)}. It stays in force until that time has passed since the activation, so that lost transactions do not commit again. Set it to protect later restores too`,
+  );
+  return { ...settings, restoreWindowMs };
 }

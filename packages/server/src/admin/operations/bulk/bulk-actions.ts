@@ -80,7 +80,7 @@ export class BulkJobManager {
     for (const [id, error] of unreadable) this.#setAside(id, error);
     for (const job of jobs) {
       this.#jobs.set(job.progress.id, job);
-      if (!job.progress.finished) this.#schedule(job);
+      if (!job.progress.finished) this.#engine.whenActive(() => this.#schedule(job));
     }
   }
 

@@ -79,11 +79,12 @@ type Planned = { readonly slice: Slice; readonly part: RestartJournalPart };
 
 /** Resumes the restarts that an earlier process did not finish. */
 export function resumeRestarts(engine: EngineAccess, onInternalError: (error: unknown) => void): void {
-  for (const id of engine.tables.restarts.ids) {
-    finishRestart(engine, id).catch((error: unknown) => {
-      if (!isShutdown(error)) onInternalError(error);
-    });
-  }
+  engine.whenActive(() => {
+    for (const id of engine.tables.restarts.ids)
+      finishRestart(engine, id).catch((error: unknown) => {
+        if (!isShutdown(error)) onInternalError(error);
+      });
+  });
 }
 
 export function isShutdown(error: unknown): boolean {

@@ -258,7 +258,7 @@ export class RollbackExecutor {
     for (const { key, text } of listDocuments(deps.engine.tables, ORDERS, ORDERS_MAX)) {
       const order = rollbackDocument.tryRead(key, text);
       if (order instanceof HoldfastError) deps.onInternalError(order);
-      else void this.#finish(order, undefined);
+      else deps.engine.whenActive(() => void this.#finish(order, undefined));
     }
   }
 

@@ -81,7 +81,7 @@ type Staying = { readonly journalLength: number; readonly isProvisional: boolean
 export class InvocationUpgrader {
   readonly #engine: Engine;
   readonly #options: InvocationUpgraderOptions;
-  readonly #timer: NodeJS.Timeout | undefined;
+  #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
   /** The round in progress, or the last one. */
   #round: Promise<void> = Promise.resolve();
@@ -119,6 +119,12 @@ export class InvocationUpgrader {
   constructor(engine: Engine, options: InvocationUpgraderOptions) {
     this.#engine = engine;
     this.#options = options;
+    engine.whenActive(() => this.#start());
+  }
+
+  #start(): void {
+    const [engine, options] = [this.#engine, this.#options];
+    if (this.#isClosed) return;
     // In-process code may be different after every start.
     for (const { id, url, live } of engine.hasOwnCode ? allDeployments(engine.tables) : []) {
       if (!url.startsWith(IN_PROCESS_SCHEME)) continue;
@@ -209,7 +215,7 @@ export class InvocationUpgrader {
       const began = performance.now();
       this.#dueAt = Number.POSITIVE_INFINITY;
       try {
-        if (!this.#isClosed) await this.#doRound();
+        if (!this.#isClosed && !this.#engine.isPassive) await this.#doRound();
       } catch (error) {
         // A `HoldfastError` is expected: a deployment was removed concurrently, or the engine is not accepting records.
         if (!this.#isClosed && !(error instanceof HoldfastError)) this.#options.onInternalError(error);

@@ -1,5 +1,6 @@
 /** An embedded engine that shares its log with the other replicas of its application. Handlers run only on the leader. */
 
+import type { DocumentChange } from "@holdfast/engine";
 import { describeError, type HandlerEndpoint, HoldfastError } from "@holdfast/protocol";
 import { LogFailedError } from "@holdfast/storage";
 
@@ -67,6 +68,8 @@ type StoredLeader = ClusterLeader &
   LeaderPreference & {
     /** True if the leader serves the admin requests that followers forward. Release 0.5 omits it. */
     readonly hasConsole?: boolean;
+    /** Set while the data is passive. The leader has not registered its definitions then, and has no rank. */
+    readonly isPassive?: true;
   };
 
 type Deps = ClusterReplicaDeps & {
@@ -102,6 +105,8 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   #comparison: (DefinitionComparison & { readonly epoch: number }) | undefined;
   /** Belongs to the router's latest link. */
   #holdRule: HoldRule | undefined;
+  /** True if the latest link was opened to a passive leader, so that its rule is still to be created. */
+  #lacksHoldRule = false;
   /** The epoch of `#holdRule`, while that rule expects a handover. */
   #awaitedEpoch: number | undefined;
   /** The latest epoch in which this replica has warned of its skipped subscribers. */
@@ -174,7 +179,10 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
         this.member.expectEntry(position);
         return false;
       },
-      whyHeld: (request) => this.#holdRule?.(request),
+      whyHeld: (request) => {
+        if (this.#lacksHoldRule) this.#setHoldRule(this.#readLeader());
+        return this.#holdRule?.(request);
+      },
       whyNotReady: () => this.cluster.notReadyReason ?? this.readiness.whyCallsWait(),
       onWarning: deps.setup.onWarning,
     });
@@ -266,6 +274,8 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
   #compareWith(leader: StoredLeader): DefinitionComparison {
     const { epoch } = leader;
     const engine = this.readable;
+    // The activation registers the leader's definitions during its term.
+    if (leader.isPassive === true) return compareDefinitions(engine.tables, this.#definitions);
     if (this.#comparison?.epoch !== epoch)
       this.#comparison = { ...compareDefinitions(engine.tables, this.#definitions), epoch };
     if (this.#warnedEpoch !== epoch && isSuperseded(this.#comparison, leader)) {
@@ -299,7 +309,11 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
 
   #setHoldRule(leader: StoredLeader | undefined): void {
     const isRetired = (service: string): boolean => this.#current?.tables.retirement(service) !== undefined;
-    this.#holdRule = leader && createHoldRule(this.#compareWith(leader), leader, isRetired);
+    this.#lacksHoldRule = leader?.isPassive === true;
+    this.#holdRule =
+      leader === undefined || this.#lacksHoldRule
+        ? undefined
+        : createHoldRule(this.#compareWith(leader), leader, isRetired);
     this.#awaitedEpoch =
       leader && awaitsHandover(this.#compareWith(leader), leader) ? leader.epoch : undefined;
   }
@@ -416,33 +430,40 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     opened: AsyncDisposableStack,
   ): Promise<void> {
     const { setup, consoleServer, node, settings } = this.#deps;
-    if (recorded.earlyEventsAfter !== undefined)
-      await deliverEarlyEvents(engine, recorded.earlyEventsAfter, term.signal, setup.onWarning);
+    const { rank, planner, earlyEventsAfter } = recorded;
+    const deliver = async (): Promise<void> => {
+      if (earlyEventsAfter !== undefined)
+        await deliverEarlyEvents(engine, earlyEventsAfter, term.signal, setup.onWarning);
+    };
+    const { isPassive } = engine;
+    if (!isPassive) await deliver();
     // The term can end during any await, after which `opened` accepts no resources.
     await using started = new AsyncDisposableStack();
     const services = await startLeaderServices(engine, { ...setup, consoleServer, cluster: this }, started);
-    const { rank, planner } = recorded;
-    const leader: StoredLeader = {
+    const own = {
       name: node.name,
       epoch: term.epoch,
       address: settings.address,
-      rank,
-      plan: planner.decide([], systemClock.elapsed()).plan,
       hasConsole: consoleServer !== undefined,
     };
-    const documents = [{ key: LEADER_DOCUMENT, text: JSON.stringify(leader) }, ...recorded.documents];
-    // The engine rejects proposals while the log is slow or full.
-    while (
-      !term.signal.aborted &&
-      (await engine.propose({ kind: "keep-documents" }, documents).catch(() => undefined))?.ok !== true
-    )
-      await engine.delay(LEADER_RECONNECT_MS);
-    term.signal.throwIfAborted();
+    const leader = { ...own, rank, plan: planner.decide([], systemClock.elapsed()).plan };
+    if (isPassive) await storeLeader(engine, term, { ...own, isPassive }, []);
+    else await storeLeader(engine, term, leader, recorded.documents);
     opened.use(started.move());
     this.#executor = new RequestExecutor(term, services, (record, outcome) =>
       this.#router.observe(record, outcome),
     );
-    this.#followPlanner(engine, planner, { ...leader, rank }, opened);
+    if (!isPassive) return this.#followPlanner(engine, planner, leader, opened);
+    const finishStart = async (): Promise<void> => {
+      await deliver();
+      await storeLeader(engine, term, leader, recorded.documents);
+      this.#followPlanner(engine, planner, leader, opened);
+    };
+    engine.whenActive(() => {
+      finishStart().catch((error: unknown) => {
+        if (!term.signal.aborted) this.#deps.log.internalError(error);
+      });
+    });
   }
 
   /** Keeps the stored plan current, and hands over to a preferred follower, until `opened` is disposed of. */
@@ -520,6 +541,23 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     // An error in the callback is an uncaught exception, and is not mistaken for an unreachable log.
     if (hadTerm && isLost && !this.#isClosing) queueMicrotask(() => this.#deps.settings.onLeadershipLost?.());
   }
+}
+
+/** Throws if the term ends first. */
+async function storeLeader(
+  engine: Engine,
+  term: LeadershipTerm,
+  leader: StoredLeader,
+  others: readonly DocumentChange[],
+): Promise<void> {
+  const documents = [{ key: LEADER_DOCUMENT, text: JSON.stringify(leader) }, ...others];
+  // The engine rejects proposals while the log is slow or full.
+  while (
+    !term.signal.aborted &&
+    (await engine.storeClusterDocuments(documents).catch(() => undefined))?.ok !== true
+  )
+    await engine.delay(LEADER_RECONNECT_MS);
+  term.signal.throwIfAborted();
 }
 
 function readStoredLeader({ tables }: Engine): StoredLeader | undefined {

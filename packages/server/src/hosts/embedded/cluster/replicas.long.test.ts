@@ -543,6 +543,42 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
     assert.deepEqual(await restored.call(notes.add, "a", 3), [1, 2, 3]);
   });
 
+  it("restored data stays passive through a copy and a handover, until a follower activates it", async (t) => {
+    const [dir, log] = [folder.file("passive"), newLog()];
+    const settings = { restoreWindowMs: 86_400_000 };
+    {
+      await using original = await Holdfast.open({
+        dir: folder.file("protected"),
+        services: [notes],
+        settings,
+      });
+      await original.call(notes.add, "a", 1);
+      await using backup = await original.backup();
+      await restoreBackup(backup.contents, dir);
+    }
+    await copyToShared({ directory: dir, url: log, onNotice() {} });
+    const first = await open(t, { log });
+    await first.cluster.whenLeader();
+    const second = await open(t, { log }, { settings });
+    await until(() => /passive copy/.test(second.cluster.notReadyReason));
+    await handOver(first, second);
+    await until(() => first.cluster.leader !== undefined);
+    for (const replica of [first, second]) {
+      assert.equal(replica.isPassive, true);
+      await assert.rejects(replica.call(tools.echo, 1), { code: "passive" });
+      await assert.rejects(replica.emit(noted, { topic: "a" }), { code: "passive" });
+    }
+    assert.equal(second.engine.tables.service("tools"), undefined);
+    await first.activate();
+    for (const replica of [first, second]) {
+      assert.equal(replica.isPassive, false);
+      assert.equal(await replica.call(tools.echo, 1), 1);
+      await until(() => replica.cluster.notReadyReason === undefined);
+    }
+    await handOver(second, first);
+    assert.deepEqual(await second.call(notes.add, "a", 2), [1, 2]);
+  });
+
   it("servers and embedded replicas cannot join each other's logs", async (t) => {
     const serve = async (log: string) => {
       const settings = {

@@ -97,6 +97,16 @@ export class FakeEngine implements EngineAccess {
     return [...this.#listeners.values()].reduce((sum, { size }) => sum + size, 0);
   }
 
+  readonly isPassive = false;
+
+  whenActive(act: () => void): void {
+    act();
+  }
+
+  async activate(): Promise<boolean> {
+    return false;
+  }
+
   now(): number {
     return this.time;
   }
