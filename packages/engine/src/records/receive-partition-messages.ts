@@ -192,7 +192,7 @@ function serveRemoteStart(
   const { id, target, bytes: input, inputHash, idempotencyKey, startAt, source, extras, replyTo } = message;
   if (replyTo === undefined && source.kind !== "schedule") return false;
   const call = { id: reservedId ?? id, target, input, inputHash, idempotencyKey, startAt, source };
-  if (replyTo === undefined) startRun(context, from, id, call);
+  if (replyTo === undefined) startRun(context, from, id, { ...call, extras });
   else if (source.kind === "subscription") {
     // A full inbox cannot reject the record, because later records are already on their way. Only a conflict is reported.
     const existing = submitAccepted(context, id, call);

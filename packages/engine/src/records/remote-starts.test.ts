@@ -2,14 +2,15 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { partitionOfId } from "../partition-placement.ts";
+import { originOf } from "../rules/core/origins.ts";
 import { object, service, workflow } from "../testing/manifest-builders.ts";
 import { Partitions } from "../testing/partitions.ts";
 
 const SERVICES = [service("shop", ["buy"]), object("cart", ["add"]), workflow("order", [])];
 
 describe("a schedule whose runs belong to another partition", () => {
-  function prepare(fields = {}) {
-    const all = new Partitions(3, SERVICES);
+  function prepare(fields = {}, options = {}) {
+    const all = new Partitions(3, SERVICES, options);
     const settings = { service: "cart", handler: "add", key: all.keyIn(1), every: "1h", ...fields };
     const change = (what) => all.at(0).must({ kind: "change-schedule", name: "job", change: what });
     change({ op: "create", settings, replace: false, paused: false });
@@ -44,6 +45,13 @@ describe("a schedule whose runs belong to another partition", () => {
       [["failed", "overlap"], [], `${id} failed: broken`],
     );
     all.recover();
+  });
+
+  it("gives a run the origin by which a restore recognizes its occurrence", () => {
+    const { all, run, row } = prepare({}, { settings: { restoreWindowMs: 60_000 } });
+    run("allow", 1_000);
+    all.settle();
+    assert.equal(originOf(all.row(row().running[0].id)).id, '["schedule","job",1000]');
   });
 
   it("kills a run that has not arrived yet, and then starts the next one", () => {
