@@ -154,7 +154,7 @@ func (i *Invocation[O]) ID(ctx Context) (string, error) {
 	if _, err := c.await(i.op); err != nil {
 		return "", err
 	}
-	return i.op.result.InvocationID, i.op.failure()
+	return i.op.result.InvocationID, c.readFailure(i.op)
 }
 
 // Cancel is [Cancel] for this invocation.

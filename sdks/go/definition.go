@@ -76,6 +76,7 @@ func applyHandlerOptions[Option HandlerOption](o *handlerOptions, options []Opti
 // handlerInput is the input of an attempt, with the facts that determine how strictly it is decoded.
 type handlerInput struct {
 	encrypted     *session // the session, if its endpoint encrypts values
+	reader        *session // the session, if it fingerprints its input
 	value         []byte   // as it is stored
 	failureHeader string   // the value of x-holdfast-failure, or ""
 	eventsHeader  string   // the value of x-holdfast-events, or ""
@@ -83,6 +84,13 @@ type handlerInput struct {
 	isFromIngress bool     // a client made the call
 	acceptedBy    string   // the fingerprint of the handler when the server accepted the call
 	hasStarted    bool     // the journal has more entries than the input
+}
+
+// receive adds a decrypted part of the input to the fingerprint.
+func (in handlerInput) receive(data []byte) {
+	if in.reader != nil {
+		in.reader.receiveInput(data)
+	}
 }
 
 // inputMode treats input that an earlier attempt or another input type has accepted as stored data. Only a client of
@@ -126,6 +134,7 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	in.receive(data)
 	input, err := decode(data, mode)
 	if err == nil {
 		return input, nil

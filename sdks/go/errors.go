@@ -187,6 +187,7 @@ type pauseError struct {
 	invalidEvents []wire.InvalidEvent // of the input batch
 	// unstoredResult is set if resuming would repeat a step that has succeeded.
 	unstoredResult bool
+	commitQuestion string // in its encoded form
 }
 
 func (e *pauseError) Error() string { return e.err.Error() }

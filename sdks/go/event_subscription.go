@@ -160,6 +160,7 @@ func (h *handler) decodeBatch(in handlerInput, events []EventInfo, lengths []int
 			return nil, err
 		}
 		if err == nil {
+			in.receive(data)
 			var payload reflect.Value
 			payload, err = h.on[0].decodePayload(data, mode)
 			if batch = reflect.Append(batch, payload); err == nil {

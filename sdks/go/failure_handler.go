@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"encoding/json"
+	"fmt"
 	"reflect"
 
 	"holdfast/internal/encryption"
@@ -80,6 +81,9 @@ func (h *handler) decodeFailedInvocation(in handlerInput) (any, error) {
 		if needsKey(err) {
 			return nil, err
 		}
+		in.receive(input)
+		failure := header.Failure.failure()
+		in.receive(fmt.Appendf(nil, "%q failed with %d: %s", []string{header.Service, header.Handler, header.Key}, failure.Code, failure.Message))
 		failed := reflect.Zero(h.inputType).Interface().(failedInvocationDecoder).decodeFailure(in.keys(), header, input, err)
 		if reflect.TypeOf(failed) == h.inputType {
 			return failed, nil

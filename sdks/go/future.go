@@ -104,13 +104,14 @@ func get[T any](c *handlerContext, op *operation) (T, error) {
 }
 
 func decodeResult[T any](c *handlerContext, op *operation) (value T, err error) {
-	switch {
-	case op.result.Kind == wire.ResultFailure:
+	if op.result.Kind == wire.ResultFailure || op.result.Kind != wire.ResultValue && op.isLookup() {
+		c.session.receiveStatus(op)
 		return value, op.failure()
-	case op.result.Kind != wire.ResultValue && op.isLookup():
-		return value, nil
 	}
 	data, err := c.session.decryptResult(op)
+	if err == nil {
+		c.session.receiveValue(op, data)
+	}
 	switch {
 	case err != nil:
 		err = c.fail(fmt.Errorf("%s: %w", op, err))

@@ -43,6 +43,7 @@ func (c *handlerContext) selectFirst(ops []*operation) (int, error) {
 	c.session.mu.Lock()
 	defer c.session.mu.Unlock()
 	c.session.usage.selected(ops[first])
+	c.session.receiveChoice(ops[first], first)
 	return first, nil
 }
 
@@ -61,7 +62,7 @@ func All[F Awaitable](ctx Context, futures ...F) error {
 		if err != nil {
 			return err
 		}
-		if err := ops[first].failure(); err != nil {
+		if err := c.readFailure(ops[first]); err != nil {
 			return err
 		}
 		var arrived []*operation
@@ -70,12 +71,21 @@ func All[F Awaitable](ctx Context, futures ...F) error {
 			if _, err := c.await(op); err != nil {
 				return err
 			}
-			if err := op.failure(); err != nil {
+			if err := c.readFailure(op); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// readFailure returns the failure of an operation to the handler, if it has one.
+func (c *handlerContext) readFailure(op *operation) error {
+	err := op.failure()
+	if err != nil {
+		c.session.receiveStatus(op)
+	}
+	return err
 }
 
 // splitArrived removes the operations that repeated waits for all of ops would select next, and returns them in that
@@ -112,7 +122,7 @@ func Wait[F Awaitable](ctx Context, futures ...F) error {
 		if _, err := c.await(op); err != nil {
 			return err
 		}
-		if err := op.failure(); err != nil {
+		if err := c.readFailure(op); err != nil {
 			failures = append(failures, err)
 		}
 	}

@@ -53,6 +53,7 @@ func (s *session) load(entries []wire.Message) {
 			s.failProtocol("invalid kept commands: " + err.Error())
 		}
 	}
+	s.trackReceivedValues()
 	interrupted := max(s.start.FailedEntries, s.start.LostEntries.Value)
 	for _, entry := range entries {
 		switch m := entry.(type) {
@@ -174,6 +175,8 @@ func (s *session) issue(command *wire.Command, isHandlers bool) *wire.Command {
 			}
 		}
 		s.addMetadata(command, isHandlers)
+		s.fingerprintCommand(command)
+		s.countIssued(command)
 		s.send(command)
 		return command
 	}
@@ -190,6 +193,7 @@ func (s *session) issue(command *wire.Command, isHandlers bool) *wire.Command {
 	}
 	s.recorded[0], s.recorded = nil, s.recorded[1:]
 	s.commandIndex++
+	s.countIssued(recorded)
 	s.hasReceived = false
 	s.stopIfWatched()
 	if len(s.recorded) == 0 {

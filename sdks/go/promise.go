@@ -77,6 +77,9 @@ func awaitAccepted(c *handlerContext, op *operation) (bool, error) {
 	if op.err != nil {
 		return false, op.err
 	}
-	_, err := c.await(op)
-	return err == nil && op.result.Kind != wire.ResultFailure, err
+	if _, err := c.await(op); err != nil {
+		return false, err
+	}
+	c.session.receiveStatus(op)
+	return op.result.Kind != wire.ResultFailure, nil
 }

@@ -43,13 +43,14 @@ func newRunner(endpoint *Endpoint, logger *slog.Logger) *runner {
 // Methods of a session require mu, unless they say otherwise. Application code never runs under mu, because the
 // connection's reader needs it. The lock order is mu, then the runner's locks.
 type session struct {
-	runner  *runner
-	start   *wire.Start
-	input   *wire.Command
-	handler *handler
-	out     transport.Sender
-	keyring *encryption.Keyring // nil if values are not encrypted
-	check   *replayCheck        // nil in a real attempt
+	runner   *runner
+	start    *wire.Start
+	input    *wire.Command
+	handler  *handler
+	out      transport.Sender
+	keyring  *encryption.Keyring // nil if values are not encrypted
+	check    *replayCheck        // nil in a real attempt
+	received *receivedValues     // nil without a restore window
 
 	ctx       context.Context
 	cancelCtx context.CancelCauseFunc
@@ -68,6 +69,7 @@ type session struct {
 	random      *seededRandom
 	releases    []<-chan struct{} // of transaction tickets
 	topics      map[string]*eventTopic
+	undoChecks  []func(context.Context) error // see requireNoLostUndos
 
 	mu   sync.Mutex
 	wake sync.Cond

@@ -48,6 +48,7 @@ func (f *fault) attemptError() *wire.Error {
 	message := &wire.Error{Code: wire.CodeHandlerError, Message: f.message, Stacktrace: f.stack}
 	if f.pause != nil {
 		message.Behavior, message.InvalidEvents = wire.BehaviorPause, f.pause.invalidEvents
+		message.CommitQuestion = f.pause.commitQuestion
 		if f.pause.incompatible {
 			message.Code = wire.CodeIncompatible
 		} else if f.pause.unstoredResult {

@@ -52,6 +52,9 @@ func (s *session) callHandler(ctx Context) ([]byte, error) {
 	if s.keyring != nil {
 		stored.encrypted = s
 	}
+	if s.received != nil {
+		stored.reader = s
+	}
 	for _, header := range s.input.Headers {
 		switch header.Key {
 		case failureInfoHeader:
@@ -76,6 +79,9 @@ func (s *session) callHandler(ctx Context) ([]byte, error) {
 	})
 	if len(s.deferred) > 0 {
 		s.owner.run(func() { err = s.runDeferred(err) })
+	}
+	if err == nil {
+		err = s.requireNoLostUndos()
 	}
 	if err == nil && s.keyring != nil {
 		output = s.keyring.Seal(output, s.outputPlace())

@@ -140,7 +140,7 @@ func StateKeys(ctx Context) ([]string, error) {
 		if _, err := c.await(op); err != nil {
 			return nil, err
 		}
-		return slices.Sorted(slices.Values(op.result.Keys)), nil
+		return c.session.receiveStateKeys(slices.Sorted(slices.Values(op.result.Keys))), nil
 	}
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(cache.known)), func(key string) bool {
 		return cache.known[key].Kind != wire.ResultValue
@@ -149,5 +149,5 @@ func StateKeys(ctx Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Sorted(slices.Values(issued.Keys)), nil
+	return c.session.receiveStateKeys(slices.Sorted(slices.Values(issued.Keys))), nil
 }

@@ -14,8 +14,7 @@ func Sleep(ctx Context, d time.Duration) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.await(c.sleep(d))
-	return err
+	return c.awaitSleep(d)
 }
 
 // SleepUntil is [Sleep] with an end time.
@@ -24,8 +23,7 @@ func SleepUntil(ctx Context, t time.Time) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.await(c.sleep(t.Sub(c.session.now())))
-	return err
+	return c.awaitSleep(t.Sub(c.session.now()))
 }
 
 // After starts a durable timer, for use with [Select].
@@ -35,6 +33,15 @@ func After(ctx Context, d time.Duration) *Future[Void] {
 		return failedFuture[Void](err)
 	}
 	return &Future[Void]{c.sleep(d)}
+}
+
+func (c *handlerContext) awaitSleep(d time.Duration) error {
+	op := c.sleep(d)
+	_, err := c.await(op)
+	if err == nil {
+		c.session.receiveStatus(op)
+	}
+	return err
 }
 
 func (c *handlerContext) sleep(d time.Duration) *operation {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"sync/atomic"
 	"time"
 
 	"holdfast/internal/encryption"
@@ -21,6 +22,9 @@ func init() {
 	sqlbridge.IsPause = func(err error) bool {
 		_, _, pause := classify(err)
 		return pause != nil
+	}
+	sqlbridge.AskOperator = func(err error, question wire.CommitQuestion) error {
+		return &pauseError{err: err, commitQuestion: question.Encode()}
 	}
 	sqlbridge.RejectedOption = func(err error) any { return stepOptionFunc(func(*stepConfig) error { return err }) }
 }
@@ -43,6 +47,8 @@ type transaction struct {
 	*sqlbridge.Transaction
 	session *session
 	limits  stepConfig
+	// hasExecuted is set once this attempt has called the function of the transaction's step.
+	hasExecuted atomic.Bool
 }
 
 func newTransaction(s *session, description *sqlbridge.Transaction) (*transaction, error) {
@@ -77,12 +83,16 @@ func runTransaction(parent context.Context, description *sqlbridge.Transaction, 
 	}
 	op, err := t.run(ctx, c, undo)
 	if err != nil {
+		if op != nil {
+			c.session.receiveStatus(op)
+		}
 		return err
 	}
 	data, err := c.session.decryptResult(op)
 	if err != nil {
 		return c.fail(fmt.Errorf("%s: %w", op, err))
 	}
+	c.session.receiveValue(op, data)
 	if err := decode(data); err != nil {
 		err = explainDecoding(c.session.keyring, t.ResultType, err, data)
 		return c.fail(&pauseError{err: fmt.Errorf("cannot decode the result of %s as %s: %w", op, t.ResultType, err), incompatible: true})
@@ -90,7 +100,7 @@ func runTransaction(parent context.Context, description *sqlbridge.Transaction, 
 	return nil
 }
 
-// run returns the operation that has the transaction's result.
+// run returns the operation that has the transaction's result or its recorded failure.
 func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*operation, error) {
 	runStep := func(st *step) (*operation, error) {
 		st.values = ctx
@@ -107,29 +117,73 @@ func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*o
 	if t.IsReadOnly || isRejected {
 		return runStep(t.executeStep(t.Name, wire.RoleRepeatable, sqlbridge.Execution{}))
 	}
+	s := t.session
+	execution := sqlbridge.Execution{
+		Keys: s.keyring, Invocation: sqlbridge.Invocation{ID: s.start.InvocationID, Scope: s.start.Scope, Key: s.start.Key},
+	}
+	var history *sqlbridge.History
 	for range maxTickets {
 		op, err := runStep(t.issueStep(ticketPrefix+t.Name, wire.RoleTicket))
 		if err != nil {
-			return nil, err
+			return op, err
 		}
 		ticket, err := t.decodeTicket(op.result.Result, op.key.id)
 		if err != nil {
 			return nil, c.fail(err)
 		}
-		st := t.executeStep(t.Name, wire.RoleTransaction, sqlbridge.Execution{Ticket: ticket})
+		execution := execution // The closures below keep this ticket.
+		if execution.Ticket = ticket; t.isRecorded() {
+			if history == nil {
+				history = s.newHistoryEntry(t.Name, op.step)
+			}
+			entry := *history
+			entry.KnownTickets, execution.History = s.addKnownTicket(ticket), &entry
+		}
+		st := t.executeStep(t.Name, wire.RoleTransaction, execution)
 		if undo != nil {
-			st.undo = &undoConfig{steps: func(_ *session, undone *step) (wire.Result, bool) { return undo.reverse(undone, ticket) }}
+			st.undo = &undoConfig{steps: func(_ *session, undone *step) (wire.Result, bool) { return undo.reverse(undone, execution) }}
 		}
 		if op, err = runStep(st); !isTicketUsed(err) {
 			t.release(ticket, err == nil)
+			if err == nil && undo != nil && !t.hasExecuted.Load() && t.mayBeLost() {
+				s.undoChecks = append(s.undoChecks, func(ctx context.Context) error { return t.RequireNotUndone(ctx, execution) })
+			}
 			return op, err
 		}
 	}
 	return nil, c.fail(t.lostTicketsError(maxTickets))
 }
 
+// isRecorded reports whether the commit gets a row in the commit history.
+func (t *transaction) isRecorded() bool { return t.session.received != nil }
+
+// mayBeLost reports whether a restore may have lost a commit or an undo of the transaction.
+func (t *transaction) mayBeLost() bool {
+	return t.isRecorded() && t.session.received.rules.MayHaveLostCommits()
+}
+
+// requireNoLostUndos precedes a success. A restored journal can contain a commit and lack its undo, which is harmless
+// only if the handler fails again. It takes the lock.
+func (s *session) requireNoLostUndos() error {
+	if s.undoChecks == nil || s.check != nil {
+		return nil
+	}
+	s.mu.Lock()
+	isDecided := s.peek() != nil || s.stopErr != nil || s.isHandlerDismissed.Load()
+	s.mu.Unlock()
+	if isDecided {
+		return nil
+	}
+	for _, check := range s.undoChecks {
+		if err := check(s.ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // reverse runs the steps of an undo, which is a transaction with its own ticket. It holds the session's lock.
-func (t *transaction) reverse(undone *step, undoneTicket string) (wire.Result, bool) {
+func (t *transaction) reverse(undone *step, execution sqlbridge.Execution) (wire.Result, bool) {
 	s := t.session
 	recorded, err := s.decryptStep(undone.op.result.Result, undone.op.key.id)
 	if err != nil {
@@ -137,10 +191,7 @@ func (t *transaction) reverse(undone *step, undoneTicket string) (wire.Result, b
 		return wire.Result{}, false
 	}
 	// A ticket is deleted only after its result is recorded, so one of the two always has a committed result.
-	execution := sqlbridge.Execution{
-		UndoneTicket: undoneTicket, UndoneResult: recorded,
-		IsUndoneResult: undone.hasSucceeded(),
-	}
+	execution.UndoneTicket, execution.UndoneResult, execution.IsUndoneResult = execution.Ticket, recorded, undone.hasSucceeded()
 	err = t.lostTicketsError(maxUndoTickets)
 	for i := range uint32(maxUndoTickets) {
 		issue := t.issueStep(undoTicketPrefix+undone.name, wire.RoleUndoTicket)
@@ -175,7 +226,17 @@ func (t *transaction) newStep(name string, role uint32, fn func(context.Context)
 }
 
 func (t *transaction) issueStep(name string, role uint32) *step {
-	return t.newStep(name, role, func(ctx context.Context) (any, error) { return t.Issue(ctx) })
+	// A failure means "no effect", so the step must not fail while a lost commit cannot be ruled out.
+	mustSucceed := role == wire.RoleTicket && t.mayBeLost()
+	st := t.newStep(name, role, func(ctx context.Context) (any, error) {
+		ticket, err := t.Issue(ctx)
+		if err != nil && mustSucceed && !sqlbridge.IsPause(err) {
+			err = &sqlbridge.Unverified{Message: fmt.Sprintf("cannot check whether transaction %q was committed before the restore: %v", t.Name, err)}
+		}
+		return ticket, err
+	})
+	st.verifiesOutcome = mustSucceed
+	return st
 }
 
 func (t *transaction) executeStep(name string, role uint32, template sqlbridge.Execution) *step {
@@ -184,7 +245,8 @@ func (t *transaction) executeStep(name string, role uint32, template sqlbridge.E
 	}
 	st := t.newStep(name, role, func(ctx context.Context) (any, error) {
 		e, execution := ctx.Value(executionKey{}).(*execution), template
-		execution.Attempt, execution.Keys = e.attempt, e.keyring
+		execution.Attempt = e.attempt
+		t.hasExecuted.Store(true)
 		// Interceptors wrap only the application's function, so an error that they replace is verified like any other.
 		execution.Call = func(ctx context.Context, fn func(context.Context) (any, error)) ([]byte, error) {
 			return e.call(ctx, t.session, fn, true, role == wire.RoleUndo)

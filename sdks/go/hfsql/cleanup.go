@@ -76,11 +76,15 @@ func (db *DB) deleteRecorded(ctx context.Context) {
 	}
 }
 
-// sweep deletes expired open tickets. It selects them first, because in MySQL a DELETE with this condition would lock
-// every row.
+// sweep deletes expired open tickets.
 func (db *DB) sweep(ctx context.Context, table string) {
-	rows, err := db.pool.QueryContext(ctx, fmt.Sprintf("SELECT id FROM %s WHERE result IS NULL AND created_ms < %d LIMIT %d",
-		table, time.Now().Add(-maxOpenAge).UnixMilli(), idsPerStatement))
+	db.deleteWhere(ctx, table, fmt.Sprint("result IS NULL AND created_ms < ", time.Now().Add(-maxOpenAge).UnixMilli()), "result IS NULL")
+}
+
+// deleteWhere deletes some of the rows that match a condition, if they then still match recheck. It selects them first,
+// because in MySQL a DELETE with the condition would lock other rows and the gaps between them.
+func (db *DB) deleteWhere(ctx context.Context, table, condition, recheck string) {
+	rows, err := db.pool.QueryContext(ctx, fmt.Sprintf("SELECT id FROM %s WHERE %s LIMIT %d", table, condition, idsPerStatement))
 	if err != nil {
 		return
 	}
@@ -88,12 +92,12 @@ func (db *DB) sweep(ctx context.Context, table string) {
 	var ids []string
 	for rows.Next() {
 		var id string
-		if rows.Scan(&id) == nil && idPattern.MatchString(id) {
+		if rows.Scan(&id) == nil && hexPattern.MatchString(id) {
 			ids = append(ids, id)
 		}
 	}
 	if len(ids) > 0 {
-		_, _ = db.pool.ExecContext(ctx, db.deleteStatement(table, ids)+" AND result IS NULL")
+		_, _ = db.pool.ExecContext(ctx, db.deleteStatement(table, ids)+" AND "+recheck)
 	}
 }
 

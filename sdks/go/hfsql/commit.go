@@ -30,11 +30,22 @@ const orphanedSessionAdvice = "If this persists although the database is availab
 // process, and at most one of them commits.
 func (t *transaction) execute(ctx context.Context, e sqlbridge.Execution) (result []byte, err error) {
 	if t.mode.ReadOnly {
-		err = t.inTransaction(ctx, func(conn *sql.Conn, tx *sql.Tx) (bool, error) {
+		err = t.inTransaction(ctx, &t.mode, func(conn *sql.Conn, tx *sql.Tx) (bool, error) {
 			result, err = (&gate{transaction: t, stepContext: ctx, conn: conn, tx: tx}).call(ctx, e, nil)
 			return false, err
 		})
 		return result, err
+	}
+	if mayBeLost(e) && !t.isUndo {
+		// A failure means "no effect", so the step must not fail while a lost commit cannot be ruled out.
+		switch lost, err := t.reuseLostCommit(ctx, e); {
+		case err == error(errTicketUsed) || sqlbridge.IsPause(err):
+			return nil, err
+		case err != nil:
+			return nil, &sqlbridge.Unverified{Message: fmt.Sprintf("cannot check whether transaction %q was committed before the restore: %v", t.name, err)}
+		case lost.isCommitted:
+			return lost.result, nil
+		}
 	}
 	if e.MaxAttempts > 0 && e.Attempt > e.MaxAttempts {
 		// The last attempt timed out, possibly during its commit. This execution only checks the outcome.
@@ -68,20 +79,22 @@ func (t *transaction) execute(ctx context.Context, e sqlbridge.Execution) (resul
 }
 
 func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result []byte, err error) {
-	err = t.inTransaction(ctx, func(conn *sql.Conn, tx *sql.Tx) (bool, error) {
+	history, err := t.db.openHistory(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	err = t.inTransaction(ctx, &t.mode, func(conn *sql.Conn, tx *sql.Tx) (bool, error) {
 		ticket, mark := t.db.ticket(e.Ticket), takenPrefix+newUUID()
-		state, err := ticket.take(ctx, tx, ticketState(mark))
+		state, err := t.take(ctx, tx, ticket, mark)
 		switch {
 		case err != nil:
-			return false, fmt.Errorf("cannot lock the ticket of transaction %q: %w. %s", t.name, err, orphanedSessionAdvice)
-		case state == stateGone:
-			return false, errTicketUsed
+			return false, err
 		case !strings.HasPrefix(string(state), mark):
 			result, err = t.committedResult(state, e.Keys, e.Ticket)
 			return false, err
 		}
 		g := &gate{transaction: t, stepContext: ctx, conn: conn, tx: tx, ticket: ticket, mark: state}
-		if result, err = t.callUnlessSkipped(ctx, e, g); err != nil {
+		if result, err = t.callUnlessSkipped(ctx, e, g, history); err != nil {
 			return false, err
 		}
 		isStored, err := g.ticket.store(ctx, tx, g.mark, e.Keys.Seal(result, encryption.TicketPlace(e.Ticket)))
@@ -90,25 +103,50 @@ func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result
 		} else if err == nil && !isStored {
 			err = g.endedEarlyError()
 		}
+		if err == nil && history != nil && !t.isUndo {
+			err = history.insert(ctx, tx, ticket.id, e.Keys.Seal(result, history.resultPlace()))
+		}
 		return err == nil, err
 	})
 	return result, err
 }
 
-// callUnlessSkipped skips the function of an undo if the transaction was never committed. Revoking the ticket waits
-// for an execution that holds it, and keeps a later one from committing.
-func (t *transaction) callUnlessSkipped(ctx context.Context, e sqlbridge.Execution, g *gate) ([]byte, error) {
+// take returns a state that begins with mark if tx now holds the ticket.
+func (t *transaction) take(ctx context.Context, tx *sql.Tx, ticket ticket, mark string) (ticketState, error) {
+	state, err := ticket.take(ctx, tx, ticketState(mark))
+	if err != nil {
+		return state, fmt.Errorf("cannot lock the ticket of transaction %q: %w. %s", t.name, err, orphanedSessionAdvice)
+	}
+	if state == stateGone {
+		return state, errTicketUsed
+	}
+	return state, nil
+}
+
+// callUnlessSkipped skips the function of an undo if the transaction was never committed, or was undone before a
+// restore. Revoking the ticket waits for an execution that holds it, and keeps a later one from committing.
+func (t *transaction) callUnlessSkipped(ctx context.Context, e sqlbridge.Execution, g *gate, history *historyTable) ([]byte, error) {
+	if !t.isUndo {
+		return g.call(ctx, e, nil)
+	}
+	var recorded earlierRecord
+	state, err := t.db.ticket(e.UndoneTicket).revoke(ctx, g.tx)
+	if err == nil && history != nil {
+		recorded, err = t.recordUndo(ctx, e, history, g.tx)
+	}
 	undone := e.UndoneResult
-	if t.isUndo {
-		state, err := t.db.ticket(e.UndoneTicket).revoke(ctx, g.tx)
-		if err != nil || !e.IsUndoneResult && (state == stateGone || state == stateOpen) {
-			return []byte{}, err
+	switch {
+	case err != nil || recorded.isUndone:
+		return []byte{}, err
+	case e.IsUndoneResult:
+	case state != stateGone && state != stateOpen:
+		if undone, err = t.committedResult(state, e.Keys, e.UndoneTicket); err != nil {
+			return nil, err
 		}
-		if !e.IsUndoneResult {
-			if undone, err = t.committedResult(state, e.Keys, e.UndoneTicket); err != nil {
-				return nil, err
-			}
-		}
+	case recorded.isCommitted:
+		undone = recorded.result
+	default:
+		return []byte{}, nil
 	}
 	return g.call(ctx, e, undone)
 }
@@ -121,7 +159,11 @@ func (t *transaction) committedResult(state ticketState, keys *encryption.Keyrin
 	if err != nil {
 		return nil, err
 	}
-	result, err := keys.Open(stored, encryption.TicketPlace(ticket))
+	return t.decrypt(keys, stored, encryption.TicketPlace(ticket))
+}
+
+func (t *transaction) decrypt(keys *encryption.Keyring, stored []byte, place encryption.Place) ([]byte, error) {
+	result, err := keys.Open(stored, place)
 	if err != nil {
 		return nil, hf.Pause(fmt.Errorf("transaction %q: %w", t.name, err))
 	}
@@ -138,7 +180,7 @@ func (t *transaction) partialCommitError() error {
 // MySQL ends a transaction after a deadlock, and would commit each later statement individually. database/sql hides
 // many such errors, such as those of Rows, Row.Scan and Stmt. The connection therefore has autocommit turned off, which
 // puts later statements into a new transaction. That one lacks the ticket's mark, so it is rolled back too.
-func (t *transaction) inTransaction(ctx context.Context, fn func(*sql.Conn, *sql.Tx) (commits bool, err error)) error {
+func (t *transaction) inTransaction(ctx context.Context, mode *sql.TxOptions, fn func(*sql.Conn, *sql.Tx) (commits bool, err error)) error {
 	conn, err := t.db.pool.Conn(ctx)
 	if err != nil {
 		return err
@@ -155,7 +197,7 @@ func (t *transaction) inTransaction(ctx context.Context, fn func(*sql.Conn, *sql
 			return fmt.Errorf("cannot turn off autocommit with the dialect %s: %w", MySQL, err)
 		}
 	}
-	tx, err := conn.BeginTx(ctx, &t.mode)
+	tx, err := conn.BeginTx(ctx, mode)
 	if err != nil {
 		return err
 	}

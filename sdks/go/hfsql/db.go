@@ -42,6 +42,8 @@ type DB struct {
 	dialect Dialect
 	home    atomic.Pointer[string] // the schema of new tickets, once it is known
 
+	history expiringTable
+
 	mu        sync.Mutex
 	recorded  map[string]struct{} // tickets whose results are in a journal, and whose rows may still exist
 	nextRound <-chan struct{}     // closed when the round of deletions that has not started yet ends
@@ -55,7 +57,10 @@ func New(pool *sql.DB, dialect Dialect) *DB {
 		panic("hfsql: New needs a pool")
 	}
 	dialect.mustBeValid()
-	return &DB{pool: pool, dialect: dialect, recorded: map[string]struct{}{}}
+	return &DB{
+		pool: pool, dialect: dialect, recorded: map[string]struct{}{},
+		history: expiringTable{name: historyTableName, columns: dialect.historyColumns()},
+	}
 }
 
 func (d Dialect) mustBeValid() {

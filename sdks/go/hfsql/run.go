@@ -39,6 +39,10 @@ var ErrCommitRejected = hf.NewError("commit-rejected")
 //
 // The journal has two steps: "transaction ticket: NAME" inserts a row into the table holdfast_transactions, and
 // "NAME" commits. The row is deleted after the result is recorded. Rows without a result are deleted after 30 days.
+//
+// While the server has the setting backup.restoreWindow, each commit also adds a row to the table holdfast_history.
+// After a restore, a transaction returns the result of its lost commit instead of committing again. If its input or
+// earlier results have changed, the invocation pauses, and an operator decides.
 func Run[T any](ctx hf.Context, db *DB, name string, fn func(ctx context.Context, tx Tx) (T, error), options ...hf.StepOption) (result T, err error) {
 	t := &transaction{db: db, name: name, resultType: reflect.TypeFor[T]()}
 	t.fn = func(ctx context.Context, tx Tx, _ []byte) (any, error) { return fn(ctx, tx) }
@@ -134,7 +138,10 @@ func ReadOnly() hf.StepOption {
 }
 
 func (t *transaction) describe(options []hf.StepOption) *sqlbridge.Transaction {
-	d := &sqlbridge.Transaction{Name: t.name, ResultType: t.resultType, Issue: t.db.issue, Execute: t.execute, Release: t.db.release}
+	d := &sqlbridge.Transaction{
+		Name: t.name, ResultType: t.resultType,
+		Issue: t.db.issue, Execute: t.execute, Release: t.db.release, RequireNotUndone: t.requireNoLostUndo,
+	}
 	for _, each := range options {
 		if own, ok := each.(option); ok {
 			d.Err = errors.Join(d.Err, own.apply(t))

@@ -107,6 +107,17 @@ func (k *Keyring) seal(plain []byte, place Place) []byte {
 	return append(stored, ']')
 }
 
+// Conceal returns a digest of a digest that cannot be computed without the current key.
+func (k *Keyring) Conceal(digest []byte) []byte {
+	if k == nil {
+		return digest
+	}
+	mac := hmac.New(sha256.New, *k.nonceKey)
+	mac.Write([]byte("fingerprint:")) // The message for a nonce begins with a digit.
+	mac.Write(digest)
+	return mac.Sum(nil)
+}
+
 // An Error reports a value that cannot be read with a keyring. Other keys or options can make it readable.
 type Error struct {
 	// IsPlain is set if the value is not encrypted. Otherwise, the key is missing or wrong.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/internal/encryption"
+	"holdfast/internal/wire"
 )
 
 // CodeTicketUsed is the code of the terminal error that makes a transaction take a new ticket.
@@ -30,7 +31,12 @@ type Transaction struct {
 	// Release starts to delete a ticket, and closes the channel when it has finished. Unless the journal has the
 	// transaction's result, a committed ticket must stay.
 	Release func(ticket string, isRecorded bool) <-chan struct{}
+	// RequireNotUndone returns an error that pauses the invocation if the database has an undo that the journal lacks.
+	RequireNotUndone func(context.Context, Execution) error
 }
+
+// An Invocation is the one that runs a transaction.
+type Invocation struct{ ID, Scope, Key string }
 
 // An Execution is one call of a transaction's step.
 type Execution struct {
@@ -39,6 +45,10 @@ type Execution struct {
 	MaxAttempts int // 0 for no limit
 	// Keys encrypts the result in the ticket's row. The results that cross this bridge are not encrypted.
 	Keys *encryption.Keyring
+
+	Invocation Invocation
+	// History is nil if the commit is not recorded for restores. An undo has that of the transaction that it reverses.
+	History *History
 
 	// An undo has the ticket of the transaction that it reverses, and that transaction's result if it is recorded.
 	UndoneTicket   string
@@ -67,6 +77,8 @@ var (
 	Run func(ctx context.Context, t *Transaction, decode func([]byte) error) error
 	// IsPause reports whether err pauses the invocation.
 	IsPause func(err error) bool
+	// AskOperator returns an error that wraps err, and pauses the invocation with a question.
+	AskOperator func(err error, question wire.CommitQuestion) error
 	// RejectedOption returns a holdfast.StepOption that makes a step fail with err.
 	RejectedOption func(err error) any
 	// KeysOf returns the keyring of the handler or step that ctx belongs to, or nil.

@@ -56,6 +56,7 @@ type Meta struct {
 	Role              Opt[uint32] // one of the Role constants
 	IsKept            bool
 	HasUndo           bool
+	Fingerprint       string // of a call, send or event, if Start has CommitHistory
 }
 
 // CancellationStrict is the only value of [Meta.Cancellation] that this SDK writes.

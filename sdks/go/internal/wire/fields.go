@@ -182,6 +182,7 @@ func (m *Meta) metaFields(c *codec) {
 	c.optUint32(112, &m.Role)
 	c.bool(113, &m.IsKept)
 	c.bool(114, &m.HasUndo)
+	c.string(115, &m.Fingerprint)
 }
 
 func (m *StreamWrite) commonFields(c *codec) {
@@ -264,6 +265,7 @@ func (m *Error) fields(c *codec) {
 		c.uint64(1, &e.Index)
 		c.text(2, &e.Message)
 	})
+	c.string(103, &m.CommitQuestion)
 	optional(c, 100, &m.Awaiting, (*Awaited).fields)
 }
 
@@ -385,6 +387,7 @@ func (m *startBody) fields(c *codec) {
 	optional(c, 141, &m.AwaitedBefore, (*Awaited).fields)
 	optional(c, 150, &m.Trace, (*Trace).fields)
 	optional(c, 142, &m.LookAhead, (*LookAhead).fields)
+	c.string(180, &m.CommitHistory)
 	c.optString(121, &m.AcceptedInput)
 	c.optString(122, &m.AcceptedPromises)
 }

@@ -130,6 +130,7 @@ type Error struct {
 	Awaiting            *Awaited // starts the next attempt early
 	SawCancel           bool
 	InvalidEvents       []InvalidEvent
+	CommitQuestion      string // see [CommitQuestion.Encode]
 }
 
 // InvalidEvent identifies an event of the input batch that caused an [Error].

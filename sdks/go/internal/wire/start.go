@@ -46,6 +46,9 @@ type Start struct {
 	// TestTime is the time of a test server in milliseconds since the Unix epoch. It stands still during an attempt.
 	TestTime uint64
 
+	// CommitHistory is set while the server has a restore window. See [ParseCommitHistoryRules].
+	CommitHistory string
+
 	Trace *Trace
 	Tags  *SetTags // the server's current tags, if the handler has tags
 

@@ -1,0 +1,212 @@
+package hfsql
+
+import (
+	"context"
+	"database/sql"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+
+	hf "holdfast"
+	"holdfast/internal/sqlbridge"
+	"holdfast/internal/wire"
+)
+
+// While the server has a restore window, each transaction inserts a row into this table, under the ID of its ticket.
+// The row commits with the transaction, so it stays true when a restore removes the result from the journal. The format
+// is shared with the TypeScript SDK.
+const historyTableName = "holdfast_history"
+
+// The values of the column "state".
+const (
+	rowCommitted = "committed"
+	rowDismissed = "dismissed" // a lost commit that causes no more questions, but can still be reused
+	rowUndone    = "undone"
+)
+
+// HistorySchema returns the statement that creates the table holdfast_history, which [Run] uses while the server has
+// the setting backup.restoreWindow. The advice for [Dialect.TransactionsSchema] applies.
+func (d Dialect) HistorySchema() string {
+	return "CREATE TABLE " + historyTableName + " " + d.historyColumns()
+}
+
+func (d Dialect) historyColumns() string {
+	binary, text, engine := "bytea", "text", ""
+	if d.mustBeValid(); d == MySQL {
+		binary, text, engine = "mediumblob", "longtext", " ENGINE=InnoDB"
+	}
+	return fmt.Sprintf("(id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, "+
+		"committed_ms bigint NOT NULL, expires_ms bigint NOT NULL, state varchar(10) NOT NULL, invocation_id varchar(40) NOT NULL, "+
+		"step %[1]s, scope %[1]s, object_key %[1]s, evidence %[1]s, result %[2]s, "+
+		"UNIQUE (origin, timeline, committed_ms, id), UNIQUE (expires_ms, id))%[3]s", binary, text, engine)
+}
+
+// A historyTable is the table as one execution of a transaction uses it.
+type historyTable struct {
+	*sqlbridge.History
+	db     *DB
+	name   string
+	origin string // the digest
+	writer sqlbridge.Invocation
+}
+
+type historyRow struct {
+	id, invocationID, state string
+	timeline, committedMs   int64
+	step, evidence          []byte
+	result                  []byte // as it is stored
+	hasResult               bool   // false if it has been erased or undone
+}
+
+// openHistory returns nil without a restore window. Call it outside a transaction.
+func (db *DB) openHistory(ctx context.Context, e sqlbridge.Execution) (*historyTable, error) {
+	if e.History == nil {
+		return nil, nil
+	}
+	var expiredBy int64 // No row expires while lost ones may still be needed.
+	if e.History.Lost == nil {
+		expiredBy = e.History.Now()
+	}
+	name, err := db.history.open(ctx, db, expiredBy)
+	if err != nil {
+		return nil, err
+	}
+	return &historyTable{e.History, db, name, originDigest(e.History.Origin), e.Invocation}, nil
+}
+
+// stampColumns say who last changed a row, and when.
+var stampColumns = []string{"timeline", "committed_ms", "expires_ms", "state", "invocation_id"}
+
+func (h *historyTable) stamp(o *operands, state string) []string {
+	now := h.Now()
+	return []string{o.number(h.Timeline), o.number(now), o.number(min(now+h.WindowMs, maxSafeInteger)), o.token(state), o.token(h.writer.ID)}
+}
+
+// maxSafeInteger is the largest time that the TypeScript SDK can read.
+const maxSafeInteger = 1<<53 - 1
+
+func (h *historyTable) assignStamp(o *operands, state string) string {
+	values := h.stamp(o, state)
+	for i, column := range stampColumns {
+		values[i] = column + " = " + values[i]
+	}
+	return strings.Join(values, ", ")
+}
+
+func (h *historyTable) exec(ctx context.Context, tx Tx, statement string, o *operands) error {
+	if _, err := tx.ExecContext(ctx, statement, o.args...); err != nil {
+		return fmt.Errorf("cannot write to %s: %w", h.name, err)
+	}
+	return nil
+}
+
+func (h *historyTable) insert(ctx context.Context, tx *sql.Tx, id string, storedResult []byte) error {
+	o := &operands{dialect: h.db.dialect}
+	values := append(h.stamp(o, rowCommitted), o.token(id), o.token(h.origin), o.token(h.Fingerprint), o.binary(h.Step),
+		o.binary(h.writer.Scope), o.binary(h.writer.Key), o.binary(h.Evidence), o.token(base64.StdEncoding.EncodeToString(storedResult)))
+	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s, id, origin, fingerprint, step, scope, object_key, evidence, result) VALUES (%s)",
+		h.name, strings.Join(stampColumns, ", "), strings.Join(values, ", ")), o)
+}
+
+// markUndone inserts a row if that of the commit has expired.
+func (h *historyTable) markUndone(ctx context.Context, tx *sql.Tx, id string) error {
+	o := &operands{dialect: h.db.dialect}
+	values := append(h.stamp(o, rowUndone), o.token(id), o.token(h.origin), "''")
+	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s, id, origin, fingerprint) VALUES (%s)%s%s, evidence = NULL, result = NULL",
+		h.name, strings.Join(stampColumns, ", "), strings.Join(values, ", "), h.db.dialect.onDuplicateID(), h.assignStamp(o, rowUndone)), o)
+}
+
+// adopt makes a lost commit that of the ticket with this ID on the current timeline, so no other transaction reuses it.
+func (h *historyTable) adopt(ctx context.Context, tx Tx, lostID, id string) error {
+	o := &operands{dialect: h.db.dialect}
+	return h.exec(ctx, tx, fmt.Sprintf("UPDATE %s SET id = %s, origin = %s, fingerprint = %s, %s WHERE id = %s AND state <> '%s'",
+		h.name, o.token(id), o.token(h.origin), o.token(h.Fingerprint), h.assignStamp(o, rowCommitted), o.token(lostID), rowUndone), o)
+}
+
+func (h *historyTable) dismissLost(ctx context.Context) error {
+	o := &operands{dialect: h.db.dialect}
+	return h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET state = '%s' WHERE %s AND state = '%s'", h.name, rowDismissed, h.isLost(o), rowCommitted), o)
+}
+
+// read returns nil if there is no row.
+func (h *historyTable) read(ctx context.Context, id string) (*historyRow, error) {
+	o := &operands{dialect: h.db.dialect}
+	return firstRow(h.query(ctx, h.db.pool, "id = "+o.token(id), o))
+}
+
+// lock is read in a transaction. It also sees changes that were committed after the transaction began.
+func (h *historyTable) lock(ctx context.Context, tx *sql.Tx, id string) (*historyRow, error) {
+	o := &operands{dialect: h.db.dialect}
+	return firstRow(h.query(ctx, tx, "id = "+o.token(id)+" FOR UPDATE", o))
+}
+
+// findLost returns a lost commit that has a result, and this value in the column, or nil.
+func (h *historyTable) findLost(ctx context.Context, column, value string) (*historyRow, error) {
+	if !hexPattern.MatchString(value) {
+		return nil, nil
+	}
+	o := &operands{dialect: h.db.dialect}
+	return firstRow(h.query(ctx, h.db.pool, fmt.Sprintf("%s AND %s = %s AND state <> '%s' AND result IS NOT NULL LIMIT 1",
+		h.isLost(o), column, o.token(value), rowUndone), o))
+}
+
+// listLost returns the oldest lost commits that are unaccounted for: at most one more than a question can have.
+func (h *historyTable) listLost(ctx context.Context) ([]historyRow, error) {
+	o := &operands{dialect: h.db.dialect}
+	known := []string{"''"}
+	for _, recorded := range h.KnownTickets {
+		known = append(known, o.token(h.db.ticket(recorded).id))
+	}
+	return h.query(ctx, h.db.pool, fmt.Sprintf("%s AND state = '%s' AND id NOT IN (%s) ORDER BY committed_ms, id LIMIT %d",
+		h.isLost(o), rowCommitted, strings.Join(known, ", "), wire.MaxQuestionCommits+1), o)
+}
+
+// isLost returns a condition in which each term is one range of the index on origin, timeline and time.
+func (h *historyTable) isLost(o *operands) string {
+	var terms []string
+	add := func(format string, values ...any) {
+		terms = append(terms, "(origin = "+o.token(h.origin)+" AND "+fmt.Sprintf(format, values...)+")")
+	}
+	for i, period := range h.Lost {
+		next := h.Timeline
+		if i+1 < len(h.Lost) {
+			next = h.Lost[i+1].Timeline
+		}
+		add("timeline = %d AND committed_ms >= %s AND (committed_ms >= %d OR invocation_id = %s)",
+			period.Timeline, o.number(period.OwnFrom), period.From, o.token(h.writer.ID))
+		add("timeline > %d AND timeline < %d", period.Timeline, next)
+	}
+	add("timeline > %d", h.Timeline)
+	return "(" + strings.Join(terms, " OR ") + ")"
+}
+
+func (h *historyTable) query(ctx context.Context, tx Tx, condition string, o *operands) (found []historyRow, err error) {
+	rows, err := tx.QueryContext(ctx,
+		"SELECT id, invocation_id, state, timeline, committed_ms, step, evidence, result FROM "+h.name+" WHERE "+condition, o.args...)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", h.name, err)
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var row historyRow
+		var result sql.NullString
+		if err := rows.Scan(&row.id, &row.invocationID, &row.state, &row.timeline, &row.committedMs, &row.step, &row.evidence, &result); err != nil {
+			return nil, err
+		}
+		if row.result, err = base64.StdEncoding.DecodeString(result.String); err != nil || !idPattern.MatchString(row.id) {
+			return nil, hf.Pause(errors.New(`a row in ` + historyTableName + ` has an invalid value in its "id" or "result" column. ` +
+				`Correct it, and resume the invocation`))
+		}
+		row.hasResult = result.Valid
+		found = append(found, row)
+	}
+	return found, rows.Err()
+}
+
+func firstRow(rows []historyRow, err error) (*historyRow, error) {
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	return &rows[0], nil
+}
