@@ -21,6 +21,7 @@ import type { Invocation, InvocationSource } from "../../rows.ts";
 import { addToCancelOnIndex } from "../../tables/cancel-on-index.ts";
 import { setCallStatus, type ApplyContext, setExtras } from "../core/apply-context.ts";
 import { recordInvocationEvent } from "../core/invocation-events.ts";
+import { originOf, withOrigin } from "../core/origins.ts";
 import { failureOfCode } from "../core/rejections.ts";
 import { spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
@@ -123,7 +124,10 @@ function createFailed(
     idempotencyKey: undefined,
     startAt: 0,
     source: itemSource(item),
-    extras: { eventsAfter: callEventsStartPosition(batch) },
+    // After a restore, the event can stay in a batch, which must then find the commits of this invocation's restart.
+    extras: withOrigin(context.tables, { eventsAfter: callEventsStartPosition(batch) }, () =>
+      originOf(batch),
+    ),
   });
   watchEventKey(context, row, item);
   // A "queued" invocation would be removed from an inbox that it never joined.
