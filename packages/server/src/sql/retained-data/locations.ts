@@ -122,6 +122,7 @@ const DOCUMENT_LOCATIONS: Readonly<Record<string, Location>> = {
   "outbox/released": "system",
   "outbox/run": "system",
   "outbox/started": "system",
+  restore: "system",
   "short-retention": "system",
   "stream-tokens": "system",
 };
