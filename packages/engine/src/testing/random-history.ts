@@ -12,6 +12,7 @@ import {
   formatAwakeableId,
   formatInvocationId,
   MessageType,
+  type CommitQuestion,
   type EndpointManifest,
   type FlowControl,
   type AttachTarget,
@@ -43,6 +44,7 @@ const NAMES = ["x", "y"];
 /** More invocations than this make a history slow without adding coverage. */
 const INVOCATIONS_MAX = 16;
 const FOREVER = Number.MAX_SAFE_INTEGER;
+const LOST_COMMIT = { id: "lost", invocationId: "", step: "", committedAt: 1, evidence: "", result: "" };
 
 const SERVICES: readonly ServiceManifest[] = [
   service("mail", ["send", "list"], { idempotencyRetentionMs: 300 }),
@@ -135,6 +137,7 @@ class History {
       stateValueBytesMax: 6,
       stateBytesMax: 12,
       restateVersionMax: this.#oneOf([6, 7, 5]),
+      restoreWindowMs: this.#oneOf([0, 1_000]),
       retryPolicy: {
         ...defaultApplySettings.retryPolicy,
         initialIntervalMs: this.#oneOf([10, 1, 0, 8_000]),
@@ -351,6 +354,7 @@ class History {
       this.#ids(status),
     );
     const id = fitting.length > 0 && this.#below(3) < 2 ? this.#oneOf(fitting) : this.#id();
+    if (kind === "resolve-commit") return this.#commitAnswer(id);
     const record = buildOperatorRecord(kind, id, {
       text: () => `${this.#newId()}~${this.#made}`,
       flag: () => this.#below(2) === 1,
@@ -363,6 +367,20 @@ class History {
       outcome: () => this.#oneOf(MANUAL_STEP_OUTCOMES),
     });
     return record.kind === "restart" && this.#below(3) === 2 ? { ...record, result: this.#result() } : record;
+  }
+
+  /** Usually answers the invocation's last question, which need not be open. */
+  #commitAnswer(id: string): OperatorRecord {
+    const asked = this.world.tables.invocations.get(id)?.extras?.commitQuestion?.fingerprint ?? "";
+    const fingerprint = this.#oneOf([asked, asked, ...NAMES]);
+    const answer = this.#oneOf(["new", "all-new", LOST_COMMIT.id, "other"]);
+    return { kind: "resolve-commit", id, fingerprint, answer };
+  }
+
+  #commitQuestion(): { readonly commitQuestion?: CommitQuestion } {
+    if (this.#below(2) === 0) return {};
+    const [fingerprint, lost] = [this.#oneOf(NAMES), this.#oneOf([[LOST_COMMIT], []])];
+    return { commitQuestion: { fingerprint, step: "", evidence: "", lost, hasMore: false } };
   }
 
   #deployments(): void {
@@ -546,7 +564,8 @@ class History {
     const address = { ...this.#address(), ...this.#flow() };
     const keyed = this.#idempotencyKey();
     childIds.push(this.world.idOf(address, keyed.idempotencyKey, id));
-    const call = { ...address, ...keyed, parameter: Uint8Array.of(this.#below(2)), headers: [] };
+    const meta = this.#oneOf([{}, { fingerprint: `f${this.#made}` }]);
+    const call = { ...address, ...keyed, ...meta, parameter: Uint8Array.of(this.#below(2)), headers: [] };
     const invocationIdCompletionId = this.#completionId(id);
     if (this.#below(3) < 2)
       return { type: MessageType.Call, ...call, invocationIdCompletionId, completionId };
@@ -588,6 +607,7 @@ class History {
         ErrorBehavior.Fail,
       ]),
       ...(nextRetryDelayMs === undefined ? {} : { nextRetryDelayMs }),
+      ...this.#commitQuestion(),
     };
   }
 }

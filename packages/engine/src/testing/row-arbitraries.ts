@@ -118,6 +118,35 @@ const inheritance: fc.Arbitrary<RestartInheritance> = fc
     takesSignals: true,
   }));
 const extras = fc.record({ queueing: fc.record({ expireAfterMs: number, group: anyText }, PLAIN) }, PLAIN);
+const lostCommit = fc.record(
+  {
+    id: anyText,
+    invocationId: anyText,
+    step: anyText,
+    committedAt: number,
+    evidence: anyText,
+    result: anyText,
+  },
+  PLAIN,
+);
+const restoreExtras = fc.record(
+  {
+    origin: fc.record({ id: anyText, context: anyText }, PLAIN),
+    commitQuestion: fc.record(
+      {
+        fingerprint: anyText,
+        step: anyText,
+        evidence: anyText,
+        lost: fc.array(lostCommit, { maxLength: 2 }),
+        hasMore: fc.boolean(),
+        attempt: number,
+      },
+      PLAIN,
+    ),
+    commitAnswers: fc.array(fc.tuple(anyText, anyText), { maxLength: 2 }),
+  },
+  { ...PLAIN, requiredKeys: ["origin"] },
+);
 const carryOver = fc.record(
   { dropped: fc.array(number), callees: fc.array(fc.tuple(anyText, anyText)), inherited: inheritance },
   PLAIN,
@@ -136,10 +165,9 @@ const retryPolicy: fc.Arbitrary<RetryPolicy> = fc.record(
   },
   PLAIN,
 );
-const settings: fc.Arbitrary<ApplySettings> = retryPolicy.map((policy) => ({
-  ...defaultApplySettings,
-  retryPolicy: policy,
-}));
+const settings: fc.Arbitrary<ApplySettings> = fc
+  .record({ retryPolicy, restoreWindowMs: number })
+  .map((drawn) => ({ ...defaultApplySettings, ...drawn }));
 const manifest = fc.record(
   {
     wires: fc.constant(["native"] as const),
@@ -474,7 +502,7 @@ export const anyInvocation: fc.Arbitrary<Invocation> = fc.record(
     inputHash: number,
     seedId: anyText,
     inherited: fc.option(inheritance, { nil: undefined }),
-    extras: fc.option(extras, { nil: undefined }),
+    extras: fc.option(fc.oneof(extras, restoreExtras), { nil: undefined }),
     createdAt: number,
     modifiedAt: number,
     status: fc.constantFrom(...INVOCATION_STATUSES),

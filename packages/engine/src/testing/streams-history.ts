@@ -241,7 +241,8 @@ function eventMessage(world: World, draws: Draws, row: Readonly<Invocation>, chi
   const topic = { event: event.name, key: event.key, scope: event.scope ?? "" };
   if (draws.below(3) === 2) {
     childIds.push(JSON.stringify(recipientsOf(world, event)));
-    return { type: MessageType.EmitEvent, ...topic, id: event.id ?? "", value: event.value };
+    const meta = draws.oneOf([{}, { fingerprint: "f" }]);
+    return { type: MessageType.EmitEvent, ...topic, ...meta, id: event.id ?? "", value: event.value };
   }
   const { position } = world.tables.events.log;
   return {

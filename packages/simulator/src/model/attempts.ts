@@ -220,6 +220,8 @@ function failed(state: ModelState, invocation: ModelInvocation, message: ErrorMe
   const isStatus = message.code >= 400 && message.code <= 599;
   const failure: Failure = { code: isStatus ? message.code : 500, message: message.message };
   const code = PROTOCOL_CODES.get(message.code) ?? "handler-error";
+  if (message.commitQuestion !== undefined && state.settings.edition >= 10)
+    invocation.commitQuestion = { ...message.commitQuestion, attempt: invocation.attempt };
   if (message.behavior === ErrorBehavior.Fail) {
     invocation.lastFailure = code;
     closeExecutions(state, invocation, "withdrawn");

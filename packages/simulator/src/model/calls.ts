@@ -37,6 +37,7 @@ import { entryOf, pendingCommands } from "./journal.ts";
 import { completeCommand, cancel, complete } from "./lifecycle.ts";
 import { remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { calleeOrigin } from "./origins.ts";
 import { sendRequest } from "./requests.ts";
 import { isStrict, schemaStamp, serviceOf, usesRestateSdk } from "./services.ts";
 import { hasSameFields } from "./struct-inputs.ts";
@@ -140,11 +141,12 @@ function submitCall(
   const queueing = isCancelled ? undefined : queueingOfCallee(command);
   const submission = { id, target, idempotencyKey, inputHash, startAt, source, sentBy };
   const cancelKey = cancelKeyOfCallee(state, target, queueing?.group, caller, command);
-  const own = { ...(queueing && { queueing }), ...(cancelKey && { cancelKey }) };
+  const origin = calleeOrigin(state, caller, submission, command.fingerprint);
+  const own = { ...(queueing && { queueing }), ...(cancelKey && { cancelKey }), ...(origin && { origin }) };
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {
     record();
-    const extras = { ...own, ...(isSent && { isSent }), ...originOf(state, caller) };
+    const extras = { ...own, ...(isSent && { isSent }), ...callerFacts(state, caller) };
     const details = { bytes: encodeMessage(input), ...(isCancelled && cancelRemote(caller, command)) };
     const message = { kind: "invoke", ...submission, ...details, extras } as const;
     return sendRequest(state, caller, { to, ...operationsOf(command) }, message);
@@ -205,7 +207,7 @@ function operationsOf(command: Calling) {
 }
 
 /** Returns the details of a caller that a remote callee stores, because its partition cannot look them up. */
-function originOf(state: ModelState, { target: { service, key, handler } }: ModelInvocation) {
+function callerFacts(state: ModelState, { target: { service, key, handler } }: ModelInvocation) {
   return { caller: { service, key, handler }, eventsSeen: state.eventPosition };
 }
 

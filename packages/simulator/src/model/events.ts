@@ -39,6 +39,7 @@ import { entryOf } from "./journal.ts";
 import { completeCommand } from "./lifecycle.ts";
 import { otherPartitions, remoteOwnerOf, send } from "./links.ts";
 import { clampDueTime, Refused, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { inheritedOrigin, namedOrigin, storedOrigin } from "./origins.ts";
 import type { MessageOf } from "./partition-state.ts";
 import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
 import { POSITIONS_PER_MS, topicName, type ModelBatch, type ModelEvent } from "./stream-state.ts";
@@ -52,6 +53,7 @@ type Sender = {
   readonly invocation: ModelInvocation;
   readonly record: () => void;
   readonly predecessor?: CancelOnSender | undefined;
+  readonly fingerprint?: string | undefined;
 };
 
 export function emitCommand(
@@ -65,6 +67,7 @@ export function emitCommand(
   emit(state, event, JSON.parse(recipients) as EventRecipient[], {
     ...sender,
     predecessor: predecessorOf(sender.invocation, command),
+    fingerprint: command.fingerprint,
   });
 }
 
@@ -147,7 +150,7 @@ function isValid(address: Omit<EventInput, "value">, bytes = 0): boolean {
 /** Returns nothing if the recipient no longer subscribes to the event. */
 function resolve(
   state: ModelState,
-  { name, key, scope }: EventInput,
+  { name, key, scope, id: eventId }: EventInput,
   { service, handler, id }: EventRecipient,
   sender: Sender | undefined,
 ): Subscriber[] {
@@ -163,10 +166,15 @@ function resolve(
     target,
     (holder) => sender !== undefined && closesCycle(state, sender.invocation, holder),
   );
+  const origin =
+    sender === undefined || eventId !== undefined
+      ? undefined
+      : inheritedOrigin(state, sender.invocation, sender.fingerprint ?? id);
   return [
     {
       id,
       target,
+      ...(origin && { origin }),
       ...(batch && { batch }),
       ...(sender?.predecessor && { predecessor: sender.predecessor }),
       ...(sender && state.cancelClock && { clock: state.cancelClock }),
@@ -205,13 +213,17 @@ export function expireEvent(state: ModelState, topic: string): void {
   if (oldest !== undefined && state.settings.edition >= 8) state.expiredEvents.set(topic, oldest.position);
 }
 
+function batchName({ scope = "", service, handler, key }: Subscriber["target"]): string {
+  return `batches/${scope} ${service} ${handler} ${key}`;
+}
+
 function collect(
   state: ModelState,
   { id, target }: Subscriber,
   rule: EventBatchRule,
   event: ModelEvent,
 ): void {
-  const name = `batches/${target.scope ?? ""} ${target.service} ${target.handler} ${target.key}`;
+  const name = batchName(target);
   const isFull = (): boolean => (state.batches.get(name)?.events.length ?? 0) >= rule.size;
   // The batch can be full already if a new deployment has lowered the size.
   if (isFull()) startBatch(state, name);
@@ -241,7 +253,7 @@ export function startBatch(state: ModelState, name: string): void {
 /** Starts a subscriber, unless it is a workflow that already has a run. */
 function start(
   state: ModelState,
-  { id, target, events }: ModelBatch,
+  { id, target, events, origin: inherited }: ModelBatch & Pick<Subscriber, "origin">,
   isBatch: boolean,
   cancelKey: CancelOnFilter | undefined,
 ): void {
@@ -266,7 +278,13 @@ function start(
     startAt: 0,
     source: { kind: "event", id: `${last.name} ${last.id}` },
   } as const;
-  const extras = { eventsAfter: last.position, ...(cancelKey && { cancelKey }) };
+  const origin = storedOrigin(
+    state,
+    isBatch
+      ? namedOrigin("batch", batchName(target))
+      : (inherited ?? namedOrigin("event", target.scope ?? "", last.name, last.id)),
+  );
+  const extras = { eventsAfter: last.position, ...(cancelKey && { cancelKey }), ...(origin && { origin }) };
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) send(state, to, { kind: "invoke", ...call, extras, bytes: encodeMessage(input) });
   else

@@ -14,6 +14,7 @@ import { entryOf } from "./journal.ts";
 import { remoteOwnerOf, send } from "./links.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import { newInvocation } from "./new-invocation.ts";
+import { effectiveOrigin, inheritedOrigin } from "./origins.ts";
 import { handlerOf, manifestOf, schemaStamp, serviceOf } from "./services.ts";
 
 /** Returns the new invocation if it is local. The caller starts it. */
@@ -63,14 +64,21 @@ export function createFailureHandler(
   const input = { ...original, headers: [...original.headers, [FAILURE_INFO_HEADER, header] as const] };
   const source = { kind: "failure", id: failed.id } as const;
   const call = { id, target, source, idempotencyKey: undefined, inputHash: 0, startAt: 0 };
+  const origin = inheritedOrigin(state, failed, `failure ${effectiveOrigin(failed).context}`);
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {
-    send(state, to, { kind: "invoke", ...call, bytes: encodeMessage(input) });
+    send(state, to, {
+      kind: "invoke",
+      ...call,
+      ...(origin && { extras: { origin } }),
+      bytes: encodeMessage(input),
+    });
     return undefined;
   }
   state.affected.add(id);
   const created = newInvocation(state, {
     ...call,
+    origin,
     journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
   });
   state.invocations.set(id, created);

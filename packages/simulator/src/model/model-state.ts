@@ -19,6 +19,7 @@ import {
 } from "@holdfast/engine";
 import type {
   CancelReason,
+  CommitQuestion,
   EndpointManifest,
   Failure,
   HandlerOptions,
@@ -45,6 +46,8 @@ export type ModelEntry = {
   readonly cause: string;
 };
 
+export type ModelOrigin = { readonly id: string; readonly context: string };
+
 export type ModelInvocation = {
   readonly id: string;
   readonly target: HandlerTarget;
@@ -53,6 +56,10 @@ export type ModelInvocation = {
   readonly inputHash: number;
   readonly seedId: string;
   inherited: RestartInheritance | undefined;
+  readonly origin: ModelOrigin | undefined;
+  /** The last question about lost commits. It is open only while its attempt is the latest, and the invocation is paused. */
+  commitQuestion?: (CommitQuestion & { readonly attempt: number }) | undefined;
+  commitAnswers?: ReadonlyArray<readonly [fingerprint: string, answer: string]>;
   isOutdated?: true;
   /** The state of a restart from the failed step. `startsAfter` is a failure handler. See `continuations.ts`. */
   isContinuation?: true;

@@ -18,6 +18,7 @@ export type Submission = {
   readonly journal: ModelEntry[];
   readonly queueing?: Queueing | undefined;
   readonly cancelKey?: ModelInvocation["cancelKey"];
+  readonly origin?: ModelInvocation["origin"];
   readonly seedId?: string;
   readonly sentBy?: string | undefined;
   readonly inherited?: RestartInheritance | undefined;
@@ -39,6 +40,7 @@ export function newInvocation(state: ModelState, submission: Submission): ModelI
     inputHash,
     seedId: submission.seedId ?? submission.inherited?.seedId ?? seedOf(state, submission),
     inherited: submission.inherited,
+    origin: submission.origin,
     dueAt: 0,
     status: "scheduled",
     createdAt: state.now,

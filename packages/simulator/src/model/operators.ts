@@ -26,6 +26,7 @@ import {
   startAttempt,
 } from "./lifecycle.ts";
 import { clampDueTime, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { effectiveOrigin, storedOrigin } from "./origins.ts";
 import { awaitPromise } from "./promises.ts";
 import { madeProgress, pause as hold } from "./retry.ts";
 import { deploymentServing, requireVersion, serviceOf } from "./services.ts";
@@ -35,6 +36,7 @@ import { submit } from "./submit.ts";
 type RecordOf<Kind extends RecordBody["kind"]> = Extract<RecordBody, { readonly kind: Kind }>;
 
 const DAY_MS = 24 * 3_600_000;
+const COMMIT_ANSWERS_MAX = 100;
 
 /** Applies an action record. */
 export function applyAction(state: ModelState, record: OperatorRecord) {
@@ -55,6 +57,8 @@ export function applyAction(state: ModelState, record: OperatorRecord) {
       return reschedule(state, state.live(record.id), record.startAt);
     case "complete-step":
       return completeStep(state, record);
+    case "resolve-commit":
+      return resolveCommit(state, record);
     case "abandon-calls": {
       const invocation = state.live(record.id);
       return invocation.ending?.isWaiting === true ? endWait(state, invocation) : { unchanged: true };
@@ -99,6 +103,19 @@ function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
   invocation.lostAttempts = 0;
   startAttempt(state, invocation);
   return undefined;
+}
+
+/** Answers the question that has paused an invocation, and resumes the invocation. */
+function resolveCommit(state: ModelState, { id, fingerprint, answer }: RecordOf<"resolve-commit">) {
+  const invocation = state.live(id);
+  const { status, attempt, commitQuestion: question, commitAnswers = [] } = invocation;
+  if (status !== "paused" || question?.attempt !== attempt || question.fingerprint !== fingerprint)
+    throw new Refused("no-commit-question");
+  if (!["new", "all-new", ...question.lost.map((commit) => commit.id)].includes(answer))
+    throw new Refused("request-invalid");
+  invocation.commitQuestion = undefined;
+  invocation.commitAnswers = [...commitAnswers, [fingerprint, answer] as const].slice(-COMMIT_ANSWERS_MAX);
+  return resume(state, { kind: "resume", id, deployment: undefined });
 }
 
 /**
@@ -212,6 +229,7 @@ function restart(
     source: { kind: "restart", id: old.id },
     idempotencyKey: undefined,
     inputHash: old.inputHash,
+    origin: storedOrigin(state, effectiveOrigin(old)),
     queueing: old.queueing.timeoutMs === undefined ? {} : { timeoutMs: old.queueing.timeoutMs },
     seedId: fromCommand === 0 ? (carryOver?.inherited.seedId ?? newId) : old.seedId,
     inherited: carryOver?.inherited,

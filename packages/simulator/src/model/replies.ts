@@ -35,6 +35,7 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
       journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
       cancelKey: message.extras?.cancelKey,
       queueing: message.extras?.queueing,
+      origin: message.extras?.origin,
     });
   state.affected.add(callee.id);
   if (known === undefined) callee.isSent = message.extras?.isSent === true;

@@ -16,6 +16,7 @@ import {
 import { entryOf } from "./journal.ts";
 import { cancel, kill } from "./lifecycle.ts";
 import { Refused, type ModelSchedule, type ModelState, type ModelTime } from "./model-state.ts";
+import { namedOrigin, storedOrigin } from "./origins.ts";
 import { arm, dropWaiting, outcomeOf, overlay, queueOf, settingsOf, timesInState } from "./schedule-state.ts";
 import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
 import { existing, requireCapacity, resolve, submit } from "./submit.ts";
@@ -334,6 +335,7 @@ function begin(state: ModelState, schedule: ModelSchedule, time: ModelTime): voi
       inputHash: 0,
       startAt: 0,
       source,
+      origin: storedOrigin(state, namedOrigin("schedule", schedule.name, time.due)),
       journal: [first],
     });
   } catch (error) {

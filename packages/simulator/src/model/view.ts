@@ -97,6 +97,7 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
     ending: invocation.endedAs,
     replaced: hasNewerReplacement(state, invocation) || undefined,
     ...repairParts({ ...invocation, isHeld: state.heldRestarts.includes(id) }, isLive),
+    ...restoreParts(isLive ? invocation : { origin: invocation.origin }),
     "restart seed": seedId,
     inherited: JSON.stringify(invocation.inherited),
     queueing: textOf(invocation.queueing),
@@ -138,6 +139,7 @@ export function viewRow(tables: Tables, row: Readonly<Invocation>): Fields {
     ending: row.result?.kind === "value" ? "succeeded" : row.extras?.endedAs,
     replaced: replacementOf(tables, row) !== undefined || undefined,
     ...repairParts(row.extras ?? {}, isLive),
+    ...restoreParts(row.extras ?? {}),
     "restart seed": row.seedId,
     inherited: JSON.stringify(row.inherited),
     queueing: textOf(row.extras?.queueing ?? {}),
@@ -214,6 +216,16 @@ function repairParts(known: RepairState, isLive: boolean): Parts {
     held: known.isHeld === true || undefined,
     "starts after": isLive ? known.startsAfter : undefined,
     "watches replacements": known.seenReplacement !== undefined || undefined,
+  };
+}
+
+type RestoreState = Partial<Pick<ModelInvocation, "origin" | "commitQuestion" | "commitAnswers">>;
+
+function restoreParts({ origin, commitQuestion, commitAnswers }: RestoreState): Parts {
+  return {
+    origin: origin && textOf(origin),
+    "commit question": commitQuestion && textOf(commitQuestion),
+    "commit answers": commitAnswers && textOf(commitAnswers),
   };
 }
 
