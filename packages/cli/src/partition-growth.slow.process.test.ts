@@ -10,7 +10,7 @@ import { servePartitions } from "../../server/src/hosts/standalone/testing/parti
 import { commandsWith } from "./testing/command-harness.ts";
 import { executed, keys, services } from "./testing/work-under-way.ts";
 
-for (const format of [3, 4, 5, 6, 7, 8, "8-released", 9, "9-released", 10, "10-released"])
+for (const format of [3, 4, 5, 6, 7, 8, "8-released", 9, "9-released", 10, "10-released", 11])
   test(`a format ${format} directory grows to four partitions, which finish its work without repeating a step`, async (t) => {
     const data = new TemporaryDirectory();
     const fixture = `../../storage/src/fixtures/data-format-${format}-served`;

@@ -20,7 +20,7 @@ function copyOf(format: number | string, directory: string): void {
   cpSync(fileURLToPath(new URL(fixture, import.meta.url)), directory, { recursive: true });
 }
 
-for (const format of [3, 4, 5, 6, 7, 8, "8-released", 9, "9-released", 10, "10-released"]) {
+for (const format of [3, 4, 5, 6, 7, 8, "8-released", 9, "9-released", 10, "10-released", 11]) {
   test(`a server resumes the work in a format ${format} directory without repeating a step`, async () => {
     using data = new TemporaryDirectory();
     copyOf(format, data.path);

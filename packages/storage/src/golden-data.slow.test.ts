@@ -27,8 +27,8 @@ import { openDataDirectory } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
 import { storeRowReader, StoreCorruptError } from "./store/checkpoint-store.ts";
 
-/** Every format that was ever released. */
-const FORMATS = [3, 4, 5, 6, 7, 8, 9, 10];
+/** Every format that was ever written. */
+const FORMATS = [3, 4, 5, 6, 7, 8, 9, 10, 11];
 const SEGMENT_BYTES = 16 * 1024;
 
 // Do not change these handlers. Their commands are recorded in the fixtures.

@@ -17,7 +17,7 @@ import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 import { createData } from "../../../server/src/hosts/standalone/testing/partitions.ts";
 import { connectPartitions } from "../testing/partitions.ts";
 
-const FORMATS = [9, 10];
+const FORMATS = [9, 10, 11];
 const fixture = (format: number) =>
   fileURLToPath(new URL(`../../../storage/src/fixtures/data-format-${format}-partitions`, import.meta.url));
 const CENTURY = "36500d";

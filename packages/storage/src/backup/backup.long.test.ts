@@ -78,6 +78,8 @@ for (const fixture of [
   "9-busy",
   "10",
   "10-busy",
+  "11",
+  "11-busy",
 ]) {
   test(`a stopped directory of format ${fixture} is backed up and restored with its log`, async (t) => {
     const before = await inspectDataDirectory(directoryOf(t, fixture));

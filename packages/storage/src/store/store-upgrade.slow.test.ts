@@ -46,7 +46,7 @@ describe("a store of format 3", () => {
     for (const { status, result } of counts) assert.equal(result, status === "completed" ? "success" : "");
     const longest = store.findInvocations({ order: "longest", limit: 10_000 });
     assert.equal(longest.length, 301 * 2);
-    assert.match(notices.join("\n"), /from format 3.*\nUpgraded .* to format 10/);
+    assert.match(notices.join("\n"), /from format 3.*\nUpgraded .* to format 11/);
     assert.ok(readdirSync(dir).every((name) => !name.includes("upgrade")));
   });
 
@@ -90,7 +90,7 @@ describe("a store of format 3", () => {
         SqliteStore.open({ dir, fileBytesMax: 200_000 }),
         (error) =>
           error instanceof StoreUpgradeError &&
-          /from format 3 to format 10: the disk is full. The upgrade requires about \d+ MiB/.test(
+          /from format 3 to format 11: the disk is full. The upgrade requires about \d+ MiB/.test(
             error.message,
           ),
       ),
@@ -123,7 +123,7 @@ describe("a store of format 3", () => {
   }
 });
 
-for (const format of [5, 6, 7, 8, 9])
+for (const format of [5, 6, 7, 8, 9, 10])
   describe(`a store of format ${format}`, () => {
     let dir = "";
     let file = "";
@@ -145,9 +145,9 @@ for (const format of [5, 6, 7, 8, 9])
       const options = { dir, onNotice: (notice: string) => notices.push(notice) };
       await (await SqliteStore.open(options)).close();
       await (await SqliteStore.open(options)).close();
-      assert.equal(formatOf(file), 10);
+      assert.equal(formatOf(file), 11);
       assert.deepEqual({ ino: statSync(file).ino, pages: readFileSync(file).subarray(100) }, before);
-      assert.deepEqual(notices, [`Upgraded ${file} to format 10. Older versions of Holdfast cannot open it`]);
+      assert.deepEqual(notices, [`Upgraded ${file} to format 11. Older versions of Holdfast cannot open it`]);
     });
 
     it("has the new number on disk as soon as it is open, even while another connection reads it", async () => {
@@ -157,7 +157,7 @@ for (const format of [5, 6, 7, 8, 9])
       using crashed = new TemporaryDirectory();
       for (const name of ["checkpoint.db", "checkpoint.db-wal"])
         copyFileSync(join(dir, name), crashed.file(name));
-      assert.equal(formatOf(crashed.file("checkpoint.db")), 10);
+      assert.equal(formatOf(crashed.file("checkpoint.db")), 11);
     });
 
     it("keeps its format number if it is damaged", async () => {
