@@ -198,10 +198,10 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       assert.equal(all.row(root).open.has(completionId), false);
     });
 
-    for (const [name, settings] of [
-      ["without a restore window", {}],
-      ["in format 10", { ...WINDOW, edition: 9 }],
-    ])
+    for (const [name, settings] of Object.entries({
+      "without a restore window": {},
+      "in format 10": { ...WINDOW, edition: 9 },
+    }))
       it(`is not stored ${name}`, () => {
         const { all, key, root, rows, call, created, emit, batchOf, restart, runSchedule } = prepare(
           partition,

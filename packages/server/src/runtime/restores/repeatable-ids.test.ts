@@ -23,7 +23,7 @@ function createShop() {
     async pay(ctx) {
       await ctx.signal("amount");
       await Promise.all([ctx.call(mail.send), ctx.call(mail.send)]);
-      ctx.send(account.book, "ada");
+      await ctx.send(account.book, "ada");
       for (const _ of ["first", "equal"]) ctx.emit(paid, 1);
     },
     price: async (ctx, { id, amount }) => ctx.sendSignal(id, "amount", amount),
