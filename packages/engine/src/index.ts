@@ -33,7 +33,7 @@ export type {
 } from "./event-rows.ts";
 export { deriveRandomSeed, hashBytes, hashText } from "./hash.ts";
 export { afterRestore, RESTORE_DOCUMENT, type RestoreHistory } from "./restore-history.ts";
-export { openCommitQuestion } from "./records/commit-questions.ts";
+export { currentCommitAnswers, openCommitQuestion } from "./records/commit-questions.ts";
 export { activeRestoreWindowMs, originOf } from "./rules/core/origins.ts";
 export { hashJson, matchesJsonHash } from "./json-hash.ts";
 export {

@@ -183,6 +183,8 @@ export type InvocationExtras = OptionalCallFields & {
   readonly commitQuestion?: CommitQuestion & { readonly attempt: number };
   /** The answers to those questions, until the invocation completes. */
   readonly commitAnswers?: ReadonlyArray<readonly [fingerprint: string, answer: CommitAnswer]>;
+  /** The timeline on which the last question was asked. The answers belong to it too. */
+  readonly commitTimeline?: number;
   /** The key of the timer that expires the invocation if it has not started in time. */
   readonly expiry?: string;
   /** The key of the timer that cancels the invocation. See `calls/deadlines.ts`. */

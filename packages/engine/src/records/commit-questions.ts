@@ -1,4 +1,7 @@
-/** Stores an SDK's question about the commits that a restore lost, and an operator's answer. */
+/**
+ * Stores an SDK's question about the commits that a restore lost, and an operator's answer. Both apply only to the timeline of the
+ * question, because another restore loses commits that the question did not list.
+ */
 import {
   COMMIT_ANSWER_ALL_NEW,
   COMMIT_ANSWER_NEW,
@@ -8,18 +11,38 @@ import {
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { OperatorRecords } from "../log-record.ts";
-import type { Invocation } from "../rows.ts";
+import { RESTORE_DOCUMENT, type RestoreHistory } from "../restore-history.ts";
+import type { Invocation, InvocationExtras } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
-import type { Tables } from "../tables/tables.ts";
+import { documentRowKey, type Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./pause-resume.ts";
 
 /** An answer is needed only until its transaction has committed. If it is dropped earlier, the SDK asks again. */
 const ANSWERS_MAX = 100;
 
 export function storeCommitQuestion(tables: Tables, row: Invocation, { commitQuestion }: ErrorMessage): void {
-  if (commitQuestion !== undefined && tables.hasBehavior("origins"))
-    setExtras(row, { commitQuestion: { ...commitQuestion, attempt: row.attempt } });
+  if (commitQuestion === undefined || !tables.hasBehavior("origins")) return;
+  setExtras(row, {
+    commitQuestion: { ...commitQuestion, attempt: row.attempt },
+    commitAnswers: currentCommitAnswers(tables, row),
+    commitTimeline: currentTimeline(tables),
+  });
+}
+
+/** Returns the answers that were given since the last restore. */
+export function currentCommitAnswers(
+  tables: Tables,
+  { extras }: Readonly<Invocation>,
+): InvocationExtras["commitAnswers"] {
+  return extras?.commitAnswers && extras.commitTimeline === currentTimeline(tables)
+    ? extras.commitAnswers
+    : undefined;
+}
+
+function currentTimeline({ documents }: Tables): number | undefined {
+  const text = documents.get(documentRowKey(RESTORE_DOCUMENT))?.text;
+  return text === undefined ? undefined : (JSON.parse(text) as RestoreHistory).timeline;
 }
 
 /** Returns the question that has paused the invocation, if any. */
@@ -41,7 +64,9 @@ export function answerCommitQuestion(
   const { id, fingerprint, answer } = record;
   const row = context.tables.invocations.edit(id);
   const answers = [...(row.extras?.commitAnswers ?? []), [fingerprint, answer] as const];
-  setExtras(row, { commitQuestion: undefined, commitAnswers: answers.slice(-ANSWERS_MAX) });
+  // A question from before the last restore stays unanswered, so the SDK asks again.
+  if (row.extras?.commitTimeline === currentTimeline(context.tables))
+    setExtras(row, { commitQuestion: undefined, commitAnswers: answers.slice(-ANSWERS_MAX) });
   return resumeInvocation(context, { kind: "resume", id, deployment: undefined });
 }
 

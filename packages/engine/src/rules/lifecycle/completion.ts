@@ -68,7 +68,7 @@ export function recordOutcome(
   const wasQueued = row.status === "queued";
   if (result.kind === "failure") recordEnding(context.tables, row, result.failure, imposed);
   if ((row.extras?.commitQuestion ?? row.extras?.commitAnswers) !== undefined)
-    setExtras(row, { commitQuestion: undefined, commitAnswers: undefined });
+    setExtras(row, { commitQuestion: undefined, commitAnswers: undefined, commitTimeline: undefined });
   endStreams(context, row, result);
   releaseSlot(context, row);
   releaseInFlightSlot(context, row);

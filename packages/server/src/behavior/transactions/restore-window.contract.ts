@@ -203,6 +203,41 @@ export function restoreWindowContract(kind) {
       assert.ok(rowsOf(restored).every(({ extras }) => extras?.commitAnswers === undefined));
     });
 
+    for (const isAnswered of [false, true])
+      it(`asks again if the backup has ${isAnswered ? "an answer" : "a question"} that overlooks later commits`, async (t) => {
+        const { pay, pause, lose, ledger } = await openBank(t);
+        let listing = "first";
+        const shop = service("shop", {
+          async pay(ctx) {
+            await pause(ctx);
+            await ctx.run("list", () => listing);
+            await pay(ctx, listing === "first" ? 1 : 2);
+          },
+        });
+        const { id, restore } = await lose([shop], shop.pay);
+        const answerNew = async (engine) => {
+          await nextQuestion(engine);
+          await engine.handle(id).act("resolve-commit", { answer: "new" });
+        };
+        listing = "second";
+        const second = await restore();
+        await nextQuestion(second);
+        await second.pauseCalls("handler:shop/*", { because: "a backup" });
+        if (isAnswered) await answerNew(second);
+        const backup = await backUp(second);
+        await second.close();
+        listing = "third";
+        const third = await restore();
+        await answerNew(third);
+        await third.handle(id).attach();
+        const restored = await open(t, backup, [shop], WINDOW);
+        if (!isAnswered) await answerNew(restored);
+        await restored.resumeCalls("handler:shop/*");
+        await until(() => /completed|paused/.test(statusOf(restored, id)));
+        assert.deepEqual(await ledger(), [1, 2]);
+        assert.equal((await nextQuestion(restored)).lost.length, 2);
+      });
+
     it("asks if a random value has changed", async (t) => {
       const { pay, ledger } = await openBank(t);
       const order = workflow("order", async (ctx) => [ctx.uuid(), await pay(ctx, 1)]);

@@ -1,6 +1,12 @@
 /** Tells an attempt how to record its commits, and which recorded ones a restore has lost. */
 
-import { activeRestoreWindowMs, originOf, type Invocation, type Tables } from "@holdfast/engine";
+import {
+  activeRestoreWindowMs,
+  currentCommitAnswers,
+  originOf,
+  type Invocation,
+  type Tables,
+} from "@holdfast/engine";
 import { MINUTE, type CommitHistoryRules } from "@holdfast/protocol";
 
 import { readRestoreHistory } from "./restore-history.ts";
@@ -20,7 +26,8 @@ export function commitHistoryRules(
   const { timeline = 0, earlier = [], activatedAt = now } = readRestoreHistory(tables) ?? {};
   const rules = { origin, context, timeline, time: Math.floor(now), windowMs };
   if (timeline === 0) return rules;
-  const { commitAnswers, commitQuestion } = row.extras ?? {};
+  const commitQuestion = row.extras?.commitQuestion;
+  const commitAnswers = currentCommitAnswers(tables, row);
   const answers = commitAnswers && { answers: Object.fromEntries(commitAnswers) };
   if (now >= activatedAt + windowMs)
     return { ...rules, ...answers, ...(commitQuestion && { unanswered: commitQuestion.fingerprint }) };
