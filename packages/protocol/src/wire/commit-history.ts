@@ -26,7 +26,7 @@ export type CommitHistoryRules = {
   readonly windowMs: number;
   /**
    * The lost ends of the earlier timelines, oldest first. Every timeline that is neither listed nor current is lost entirely. Present
-   * for one window after an activation, during which no row may expire.
+   * for one window after an activation, during which no row may expire, and later if the invocation has asked a question.
    */
   readonly lost?: readonly LostPeriod[];
   /** An operator's answers, by the fingerprint of the transaction. */

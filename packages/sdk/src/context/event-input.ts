@@ -1,11 +1,19 @@
 /** Reads the input of an invocation that events started. A codec binds each value to its event, not to the handler. */
-import { EVENTS_HEADER, decodeEventBatch, type EventMetadata, type InputCommand } from "@holdfast/protocol";
+import {
+  EVENTS_HEADER,
+  decodeEventBatch,
+  type EventMetadata,
+  type InputCommand,
+  type StartMessage,
+} from "@holdfast/protocol";
 
 import type { EventSubscription } from "../definition/event.ts";
 import { PauseError } from "../errors.ts";
+import type { Environment } from "../replay/environment.ts";
 import { optionalScopeField } from "../replay/session-codec.ts";
-import type { HandlerSession } from "../replay/session.ts";
 import type { StandardIssue, StandardResult, StandardSchema } from "../standard-schema.ts";
+
+type Attempt = { readonly environment: Environment; readonly start: StartMessage };
 
 /** Returns the events that started an invocation, or undefined if it was called. */
 export function triggeringEvents({ headers }: InputCommand): readonly EventMetadata[] | undefined {
@@ -19,7 +27,7 @@ export function isEventBatch(events: readonly EventMetadata[] | undefined): bool
 
 /** Returns the payload, or an array of payloads if the handler takes batches. */
 export function decodeEvents(
-  session: HandlerSession,
+  session: Attempt,
   takesBatches: boolean,
   events: readonly EventMetadata[],
   input: Uint8Array,
@@ -31,7 +39,7 @@ export function decodeEvents(
 }
 
 export function eventPayloadDecoders(
-  { environment: { codec }, start }: HandlerSession,
+  { environment: { codec }, start }: Attempt,
   events: readonly EventMetadata[],
   input: Uint8Array,
 ): Array<() => unknown> {

@@ -47,7 +47,7 @@ export function emitHandlerEvent(
   const problem = eventValidationError({ name, key, id }, value.length);
   if (problem !== undefined) throw new UsageError(`${problem}.`);
   if (schema !== undefined && !session.notes.isReplaying)
-    void warnOfInvalidPayload(session, name, schema, () => session.values.decode(value, location));
+    void warnOfInvalidPayload(session, name, schema, () => session.values.decode(value, location, false));
   session.issue(
     { type: MessageType.EmitEvent, event: name, key, scope: scope.scope ?? "", id: id ?? "", value },
     entry,

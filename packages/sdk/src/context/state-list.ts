@@ -41,7 +41,7 @@ export class StateList implements List {
     const key = JSON.stringify(this.#location);
     // The engine omits the items of this range, so the read keeps it even if the cache drops it in the meantime.
     const cached = listCache.get(key);
-    const decode = (bytes: Uint8Array): unknown => this.#session.values.decode(bytes, this.#location);
+    const decode = (bytes: Uint8Array): unknown => this.#session.values.decode(bytes, this.#location, false);
     const read = (range: ListSlice): unknown[] => {
       const { from, to, hash } = range;
       const known = cached?.items.slice(from - cached.from, to - range.items.length - cached.from) ?? [];
@@ -73,8 +73,12 @@ export class StateList implements List {
     const cache = { cachedFrom, cachedTo: cachedFrom + items.length, cachedHash };
     const build = (completionId: number) =>
       ({ type: MessageType.ReadList, key: this.#name, ...selection, ...cache, completionId }) as const;
-    const reader = (result: NotificationResult): Value =>
-      result.kind === "value" ? read(decodeListSlice(result.value)) : (readVoidResult(result) as never);
+    const reader = (result: NotificationResult): Value => {
+      if (result.kind !== "value") return readVoidResult(result) as never;
+      const value = read(decodeListSlice(result.value));
+      this.#session.received?.addList(this.#name, value);
+      return value;
+    };
     const { promise } = this.#session.request("state", this.#name, build, reader, entry);
     return watchPromise(this.#session, promise, entry, "ctx.state.list", this.#name);
   }

@@ -136,6 +136,7 @@ export class HandlerStateAccessor implements OpenState {
         if (this.#isExclusive && !isReplay && !this.#cache.isComplete && !this.#cache.known.has(key)) {
           this.#cache.known.set(key, result.kind === "value" ? result.value : undefined);
         }
+        if (result.kind === "value") session.received?.addState(key, result.value);
         return read(result);
       },
       this.get,

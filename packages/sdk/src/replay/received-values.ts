@@ -8,11 +8,13 @@ import {
   type CommitHistoryRules,
   decodeValue,
   encodeValue,
+  type InputCommand,
   MessageType,
   type NotificationResult,
   type StartMessage,
 } from "@holdfast/protocol";
 
+import { eventPayloadDecoders, triggeringEvents } from "../context/event-input.ts";
 import { addDigest, digestHex, digestOf, type Digest } from "./digest.ts";
 import type { DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
@@ -37,9 +39,11 @@ export class ReceivedValues {
   readonly #startedAt: number;
   #sequence: Digest = digestOf();
   readonly #set: Digest = new Int32Array(4);
-  /** The number of transactions since the last value. */
   #transactions = 0;
-  #events = 0;
+  /** The number of calls, sends and events. It distinguishes equal commands, so that one never takes the commit of another. */
+  #starts = 0;
+  /** False once the handler has received a value that has no repeatable bytes. */
+  #isComparable = true;
   readonly #ignored = new WeakSet<DurableOp>();
   /** The input comes first. */
   readonly #evidence: Array<readonly [label: string, value: Value]> = [];
@@ -57,10 +61,15 @@ export class ReceivedValues {
     return this.rules.time + Math.floor(this.#environment.elapsed() - this.#startedAt);
   }
 
-  addInput(input: Uint8Array): void {
-    const { service, handler, key, scope = "" } = this.#start;
-    this.#add(digestOf(this.rules.context, service, handler, key, scope, input), 0);
-    this.#evidence.push([key === "" ? "input" : `input for key ${JSON.stringify(key)}`, input]);
+  addInput(input: InputCommand): void {
+    const [start, environment] = [this.#start, this.#environment];
+    const { service, handler, key, scope = "" } = start;
+    const events = environment.codec.isRandomized === true ? triggeringEvents(input) : undefined;
+    const decodeAll = (): unknown =>
+      eventPayloadDecoders({ start, environment }, events ?? [], input.value).map((decode) => decode());
+    const value = events === undefined ? input.value : this.#plainBytes(decodeAll);
+    this.#add(digestOf(this.rules.context, service, handler, key, scope, value), 0);
+    this.#evidence.push([key === "" ? "input" : `input for key ${JSON.stringify(key)}`, input.value]);
   }
 
   ignore(operation: DurableOp): void {
@@ -76,15 +85,28 @@ export class ReceivedValues {
       if (operation.exposed.awaited) this.#sequence = digestOf(this.#sequence, position);
       return;
     }
-    // A list's items can come from a cache, so `addDecoded` does not see them.
-    const value =
-      result.kind === "value" && kind !== "state" ? this.#comparable(result.value) : contentOf(result);
+    // The reader calls `addState` or `addList`.
+    if (kind === "state" && result.kind === "value") return;
+    const value = result.kind === "value" ? this.#comparable(result.value) : contentOf(result);
     this.#addValue(`${kind} ${JSON.stringify(name)}`, value, position);
+  }
+
+  addState(key: string, bytes: Uint8Array | undefined): void {
+    this.#addValue(`state ${JSON.stringify(key)}`, bytes === undefined ? "none" : this.#comparable(bytes), 0);
+  }
+
+  /** Takes the decoded result, because the items that a read receives from the engine depend on the cache of this process. */
+  addList(name: string, result: unknown): void {
+    this.#addValue(
+      `list ${JSON.stringify(name)}`,
+      this.#plainBytes(() => result),
+      0,
+    );
   }
 
   /** Call for every value that the handler decodes. A randomized codec's bytes cannot be compared. */
   addDecoded(value: unknown): void {
-    if (this.#environment.codec.isRandomized === true) this.#add(digestOf(comparableBytes(value)), 0);
+    if (this.#environment.codec.isRandomized === true) this.#add(digestOf(this.#plainBytes(() => value)), 0);
   }
 
   /** Sets the command's fingerprint, if it starts invocations. */
@@ -96,15 +118,12 @@ export class ReceivedValues {
 
   /** Call for every command that a replay has matched, with the recorded one. */
   addCommand(command: Command): void {
-    if (command.type === MessageType.EmitEvent) this.#events += 1;
-    else if (command.type === MessageType.GetEagerStateKeys)
+    const { type } = command;
+    if (type === MessageType.Call || type === MessageType.OneWayCall || type === MessageType.EmitEvent)
+      this.#starts += 1;
+    else if (type === MessageType.GetEagerStateKeys)
       this.#addValue("state keys", JSON.stringify(command.keys), 0);
-    else if (command.type === MessageType.GetEagerState)
-      this.#addValue(
-        `state ${JSON.stringify(command.key)}`,
-        command.value ? this.#comparable(command.value) : "none",
-        0,
-      );
+    else if (type === MessageType.GetEagerState) this.addState(command.key, command.value);
   }
 
   /**
@@ -112,25 +131,29 @@ export class ReceivedValues {
    * says what the callee does.
    */
   #commandFingerprint(command: Command): string | undefined {
-    let target: ReadonlyArray<string | Uint8Array>;
-    if (command.type === MessageType.Call || command.type === MessageType.OneWayCall)
-      target = [command.service, command.handler, command.key, command.scope ?? "", command.parameter];
-    else if (command.type === MessageType.EmitEvent)
-      target = [
-        String(this.#events),
-        command.event,
-        command.key,
-        command.scope,
-        this.#comparable(command.value),
-      ];
-    else return undefined;
-    return this.#conceal(digestOf(this.#set, this.#progress(), ...target));
+    let target: readonly Value[];
+    if (command.type === MessageType.Call || command.type === MessageType.OneWayCall) {
+      const { service, handler, key, scope = "", limitKey = "", headers, parameter } = command;
+      target = [service, handler, key, scope, limitKey, JSON.stringify(headers), parameter];
+    } else if (command.type === MessageType.EmitEvent) {
+      const { event: name, key, scope, value } = command;
+      const { codec } = this.#environment;
+      const location = { kind: "event", name, key, ...(scope !== "" && { scope }) } as const;
+      const payload =
+        codec.isRandomized === true ? this.#plainBytes(() => codec.decode(value, location)) : value;
+      target = [name, key, scope, payload];
+    } else return undefined;
+    return this.#conceal(digestOf(this.#set, this.#progress(), this.#starts, ...target));
   }
 
   /** Returns the fingerprint of the next transaction. Its function can capture anything, so the order of the results counts. */
   nextTransactionFingerprint(name: string): string {
     this.#transactions += 1;
-    return this.#conceal(digestOf(this.#sequence, this.#progress(), name, this.#transactions));
+    return (
+      this.#conceal(digestOf(this.#sequence, this.#progress(), name, this.#transactions)) ??
+      // This equals no lost fingerprint. It is the same in every replay, which is needed to find an operator's answer.
+      digestHex(digestOf(this.rules.timeline, this.#start.invocationId, this.#transactions))
+    );
   }
 
   /** Describes the input and the last results for an operator. */
@@ -152,21 +175,35 @@ export class ReceivedValues {
   #add(item: Digest, position: number): void {
     this.#sequence = digestOf(this.#sequence, position, item);
     addDigest(this.#set, item);
-    this.#transactions = 0;
   }
 
   #comparable(bytes: Uint8Array): Value {
     return this.#environment.codec.isRandomized === true ? "" : bytes;
   }
 
-  /** A digest of decrypted values would let the server guess them. `aesGcmCodec` encrypts equal inputs to equal bytes. */
-  #conceal(digest: Digest): string {
+  #plainBytes(decode: () => unknown): Value {
+    try {
+      return encodeValue(decode());
+    } catch {
+      // The value cannot be read, or only the codec can encode it.
+      this.#isComparable = false;
+      return "";
+    }
+  }
+
+  /**
+   * A digest of decrypted values would let the server guess them, so it is encoded as an input, which `aesGcmCodec` encrypts
+   * repeatably. Returns undefined if the fingerprint would differ in every attempt.
+   */
+  #conceal(digest: Digest): string | undefined {
     const { codec } = this.#environment;
     const text = digestHex(digest);
+    if (!this.#isComparable) return undefined;
     if (codec.isRandomized !== true) return text;
-    return digestHex(
-      digestOf(codec.encode(text, "a fingerprint", callInputLocation(this.#start, this.#start))),
-    );
+    const location = callInputLocation(this.#start, this.#start);
+    const conceal = (): string => digestHex(digestOf(codec.encode(text, "a fingerprint", location)));
+    const concealed = conceal();
+    return conceal() === concealed ? concealed : undefined;
   }
 }
 
@@ -180,15 +217,6 @@ function contentOf(result: Exclude<NotificationResult, { readonly kind: "invocat
       return JSON.stringify(result.keys);
     case "void":
       return "none";
-  }
-}
-
-/** A value that only the codec can encode never equals another. */
-function comparableBytes(value: unknown): Value {
-  try {
-    return encodeValue(value);
-  } catch {
-    return crypto.randomUUID();
   }
 }
 

@@ -76,15 +76,15 @@ export class SessionSerde {
   /**
    * Decodes a value. If the codec reports that the value is temporarily unreadable (e.g. a key is missing), this method ends
    * the attempt and throws AttemptOver. Otherwise a handler that catches errors could mistake the codec's error for a step
-   * failure.
+   * failure. `isFingerprinted` is false for a value that the handler does not receive, or that not every replay decodes.
    */
-  decode(bytes: Uint8Array, location: ValuePlace): unknown {
+  decode(bytes: Uint8Array, location: ValuePlace, isFingerprinted = true): unknown {
     const { codec } = this.#environment;
     try {
       if (codec.decode === decodeValue && location.kind !== "step")
         this.#warnOfRounding(bytes, location.kind);
       const value = codec.decode(bytes, location);
-      this.#session.received?.addDecoded(value);
+      if (isFingerprinted) this.#session.received?.addDecoded(value);
       return value;
     } catch (error) {
       if (error instanceof ValueDecodeError && COMES_FROM_OTHERS.has(location.kind)) {
@@ -111,10 +111,12 @@ export class SessionSerde {
     logWarning({ start, environment }, `${message} This is logged once for each handler.`);
   }
 
-  reader(location: ValuePlace): ResultDecoder<unknown> {
+  reader(location: ValuePlace, isFingerprinted = true): ResultDecoder<unknown> {
     return (result) => {
       if (result.kind === "failure") throw failureToError(result.failure, location.kind === "output");
-      return result.kind === "value" ? this.decode(result.value, location) : readVoidResult(result);
+      return result.kind === "value"
+        ? this.decode(result.value, location, isFingerprinted)
+        : readVoidResult(result);
     };
   }
 

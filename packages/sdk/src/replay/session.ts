@@ -290,7 +290,7 @@ export class HandlerSession implements SdkSessionPort {
       this.#end(protocolViolationError("a journal without an input"));
       return;
     }
-    this.received?.addInput(input.value);
+    this.received?.addInput(input);
     this.namedSignals.isAlwaysToNewest = this.#commands.cancellation !== undefined;
     if (this.#commands.cancellation === "strict")
       this.cancellations.strict = new StrictCancellation(this, this.#ending, this.#operations);
@@ -633,11 +633,12 @@ export class HandlerSession implements SdkSessionPort {
       warnOfLostRaceWait(this, name, this.namedSignals.findAwaited());
     const completionId = this.#ignores(entry) ? 0 : this.#takeCompletionId();
     const location = this.values.step(completionId);
-    const read = options?.readerOf?.(location, completionId) ?? this.values.reader(location);
+    const role = options?.role ?? "step";
+    const isTicket = role === "ticket" || role === "undo-ticket";
+    const read = options?.readerOf?.(location, completionId) ?? this.values.reader(location, !isTicket);
     const operation = new DurableOp("run", name, { kind: "completion", id: completionId }, read);
     if (this.#cancellations?.rejects(operation) === true) return operation.promise;
-    const role = options?.role ?? "step";
-    if (role === "ticket" || role === "undo-ticket") this.received?.ignore(operation);
+    if (isTicket) this.received?.ignore(operation);
     const mayStartLater =
       (options !== undefined && role !== "clock") || !this.#steps.mayStart || this.notes.holdsSteps;
     const step = new StepRunner(this.#steps, operation, {

@@ -100,7 +100,10 @@ export class CommitHistoryTable {
   /** Makes a lost commit that of the ticket `id` on the current timeline, so that no other transaction reuses it. */
   async adopt(lostId: string, id: string, fingerprint: string, tx?: unknown): Promise<void> {
     const changes = assignments(this.#identity(id, fingerprint, "committed"));
-    await this.#db.query(`UPDATE ${this.name} SET ${changes} WHERE id = '${lostId}'`, tx);
+    await this.#db.query(
+      `UPDATE ${this.name} SET ${changes} WHERE id = '${lostId}' AND state <> 'undone'`,
+      tx,
+    );
   }
 
   async dismissLost(): Promise<void> {

@@ -36,9 +36,12 @@ export class CommitHistoryEntry {
   readonly #received: ReceivedValues;
   readonly #fingerprint: string;
   readonly #evidence: string;
+  readonly #pollMs: number;
 
   /** Call this when the handler starts the transaction, before it receives another result. */
-  constructor(plan: TransactionSpec, received: ReceivedValues) {
+  constructor(plan: TransactionSpec, received: ReceivedValues, timeoutMs = Infinity) {
+    // The question must be asked before the step times out.
+    this.#pollMs = Math.min(POLL_MS, timeoutMs / (4 * UNCHANGED_POLLS));
     this.#plan = plan;
     this.#received = received;
     this.#fingerprint = received.nextTransactionFingerprint(plan.name);
@@ -47,8 +50,7 @@ export class CommitHistoryEntry {
 
   /** True if a restore may have lost a commit of this transaction. */
   get mayBeLost(): boolean {
-    const { lost, unanswered } = this.#received.rules;
-    return lost !== undefined || unanswered === this.#fingerprint;
+    return this.#received.rules.lost !== undefined;
   }
 
   addTicket(ticket: string): void {
@@ -99,6 +101,8 @@ export class CommitHistoryEntry {
     if (row?.invocationId !== this.#plan.session.invocationId || row.state === "undone") return undefined;
     const commit = this.#toCommit(table, row);
     if (commit !== undefined) await table.adopt(row.id, row.id, this.#fingerprint);
+    // The result has been erased. `findLost` would overlook this commit, because its ticket is known.
+    else if (!this.#isDeclaredNew) throw this.#question([row]);
     return commit;
   }
 
@@ -111,7 +115,7 @@ export class CommitHistoryEntry {
       (answer === undefined ? undefined : await table.findLost("id", answer));
     if (same !== undefined) return this.#toCommit(table, same);
     if (answer === COMMIT_ANSWER_ALL_NEW) await table.dismissLost();
-    if (answer === COMMIT_ANSWER_ALL_NEW || answer === COMMIT_ANSWER_NEW) return undefined;
+    if (this.#isDeclaredNew) return undefined;
     const lost = await this.#settledLostCommits(table, signal);
     // An answer that remains here names a commit that has since expired, or that another transaction has reused.
     if (lost.length === 0 && answer === undefined && unanswered !== this.#fingerprint) return undefined;
@@ -124,6 +128,11 @@ export class CommitHistoryEntry {
     if (row === undefined || row.timeline === this.#received.rules.timeline) return false;
     await table.adopt(lostId, ticketId(ticket), this.#fingerprint, tx);
     return true;
+  }
+
+  get #isDeclaredNew(): boolean {
+    const answer = this.#received.rules.answers?.[this.#fingerprint];
+    return answer === COMMIT_ANSWER_NEW || answer === COMMIT_ANSWER_ALL_NEW;
   }
 
   get #step(): string {
@@ -149,7 +158,7 @@ export class CommitHistoryEntry {
       const ids = lost.map(({ id }) => id).join();
       [before, unchanged] = [ids, ids === before ? unchanged + 1 : 0];
       if (lost.length === 0 || unchanged === UNCHANGED_POLLS) return lost;
-      await new Promise<void>((resolve) => systemTimers.set(POLL_MS, resolve));
+      await new Promise<void>((resolve) => systemTimers.set(this.#pollMs, resolve));
       signal.throwIfAborted();
     }
   }

@@ -141,7 +141,9 @@ export function transaction<Db extends Database, Output>(
   const { received } = session;
   // A key that outlives the restore window identifies the transaction better than a fingerprint does.
   const isRecorded = received !== undefined && (deduplication?.retentionMs ?? 0) < received.rules.windowMs;
-  const history = isRecorded ? new CommitHistoryEntry(plan, received) : undefined;
+  const history = isRecorded
+    ? new CommitHistoryEntry(plan, received, toMilliseconds(limits.timeout, "timeout"))
+    : undefined;
   return start(
     { ...plan, tickets: CommitTicketTable.of(driver), openRecord, history },
     limits,

@@ -13,6 +13,7 @@
 
 import {
   defaultApplySettings,
+  hashText,
   type CancelOnFilter,
   type EventInput,
   type CancelOnSender,
@@ -38,7 +39,14 @@ import { applyCancelEvent } from "./cancel-on.ts";
 import { entryOf } from "./journal.ts";
 import { completeCommand } from "./lifecycle.ts";
 import { otherPartitions, remoteOwnerOf, send } from "./links.ts";
-import { clampDueTime, Refused, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
+import {
+  clampDueTime,
+  Refused,
+  violation,
+  type ModelInvocation,
+  type ModelOrigin,
+  type ModelState,
+} from "./model-state.ts";
 import { inheritedOrigin, namedOrigin, storedOrigin } from "./origins.ts";
 import type { MessageOf } from "./partition-state.ts";
 import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
@@ -280,9 +288,7 @@ function start(
   } as const;
   const origin = storedOrigin(
     state,
-    isBatch
-      ? namedOrigin("batch", batchName(target))
-      : (inherited ?? namedOrigin("event", target.scope ?? "", last.name, last.id)),
+    isBatch ? batchOrigin(state, id, target, events) : (inherited ?? eventOrigin(id, target, last)),
   );
   const extras = { eventsAfter: last.position, ...(cancelKey && { cancelKey }), ...(origin && { origin }) };
   const to = remoteOwnerOf(state, id);
@@ -319,4 +325,25 @@ export function requestEvent(
 
 function deliver(state: ModelState, to: ModelInvocation, completionId: number, event: ModelEvent): void {
   completeCommand(state, to, completionId, { kind: "value", value: encodeReceivedEvent(event) });
+}
+
+type DeliveredEvent = ModelBatch["events"][number];
+
+function isNamed({ id, position }: DeliveredEvent): boolean {
+  return id !== `evt_${position.toString(36)}`;
+}
+
+function eventOrigin(id: string, { scope = "" }: ModelBatch["target"], event: DeliveredEvent): ModelOrigin {
+  return isNamed(event) ? namedOrigin("event", scope, event.name, event.key, event.id) : { id, context: "" };
+}
+
+function batchOrigin(
+  state: ModelState,
+  id: string,
+  target: ModelBatch["target"],
+  events: readonly DeliveredEvent[],
+): ModelOrigin {
+  const names = JSON.stringify(events.map((event) => [event.name, event.key, event.id]));
+  const context = events.every(isNamed) ? String(hashText(names)) : `${id} ${state.now}`;
+  return { ...namedOrigin("batch", batchName(target)), context };
 }

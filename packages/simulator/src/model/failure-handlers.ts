@@ -64,7 +64,11 @@ export function createFailureHandler(
   const input = { ...original, headers: [...original.headers, [FAILURE_INFO_HEADER, header] as const] };
   const source = { kind: "failure", id: failed.id } as const;
   const call = { id, target, source, idempotencyKey: undefined, inputHash: 0, startAt: 0 };
-  const origin = inheritedOrigin(state, failed, `failure ${effectiveOrigin(failed).context}`);
+  const origin = inheritedOrigin(
+    state,
+    failed,
+    `failure ${failed.target.service}/${failed.target.handler} ${effectiveOrigin(failed).context}`,
+  );
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {
     send(state, to, {

@@ -3,7 +3,7 @@
  *
  * - A callee, a failure handler, a restart, and a subscriber of a handler's event without an ID inherit the origin.
  * - A call with an idempotency key and a workflow run are their own origins.
- * - A scheduled occurrence, any other event, and all batches of one handler each have one origin.
+ * - A scheduled occurrence, an event with an ID, and all batches of one handler each have one origin.
  *
  * Kafka records are not modeled.
  */

@@ -131,7 +131,7 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       const { all, key, root, call, created } = prepare(partition);
       const { id } = call(root, `risky/${key}/go`, { meta: { fingerprint: "a" } });
       const started = created(() => all.attempt(id).return({ code: 500, message: "broken" }));
-      assert.deepEqual(originOf(started), { id: root, context: "failure a" });
+      assert.deepEqual(originOf(started), { id: root, context: "failure risky/go a" });
     });
 
     it("is a schedule's name and due time", () => {
@@ -141,12 +141,14 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
     });
 
     it("is an event's ID, or else the origin of the handler that sends the event", () => {
-      const { all, root, call, created, emit, emitOutside } = prepare(partition);
+      const { all, key, root, call, created, emit, emitOutside } = prepare(partition);
       const outside = created(() => emitOutside("paid", "e1"));
-      assert.deepEqual(originOf(outside), named("event", "", "paid", "e1"));
+      assert.deepEqual(originOf(outside), named("event", "", "paid", key, "e1"));
+      const anonymous = created(() => emitOutside("paid", undefined));
+      assert.deepEqual(originOf(anonymous), own(anonymous.id), "a restore repeats the default IDs");
       const sender = call(root, `cart/${all.keyIn(partition, "sender")}/add`).id;
       const withId = created(() => emit(sender, { id: "e2", fingerprint: "a" }));
-      assert.deepEqual(originOf(withId), named("event", "", "paid", "e2"));
+      assert.deepEqual(originOf(withId), named("event", "", "paid", key, "e2"));
       assert.deepEqual(originOf(created(() => emit(sender, { fingerprint: "b" }))), {
         id: root,
         context: "b",
@@ -156,8 +158,10 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
     it("is the same for all batches of a handler, and for an event that a batch rejects", () => {
       const { all, key, created, send, batchOf, restart } = prepare(partition);
       const [first, second] = [batchOf("a", "b"), batchOf("c", "d")];
-      const expected = named("batch", `batches/ books many ${key}`);
-      assert.deepEqual([originOf(first), originOf(second)], [expected, expected]);
+      const expected = originOf(first);
+      const { id: origin } = named("batch", `batches/ books many ${key}`);
+      assert.deepEqual([expected.id, originOf(second).id], [origin, origin]);
+      assert.notEqual(originOf(second).context, expected.context);
       const error = { type: MessageType.Error, code: 500, message: "", stacktrace: "", behavior: 1 };
       const invalidEvents = [{ index: 0, message: "not a number" }];
       const id = all.ownerOf(first.id).idOf(first.target, undefined);

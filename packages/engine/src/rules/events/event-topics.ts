@@ -67,7 +67,7 @@ export function storeEvent(
   }
   const key = topicKey(event);
   const topic = editTopic(tables, key);
-  const row = { position, id: event.id ?? `evt_${position.toString(36)}`, value: event.value };
+  const row = { position, id: event.id ?? defaultEventId(position), value: event.value };
   tables.events.events.insert(
     eventRowKey(topic, topic.next),
     { ...row, ...(event.origin && { origin: event.origin }), ...status },
@@ -173,4 +173,9 @@ function markExpired({ tables, at }: ApplyContext, topic: string, position: numb
 
 function expireAfter(context: ApplyContext, topic: string, ms: number): void {
   setTimer(context, recordTimePlus(context, ms), "event", topic);
+}
+
+/** Returns the ID of an event that was sent without one. After a restore, another event gets the same position. */
+export function defaultEventId(position: number): string {
+  return `evt_${position.toString(36)}`;
 }

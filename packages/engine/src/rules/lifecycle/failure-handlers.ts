@@ -73,7 +73,9 @@ export function startFailureHandler(context: ApplyContext, row: Invocation, fail
     idempotencyKey: undefined,
     startAt: 0,
     source: { kind: "failure", id: row.id },
-    extras: withOrigin(tables, undefined, () => childOrigin(row, `failure ${originOf(row).context}`)),
+    extras: withOrigin(tables, undefined, () =>
+      childOrigin(row, `failure ${service}/${handler} ${originOf(row).context}`),
+    ),
   };
   setExtras(row, { failureHandler: submission.id });
   if (forwardSubmission(context, submission)) return;

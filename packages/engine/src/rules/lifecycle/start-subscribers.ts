@@ -13,6 +13,8 @@ import {
 import { must } from "../../assert.ts";
 import type { CancelOnFilter } from "../../cancel-on-key.ts";
 import type { SubscriberEvent, PendingEventRow, SubscriberCall, EventTopicId } from "../../event-rows.ts";
+import { hashText } from "../../hash.ts";
+import type { HandlerTarget, InvocationOrigin } from "../../rows.ts";
 import { EVENT_BATCH_BYTES_MAX } from "../../settings.ts";
 import { eventBatchKey, pendingEventKey } from "../../tables/event-tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
@@ -21,7 +23,7 @@ import { clearTimer, setTimer, recordTimePlus } from "../core/timers.ts";
 import { scheduleWorkSlice, spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { cancelOnFilterFor, cancellingEvent, cancelOnEventNames } from "../events/cancel-on-filters.ts";
 import { reportEventBackpressure } from "../events/event-broadcast.ts";
-import { handlersCancelledBy } from "../events/event-topics.ts";
+import { defaultEventId, handlersCancelledBy } from "../events/event-topics.ts";
 import { forwardSubmission } from "./new-invocation.ts";
 import { submitInvocation, type NewInvocation } from "./submit.ts";
 
@@ -172,13 +174,40 @@ function startHandler(
     startAt: 0,
     source: { kind: "event", id: `${last.name} ${last.id}` },
     extras: withOrigin(context.tables, { eventsAfter: last.position, ...(cancelKey && { cancelKey }) }, () =>
-      // After a restore, an event can be in another batch, so all batches of a handler have one origin.
-      isBatch
-        ? rootOrigin("batch", eventBatchKey(target))
-        : (origin ?? rootOrigin("event", target.scope ?? "", last.name, last.id)),
+      isBatch ? batchOrigin(context, id, target, events) : (origin ?? eventOrigin(id, target, last)),
     ),
   };
   if (!forwardSubmission(context, submission)) submitInvocation(context, submission);
+}
+
+function hasOwnId({ id, position }: SubscriberEvent): boolean {
+  return id !== defaultEventId(position);
+}
+
+function eventOrigin(
+  subscriberId: string,
+  { scope = "" }: HandlerTarget,
+  event: SubscriberEvent,
+): InvocationOrigin {
+  return hasOwnId(event)
+    ? rootOrigin("event", scope, event.name, event.key, event.id)
+    : { id: subscriberId, context: "" };
+}
+
+/**
+ * After a restore, an event can be in another batch, so all batches of a handler have one origin. Equal payloads do not make two
+ * batches equal, so the context names their events. If one of them has no ID of its own, the context is unique.
+ */
+function batchOrigin(
+  { at }: ApplyContext,
+  batchId: string,
+  target: HandlerTarget,
+  events: readonly SubscriberEvent[],
+): InvocationOrigin {
+  const context = events.every(hasOwnId)
+    ? String(hashText(JSON.stringify(events.map(({ name, key, id }) => [name, key, id]))))
+    : `${batchId} ${at}`;
+  return { ...rootOrigin("batch", eventBatchKey(target)), context };
 }
 
 /** Encodes the input of the invocation that the events start. `onValue` receives the payload that is copied into it. */

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
 import { openCommitQuestion } from "@holdfast/engine";
+import { decodeValue, encodeValue } from "@holdfast/protocol";
 import {
   aesGcmCodec,
   event,
@@ -17,14 +18,21 @@ import {
 import { until } from "@holdfast/testkit";
 
 import { statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
-import { backUp, open } from "./testing/restored-engine.ts";
+import { backUp, directoryOf, open } from "./testing/restored-engine.ts";
 import { openShop } from "./testing/shop-database.ts";
+import { openPool } from "./testing/user-pool.ts";
 
 const WINDOW = { settings: { restoreWindowMs: 8 * 86_400_000 } };
 
 const rowsOf = ({ engine }) => [...engine.tables.invocations.all()].map(([, row]) => row);
 const settled = (engine, count) =>
-  until(() => rowsOf(engine).filter(({ status }) => status === "completed").length === count);
+  until(() => {
+    assert.deepEqual(
+      rowsOf(engine).flatMap((row) => openCommitQuestion(row) ?? []),
+      [],
+    );
+    return rowsOf(engine).filter(({ status }) => status === "completed").length === count;
+  });
 
 /** Resolves with the first open question, and the ID of its invocation. */
 function nextQuestion(engine) {
@@ -34,15 +42,24 @@ function nextQuestion(engine) {
   });
 }
 
-export function restoreWindowContract(kind) {
-  describe(`a restore window with ${kind.name}`, { skip: kind.skip }, () => {
+/** Its bytes differ each time, also for inputs. */
+const NONCE_CODEC = {
+  isRandomized: true,
+  encode: (value) => encodeValue([randomBytes(8).toString("hex"), value]),
+  decode: (bytes) => (bytes.length === 0 ? undefined : decodeValue(bytes)[1]),
+};
+const AES_CODEC = aesGcmCodec({ keys: { one: randomBytes(32) }, current: "one", acceptPlain: ["input"] });
+
+/** `connect` opens a query builder instead of a pool. */
+export function restoreWindowContract(kind, connect = openPool, library = "its driver") {
+  describe(`a restore window with ${kind.name} and ${library}`, { skip: kind.skip }, () => {
     let server;
     before(async () => (server = await kind.start()));
     after(() => server.stop());
 
     /** `pay` books an amount, and returns the number of the commit. `pause` waits until the backup has been made. */
     async function openBank(t) {
-      const shop = await openShop(t, server);
+      const shop = await openShop(t, server, connect);
       const backedUp = Promise.withResolvers();
       let commits = 0;
       const pay = (ctx, cents, options) =>
@@ -64,10 +81,11 @@ export function restoreWindowContract(kind) {
       return { ...shop, pay, pause, lose };
     }
 
-    for (const codec of [undefined, aesGcmCodec({ keys: { one: randomBytes(32) }, current: "one" })])
+    for (const codec of [undefined, AES_CODEC])
       it(`repeats no commit or step key of a caller and its callees, ${codec ? "with" : "without"} encryption`, async (t) => {
         const { pay, pause, lose, ledger } = await openBank(t);
         const keys = new Set();
+        let returned;
         const bank = service("bank", {
           async book(ctx, cents) {
             await ctx.run("charge", ({ idempotencyKey }) => keys.add(idempotencyKey).size > 0);
@@ -78,15 +96,16 @@ export function restoreWindowContract(kind) {
           async pay(ctx) {
             await pause(ctx);
             const own = [await pay(ctx, 7), await pay(ctx, 7)];
-            return [own, await Promise.all([1, 2, 2].map((cents) => ctx.call(bank.book, cents)))];
+            returned = [own, await Promise.all([1, 2, 2].map((cents) => ctx.call(bank.book, cents)))];
           },
         });
-        const { id, result, restore } = await lose([shop, bank], shop.pay, codec && { codec });
+        const { restore } = await lose([shop, bank], shop.pay, { codec });
+        const first = returned;
         for (const _ of ["first", "second"]) {
+          returned = undefined;
           const restored = await restore();
-          const again = await restored.handle(id).attach();
-          assert.deepEqual(again[0], result[0]);
-          assert.deepEqual(again[1].flat().toSorted(), result[1].flat().toSorted());
+          await settled(restored, 4);
+          assert.deepEqual(returned, first);
           await restored.close();
         }
         assert.deepEqual([await ledger(), keys.size], [[1, 2, 2, 7, 7], 3]);
@@ -250,29 +269,174 @@ export function restoreWindowContract(kind) {
       assert.deepEqual(await ledger(), [1]);
     });
 
-    it("keeps the keys of later steps if the backup has only the ticket", async (t) => {
-      const { db, book, ledger } = await openBank(t);
-      const [began, backedUp, keys] = [Promise.withResolvers(), Promise.withResolvers(), new Set()];
-      const shop = service("shop", {
-        async pay(ctx) {
-          await transaction(
-            ctx,
-            db,
-            "book",
-            (tx) => (began.resolve(), backedUp.promise.then(() => book(tx, 1))),
-          );
-          await ctx.run("charge", ({ idempotencyKey }) => void keys.add(idempotencyKey));
-        },
+    for (const isErased of [false, true])
+      it(`${isErased ? "asks about an erased commit" : "keeps the keys of later steps"} if the backup has only the ticket`, async (t) => {
+        const { db, run, book, ledger } = await openBank(t);
+        const [began, backedUp, keys] = [Promise.withResolvers(), Promise.withResolvers(), new Set()];
+        const shop = service("shop", {
+          async pay(ctx) {
+            await transaction(
+              ctx,
+              db,
+              "book",
+              (tx) => (began.resolve(), backedUp.promise.then(() => book(tx, 1))),
+            );
+            await ctx.run("charge", ({ idempotencyKey }) => void keys.add(idempotencyKey));
+          },
+        });
+        const original = await open(t, undefined, [shop], WINDOW);
+        const { invocationId } = await original.send(shop.pay);
+        await began.promise;
+        const backup = await backUp(original);
+        backedUp.resolve();
+        await original.handle(invocationId).attach();
+        if (isErased) await run("UPDATE holdfast_history SET evidence = NULL, result = NULL");
+        const restored = await open(t, backup, [shop], WINDOW);
+        if (isErased) {
+          assert.equal((await nextQuestion(restored)).lost[0].result, "(erased)");
+          await restored.handle(invocationId).act("complete-step", { value: null });
+        }
+        await restored.handle(invocationId).attach();
+        assert.deepEqual([await ledger(), keys.size], [[1], 1]);
       });
+
+    it("does not mistake a new event without an ID for a lost one", async (t) => {
+      const { pay, ledger } = await openBank(t);
+      const paid = event("paid");
+      const shop = service("shop", { reward: handler({ on: paid }, (ctx, cents) => pay(ctx, cents)) });
+      const emitAll = async (engine) => {
+        await engine.emit(paid, 1);
+        await engine.emit(paid, 2, { id: "order-2" });
+        await settled(engine, 2);
+      };
       const original = await open(t, undefined, [shop], WINDOW);
-      const { invocationId } = await original.send(shop.pay);
-      await began.promise;
       const backup = await backUp(original);
-      backedUp.resolve();
-      await original.handle(invocationId).attach();
-      await (await open(t, backup, [shop], WINDOW)).handle(invocationId).attach();
-      assert.deepEqual([await ledger(), keys.size], [[1], 1]);
+      await emitAll(original);
+      await emitAll(await open(t, backup, [shop], WINDOW));
+      assert.deepEqual(await ledger(), [1, 1, 2]);
     });
+
+    for (const [lostId, newId] of [
+      ["a", "a"],
+      ["a", "b"],
+      [undefined, undefined],
+    ])
+      it(`${lostId === "a" && newId === "a" ? "recognizes" : "asks about"} an equal batch with the event ID ${newId} instead of ${lostId}`, async (t) => {
+        const { pay, ledger } = await openBank(t);
+        const paid = event("paid");
+        const batch = { size: 1, within: "1s" };
+        const shop = service("shop", {
+          reward: handler({ on: paid, batch }, (ctx, [cents]) => pay(ctx, cents)),
+        });
+        const original = await open(t, undefined, [shop], WINDOW);
+        const backup = await backUp(original);
+        await original.emit(paid, 1, { id: lostId });
+        await settled(original, 1);
+        const restored = await open(t, backup, [shop], WINDOW);
+        await restored.emit(paid, 1, { id: newId });
+        await (newId === "a" ? settled(restored, 1) : nextQuestion(restored));
+        assert.deepEqual(await ledger(), [1]);
+      });
+
+    for (const differs of ["header", "position"])
+      it(`does not give a call the commit of one that differs only in its ${differs}`, async (t) => {
+        const { pay, pause, lose, ledger } = await openBank(t);
+        let isRestored = false;
+        const [waiting, firstEnded] = [new Map(), Promise.withResolvers()];
+        const bank = service("bank", {
+          async book(ctx) {
+            // The original commits the second call. After the restore, the first call runs first.
+            await ctx.run("admit", async () => {
+              const index = waiting.get(ctx.invocationId) ?? waiting.size;
+              waiting.set(ctx.invocationId, index);
+              if (!isRestored && index === 0) throw new TerminalError("lost");
+              if (isRestored && index === 1) await firstEnded.promise;
+            });
+            return await pay(ctx, Number(ctx.headers.get("cents")));
+          },
+        });
+        const shop = service("shop", {
+          async pay(ctx) {
+            await pause(ctx);
+            const amounts = differs === "header" ? ["1", "2"] : ["2", "2"];
+            const calls = amounts.map((cents) => ctx.call(bank.book, undefined, { headers: { cents } }));
+            await Promise.allSettled(calls);
+          },
+        });
+        const { restore } = await lose([shop, bank], shop.pay);
+        isRestored = true;
+        assert.equal((await nextQuestion(await restore())).lost.length, 1);
+        firstEnded.resolve();
+        assert.deepEqual(await ledger(), [2]);
+      });
+
+    for (const codec of [undefined, AES_CODEC])
+      it(`recognizes commits after list reads and events, ${codec ? "with" : "without"} encryption`, async (t) => {
+        const { pay, ledger } = await openBank(t);
+        const paid = event("paid", { schema: { "~standard": { validate: (value) => ({ value }) } } });
+        const [waiting, backedUp] = [Promise.withResolvers(), Promise.withResolvers()];
+        const account = object("account", {
+          add: async (ctx) => ctx.state.list("items").append(1, 2),
+          read: (ctx) => ctx.state.list("items").read(),
+          async pay(ctx) {
+            ctx.emit(paid, 5);
+            await ctx.run("wait", () => (waiting.resolve(), backedUp.promise));
+            ctx.emit(paid, 7);
+            await pay(ctx, (await ctx.state.list("items").read()).length);
+          },
+        });
+        const shop = service("shop", { reward: handler({ on: paid }, (ctx, cents) => pay(ctx, cents)) });
+        const options = { ...WINDOW, codec };
+        const original = await open(t, undefined, [account, shop], options);
+        await original.call(account.add, "ada");
+        // Only the original has the list in its cache.
+        await original.call(account.read, "ada");
+        await original.send(account.pay, "ada");
+        await waiting.promise;
+        const backup = await backUp(original);
+        backedUp.resolve();
+        await settled(original, 5);
+        await settled(await open(t, backup, [account, shop], options), 5);
+        assert.deepEqual(await ledger(), [2, 5, 7]);
+      });
+
+    it("accepts an answer if the codec repeats no bytes, and asks before the step times out", async (t) => {
+      const { pay, pause, lose, ledger } = await openBank(t);
+      const options = {};
+      const shop = service("shop", { pay: (ctx) => pause(ctx).then(() => pay(ctx, 1, options)) });
+      const { id, restore } = await lose([shop], shop.pay, { codec: NONCE_CODEC });
+      options.timeout = "1900ms";
+      const restored = await restore();
+      const { lost } = await nextQuestion(restored);
+      await restored.handle(id).act("resolve-commit", { answer: lost[0].id });
+      assert.deepEqual(
+        [lost[0].result, (await restored.handle(id).attach())[1]],
+        ["(hidden by the codec)", 1],
+      );
+      assert.deepEqual(await ledger(), [1]);
+    });
+
+    for (const restoreWindowMs of [0, 1])
+      it(`follows an answer after the ${restoreWindowMs === 0 ? "setting was removed" : "window has ended"}`, async (t) => {
+        const { pay, pause, lose, ledger } = await openBank(t);
+        const shop = service("shop", {
+          pay: (ctx) =>
+            pause(ctx)
+              .then(() => ctx.run("read", () => crypto.randomUUID()))
+              .then(() => pay(ctx, 1)),
+        });
+        const { id, result, restore } = await lose([shop], shop.pay);
+        const restored = await restore();
+        const { lost } = await nextQuestion(restored);
+        await restored.close();
+        const later = await open(t, undefined, [shop], {
+          dir: directoryOf(restored),
+          settings: { restoreWindowMs },
+        });
+        await later.handle(id).act("resolve-commit", { answer: lost[0].id });
+        assert.deepEqual([await later.handle(id).attach(), await ledger()], [result, [1]]);
+        await later.close();
+      });
 
     for (const [isCommitLost, failsAgain, expected] of [
       [false, true, [-5, 5]],

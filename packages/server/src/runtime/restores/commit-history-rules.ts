@@ -20,21 +20,26 @@ export function commitHistoryRules(
   row: Readonly<Invocation>,
   now: number,
 ): CommitHistoryRules | undefined {
-  const windowMs = Math.ceil(activeRestoreWindowMs(tables));
+  const { commitAnswers, commitQuestion } = row.extras ?? {};
+  // A question and its answer outlast the window and the setting. Otherwise, the transaction would commit whatever the answer is.
+  const hasAsked = (commitAnswers ?? commitQuestion) !== undefined;
+  const windowMs = Math.max(Math.ceil(activeRestoreWindowMs(tables)), hasAsked ? 1 : 0);
   if (windowMs === 0) return undefined;
   const { id: origin, context } = originOf(row);
   const { timeline = 0, earlier = [], activatedAt = now } = readRestoreHistory(tables) ?? {};
   const rules = { origin, context, timeline, time: Math.floor(now), windowMs };
-  if (timeline === 0) return rules;
-  const commitQuestion = row.extras?.commitQuestion;
-  const commitAnswers = currentCommitAnswers(tables, row);
-  const answers = commitAnswers && { answers: Object.fromEntries(commitAnswers) };
-  if (now >= activatedAt + windowMs)
-    return { ...rules, ...answers, ...(commitQuestion && { unanswered: commitQuestion.fingerprint }) };
+  const isOver = now >= activatedAt + windowMs;
+  if (timeline === 0 || (isOver && !hasAsked)) return rules;
+  const answers = currentCommitAnswers(tables, row);
   const lost = earlier.map(([each, from]) => ({
     timeline: each,
     from: Math.floor(from),
     ownFrom: Math.floor(Math.min(from, Math.max(row.createdAt, from - START_DELAY_MS_MAX))),
   }));
-  return { ...rules, ...answers, lost };
+  return {
+    ...rules,
+    lost,
+    ...(answers && { answers: Object.fromEntries(answers) }),
+    ...(isOver && commitQuestion && { unanswered: commitQuestion.fingerprint }),
+  };
 }
