@@ -168,7 +168,10 @@ func (h *historyTable) question(lost []historyRow, keys *encryption.Keyring) err
 func (t *transaction) recordUndo(ctx context.Context, e sqlbridge.Execution, h *historyTable, tx *sql.Tx) (earlier earlierRecord, err error) {
 	id := t.db.ticket(e.UndoneTicket).id
 	if mayBeLost(e) {
-		row, err := h.lock(ctx, tx, id)
+		row, err := readCommit(id, func(id string) (*historyRow, error) { return h.lock(ctx, tx, id) })
+		if row != nil {
+			id = row.id
+		}
 		if err == nil {
 			earlier, err = t.historyRecord(h, row, e.Keys)
 		}
@@ -188,7 +191,7 @@ func (t *transaction) requireNoLostUndo(ctx context.Context, e sqlbridge.Executi
 	if err != nil {
 		return err
 	}
-	row, err := h.read(ctx, t.db.ticket(e.Ticket).id)
+	row, err := readCommit(t.db.ticket(e.Ticket).id, func(id string) (*historyRow, error) { return h.read(ctx, id) })
 	if !h.isLostUndo(row) {
 		return err
 	}

@@ -23,6 +23,7 @@ const (
 	rowCommitted = "committed"
 	rowDismissed = "dismissed" // a lost commit that causes no more questions, but can still be reused
 	rowUndone    = "undone"
+	rowMoved     = "moved" // the former ID of a reused commit, with the next ID in invocation_id
 )
 
 // HistorySchema returns the statement that creates the table holdfast_history, which [Run] uses while the server has
@@ -79,8 +80,12 @@ func (db *DB) openHistory(ctx context.Context, e sqlbridge.Execution) (*historyT
 var stampColumns = []string{"timeline", "committed_ms", "expires_ms", "state", "invocation_id"}
 
 func (h *historyTable) stamp(o *operands, state string) []string {
+	return h.stampAs(o, state, h.writer.ID)
+}
+
+func (h *historyTable) stampAs(o *operands, state, invocationID string) []string {
 	now := h.Now()
-	return []string{o.number(h.Timeline), o.number(now), o.number(min(now+h.WindowMs, maxSafeInteger)), o.token(state), o.token(h.writer.ID)}
+	return []string{o.number(h.Timeline), o.number(now), o.number(min(now+h.WindowMs, maxSafeInteger)), o.token(state), o.token(invocationID)}
 }
 
 // maxSafeInteger is the largest time that the TypeScript SDK can read.
@@ -120,8 +125,25 @@ func (h *historyTable) markUndone(ctx context.Context, tx *sql.Tx, id string) er
 // adopt makes a lost commit that of the ticket with this ID on the current timeline, so no other transaction reuses it.
 func (h *historyTable) adopt(ctx context.Context, tx Tx, lostID, id string) error {
 	o := &operands{dialect: h.db.dialect}
-	return h.exec(ctx, tx, fmt.Sprintf("UPDATE %s SET id = %s, origin = %s, fingerprint = %s, %s WHERE id = %s AND state <> '%s'",
+	err := h.exec(ctx, tx, fmt.Sprintf("UPDATE %s SET id = %s, origin = %s, fingerprint = %s, %s WHERE id = %s AND state <> '%s'",
 		h.name, o.token(id), o.token(h.origin), o.token(h.Fingerprint), h.assignStamp(o, rowCommitted), o.token(lostID), rowUndone), o)
+	if err != nil || lostID == id {
+		return err
+	}
+	// Another backup can have the former ticket in its journal.
+	o = &operands{dialect: h.db.dialect}
+	values := append(h.stampAs(o, rowMoved, id), o.token(lostID), o.token(h.origin), "''")
+	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s, id, origin, fingerprint) VALUES (%s)",
+		h.name, strings.Join(stampColumns, ", "), strings.Join(values, ", ")), o)
+}
+
+// readCommit returns the row of a ticket's commit, even if another ticket has since reused it.
+func readCommit(id string, read func(id string) (*historyRow, error)) (*historyRow, error) {
+	row, err := read(id)
+	if row != nil && row.state == rowMoved && idPattern.MatchString(row.invocationID) {
+		return readCommit(row.invocationID, read)
+	}
+	return row, err
 }
 
 func (h *historyTable) dismissLost(ctx context.Context) error {

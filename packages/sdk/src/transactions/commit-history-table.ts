@@ -25,8 +25,11 @@ const TABLE = new ExpiringTable("holdfast_history", (dialect) => {
 
 const ROW_ID = /^[0-9a-f-]{36}$/;
 
-/** A "dismissed" row is a lost commit that an operator wants no more questions about. It can still be reused. */
-type RowState = "committed" | "dismissed" | "undone";
+/**
+ * A "dismissed" row is a lost commit that an operator wants no more questions about. It can still be reused. A "moved" row has the
+ * former ID of a reused commit, and the next ID in `invocation_id`.
+ */
+type RowState = "committed" | "dismissed" | "undone" | "moved";
 
 export type HistoryRow = {
   readonly id: string;
@@ -104,6 +107,10 @@ export class CommitHistoryTable {
       `UPDATE ${this.name} SET ${changes} WHERE id = '${lostId}' AND state <> 'undone'`,
       tx,
     );
+    if (lostId === id) return;
+    // Another backup can have the former ticket in its journal.
+    const moved = { ...this.#identity(lostId, "", "moved"), invocation_id: `'${id}'` };
+    await this.#db.query(this.#insertSql(moved), tx);
   }
 
   async dismissLost(): Promise<void> {
@@ -116,6 +123,14 @@ export class CommitHistoryTable {
   async read(id: string, tx?: unknown): Promise<HistoryRow | undefined> {
     const lock = tx === undefined || this.#db.dialect === "sqlite" ? "" : " FOR UPDATE";
     return (await this.#select(`id = '${id}'${lock}`, tx))[0];
+  }
+
+  /** Reads the row of a ticket's commit, even if another ticket has since reused it. */
+  async readCommit(id: string, tx?: unknown): Promise<HistoryRow | undefined> {
+    const row = await this.read(id, tx);
+    return row?.state === "moved" && ROW_ID.test(row.invocationId)
+      ? await this.readCommit(row.invocationId, tx)
+      : row;
   }
 
   /** Returns a lost commit that has a result, and this fingerprint or ID. */

@@ -78,8 +78,8 @@ export class CommitHistoryEntry {
 
   /** Records the undo of the commit of `ticket`. Returns what a restore may have kept from the journal: the commit or its undo. */
   async recordUndo(table: CommitHistoryTable, ticket: string, tx: unknown): Promise<TxCommitState> {
-    const row = this.mayBeLost ? await table.read(ticketId(ticket), tx) : undefined;
-    await table.markUndone(ticketId(ticket), tx);
+    const row = this.mayBeLost ? await table.readCommit(ticketId(ticket), tx) : undefined;
+    await table.markUndone(row?.id ?? ticketId(ticket), tx);
     if (this.#isLostUndo(row)) return { kind: "undone" };
     const commit = row && this.#toCommit(table, row);
     return commit === undefined ? { kind: "absent" } : { kind: "committed", value: commit.value };
@@ -88,10 +88,11 @@ export class CommitHistoryEntry {
   /** Pauses the invocation if a restore has lost the undo of a commit in its journal. */
   async requireNotUndone(ticket: string): Promise<void> {
     const table = await this.open();
-    if (!this.#isLostUndo(await table.read(ticketId(ticket)))) return;
+    const row = await table.readCommit(ticketId(ticket));
+    if (row === undefined || !this.#isLostUndo(row)) return;
     throw new PauseError(
       `the handler succeeded, but transaction ${JSON.stringify(this.#plan.name)} was undone before a restore. Cancel the invocation, ` +
-        `or apply the change yourself and resume it after you run: DELETE FROM ${table.name} WHERE id = '${ticketId(ticket)}'`,
+        `or apply the change yourself and resume it after you run: DELETE FROM ${table.name} WHERE id = '${row.id}'`,
     );
   }
 

@@ -66,11 +66,12 @@ export function restoreWindowContract(kind, connect = openPool, library = "its d
         transaction(ctx, shop.db, "book", (tx) => shop.book(tx, cents).then(() => ++commits), options);
       const pause = (ctx) => ctx.run("wait", () => backedUp.promise);
       /** Starts an invocation, makes a backup, and lets the invocation end on the original. */
-      const lose = async (services, target, options = {}) => {
+      const lose = async (services, target, options = {}, afterBackup = async (_original) => {}) => {
         const original = await open(t, undefined, services, { ...WINDOW, ...options });
         const { invocationId: id } = await original.send(target);
         const backup = await backUp(original);
         backedUp.resolve();
+        await afterBackup(original);
         const result = await original
           .handle(id)
           .attach()
@@ -467,6 +468,33 @@ export function restoreWindowContract(kind, connect = openPool, library = "its d
         const restored = await open(t, backup, [shop], WINDOW);
         await until(() => /completed|paused/.test(statusOf(restored, invocationId)));
         assert.deepEqual(statusOf(restored, invocationId) === "paused" ? "paused" : await ledger(), expected);
+      });
+
+    for (const failsAgain of [true, false])
+      it(`finds the undo of a commit that the restore of an older backup has reused, if the handler then ${failsAgain ? "fails" : "succeeds"}`, async (t) => {
+        const { pay, pause, book, ledger, lose } = await openBank(t);
+        const [waiting, backedUp] = [Promise.withResolvers(), Promise.withResolvers()];
+        let [fails, newerBackup] = [false, undefined];
+        const shop = service("shop", {
+          async pay(ctx) {
+            await pause(ctx);
+            await pay(ctx, 5, { undo: (tx) => book(tx, -5) });
+            await ctx.run("wait again", () => (waiting.resolve(), backedUp.promise));
+            await ctx.run("ship", () => (fails ? Promise.reject(new TerminalError("no stock")) : undefined));
+          },
+        });
+        const { id, restore } = await lose([shop], shop.pay, {}, async (original) => {
+          await waiting.promise;
+          newerBackup = await backUp(original);
+          backedUp.resolve();
+        });
+        await settled(await restore(), 1);
+        fails = true;
+        await settled(await restore(), 1);
+        fails = failsAgain;
+        const restored = await open(t, newerBackup, [shop], WINDOW);
+        await until(() => /completed|paused/.test(statusOf(restored, id)));
+        assert.deepEqual([await ledger(), statusOf(restored, id) === "paused"], [[-5, 5], !failsAgain]);
       });
 
     it("starts every outbox row again, and books it once, also through an event", async (t) => {
