@@ -49,6 +49,7 @@ import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import type { DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
+import { triggeringEvents } from "../replay/event-payloads.ts";
 import { checkAwakeableName, checkCtxOptions, checkIdempotencyKey } from "../replay/option-checks.ts";
 import { readVoidResult, optionalScopeField } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
@@ -57,7 +58,6 @@ import { streamItemEncoder, toStreamTarget } from "../replay/stream-write-target
 import { type StandardSchema, requireSchema } from "../standard-schema.ts";
 import type { EmitOptions, StreamOptions, StreamWriter, WaitForOptions } from "../stream-types.ts";
 import { splitCallArgs, requireFlowControl } from "./call-arguments.ts";
-import { triggeringEvents } from "./event-input.ts";
 import { emitHandlerEvent, EventWaitDispatcher } from "./events.ts";
 import { startHandlerCall } from "./handler-call.ts";
 import { keepLegacyDurations } from "./legacy-durations.ts";

@@ -32,13 +32,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Log } from "../context.ts";
-import {
-  decodeEvents,
-  triggeringEvents,
-  isEventBatch,
-  subscriberInputSchema,
-  eventPayloadDecoders,
-} from "../context/event-input.ts";
+import { subscriberInputSchema } from "../context/event-input.ts";
 import { HandlerContext } from "../context/handler-context.ts";
 import { inputBypassesCodec, decodeScheduledInput } from "../context/stored-input.ts";
 import {
@@ -67,6 +61,12 @@ import {
   AttemptOver,
   InvalidBatchError,
 } from "../replay/error-conversion.ts";
+import {
+  decodeEvents,
+  triggeringEvents,
+  isEventBatch,
+  eventPayloadDecoders,
+} from "../replay/event-payloads.ts";
 import { interceptorHooks, type InterceptorHooks } from "../replay/interceptors/chain.ts";
 import { callInputLocation } from "../replay/session-codec.ts";
 import { type RunnableHandler, HandlerSession } from "../replay/session.ts";

@@ -14,10 +14,10 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { eventPayloadDecoders, triggeringEvents } from "../context/event-input.ts";
 import { addDigest, digestHex, digestOf, type Digest } from "./digest.ts";
 import type { DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
+import { eventPayloadDecoders, triggeringEvents } from "./event-payloads.ts";
 import { callInputLocation } from "./session-codec.ts";
 
 /** The evidence has the input and this many of the last results, each up to `EXCERPT_BYTES_MAX`. */
