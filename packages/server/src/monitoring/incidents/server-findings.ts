@@ -27,6 +27,7 @@ const PROBLEM_NAMES: Readonly<Record<string, string>> = {
   "outbox-history-rejected": "outbox rows rejected after a restore",
   "outbox-rows-refused": "outbox rows rejected",
   "checkpoint-storage-unavailable": "unavailable checkpoint storage",
+  "sdk-ignores-restore-window": "an SDK that is too old for the restore window",
   "server-unfit": "unhealthy cluster member",
   "shared-log-mismatch": "lost entries in the shared log",
   "subscription-commit-fails": "Kafka offset commits failing",

@@ -39,6 +39,7 @@ import { DeploymentPatcher } from "./deployment-updater.ts";
 import { loadDeploymentUsage, type DeploymentUsage } from "./deployment-usage.ts";
 import { removedHandlerWarnings } from "./removed-handler-warnings.ts";
 import { retirementWarnings, visibilityWarnings } from "./service-warnings.ts";
+import { unprotectedSdkWarnings } from "./unprotected-sdk.ts";
 
 export type RegisterInput = {
   readonly additionalHeaders?: ReadonlyMap<string, string> | undefined;
@@ -226,7 +227,7 @@ function noChanges(
   engine: ReleaseDataSource,
   { id, manifest, revisions }: Readonly<DeploymentRow>,
 ): ServiceChange[] {
-  return manifest.services.map((service) => {
+  return manifest.services.map((service, index) => {
     const { name } = service;
     return {
       service: name,
@@ -234,7 +235,11 @@ function noChanges(
       revision: revisions[name] ?? 0,
       handlersAdded: [],
       handlersRemoved: [],
-      warnings: [...retirementWarnings(engine.tables, service), ...standbyWarnings(engine, name, id)],
+      warnings: [
+        ...retirementWarnings(engine.tables, service),
+        ...standbyWarnings(engine, name, id),
+        ...(index === 0 ? unprotectedSdkWarnings(engine.tables, manifest) : []),
+      ],
       ...scheduleWarningsOf(service),
     };
   });
@@ -254,10 +259,10 @@ function standbyWarnings(engine: ReleaseDataSource, service: string, id: string)
   return [`new calls still go to deployment ${current}. ${advice}`];
 }
 
-/** Describes the changes. The first service also gets the warnings about the triggers of services that the release lacks. */
+/** Describes the changes. The first service also gets the warnings about the SDK, and about the triggers of services that the release lacks. */
 function changesOf(
   engine: ReleaseDataSource,
-  { services }: EndpointManifest,
+  { services, sdk }: EndpointManifest,
   deployment: string | undefined,
   triggers: readonly TriggerChange[],
 ): Pick<RegisterDeploymentResponse, "changes" | "triggers"> {
@@ -265,10 +270,17 @@ function changesOf(
   const byService = Map.groupBy(triggers, ({ service }) =>
     names.has(service) ? service : services[0]?.name,
   );
-  const changes = services.map((service) => {
+  const changes = services.map((service, index) => {
     const change = changeOf(engine, service, deployment);
     const warnings = byService.get(service.name)?.flatMap(({ warning }) => warning ?? []) ?? [];
-    return { ...change, warnings: [...change.warnings, ...warnings] };
+    return {
+      ...change,
+      warnings: [
+        ...change.warnings,
+        ...warnings,
+        ...(index === 0 ? unprotectedSdkWarnings(engine.tables, { sdk }) : []),
+      ],
+    };
   });
   return { changes, ...(triggers.length > 0 && { triggers }) };
 }

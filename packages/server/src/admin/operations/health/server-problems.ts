@@ -1,6 +1,6 @@
 /** Detects problems with a running server, for `/health` and for the log. */
 
-import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
+import { activeRestoreWindowMs, IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
 import { countNoun, HOUR, MINUTE, formatDuration } from "@holdfast/protocol";
 
 import {
@@ -12,6 +12,7 @@ import {
 } from "../../../base/index.ts";
 import type { WebhookQueueEntry, WebhookQueue } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
+import { unprotectedSdkWarnings } from "../deployments/unprotected-sdk.ts";
 
 /** The minimum clock offset that is reported, in milliseconds. Users are unlikely to notice a smaller offset. */
 const CLOCK_AHEAD_MS_MIN = 60_000;
@@ -35,7 +36,7 @@ export function serverProblems(
     // An unreachable deployment without in-flight invocations is not a problem. It may be an old version that was shut down.
     if (row !== undefined && row.live > 0) problems.push(unreachable(row, deploymentRefusals?.get(id)));
   }
-  problems.push(...rejectingWebhooks(engine));
+  problems.push(...rejectingWebhooks(engine), ...unprotectedDeployments(engine));
   if (clockAheadMs >= CLOCK_AHEAD_MS_MIN) problems.push(clockAhead(clockAheadMs));
   for (const certificate of certificates)
     problems.push(...serverCertificateProblems(certificate, Date.now()));
@@ -106,6 +107,21 @@ function unreachable(
         : `The handlers ${where} (${services}) are running but reject requests from this server; ${waiting}. ${rejection}`,
     deployment: id,
   };
+}
+
+/** Reports only the deployments that receive new calls. The others end with their in-flight invocations. */
+function unprotectedDeployments({ tables }: EngineAccess): ServerProblem[] {
+  if (activeRestoreWindowMs(tables) === 0) return [];
+  const routes = [...tables.services.values()].filter(({ retiredAt }) => retiredAt === undefined);
+  return [...new Set(routes.map(({ deployment }) => deployment))].flatMap((deployment) =>
+    unprotectedSdkWarnings(tables, tables.deployments.get(deployment)?.manifest ?? { sdk: "" }).map(
+      (warning) => ({
+        code: "sdk-ignores-restore-window",
+        message: `Deployment ${deployment}: ${warning}`,
+        deployment,
+      }),
+    ),
+  );
 }
 
 function rejectingWebhooks(engine: EngineAccess): ServerProblem[] {
