@@ -36,6 +36,8 @@ export type {
   StreamTokenSource,
   BlockedBy,
   Blocker,
+  CommitQuestionInfo,
+  LostCommitInfo,
   AuditEntry,
   AuditFilter,
   BulkProgress,

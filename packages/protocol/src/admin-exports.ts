@@ -39,6 +39,8 @@ export {
 export type {
   BlockedBy,
   Blocker,
+  CommitQuestionInfo,
+  LostCommitInfo,
   DecisionInfo,
   FailureInfo,
   InvocationDetail,

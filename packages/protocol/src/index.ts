@@ -12,11 +12,13 @@ export {
   type CommitAnswer,
   type CommitHistoryRules,
   type CommitQuestion,
+  ERASED_COMMIT_RESULT,
   type LostCommit,
   type LostPeriod,
   QUESTION_COMMITS_MAX,
 } from "./wire/commit-history.ts";
 export { countNoun, formatNumber, pluralNoun } from "./text/pluralize.ts";
+export { COMMIT_QUESTION_TEXT, resolveCommitCommand } from "./admin/commit-question-text.ts";
 export { clusterFormatText } from "./admin/cluster-format.ts";
 export { formatExecutionCount, invocationStatusNote } from "./admin/invocation-text.ts";
 export {

@@ -229,6 +229,19 @@ export class InvocationAdmin extends AdminResource implements ActionMethods {
     return this.act(id, "complete-step", options);
   }
 
+  /**
+   * Answers the `commitQuestion` of a paused invocation, and resumes it. `answer` is the ID of the lost commit that is the same work,
+   * "new" or "all-new". Pass the invocation's `attempt`, so that a repeated request cannot answer its next question.
+   *
+   * @example await admin.invocations.resolveCommit(detail.id, { answer: "new", attempt: detail.attempt });
+   */
+  resolveCommit(
+    id: string,
+    options: InvocationActionRequest<"resolve-commit"> & { readonly answer: string },
+  ): Promise<InvocationActionResponse> {
+    return this.act(id, "resolve-commit", options);
+  }
+
   /** Lets a failed invocation complete without waiting for its cancelled callees. Its undo steps run, unless its retries were exhausted. */
   abandonCalls(id: string): Promise<InvocationActionResponse> {
     return this.act(id, "abandon-calls");

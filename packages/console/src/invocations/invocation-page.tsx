@@ -52,6 +52,7 @@ import { useSession, useHasMinRole } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { InvocationActions } from "./actions.tsx";
 import { CallTreeView } from "./call-tree.tsx";
+import { CommitQuestionPanel } from "./commit-question.tsx";
 import { isFailingStep } from "./journal-rows.ts";
 import { StepExecutionsNote, JournalPanel } from "./journal.tsx";
 import { RestartDialog, type RestartDialogInput } from "./restart-dialog.tsx";
@@ -99,6 +100,7 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
       {value.cleanupFailed === true && (
         <p class="notice stop">The cleanup failed. Some work may not have been undone.</p>
       )}
+      <CommitQuestionPanel detail={value} now={at} onDone={refetch} />
       <Failure detail={value} />
       <InvocationInputOutputView key={value.id} detail={value} />
       <InvocationPromisesPanel decisions={value.decisions ?? []} invocation={value} onDone={refetch} />

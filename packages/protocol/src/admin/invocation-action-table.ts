@@ -186,7 +186,7 @@ const INVOCATION_ACTIONS = {
       {
         name: "Resume",
         statuses: ["paused"],
-        when: ({ hasUnstoredResult }) => hasUnstoredResult !== true,
+        when: ({ hasUnstoredResult, hasCommitQuestion }) => (hasUnstoredResult ?? hasCommitQuestion) !== true,
         look: "main",
         done: "Resumed.",
       },
@@ -431,6 +431,11 @@ const INVOCATION_ACTIONS = {
         option: "as",
         isRequired: true,
         help: "ID of the lost commit that is the same work, new, or all-new",
+      },
+      attempt: {
+        kind: "count",
+        option: "attempt",
+        help: "reject the answer unless this attempt has asked the open question",
       },
     },
     sample: { answer: "new" },

@@ -117,6 +117,8 @@ export type InvocationSummary = {
   readonly lastFailure?: FailureInfo;
   /** The invocation is paused after a step whose result was not stored. Unlike `resume`, `complete-step` does not repeat it. */
   readonly hasUnstoredResult?: true;
+  /** The invocation is paused by a question about lost commits. `resolve-commit` answers it, and `resume` only repeats it. */
+  readonly hasCommitQuestion?: true;
   /** Absent if the invocation has completed, or is running and not waiting for anything. */
   readonly reason?: WaitReasonInfo;
   /** What the invocation is waiting for. Limited to 100 entries in lists and 1,000 in details. */
@@ -280,7 +282,35 @@ export type DecisionInfo = {
 /** An item of `GET /decisions`, with the waiting invocation. A promise belongs to that invocation's workflow. */
 export type OpenDecision = DecisionInfo & { readonly invocation: InvocationSummary };
 
+/** A transaction that was committed in the period that a restore lost. */
+export type LostCommitInfo = {
+  /** The answer that reuses this commit. */
+  readonly id: string;
+  readonly invocationId: string;
+  /** "service/handler/step". */
+  readonly step: string;
+  readonly committedAt: string;
+  /** The start of the input and of the last results before the transaction, one on each line. Absent for viewers. */
+  readonly evidence?: string;
+  /** The start of the result. Absent for viewers. */
+  readonly result?: string;
+  /** The result has been erased, so it cannot be reused. `complete-step` supplies one instead. */
+  readonly isErased?: true;
+};
+
+/** Asks whether a paused transaction is one of the commits that a restore lost. */
+export type CommitQuestionInfo = {
+  readonly step: string;
+  /** Like that of a lost commit. Absent for viewers. */
+  readonly evidence?: string;
+  /** Oldest first. Empty if they have expired, or if other transactions have reused them. */
+  readonly lost: readonly LostCommitInfo[];
+  /** True if `lost` is truncated. */
+  readonly hasMore: boolean;
+};
+
 export type InvocationDetail = InvocationSummary & {
+  readonly commitQuestion?: CommitQuestionInfo;
   /** The name of the release that runs or ran the invocation, if it has one. */
   readonly release?: string;
   /** The result of an invocation that succeeded. It remains available after the journal has been removed. */

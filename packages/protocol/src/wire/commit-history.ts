@@ -40,6 +40,9 @@ export type CommitAnswer = string;
 export const COMMIT_ANSWER_NEW = "new";
 export const COMMIT_ANSWER_ALL_NEW = "all-new";
 
+/** The `result` of a lost commit whose row has been erased. It is not the start of any encoded value. */
+export const ERASED_COMMIT_RESULT = "(erased)";
+
 /** The maximum number of lost commits in a question. */
 export const QUESTION_COMMITS_MAX = 10;
 /** The maximum length of a question, as JSON. */

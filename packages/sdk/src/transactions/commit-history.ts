@@ -6,6 +6,7 @@
 import {
   COMMIT_ANSWER_ALL_NEW,
   COMMIT_ANSWER_NEW,
+  ERASED_COMMIT_RESULT,
   QUESTION_COMMITS_MAX,
   truncateText,
 } from "@holdfast/protocol";
@@ -180,7 +181,7 @@ export class CommitHistoryEntry {
           step,
           committedAt,
           evidence,
-          result: result === undefined ? "(erased)" : this.#received.excerpt(result),
+          result: result === undefined ? ERASED_COMMIT_RESULT : this.#received.excerpt(result),
         })),
       hasMore: lost.length > QUESTION_COMMITS_MAX,
     });

@@ -22,6 +22,7 @@ import {
 
 import { usageError } from "../../cli-error.ts";
 import { type CliCommand, connectFlags, defineCommand, stringFlag } from "../../command.ts";
+import { showCommitQuestion } from "../../invocations/commit-question-view.ts";
 import { INVOCATION_ARGUMENT_HELP, resolveInvocationArgument } from "../../invocations/selection.ts";
 import { invocationStatusCell } from "../../invocations/summary-table.ts";
 import { formatTimeWithRelative, relativeTime, formatRetentionEnd } from "../../output/format-time.ts";
@@ -77,6 +78,7 @@ export const describe: CliCommand = defineCommand({
           ]);
       out.result(detail, () => {
         show(detail, audit, out);
+        showCommitQuestion(detail, out);
         if (detail.blockedBy !== undefined) printBlockingChain(detail.blockedBy, out);
         if (detail.slotHolders !== undefined) showSlotHolders(detail.slotHolders, out);
         showJournal(detail, entries, out);

@@ -117,6 +117,8 @@ const PAUSE_TEXTS: Readonly<Record<PauseAdvice, string>> = {
   "complete-step":
     "Supply the step's result with complete-step. For details, run: holdfast invocations describe",
   "read-error": "For details, run: holdfast invocations describe",
+  "resolve-commit":
+    "Answer its question with resolve-commit. For details, run: holdfast invocations describe",
   resume: "To resume, run: holdfast invocations resume",
 };
 

@@ -2,6 +2,7 @@
 
 import {
   hasUnstoredResult,
+  openCommitQuestion,
   failureGroupId,
   findCurrentFailure,
   lastAttemptFailure,
@@ -52,6 +53,7 @@ export type FailingCall = ScannedCall & {
   /** `code` is the error's code, or "paused" if an operator paused the call. */
   readonly pause: { readonly at: number; readonly code: string } | undefined;
   readonly hasUnstoredResult: boolean;
+  readonly hasCommitQuestion: boolean;
   readonly isBackingOff: boolean;
   readonly isUndoing: boolean;
   readonly isLostInPause: boolean;
@@ -153,6 +155,7 @@ function stoppedOf(
     failedOn: (STUCK_STATUSES.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
     pause: pause && { at: pause.at, code: pause.code },
     hasUnstoredResult: hasUnstoredResult(row),
+    hasCommitQuestion: openCommitQuestion(row) !== undefined,
     isBackingOff: row.status === "backing-off",
     isLostInPause: wouldPauseDropCall(row),
     isUndoing: isUndoing(row),

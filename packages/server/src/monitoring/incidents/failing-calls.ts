@@ -508,11 +508,15 @@ function retryActions(
   const mixed = new Set(calls.filter((one) => one.isBackingOff && !isSafe(one)).map(({ group }) => group));
   const retried = safe.length + unread <= IDS_MAX ? safe : safe.filter(({ group }) => !mixed.has(group));
   const resumed = calls.filter(
-    ({ pause, hasUnstoredResult }) =>
-      pause !== undefined && !NOT_RESUMABLE.has(pause.code) && !hasUnstoredResult,
+    ({ pause, hasUnstoredResult, hasCommitQuestion }) =>
+      pause !== undefined && !NOT_RESUMABLE.has(pause.code) && !hasUnstoredResult && !hasCommitQuestion,
   );
   const unstored = calls.find(({ hasUnstoredResult }) => hasUnstoredResult);
+  const asking = calls.find(({ hasCommitQuestion }) => hasCommitQuestion);
   return [
+    ...(asking === undefined
+      ? []
+      : [inspectCallLink("Compare the transaction with the lost commits", asking.id)]),
     ...(unstored === undefined
       ? []
       : [inspectCallLink("Supply the result of the step that has run", unstored.id)]),
@@ -550,6 +554,8 @@ function retryForecast(calls: readonly FailingCall[], now: number): string {
   const paused = calls.filter(({ pause }) => pause !== undefined).length;
   if (paused > 0 && calls.every(({ hasUnstoredResult }) => hasUnstoredResult))
     return "A step has run, but its result was not stored. Supply it with complete-step, because resuming would run the step again";
+  if (paused > 0 && calls.every(({ hasCommitQuestion }) => hasCommitQuestion))
+    return "A transaction may have been committed before the restore. Its call waits until you answer with resolve-commit";
   if (paused === calls.length) return "A paused call is not retried until you resume it";
   const already = paused === 0 ? "" : `. ${countNoun(paused, "call is", "calls are")} already paused`;
   const ends = calls.flatMap(({ end }) => end ?? []).toSorted((a, b) => a.at - b.at);

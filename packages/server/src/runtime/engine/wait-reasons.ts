@@ -6,6 +6,7 @@
 
 import {
   hasUnstoredResult,
+  openCommitQuestion,
   ENGINE_CRASHED,
   ENGINE_RESTARTED,
   isInBacklog,
@@ -401,12 +402,17 @@ function signalWaits(row: Readonly<Invocation>, awaiting: AwaitedIds, now: numbe
   return waits;
 }
 
+function continuationText(row: Readonly<Invocation>): string {
+  if (openCommitQuestion(row) !== undefined) return "answer its question about lost commits, or to";
+  return hasUnstoredResult(row) ? "set the result of its step, or to" : "resume,";
+}
+
 function pauseWait(row: Readonly<Invocation>, now: number): Wait {
   const why = row.events.findLast(({ kind }) => kind === "paused")?.message;
   return {
     info: {
       kind: "operator",
-      detail: `an operator to ${hasUnstoredResult(row) ? "set the result of its step, or to" : "resume,"} cancel or kill it: ${truncateForList(why ?? "it is paused")}`,
+      detail: `an operator to ${continuationText(row)} cancel or kill it: ${truncateForList(why ?? "it is paused")}`,
       since: toIso(row.modifiedAt),
     },
     sentence: `paused ${formatElapsed(row.modifiedAt, now)} ago${why === undefined ? "" : `: ${toOneLine(why)}`}`,

@@ -1,13 +1,19 @@
 /** Describes the failures of attempts and steps, and reports them to a log. */
 
-import { hasUnstoredResult, type Invocation, nextRetryTime, type Tables } from "@holdfast/engine";
+import {
+  hasUnstoredResult,
+  type Invocation,
+  nextRetryTime,
+  openCommitQuestion,
+  type Tables,
+} from "@holdfast/engine";
 import { ErrorBehavior, type LogEntry, type LogSink, MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession, RetryableFailure } from "./attempt-session.ts";
 
 /** What an operator should do about a pause. Each host words it for its own interface. */
-export type PauseAdvice = "complete-step" | "read-error" | "resume";
+export type PauseAdvice = "complete-step" | "read-error" | "resolve-commit" | "resume";
 
 export type FailureLogEntry = {
   readonly invocation: Readonly<Invocation>;
@@ -46,6 +52,8 @@ const PAUSE_TEXTS: Readonly<Record<PauseAdvice, (handle: string) => string>> = {
     `to continue without repeating the step, call \`await ${handle}.act("complete-step", { value })\``,
   "read-error": (handle) =>
     `to resume, unless the error advises otherwise, call \`await ${handle}.resume()\``,
+  "resolve-commit": (handle) =>
+    `to answer its question, compare the lost commits in the console, or call \`await ${handle}.act("resolve-commit", { answer })\``,
   resume: (handle) => `to resume, call \`await ${handle}.resume()\``,
 };
 
@@ -139,6 +147,7 @@ export function logAttemptFailure(
 }
 
 function choosePauseAdvice(invocation: Readonly<Invocation>, isPauseRequested: boolean): PauseAdvice {
+  if (openCommitQuestion(invocation) !== undefined) return "resolve-commit";
   if (hasUnstoredResult(invocation)) return "complete-step";
   // If the error itself asked for the pause, resuming can be wrong.
   return isPauseRequested ? "read-error" : "resume";

@@ -5,6 +5,7 @@
 
 import {
   roleCovers,
+  type CommitQuestionInfo,
   type FailureInfo,
   type Identity,
   type InvocationDetail,
@@ -35,8 +36,16 @@ export function redactPayloads<Info extends WithPayload>(operator: Identity, inf
 
 export function redactInvocationDetail(operator: Identity, detail: InvocationDetail): InvocationDetail {
   if (maySeePayloads(operator)) return detail;
-  const { headers: _headers, ...rest } = redactPayloads(operator, detail);
-  return { ...rest, journal: detail.journal.map((entry) => redactPayloads(operator, entry)) };
+  const { headers: _headers, commitQuestion, ...rest } = redactPayloads(operator, detail);
+  return {
+    ...rest,
+    ...(commitQuestion && { commitQuestion: withoutEvidence(commitQuestion) }),
+    journal: detail.journal.map((entry) => redactPayloads(operator, entry)),
+  };
+}
+
+function withoutEvidence({ step, lost, hasMore }: CommitQuestionInfo): CommitQuestionInfo {
+  return { step, lost: lost.map(({ evidence: _evidence, result: _result, ...commit }) => commit), hasMore };
 }
 
 function withoutMetadata({ metadata: _metadata, ...failure }: FailureInfo): FailureInfo {

@@ -57,10 +57,14 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   }),
   "complete-step": prepareCompleteStep,
   move: prepareInvocationMove,
-  "resolve-commit": (_, row, { answer = "" }) => {
+  "resolve-commit": (_, row, { answer = "", attempt = row.attempt }) => {
     const fingerprint = openCommitQuestion(row)?.fingerprint;
     // The record must not reach the log without a question, because an older member cannot read it.
     if (fingerprint === undefined) throw new HoldfastError("no-commit-question", { id: row.id });
+    if (attempt !== row.attempt) {
+      const message = `The open question of ${row.id} is from attempt ${row.attempt}, not ${attempt}`;
+      throw new HoldfastError("no-commit-question", { id: row.id }, { message });
+    }
     return { record: { kind: "resolve-commit", id: row.id, fingerprint, answer } };
   },
   "abandon-calls": (_, { id }) => ({ record: { kind: "abandon-calls", id } }),

@@ -5,6 +5,7 @@ import {
   type JournalEntry,
   lastAttemptFailure,
   nextRetryTime,
+  openCommitQuestion,
   splitStreamKey,
   timerDueAt,
   hasTimedOut,
@@ -19,6 +20,7 @@ import {
   hasUnreportedCleanupFailure,
 } from "@holdfast/engine";
 import {
+  ERASED_COMMIT_RESULT,
   errorCatalogue,
   type FailureInfo,
   type InvocationDetail,
@@ -61,6 +63,9 @@ const LISTED: DisplayLimits = { lengthMax: LIST_TEXT_LENGTH_MAX, waitsMax: 100 }
 /** For summaries that a response embeds many times. */
 export const BRIEF_SUMMARY: DisplayLimits = { lengthMax: LIST_TEXT_LENGTH_MAX, waitsMax: 5 };
 const DETAILED: DisplayLimits = { lengthMax: DETAIL_TEXT_MAX, waitsMax: 1_000 };
+
+const COMMIT_QUESTION_HINT =
+  "Compare the transaction with the lost commits, and answer with the action resolve-commit.";
 
 /** Builds the wait context, which includes asking running handlers what they are waiting for. */
 export async function loadWaitContext(
@@ -135,6 +140,7 @@ export async function invocationDetail(
   const streams = row.extras?.streams?.map(({ key }) => splitStreamKey(key));
   const release = invocationReleaseName(context.tables, row);
   const rest = {
+    ...commitQuestionField(row),
     ...(release === undefined ? {} : { release }),
     ...(row.result?.kind === "value" ? { value: previewValue(row.result.value) } : {}),
     journalKept: row.journalLength > 0,
@@ -198,13 +204,31 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
 function lastFailureFields(
   row: Readonly<Invocation>,
   lengthMax: number,
-): Pick<InvocationSummary, "lastFailure" | "hasUnstoredResult"> {
+): Pick<InvocationSummary, "lastFailure" | "hasUnstoredResult" | "hasCommitQuestion"> {
   const failure = lastAttemptFailure(row);
   if (failure === undefined) return {};
   const lastFailure = attemptFailureInfo(failure, lengthMax);
+  if (openCommitQuestion(row) !== undefined)
+    return { lastFailure: { ...lastFailure, hint: COMMIT_QUESTION_HINT }, hasCommitQuestion: true };
   if (!hasUnstoredResult(row)) return { lastFailure };
   const { hint } = errorCatalogue["step-result-not-stored"];
   return { lastFailure: { ...lastFailure, hint }, hasUnstoredResult: true };
+}
+
+/** Omits the fingerprint, because small payloads could be guessed from it. */
+function commitQuestionField(row: Readonly<Invocation>): Pick<InvocationDetail, "commitQuestion"> {
+  const question = openCommitQuestion(row);
+  if (question === undefined) return {};
+  const lost = question.lost.map(({ id, invocationId, step, committedAt, evidence, result }) => ({
+    id,
+    invocationId,
+    step,
+    committedAt: toIso(Math.max(0, committedAt)),
+    evidence,
+    ...(result === ERASED_COMMIT_RESULT ? { isErased: true as const } : { result }),
+  }));
+  const { step, evidence, hasMore } = question;
+  return { commitQuestion: { step, evidence, lost, hasMore } };
 }
 
 function eventInfo(event: EngineEvent): InvocationEventInfo {

@@ -19,6 +19,8 @@ export async function backUp(engine) {
   return await buffer(Readable.from(backup.contents).map((chunk) => Buffer.from(chunk)));
 }
 
+export const restoreInto = (dir, backup) => restoreBackup(Readable.from([backup]), dir, { activate: true });
+
 /** An embedded engine has no option for a codec, so this definition creates an endpoint that has one. */
 function withCodec(services, codec) {
   return [{ [ENDPOINT_FACTORY_KEY]: () => inProcessEndpoint(services, { log: ignore, codec }) }];
@@ -26,7 +28,7 @@ function withCodec(services, codec) {
 
 export async function open(t, backup, services, { codec, ...options } = {}) {
   const directory = new TemporaryDirectory();
-  if (backup !== undefined) await restoreBackup(Readable.from([backup]), directory.path, { activate: true });
+  if (backup !== undefined) await restoreInto(directory.path, backup);
   const engine = await Holdfast.open({
     dir: directory.path,
     services: codec === undefined ? services : withCodec(services, codec),
