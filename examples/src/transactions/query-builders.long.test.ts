@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 import { before, it } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { TerminalError, transaction } from "@holdfast/sdk/v1";
-import { runProgram } from "@holdfast/testkit";
+import { TerminalError, transaction, workflow } from "@holdfast/sdk/v1";
+import { runProgram, until } from "@holdfast/testkit";
 
 import { randomTransactions } from "../../../packages/server/src/behavior/transactions/random-transactions.contract.ts";
+import { backUp, open } from "../../../packages/server/src/behavior/transactions/testing/restored-engine.ts";
 import { openShop } from "../../../packages/server/src/behavior/transactions/testing/shop-database.ts";
 import {
   MYSQL_KINDS,
@@ -44,6 +45,30 @@ for (const [library, connect] of Object.entries({
   for (const kind of [POSTGRES, ...MYSQL_KINDS]) {
     handleContract(kind, connect, library);
     randomTransactions(kind, { orders: 60, kills: 2 }, { module, connect: connect.name });
+
+    it(
+      `${library} on ${kind.name}: reuses a lost commit, and asks about another`,
+      { skip: kind.skip },
+      async (t) => {
+        const server = await kind.start();
+        const { db, book, ledger } = await openShop(t, server, connect);
+        const order = workflow("order", (ctx, cents: number) =>
+          transaction(ctx, db, "book", (tx) => book(tx, cents).then(() => cents)),
+        );
+        const options = { settings: { restoreWindowMs: 86_400_000 } };
+        const original = await open(t, undefined, [order], options);
+        const backup = await backUp(original);
+        for (const key of ["same", "changed"]) await original.call(order, key, 1);
+        const restored = await open(t, backup, [order], options);
+        t.after(() => server.stop());
+        assert.equal(await restored.call(order, "same", 1), 1);
+        const { invocationId: id } = await restored.send(order, "changed", 2);
+        const { lost } = await until(() => restored.engine.tables.invocations.get(id).extras?.commitQuestion);
+        assert.deepEqual([lost[0].evidence, lost[0].result], ['input for key "changed": 1', "1"]);
+        await restored.handle(id).act("resolve-commit", { answer: lost[0].id });
+        assert.deepEqual([await restored.handle(id).attach(), await ledger()], [1, [1, 1]]);
+      },
+    );
 
     it(
       `${library} on ${kind.name}: builders, savepoints, options and undo`,

@@ -18,9 +18,9 @@ import {
 import { until } from "@holdfast/testkit";
 
 import { statusOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { documentedStatement } from "./testing/documented-schema.ts";
 import { backUp, directoryOf, open } from "./testing/restored-engine.ts";
 import { openShop } from "./testing/shop-database.ts";
-import { openPool } from "./testing/user-pool.ts";
 
 const WINDOW = { settings: { restoreWindowMs: 8 * 86_400_000 } };
 
@@ -42,6 +42,14 @@ function nextQuestion(engine) {
   });
 }
 
+/** Returns a time that is later than every commit so far, and that no later commit precedes. */
+async function nextMillisecond() {
+  const time = Date.now() + 1;
+  // An attempt can underestimate the time, so wait for longer.
+  await until(() => Date.now() > time + 1);
+  return time;
+}
+
 /** Its bytes differ each time, also for inputs. */
 const NONCE_CODEC = {
   isRandomized: true,
@@ -50,16 +58,15 @@ const NONCE_CODEC = {
 };
 const AES_CODEC = aesGcmCodec({ keys: { one: randomBytes(32) }, current: "one", acceptPlain: ["input"] });
 
-/** `connect` opens a query builder instead of a pool. */
-export function restoreWindowContract(kind, connect = openPool, library = "its driver") {
-  describe(`a restore window with ${kind.name} and ${library}`, { skip: kind.skip }, () => {
+export function restoreWindowContract(kind) {
+  describe(`a restore window with ${kind.name}`, { skip: kind.skip }, () => {
     let server;
     before(async () => (server = await kind.start()));
     after(() => server.stop());
 
     /** `pay` books an amount, and returns the number of the commit. `pause` waits until the backup has been made. */
     async function openBank(t) {
-      const shop = await openShop(t, server, connect);
+      const shop = await openShop(t, server);
       const backedUp = Promise.withResolvers();
       let commits = 0;
       const pay = (ctx, cents, options) =>
@@ -532,6 +539,54 @@ export function restoreWindowContract(kind, connect = openPool, library = "its d
       await run("DELETE FROM holdfast_outbox_history WHERE handler = 'event:paid'");
       await settled(await open(t, backup, [shop, account], options), 7);
       assert.deepEqual([await ledger(), keys.size], [[1, 1, 7, 10, 10], 5]);
+    });
+
+    it("lists the lost commits that no transaction has reached, with the guide's query", async (t) => {
+      const { pay, run } = await openBank(t);
+      const order = workflow("order", (ctx, cents) => pay(ctx, cents));
+      const original = await open(t, undefined, [order], WINDOW);
+      await original.call(order, "in the backup", 1);
+      const backupMs = await nextMillisecond();
+      const backup = await backUp(original);
+      for (const key of ["sent again", "forgotten"]) await original.call(order, key, 2);
+      const activationMs = await nextMillisecond();
+      const restored = await open(t, backup, [order], WINDOW);
+      for (const key of ["sent again", "new"]) await restored.call(order, key, 2);
+      const query = documentedStatement("guides/transactions", "SELECT")
+        .replace("BACKUP_MS", backupMs)
+        .replace("ACTIVATION_MS", activationMs);
+      const text =
+        kind.dialect === "postgres"
+          ? query
+          : query.replaceAll(/convert_from\((\w+), 'UTF8'\)/g, "CAST($1 AS char)");
+      assert.deepEqual(
+        (await run(text)).map(({ step, evidence }) => [step, evidence]),
+        [["order/run/book", 'input for key "forgotten": 2']],
+      );
+    });
+
+    it("asks instead of committing again after the FAQ's erasure", async (t) => {
+      const { pay, run, ledger } = await openBank(t);
+      const order = workflow("order", (ctx) => pay(ctx, 1));
+      const requests = [
+        ["ada", "x"],
+        ["1", "for ada"],
+        ["2", "for bob"],
+      ];
+      const original = await open(t, undefined, [order], WINDOW);
+      const backup = await backUp(original);
+      for (const request of requests) await original.call(order, ...request);
+      await run(documentedStatement("guides/faq", "UPDATE"));
+      const hasData = "coalesce(scope, object_key, evidence) IS NOT NULL OR result IS NOT NULL";
+      assert.equal((await run(`SELECT id FROM holdfast_history WHERE ${hasData}`)).length, 1);
+      const restored = await open(t, backup, [order], WINDOW);
+      for (const request of requests) await restored.send(order, ...request);
+      const count = (expected) => rowsOf(restored).filter(({ status }) => status === expected).length;
+      await until(() => count("completed") === 1 && count("paused") === 2);
+      assert.deepEqual(
+        [(await nextQuestion(restored)).lost[0].result, await ledger()],
+        ["(erased)", [1, 1, 1]],
+      );
     });
 
     it("deletes expired rows, but not while a restore may need them", async (t) => {

@@ -1,15 +1,20 @@
-/** Creates Holdfast's MySQL tables and their users as the references of transactions and the outbox describe. */
+/** Reads the manual's SQL statements, and creates Holdfast's MySQL tables and their users as the references describe. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
 import { PASSWORD } from "./user-databases.ts";
 
 const read = (page: string) =>
-  readFileSync(new URL(`../../../../../../docs/reference/${page}.md`, import.meta.url), "utf8");
-const find = (page: string, pattern: RegExp) => pattern.exec(read(page))[1];
+  readFileSync(new URL(`../../../../../../docs/${page}.md`, import.meta.url), "utf8");
+const find = (page: string, pattern: RegExp) => pattern.exec(read(`reference/${page}`))[1];
 const definitionIn = (page: string, table: string) =>
   find(page, new RegExp(`^-- MySQL.*\\nCREATE TABLE ${table} ([^;]*);`, "m"));
 const privilegesIn = (page: string) => find(page, /grant ([^.]*)\./i).match(/[A-Z]+/g);
+
+/** Returns the first statement on a page that starts with `start` and uses `holdfast_history`. */
+export function documentedStatement(page: string, start: string): string {
+  return new RegExp(`^ *(?=${start})([^;]*holdfast_history[^;]*);`, "m").exec(read(page))[1];
+}
 
 function documentedTables() {
   const commits = find("transactions", /Its columns are\s`([^`]*)`/).replaceAll(" text", " longtext");
@@ -21,6 +26,7 @@ function documentedTables() {
       name: "holdfast_transactions",
       definition: definitionIn("transactions", "holdfast_transactions"),
     },
+    { ...app, name: "holdfast_history", definition: definitionIn("transactions", "holdfast_history") },
     { ...app, name: "holdfast_commits", definition: `(${commits}) ENGINE=InnoDB` },
     { ...outbox, name: "holdfast_outbox", definition: definitionIn("outbox", "holdfast_outbox") },
     {
