@@ -4,11 +4,14 @@ import { flushCompileCache } from "node:module";
 
 import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
+import { passiveText } from "../model/passive-status.ts";
 import type { StartedDeployment } from "../operations/deployments.ts";
 import { failingWorkers, followDeployment } from "../operations/follow-deployment.ts";
 import type { DeploymentView } from "../operations/views.ts";
 import { dataDirFlags, type Config } from "../platform/config.ts";
 import { lockDataDir, type DataDirectoryLock } from "../platform/data-lock.ts";
+import { openStoredData } from "../platform/open-stored-data.ts";
+import { PassivePlatform } from "../platform/passive-platform.ts";
 import type { PlatformCallbacks } from "../platform/platform-dependencies.ts";
 import { Platform } from "../platform/platform.ts";
 import {
@@ -50,18 +53,30 @@ export interface SlipwayStartOptions {
   readonly program: string;
 }
 
-interface ForegroundDeps {
+interface StartupParts {
   readonly config: Config;
   readonly command: SlipwayStartOptions;
   readonly terminal: Terminal;
   readonly view: CliProgress;
   readonly lock: DataDirectoryLock;
-  readonly platform: Platform;
-  readonly api: SlipwayApiServer;
-  readonly address: string;
   readonly replica: Replica | undefined;
   readonly quit: AbortController;
+  /** Writes the API's URL to the data directory. */
+  readonly publish: (url: string) => void;
 }
+
+interface ServedApi {
+  readonly api: SlipwayApiServer;
+  /** The URL of the API server. With replicas, clients reach it through the forwarder at `address`. */
+  readonly listening: string;
+  readonly address: string;
+}
+
+interface ForegroundDeps extends StartupParts, ServedApi {
+  readonly platform: Platform;
+}
+
+type CommonApiOptions = Omit<SlipwayApiOptions, "product">;
 
 const TOKEN_BYTES = 24;
 
@@ -119,14 +134,33 @@ export class SlipwayForegroundRunner {
       onBuildOutput: (_deployment, line) => view.printOutput(line),
       onWarning,
     };
-    const platform = await Platform.open(config, events, leader);
-    const api = createApi(platform, config, { onWarning, localToken: replica?.leaderToken ?? token });
-    const listening = await api.listen(replica === undefined ? config.controlPort : 0);
-    platform.images.servedAt(new URL(listening).host);
-    publish(listening);
-    if (config.apiHost !== undefined) await createFirstToken(platform, config.firstToken, view);
-    const address = replica?.serve(listening) ?? listening;
-    const parts = { config, command, terminal, view, lock, platform, api, address, replica, quit };
+    const stored = await openStoredData(config, events, leader);
+    const common = commonApiOptions(config, onWarning, replica?.leaderToken ?? token);
+    const start = { config, command, terminal, view, lock, replica, quit, publish };
+    const passive = await PassivePlatform.open(config, stored, onWarning);
+    let served = passive && (await listenForCommands(start, passiveApiOptions(passive, common)));
+    if (passive && served && !(await untilActivated(start, served, passive))) {
+      const { api } = served;
+      const close = async (): Promise<void> => {
+        await api.close();
+        await leader?.waitingEngine.close();
+        await stored.database.close();
+      };
+      view.close();
+      await (replica?.close(close) ?? close());
+      lock.release();
+      return command.once ? 1 : 0;
+    }
+    const platform = await Platform.open(config, events, stored).catch((error: unknown) => {
+      passive?.markFailed(error);
+      throw error;
+    });
+    const options = activeApiOptions(platform, config, common);
+    served?.api.serve(options);
+    served ??= await listenForCommands(start, options);
+    platform.images.servedAt(new URL(served.listening).host);
+    passive?.markReplaced();
+    const parts = { ...start, ...served, platform };
     const foreground = new SlipwayForegroundRunner(parts);
     onDeployment = (deployment) => void foreground.#show(deployment, "deploying");
     for (const deployment of early) onDeployment(deployment);
@@ -376,30 +410,76 @@ async function createReplica(
   return new module.Replica(config, { ...options, stopping: quit.signal });
 }
 
-function createApi(
-  platform: Platform,
+/** Starts the API, and announces its address to local commands and to the replica's forwarder. */
+async function listenForCommands(
+  { config, view, replica, publish }: StartupParts,
+  options: SlipwayApiOptions,
+): Promise<ServedApi> {
+  const api = new SlipwayApiServer(options);
+  const listening = await api.listen(replica === undefined ? config.controlPort : 0);
+  publish(listening);
+  if (config.apiHost !== undefined) await createFirstToken(options.product, config.firstToken, view);
+  return { api, listening, address: replica?.serve(listening) ?? listening };
+}
+
+/** Returns false if Slipway must exit instead: it was asked to stop, or `--once` does not let it wait. */
+async function untilActivated(
+  { config, command, view, quit }: StartupParts,
+  { address }: ServedApi,
+  passive: PassivePlatform,
+): Promise<boolean> {
+  const stopListening = abortOnStopSignal(quit);
+  view.print(`Slipway: passive, dashboard and API on ${address}`);
+  view.print(passiveText(formatCliCommand({ ...command, flags: dataDirFlags(config) }, "activate")));
+  if (!command.once && !quit.signal.aborted)
+    await Promise.race([passive.activated, once(quit.signal, "abort")]);
+  stopListening();
+  return !command.once && !quit.signal.aborted;
+}
+
+function commonApiOptions(
   config: Config,
-  options: Required<Pick<SlipwayApiOptions, "onWarning" | "localToken">>,
-): SlipwayApiServer {
-  const git = openGit(platform, options.onWarning);
+  onWarning: (message: string) => void,
+  localToken: string,
+): CommonApiOptions {
   // A replica's forwarder has the public port. Setting a host keeps tokens mandatory behind it.
   const host = config.sharedLog === undefined ? config.apiHost : "127.0.0.1";
-  return new SlipwayApiServer({
-    ...options,
-    product: platform,
+  return {
+    onWarning,
+    localToken,
     page: serveDashboardPage,
-    git: (request, actor, scope) => git.answer(request, actor, scope),
-    registry: openRegistry(platform, config, options.onWarning),
     limitedTokens: config.limitedTokens,
     applications: config.applications,
     hasBuildJobs: config.builds !== undefined,
     ...(host === undefined ? {} : { host }),
-  });
+  };
+}
+
+function activeApiOptions(platform: Platform, config: Config, common: CommonApiOptions): SlipwayApiOptions {
+  const git = openGit(platform, common.onWarning);
+  return {
+    ...common,
+    product: platform,
+    git: (request, actor, scope) => git.answer(request, actor, scope),
+    registry: openRegistry(platform, config, common.onWarning),
+  };
+}
+
+/** Git and registry clients get the rejection in the formats that they show to their users. */
+function passiveApiOptions(product: PassivePlatform, common: CommonApiOptions): SlipwayApiOptions {
+  const message = passiveText();
+  return {
+    ...common,
+    product,
+    git: () => Promise.resolve(new Response(`${message}\n`, { status: 409 })),
+    registry: () =>
+      Promise.resolve(Response.json({ errors: [{ code: "DENIED", message }] }, { status: 409 })),
+  };
 }
 
 /** Creates the first token if there are no tokens. A token from `--first-token-file` is never printed. */
 async function createFirstToken(
-  { tokens }: Platform,
+  { tokens }: Pick<Platform, "tokens">,
   supplied: string | undefined,
   view: CliProgress,
 ): Promise<void> {

@@ -11,6 +11,7 @@ import {
   type CliActionWrapper,
   type SlipwayGlobalOptions,
 } from "./command-context.ts";
+import { addActivateCommand } from "./commands/activate.ts";
 import { addBackupCommand, addMoveDatabaseCommand } from "./commands/backup.ts";
 import { addCanaryCommands } from "./commands/canary.ts";
 import { addDemoCommand } from "./commands/demo.ts";
@@ -122,6 +123,7 @@ export function createSlipwayCliProgram(
 
   addProjectCommands(program, run);
   addBackupCommand(program, run);
+  addActivateCommand(program, run);
   addMoveDatabaseCommand(program, run);
   addMoveToReplicasCommand(program, run);
   addFinishUpgradeCommand(program, run);

@@ -38,6 +38,9 @@ function format(report: BackupStartupRehearsal): string {
   return [
     "Rehearsal: nothing was started or changed.",
     `  Newest workflow record: ${report.lastRecordAt ?? "unknown"}`,
+    ...(report.isPassive
+      ? ["  The data is passive. A start does the following only after: slipway activate"]
+      : []),
     ...Object.entries(sections).flatMap(([heading, lines]) =>
       lines.length === 0 ? [] : ["", heading, ...lines.map((line) => `  ${escapeLine(line)}`)],
     ),

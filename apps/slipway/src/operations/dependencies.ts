@@ -3,6 +3,7 @@ import type { Holdfast } from "@holdfast/server";
 import type { DbTransaction } from "../database/database.ts";
 import { lockEnvironment } from "../database/environment-state.ts";
 import { readEnvironmentRevisionDigests } from "../database/revision-digests.ts";
+import { passiveText } from "../model/passive-status.ts";
 import { outOfScopeMessage, type ProjectScope } from "../model/token-scope.ts";
 import type { WorkflowDeps } from "../workflows/dependencies.ts";
 import type { SlipwayServices } from "../workflows/services.ts";
@@ -15,6 +16,8 @@ export interface OperationDeps extends WorkflowDeps {
   > &
     Partial<Pick<Holdfast, "cluster">>;
   readonly services: SlipwayServices;
+  /** See `PassivePlatform`. */
+  readonly isPassive?: true;
   /** Call `refresh` after a connection or one of its links has changed. */
   readonly gitPolling?: { refresh(connection: string): Promise<void>; retryFailed(): Promise<void> };
 }
@@ -30,6 +33,7 @@ export class RefusedError extends Error {
     | "release_outdated"
     | "environment_changed"
     | "name_taken"
+    | "passive"
     | "upgrade_blocked"
     | "upgrade_unfinished"
     | "project_denied";
@@ -41,6 +45,10 @@ export class RefusedError extends Error {
     this.hint = hint;
     this.code = code;
   }
+}
+
+export function passiveError(): RefusedError {
+  return new RefusedError("passive", passiveText());
 }
 
 export function requireProjectAccess(scope: ProjectScope, project: string): void {

@@ -5,6 +5,7 @@ import type { BackupStatus } from "../model/backup-status.ts";
 import { isProjectDeployment } from "../model/deployment-id.ts";
 import { MUST_RUN_STATUSES } from "../model/deployment-status.ts";
 import type { RegionEdgeStatus } from "../model/interfaces/edge.ts";
+import type { PassiveStatus } from "../model/passive-status.ts";
 import type { ReplicaStatus } from "../model/replica-status.ts";
 import type { ProjectScope } from "../model/token-scope.ts";
 import { readAlertReceiverStatuses } from "../notifications/alert-cursors.ts";
@@ -28,6 +29,10 @@ export interface SlipwayHostView {
   readonly disk: { readonly free: number; readonly size: number };
   /** The state of scheduled backups. Absent without a schedule, and for tokens that are limited to projects. */
   readonly backups?: BackupStatus;
+  /** Absent without the setting, and for tokens that are limited to projects. */
+  readonly restoreWindowMs?: number;
+  /** Present until restored data is activated. */
+  readonly passive?: PassiveStatus;
   /** Absent without alert receivers, and for tokens that are limited to projects. */
   readonly alerts?: readonly AlertReceiverStatus[];
   /** Absent without replicas, and for tokens that are limited to projects. */
@@ -38,6 +43,8 @@ export interface SlipwayHostInfo {
   readonly dataDirectory: string;
   readonly program: string;
   readonly backups?: BackupStatus | undefined;
+  readonly restoreWindowMs?: number | undefined;
+  readonly passive?: PassiveStatus;
   readonly replica?: ReplicaStatus | undefined;
   readonly urlOf: (host: string) => string;
 }
@@ -45,7 +52,7 @@ export interface SlipwayHostInfo {
 /** Describes the machine. With a scope, counts only the instances of its projects. */
 export async function readSlipwayHostView(
   deps: OperationDeps,
-  { dataDirectory, program, backups, replica, urlOf }: SlipwayHostInfo,
+  { dataDirectory, program, backups, restoreWindowMs, passive, replica, urlOf }: SlipwayHostInfo,
   scope?: ProjectScope,
 ): Promise<SlipwayHostView> {
   const { database, regions, instancesMax, baseDomain, publicDomains } = deps;
@@ -71,6 +78,8 @@ export async function readSlipwayHostView(
     instances: { wanted: desired, max: instancesMax },
     disk: { free: bavail * bsize, size: blocks * bsize },
     ...(backups === undefined || scope !== undefined ? {} : { backups }),
+    ...(restoreWindowMs === undefined || scope !== undefined ? {} : { restoreWindowMs }),
+    ...(passive && { passive }),
     ...(alerts.length === 0 ? {} : { alerts }),
     ...(replica === undefined || scope !== undefined ? {} : { replica }),
   };

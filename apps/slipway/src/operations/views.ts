@@ -88,6 +88,8 @@ export interface EnvironmentView extends EnvironmentPendingWork, OutdatedVariabl
   /** The newest deployment, regardless of its outcome. */
   readonly latest?: DeploymentView;
   readonly isStopped: boolean;
+  /** Present until restored data is activated. Nothing runs meanwhile. */
+  readonly isPassive?: true;
   /**
    * The ID of the deployment that is replacing the live one. The live deployment has already been stopped, because both use
    * the same files. HTTP requests are held until the new deployment is ready.
@@ -323,6 +325,7 @@ export class SlipwayViewReader {
         hosts: environmentHosts(row, publicDomains, domains),
         revision: environmentRevisionDigest(row, live?.liveAt ?? null, requests.get(row.id) ?? []),
         isStopped: row.isStopped === 1,
+        ...optional("isPassive", this.#deps.isPassive),
         instances: this.#instanceSummary(live?.id),
         ...(live && this.#regionReport(live, requests)),
         ...optional("live", row.liveId),

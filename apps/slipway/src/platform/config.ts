@@ -83,6 +83,8 @@ export interface Config extends PublicAddress, StartupSecrets {
   readonly store: BucketConfig | undefined;
   /** The backup schedule. If undefined, Slipway creates backups only on request. */
   readonly backups: BackupConfig | undefined;
+  /** If set, backups record it, and the data that is restored from them is passive. */
+  readonly restoreWindowMs: number | undefined;
   /** The container engine. If undefined, deployments with an image cannot run on this machine. */
   readonly containers: ContainerSettings | undefined;
   /** Additional regions, each a namespace in a cluster. */
@@ -299,6 +301,11 @@ export const SLIPWAY_SETTINGS = {
     "--backup-keep N",
     `number of scheduled backups to keep; default: ${BACKUP_KEEP}`,
   ),
+  restoreWindow: durationSetting(
+    "--restore-window TIME",
+    "age of the oldest backup that you would restore; if set, restored data is passive until you run activate; default: none",
+    '"7d"',
+  ),
   ...ALERT_SETTINGS,
   pauseAutomation: switchSetting(
     "--pause-automation",
@@ -374,6 +381,7 @@ export function readSlipwayConfig(input: SettingFlags, environment: EnvVars, cwd
     previewTags: value("previewTags"),
     ...registryConfig(value, userWorkingDirectory(environment, cwd)),
     ...readBuckets(input, environment, cwd),
+    restoreWindowMs: value("restoreWindow"),
     containers: containersConfig(value, environment),
     kubernetes: clustersConfig(value("kubernetes"), regions, userWorkingDirectory(environment, cwd)),
     builds: buildsConfig(value, userWorkingDirectory(environment, cwd)),

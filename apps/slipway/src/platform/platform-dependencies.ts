@@ -18,7 +18,7 @@ import type { RoutePublisher } from "../proxy/route-publisher.ts";
 import type { ContainerManager } from "../runtimes/containers/containers.ts";
 import type { AppDirManager } from "../runtimes/files/app-folders.ts";
 import { openLocalRegions } from "../runtimes/local/open-regions.ts";
-import { KeyFileSecretCipher } from "../secrets/secret-encryption.ts";
+import type { KeyFileSecretCipher } from "../secrets/secret-encryption.ts";
 import { AppSourceProvider } from "../sources/app-source-provider.ts";
 import { GitRepositories } from "../sources/git-repositories.ts";
 import { RemoteCommits } from "../sources/remote-commits.ts";
@@ -26,7 +26,7 @@ import type { WorkflowDeps } from "../workflows/dependencies.ts";
 import { DesiredStatePublisher } from "../workflows/desired-state.ts";
 import { openAlertReceivers } from "./alert-settings.ts";
 import type { Config } from "./config.ts";
-import { openSlipwayDb, type DbOutageOptions } from "./database/open-database.ts";
+import type { DbOutageOptions } from "./database/open-database.ts";
 import { openArtifactStores, type ArtifactStores } from "./open-artifact-stores.ts";
 import { openBuilder } from "./open-builder.ts";
 import { openClusters } from "./open-clusters.ts";
@@ -66,13 +66,22 @@ export interface LeaderParts {
   readonly joinedDatabase: string | undefined;
   /** Lets interrupted workflows resume. */
   readonly startEngine: (services: readonly Servable[]) => Promise<Holdfast>;
+  /** The parts of the engine that work before `startEngine`. */
+  readonly waitingEngine: Pick<Holdfast, "cluster" | "close">;
+}
+
+/** The parts that both passive and active data need. */
+export interface StoredData extends Pick<LeaderParts, "database" | "secrets"> {
+  readonly leader: LeaderParts | undefined;
+  /** The number of processes from an earlier run that had to be killed. */
+  readonly leftovers: number;
 }
 
 /** Opens all parts of the machine, each in its own location in the data directory. */
 export async function openPlatformDeps(
   config: Config,
   events: PlatformCallbacks,
-  leader?: LeaderParts,
+  { database, secrets, leader }: StoredData,
 ): Promise<PlatformDeps> {
   const { dataDirectory: owner } = config;
   const clock = slipwaySystemClock;
@@ -81,8 +90,6 @@ export async function openPlatformDeps(
   await mkdir(workDirectory, { recursive: true });
 
   const leadership = leader?.leadership;
-  const database = leader?.database ?? (await openSlipwayDb(config, events));
-  const secrets = leader?.secrets ?? KeyFileSecretCipher.open(join(owner, "secrets.key"), config.secretsKey);
   const stores = await openArtifactStores(config, {
     database,
     secrets,

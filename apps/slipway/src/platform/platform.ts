@@ -7,6 +7,7 @@ import { inspectApp, requireBuildableApp } from "../builders/app-source.ts";
 import type { StartedParts } from "../connections/sync/dependencies.ts";
 import { GitPolling } from "../connections/sync/polling.ts";
 import { defineRepositoryObject } from "../connections/sync/repository.ts";
+import { saveRestoreWindowMs } from "../database/restore-records.ts";
 import type { ImageResolver } from "../images/image-service.ts";
 import type { DataFormatStatus, ReplicaStatus } from "../model/replica-status.ts";
 import type { ProjectScope } from "../model/token-scope.ts";
@@ -21,7 +22,6 @@ import { SlipwayOperations } from "../operations/operations.ts";
 import { ScheduleReconciler } from "../operations/schedules/schedule-reconciler.ts";
 import { openTrafficStats, type TrafficStats } from "../operations/traffic.ts";
 import type { SlipwayViewReader } from "../operations/views.ts";
-import { killOrphans } from "../processes/orphans.ts";
 import type { GitRepositories } from "../sources/git-repositories.ts";
 import { defineSlipwayServices, listSlipwayServices } from "../workflows/services.ts";
 import { finishRestore } from "./backup/after-restore.ts";
@@ -29,7 +29,7 @@ import { BackupScheduler } from "./backup/backup-schedule.ts";
 import { OnlineBackups } from "./backup/online-backups.ts";
 import { removeBackupStatus } from "./backup/status-file.ts";
 import type { Config } from "./config.ts";
-import { deleteLifelineFiles, resumePausedApps } from "./detached-processes.ts";
+import { deleteLifelineFiles } from "./detached-processes.ts";
 import { engineOptions } from "./engine-options.ts";
 import { slipwayCommandName } from "./installation.ts";
 import {
@@ -37,6 +37,7 @@ import {
   type LeaderParts,
   type PlatformDeps,
   type PlatformCallbacks,
+  type StoredData,
 } from "./platform-dependencies.ts";
 import { urlOfHost } from "./public-address.ts";
 import { ReplicaUpgrade } from "./replicas/replica-upgrade.ts";
@@ -70,6 +71,7 @@ export class Platform extends SlipwayOperations {
   readonly #upgrade: ReplicaUpgrade | undefined;
   readonly #program: string;
   readonly #publicProxy: Config["publicProxy"];
+  readonly #restoreWindowMs: number | undefined;
   readonly #schedule: BackupScheduler | undefined;
   readonly #scheduledCommands: ScheduleReconciler;
   readonly #maintenance: MaintenanceLoop;
@@ -97,6 +99,7 @@ export class Platform extends SlipwayOperations {
       parts.engine.cluster && new ReplicaUpgrade({ ...deps, cluster: parts.engine.cluster, onWarning });
     this.#program = slipwayCommandName(parts.config.environment);
     this.#publicProxy = parts.config.publicProxy;
+    this.#restoreWindowMs = parts.config.restoreWindowMs;
     this.#scheduledCommands = new ScheduleReconciler(deps, onWarning);
     this.#maintenance = new MaintenanceLoop(deps, onWarning);
     this.#instanceEvents = new InstanceEventRecorder(deps, onWarning);
@@ -126,8 +129,9 @@ export class Platform extends SlipwayOperations {
     });
   }
 
-  /** Recovers state and resumes interrupted work. The caller must hold the data directory's lock. */
-  static async open(config: Config, events: PlatformCallbacks, leader?: LeaderParts): Promise<Platform> {
+  /** Recovers state and resumes interrupted work. The data must be active: see `PassivePlatform`. */
+  static async open(config: Config, events: PlatformCallbacks, stored: StoredData): Promise<Platform> {
+    const { leader, leftovers } = stored;
     const { backups, dataDirectory, environment } = config;
     const schedule =
       backups &&
@@ -140,14 +144,13 @@ export class Platform extends SlipwayOperations {
       });
     if (schedule === undefined) removeBackupStatus(dataDirectory);
 
-    // 1. Kill processes left over from an earlier run, so that they cannot modify the files that the following steps read.
-    const leftovers = killOrphans(config.dataDirectory);
-    resumePausedApps(config.dataDirectory);
-    const machine = await openPlatformDeps(config, events, leader);
+    // 1. Open the machine, and bring the stored data up to date.
+    const machine = await openPlatformDeps(config, events, stored);
     const upgrade = await upgradeLegacyDataDir(machine);
     if (upgrade !== undefined) events.onWarning(upgrade);
     await finishRestore(machine, events.onWarning);
     await reconcileAlertCursors(machine);
+    await saveRestoreWindowMs(machine.database, config.restoreWindowMs);
 
     // 2. The machine is ready, so interrupted workflows can resume.
     const services = defineSlipwayServices(machine);
@@ -205,6 +208,7 @@ export class Platform extends SlipwayOperations {
         dataDirectory,
         program: this.#program,
         backups: this.#schedule?.status,
+        restoreWindowMs: this.#restoreWindowMs,
         replica: this.#leader && {
           role,
           leader: this.#leader.address,

@@ -2,6 +2,7 @@ import { createReadStream, existsSync, rmSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
+import { formatDuration } from "@holdfast/sdk/v1";
 import type { PackedBackup } from "@holdfast/server";
 import { escapeLine } from "@holdfast/ui/text";
 import { Argument, type Command } from "commander";
@@ -197,7 +198,11 @@ export async function isBackupArgument({ caller }: SlipwayCli, input: string): P
   }
 }
 
-export async function restoreBackupFile(context: SlipwayCli, argument: string): Promise<void> {
+export async function restoreBackupFile(
+  context: SlipwayCli,
+  argument: string,
+  { activate }: { readonly activate: boolean },
+): Promise<void> {
   const { options, caller } = context;
   if (explicitServerUrl(options, caller.environment) !== undefined)
     throw new UsageError(
@@ -207,9 +212,14 @@ export async function restoreBackupFile(context: SlipwayCli, argument: string): 
   const directory = resolveDataDir(options, caller.environment, caller.folder);
   const { restoreDataDir } = await import("../../platform/backup/restore.ts");
   const manifest = await withBackupError("restore_failed", "Nothing was restored", () =>
-    restoreDataDir(directory, input),
+    restoreDataDir(directory, input, { activate }),
   );
-  const { time, projects, lacks } = manifest;
+  const { time, projects, lacks, restoreWindowMs } = manifest;
+  const isPassive = restoreWindowMs !== undefined && !activate;
+  if (restoreWindowMs !== undefined && Date.now() - Date.parse(time) > restoreWindowMs)
+    context.warn(
+      `The backup is from ${time}, which is outside its restore window of ${formatDuration(restoreWindowMs)}. All later changes are lost, so check whether a newer backup exists.`,
+    );
   const deletions = projects.flatMap(({ name, dueAt }) =>
     dueAt === undefined
       ? []
@@ -219,15 +229,22 @@ export async function restoreBackupFile(context: SlipwayCli, argument: string): 
     await import("../../platform/backup/stored-automation.ts");
   const automation = await readRestoredAutomation(directory);
   const active = automationLines(automation).map((line) => `  ${escapeLine(line)}`);
-  context.result({ restored: input.name, directory, time, projects, lacks, automation }, () =>
+  const heading = isPassive ? "An activation would start these" : automationHeading(false);
+  const result = { restored: input.name, directory, time, projects, lacks, automation };
+  context.result({ ...result, isPassive, restoreWindowMs }, () =>
     [
       `Restored ${projectsText(manifest)} as of ${time} to ${directory}.`,
       ...lacksText(manifest),
       ...deletions,
-      ...(active.length === 0 ? [] : [`${automationHeading(false)}:`, ...active]),
+      ...(active.length === 0 ? [] : [`${heading}:`, ...active]),
       hasSharedLog(context)
         ? `To move the data to replicas with two empty databases, run: ${context.command("move-to-replicas")}`
         : `Start Slipway with the same options as the original server: ${context.command("serve")}`,
+      ...(isPassive
+        ? [
+            `The data is passive: Slipway will run nothing and reject changes. Once it has started and the original server is stopped, run: ${context.command("activate")}`,
+          ]
+        : []),
     ].join("\n"),
   );
 }

@@ -4,12 +4,14 @@ import { createServer } from "node:http";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
 
+import { formatDuration } from "@holdfast/sdk/v1";
 import type { Command } from "commander";
 
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
 import type { BackupStatus } from "../../model/backup-status.ts";
 import { errorSummary } from "../../model/error-messages.ts";
 import { missingRegionText, unavailableWorkersText } from "../../model/missing-regions.ts";
+import { passiveText } from "../../model/passive-status.ts";
 import { replicaStatusText } from "../../model/replica-status.ts";
 import { unexpectedStopText } from "../../model/unexpected-stop.ts";
 import { tryListenOnPort } from "../../network/listen.ts";
@@ -119,7 +121,9 @@ async function runChecks(context: SlipwayCli, config: Config): Promise<readonly 
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
     ...(await checkExternalServices(config)),
-    ...(isRunning ? await regionProblems(context, dataDirectory) : []),
+    ...(isRunning
+      ? await serverFindings(context, dataDirectory)
+      : [describeRestoreWindow(config.restoreWindowMs)]),
     ...(config.sharedLog === undefined ? await findBackups(dataDirectory) : []),
     isRunning
       ? { subject: "Slipway", isFine: true, text: describeProcess(run) }
@@ -161,13 +165,21 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
   return [{ subject, ...(await checkDatabase(config, isRunning)) }];
 }
 
-/** Only the running server knows whether the edge replicas have its routes, which regions it lacks, and what is stopped. */
-async function regionProblems({ caller }: SlipwayCli, data: string): Promise<readonly DoctorFinding[]> {
+/**
+ * Only the running server knows its restore window, whether the edge replicas have its routes, which regions it lacks, and
+ * what is stopped.
+ */
+async function serverFindings(context: SlipwayCli, data: string): Promise<readonly DoctorFinding[]> {
+  const { caller } = context;
   try {
     // All findings describe the server on this data directory, so use that server's own URL and token. The user's URL and
     // token may belong to another server.
     const { client } = findSlipwayServer({ data }, {}, caller.folder);
-    const { regions, replica, backups } = await client.withoutRetries().machine();
+    const { regions, replica, backups, passive, restoreWindowMs } = await client.withoutRetries().machine();
+    const restores =
+      passive === undefined
+        ? describeRestoreWindow(restoreWindowMs)
+        : { subject: "restores", isFine: false, text: passiveText(context.command("activate")) };
     const replicated =
       replica === undefined
         ? []
@@ -193,7 +205,7 @@ async function regionProblems({ caller }: SlipwayCli, data: string): Promise<rea
           ? [{ subject: "deployment", isFine: false, text: unexpectedStopText(live) }]
           : []),
       ]);
-    return [...replicated, ...lagging, ...unserved];
+    return [...replicated, ...lagging, ...unserved, restores];
   } catch (error) {
     // The process holds the data directory but has no API, because it is starting or running an offline backup or restore.
     if (error instanceof NotRunningError)
@@ -206,6 +218,20 @@ async function regionProblems({ caller }: SlipwayCli, data: string): Promise<rea
 async function findBackups(dataDirectory: string): Promise<readonly DoctorFinding[]> {
   const { readBackupStatus } = await import("../../platform/backup/status-file.ts");
   return describeBackups(readBackupStatus(dataDirectory));
+}
+
+function describeRestoreWindow(ms: number | undefined): DoctorFinding {
+  const subject = "restores";
+  if (ms !== undefined)
+    return {
+      subject,
+      isFine: true,
+      text: `restored data starts passive; the window is ${formatDuration(ms)}`,
+    };
+  return skipped(
+    subject,
+    "a restored copy would act as production. To make it start passive, set --restore-window, for example to 7d",
+  );
 }
 
 function describeBackups(status: BackupStatus | undefined): readonly DoctorFinding[] {

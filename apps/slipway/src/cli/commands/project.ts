@@ -62,13 +62,18 @@ export function addProjectCommands(program: Command, run: CliActionWrapper): voi
   program
     .command("restore")
     .argument("<project|file>")
+    .option("--activate", "activate the restored data immediately, even if the backup has a restore window")
     .summary("restore a deleted project or a backup")
     .description(
-      "Given a project, cancel its scheduled deletion and restart its live deployments. Given a backup file or its s3:// URL, verify it and restore it to an empty data directory (--data). The live deployments restart when Slipway next starts on that directory.",
+      "Given a project, cancel its scheduled deletion and restart its live deployments. Given a backup file or its s3:// URL, verify it and restore it to an empty data directory (--data). The live deployments restart when Slipway next starts on that directory. If the backup has a restore window, they also wait for the activate command.",
     )
     .action(
-      run(async (context, what: string) => {
-        if (await isBackupArgument(context, what)) return restoreBackupFile(context, what);
+      run(async (context, what: string, { activate = false }: { readonly activate?: boolean }) => {
+        if (await isBackupArgument(context, what)) return restoreBackupFile(context, what, { activate });
+        if (activate)
+          throw new UsageError(
+            `--activate applies only to a backup. To restore the project ${what}, omit it.`,
+          );
         await context.client.restoreProject(what);
         context.result({ restored: what }, () => `${what} was restored. Its live deployments are starting.`);
       }),

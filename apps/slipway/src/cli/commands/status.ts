@@ -7,6 +7,7 @@ import { renderTerminalLine } from "../../builders/build-log.ts";
 import { alertReceiverText } from "../../model/alert-status.ts";
 import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { formatInstanceFailure } from "../../model/instance-failure.ts";
+import { passiveText } from "../../model/passive-status.ts";
 import { resolveListedEnvironmentName } from "../../model/preview-name.ts";
 import { dataFormatText, replicaStatusText } from "../../model/replica-status.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
@@ -99,7 +100,8 @@ async function readOverview({ client }: SlipwayCli, env = "") {
 async function showAll(context: SlipwayCli, env: string | undefined): Promise<void> {
   const { options, caller, client } = context;
   const { projects, status, isSelected } = await readOverview(context, env);
-  const { alerts, backups, regions, replica } = await client.machine();
+  const { alerts, backups, regions, replica, passive } = await client.machine();
+  const passiveNote = passive && passiveText(context.command("activate"));
   const notes = new Set([
     ...regions.flatMap(({ name, edge }) => (edge?.problem === undefined ? [] : `${name}: ${edge.problem}.`)),
     ...projects.flatMap(({ environments }) => environments.flatMap((each) => each.notes ?? [])),
@@ -117,24 +119,25 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
     const repositories = connected.length === 0 ? undefined : connected;
     context.print(
       JSON.stringify(
-        { ...status, alerts, backups, replica, regionNotes, filesWarnings, repositories },
+        {
+          ...status,
+          passive: passive && { ...passive, message: passiveNote },
+          alerts,
+          backups,
+          replica,
+          regionNotes,
+          filesWarnings,
+          repositories,
+        },
         null,
         2,
       ),
     );
     return;
   }
+  if (passiveNote !== undefined) context.print(`${passiveNote}\n`);
   const now = Date.now();
-  const rows = projects.flatMap((project) =>
-    project.environments.map((environment) => [
-      project.name,
-      environment.name,
-      formatState(project, environment, now),
-      environment.live ?? "",
-      status.apps.find(({ app, environment: name }) => app === project.name && name === environment.name)
-        ?.url ?? "",
-    ]),
-  );
+  const rows = overviewRows(projects, status, now);
   context.print(
     rows.length === 0
       ? emptyOverviewText(context, env)
@@ -155,9 +158,31 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
     context.print(`\nFiles\n${files.map((text) => `  ${renderTerminalLine(text)}`).join("\n")}`);
   printSchedules(context, projects);
   printOutdatedEnvironments(context, projects);
-  const open = (await client.deployments({ status: DEPLOYING_STATUSES })).filter((each) =>
-    isSelected(each.project, each.environment),
+  const open = await client.deployments({ status: DEPLOYING_STATUSES });
+  printInFlight(
+    context,
+    open.filter((each) => isSelected(each.project, each.environment)),
   );
+}
+
+function overviewRows(
+  projects: readonly ProjectView[],
+  status: Awaited<ReturnType<typeof readOverview>>["status"],
+  now: number,
+): readonly (readonly string[])[] {
+  return projects.flatMap((project) =>
+    project.environments.map((environment) => [
+      project.name,
+      environment.name,
+      formatState(project, environment, now),
+      environment.live ?? "",
+      status.apps.find(({ app, environment: name }) => app === project.name && name === environment.name)
+        ?.url ?? "",
+    ]),
+  );
+}
+
+function printInFlight(context: SlipwayCli, open: readonly DeploymentView[]): void {
   const canaries = open.flatMap(({ id, canary }) => {
     const progress = canaryProgressText(canary);
     return progress === undefined ? [] : [`  ${id}: ${progress}`];
@@ -206,6 +231,7 @@ function formatState({ deletion }: ProjectView, environment: EnvironmentView, no
   if (deletion !== undefined) return `deletion due ${formatRelative(deletion.dueAt, now)}`;
   if (live === undefined) return "not live";
   if (isStopped) return "stopped";
+  if (environment.isPassive === true) return "not activated";
   if (environment.isStoppedUnexpectedly === true) return "stopped unexpectedly";
   if (awaited !== undefined) return "requests waiting";
   if (instances.trouble !== undefined) return formatInstanceFailure(instances.trouble);
@@ -227,6 +253,8 @@ async function showOne(context: SlipwayCli, arg: string, env: string | undefined
     return CliExitCode.failed;
   }
   const detail = await context.client.deployment(id);
+  if ((await context.client.machine()).passive !== undefined)
+    context.warn(passiveText(context.command("activate")));
   const url = await environmentUrl(context, detail);
   const info = {
     words: context.words,

@@ -56,6 +56,7 @@ const REMOTE: Readonly<Record<string, string>> = {
   "tokens remove": "token",
   delete: "<project> --yes",
   restore: "<project>",
+  activate: "--yes",
   "finish-upgrade": "--yes",
 };
 

@@ -1,4 +1,4 @@
-/** Adjusts the data at the first start after a restore. This finishes before the engine opens, and is idempotent. */
+/** Adjusts the data at the first active start after a restore. This finishes before the engine opens, and is idempotent. */
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";

@@ -45,6 +45,8 @@ export interface BackupManifest {
   readonly projects: readonly { readonly name: string; readonly dueAt?: number }[];
   /** Files that Slipway was not allowed to read. */
   readonly lacks: readonly string[];
+  /** The setting `restoreWindow`. If it is present, the restored data is passive. */
+  readonly restoreWindowMs?: number;
 }
 
 export interface BackupEntry<Name = string | Buffer> extends TarHeader<Name> {

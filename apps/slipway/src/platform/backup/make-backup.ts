@@ -13,6 +13,7 @@ import { SlipwayDb, openSqliteDialect, type DbReader } from "../../database/data
 import { BASE_DATA_FORMAT, migrationsOfFormat } from "../../database/migrations.ts";
 import { imagesInUse } from "../../database/pushed-images.ts";
 import { environmentsWithProject } from "../../database/queries.ts";
+import { readPassiveStatus, readRestoreWindowMs } from "../../database/restore-records.ts";
 import { ImageStore } from "../../images/image-store.ts";
 import { isFinalDeployStatus } from "../../model/deployment-status.ts";
 import type { BlobStore } from "../../model/interfaces/blobs.ts";
@@ -22,6 +23,7 @@ import { hasUsedBucket } from "../../storage/bucket-prefixes.ts";
 import { FolderBlobStore } from "../../storage/folder-blob-store.ts";
 import { USTAR_BLOCK_BYTES, tarPaddedSize } from "../../storage/tar-header.ts";
 import { importHolderFiles } from "../../storage/tree-holders.ts";
+import { BackupError } from "../backup-error.ts";
 import { SLIPWAY_DB } from "../database/database-location.ts";
 import { snapshotPersistentFiles } from "./application-files.ts";
 import { BACKUP_FORMAT, type BackupEntry, type BackupManifest, packSlipwayBackup } from "./backup-file.ts";
@@ -43,6 +45,8 @@ export interface SlipwayBackupSource {
   readonly blobs: BlobStore;
   /** Set for replicas, which have no such file: the contents of `secrets.key`. */
   readonly keyReference?: string | undefined;
+  /** Replaces the stored setting of the last start. */
+  readonly restoreWindowMs?: number | undefined;
   /** Writes the files `SLIPWAY_DB` and `ENGINE_BACKUP_FILE` to `scratch`, as of the same instant. */
   readonly cut: (scratch: string) => Promise<void>;
   readonly whileInPlace: AppDirManager["whileInPlace"];
@@ -75,6 +79,12 @@ export async function makeBackup(source: SlipwayBackupSource): Promise<SlipwayBa
   if (keyReference !== undefined)
     await writeFile(join(scratch, "secrets.key"), keyReference, { mode: 0o600 });
   const rows = await readRows(join(scratch, SLIPWAY_DB), files.dataDirectory);
+  if (rows.isPassive)
+    throw new BackupError(
+      "backup_failed",
+      "No backup was created: the data is passive, and has not changed since it was restored.\nUse the backup that you restored, or start Slipway and run: slipway activate",
+    );
+  const restoreWindowMs = source.restoreWindowMs ?? rows.restoreWindowMs;
 
   const parts = await snapshotOwn(files, scratch, rows);
   for (const { id, liveId } of rows.environments)
@@ -90,6 +100,7 @@ export async function makeBackup(source: SlipwayBackupSource): Promise<SlipwayBa
     bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0),
     projects: rows.projects.map(({ name, dueAt }) => (dueAt === null ? { name } : { name, dueAt })),
     lacks: parts.flatMap(({ lacks }) => lacks),
+    ...(restoreWindowMs !== undefined && { restoreWindowMs }),
   };
   async function* entries(): AsyncGenerator<BackupEntry> {
     for (const part of parts) yield* part.entries();
@@ -124,6 +135,8 @@ async function readRows(path: string, dataDirectory: string) {
   const { read } = database;
   return {
     migrations: database.migrations,
+    restoreWindowMs: await readRestoreWindowMs(read),
+    isPassive: (await readPassiveStatus(read)) !== undefined,
     holders: await read.selectFrom("treeHolder").selectAll().execute(),
     projects: await read
       .selectFrom("project")

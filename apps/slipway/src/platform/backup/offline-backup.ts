@@ -17,7 +17,7 @@ import { openSqliteReadSnapshot } from "./sqlite-copy.ts";
 
 /** Backs up a data directory while Slipway is not running. Slipway cannot start on it until the backup is disposed. */
 export async function backUpDataDir(config: Config): Promise<PackedBackup> {
-  const { dataDirectory } = config;
+  const { dataDirectory, restoreWindowMs } = config;
   requireUsableDataDir(dataDirectory);
   if (config.sharedLog !== undefined)
     throw new BackupError(
@@ -42,7 +42,13 @@ export async function backUpDataDir(config: Config): Promise<PackedBackup> {
     await writeFile(join(scratch, ENGINE_BACKUP_FILE), packed.contents);
   };
   const { bytes, contents } = stack.use(
-    await makeBackup({ dataDirectory, blobs, cut, whileInPlace: (_, work) => work(() => false) }),
+    await makeBackup({
+      dataDirectory,
+      blobs,
+      restoreWindowMs,
+      cut,
+      whileInPlace: (_, work) => work(() => false),
+    }),
   );
   const retained = stack.move();
   return { bytes, contents, [Symbol.asyncDispose]: () => retained.disposeAsync() };

@@ -11,7 +11,9 @@ import { join, resolve } from "node:path";
 
 import { BackupVersionError, restoreBackup, StoreFormatError } from "@holdfast/server";
 
+import { openSqliteDialect, SlipwayDb } from "../../database/database.ts";
 import { sqlMigrations } from "../../database/migrations.ts";
+import { markActive, markPassive } from "../../database/restore-records.ts";
 import { DS_STORE } from "../../storage/ds-store.ts";
 import { syncDirectory } from "../../storage/folder-blob-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
@@ -26,6 +28,8 @@ import { BackupUnpacker } from "./unpacker.ts";
 
 /** The top-level entries that a restore writes. */
 const PARTS = [SLIPWAY_DB, "engine", "secrets.key", "certificates", "uploads", "store", "git", "files"];
+/** The entries that an interrupted restore can leave. */
+const LEFTOVERS = [...PARTS, ...["-journal", "-wal", "-shm"].map((suffix) => SLIPWAY_DB + suffix)];
 /**
  * Entries that are ignored when checking whether the directory is empty. They come from the lock, the file system or the
  * operator's initial setup.
@@ -47,8 +51,15 @@ export async function checkBackup(input: RestoreSource): Promise<BackupManifest>
   return manifest;
 }
 
-/** Restores the backup. Throws `BackupError` or `DataLockedError`. A failed restore leaves no data in the directory. */
-export async function restoreDataDir(directory: string, input: RestoreSource): Promise<BackupManifest> {
+/**
+ * Restores the backup. If it has a restore window, the data is passive, unless `activate` is true. Throws `BackupError` or
+ * `DataLockedError`. A failed restore leaves no data in the directory.
+ */
+export async function restoreDataDir(
+  directory: string,
+  input: RestoreSource,
+  { activate }: { readonly activate: boolean },
+): Promise<BackupManifest> {
   requireEmpty(directory);
   const manifest = await checkBackup(input);
   const lock = lockDataDir(directory, { pid: process.pid, startedAt: new Date().toISOString() });
@@ -62,6 +73,7 @@ export async function restoreDataDir(directory: string, input: RestoreSource): P
       removeParts(directory);
       requireSpace(directory, manifest.bytes);
       await unpack(input, directory, manifest);
+      if (manifest.restoreWindowMs !== undefined) await storePassiveState(directory, manifest, activate);
     } catch (error) {
       removeParts(directory);
       rmSync(mark);
@@ -91,9 +103,24 @@ async function unpack(input: RestoreSource, directory: string, manifest: BackupM
   await unpacker.finish();
 }
 
+async function storePassiveState(
+  directory: string,
+  { time }: BackupManifest,
+  activate: boolean,
+): Promise<void> {
+  // Only a start migrates the rows.
+  await using database = await SlipwayDb.open(openSqliteDialect(join(directory, SLIPWAY_DB)), {
+    migrations: [],
+  });
+  await database.change(async (change) => {
+    await markPassive(change, { backupAt: Date.parse(time) });
+    if (activate) await markActive(change, "restore", Date.now());
+  });
+}
+
 function requireEmpty(directory: string): void {
   const names = existsSync(directory) ? readdirSync(directory) : [];
-  const allowed = names.includes(RESTORING_MARKER) ? [...NO_DATA, RESTORING_MARKER, ...PARTS] : NO_DATA;
+  const allowed = names.includes(RESTORING_MARKER) ? [...NO_DATA, RESTORING_MARKER, ...LEFTOVERS] : NO_DATA;
   const found = names.filter((name) => !allowed.includes(name));
   if (found.length === 0) return;
   const what = found.includes(SLIPWAY_DB)
@@ -125,7 +152,7 @@ function removeParts(directory: string): void {
     chmodSync(path, 0o700);
     for (const name of readdirSync(path, "buffer")) unlock(Buffer.concat([path, Buffer.from("/"), name]));
   };
-  for (const part of PARTS) {
+  for (const part of LEFTOVERS) {
     // Applications' directories may be read-only.
     unlock(Buffer.from(join(directory, part)));
     rmSync(join(directory, part), { recursive: true, force: true });

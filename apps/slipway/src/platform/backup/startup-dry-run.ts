@@ -19,9 +19,16 @@ import { SLIPWAY_DB } from "../database/database-location.ts";
 import { requireMatchingDbKind } from "../database/open-database.ts";
 import { requireUsableDataDir } from "../database/usable-data-dir.ts";
 import { openSqliteReadSnapshot } from "./sqlite-copy.ts";
-import { readStoredAutomation, type SelectRows, type StoredAutomation } from "./stored-automation.ts";
+import {
+  isStoredDataPassive,
+  readStoredAutomation,
+  type SelectRows,
+  type StoredAutomation,
+} from "./stored-automation.ts";
 
 export interface BackupStartupRehearsal extends Pick<Rehearsal, "lastRecordAt" | "invocations" | "problems"> {
+  /** If true, a start does none of the reported work until the data is activated. */
+  readonly isPassive: boolean;
   /** The deployments that are running or in flight. */
   readonly deployments: ReadonlyArray<{
     readonly project: string;
@@ -69,6 +76,7 @@ export async function dryRunStartup(config: Config): Promise<BackupStartupRehear
     lastRecordAt,
     invocations,
     problems,
+    isPassive: await isStoredDataPassive(select),
     deployments: (await select(DEPLOYMENTS)).map(({ project, environment, number, status }) => ({
       project: String(project),
       environment: String(environment),

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 
+import { SELECT_PASSIVE_RECORD } from "../../database/restore-records.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
 import type { GitConnection } from "../../model/git-connection.ts";
 import { parseRunPlan } from "../../model/run-plan.ts";
@@ -20,7 +21,7 @@ export interface StoredAutomation {
   }>;
 }
 
-/** Both features are newer than this migration. */
+/** These features are newer than this migration. */
 const MIGRATION = "SELECT name FROM kysely_migration WHERE name = '0016-named-records'";
 const CONNECTIONS = "SELECT value FROM named_record WHERE name LIKE 'git-connection/%'";
 const LIVE_PLANS =
@@ -40,6 +41,10 @@ export async function readStoredAutomation(select: SelectRows): Promise<StoredAu
       .map(({ name, cron }) => ({ project, environment, name, cron }));
   });
   return { repositories: urls.toSorted(), schedules };
+}
+
+export async function isStoredDataPassive(select: SelectRows): Promise<boolean> {
+  return (await select(MIGRATION)).length > 0 && (await select(SELECT_PASSIVE_RECORD)).length > 0;
 }
 
 export async function readRestoredAutomation(directory: string): Promise<StoredAutomation> {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { MysqlAddress } from "../../database/mysql/address.ts";
 import { AutocommitClient } from "../../database/mysql/autocommit-client.ts";
 import { DB_REPLICAS_TABLE } from "../../database/mysql/ownership.ts";
+import { SELECT_PASSIVE_RECORD } from "../../database/restore-records.ts";
 
 const POLL_MS = 250;
 
@@ -22,6 +23,8 @@ export class LeaderWatch {
   /** The last known leader. It stays set during an outage of the database. */
   leader: AnnouncedLeader | undefined = undefined;
   isDatabaseAvailable = true;
+  /** Undefined until the first read. Active data never becomes passive, so false is final. */
+  isPassive: boolean | undefined = undefined;
   readonly #address: MysqlAddress;
 
   constructor(address: MysqlAddress) {
@@ -39,6 +42,10 @@ export class LeaderWatch {
         ended = new AbortController();
       }
       this.leader = { term: Number(row["term"]), url: String(row["address"]), signal: ended.signal };
+      if (this.isPassive === false) continue;
+      // The table does not exist before the first leader has migrated a new database.
+      const records = await database.run(SELECT_PASSIVE_RECORD).catch(() => undefined);
+      if (records !== undefined) this.isPassive = records.length > 0;
     }
   }
 

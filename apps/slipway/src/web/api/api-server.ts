@@ -6,6 +6,7 @@ import { Hono, type Context } from "hono";
 import { DatabaseError } from "../../database/database-error.ts";
 import type { TokenRole, ProjectScope } from "../../model/token-scope.ts";
 import { listenerUrl, listenOnFreePort } from "../../network/listen.ts";
+import { passiveError } from "../../operations/dependencies.ts";
 import { AccessControl, unknownTokenError, ConnectionsByToken, type ApiCaller } from "./access.ts";
 import { slipwayDeploymentRoutes } from "./deployment-routes.ts";
 import { gitConnectionRoutes } from "./git-routes.ts";
@@ -55,12 +56,25 @@ export interface SlipwayApiOptions {
 /** Serves Slipway's HTTP API, including the legacy routes. */
 export class SlipwayApiServer {
   readonly #server: Server;
-  readonly #options: SlipwayApiOptions;
-  readonly #access: AccessControl;
   readonly #open = new ConnectionsByToken();
+  /** `serve` sets these three. */
+  #options!: SlipwayApiOptions;
+  #access!: AccessControl;
+  #app!: Hono<{ Bindings: HttpBindings }>;
   #port = 0;
 
   constructor(options: SlipwayApiOptions) {
+    this.serve(options);
+    const listener = getRequestListener((request, bindings) => this.#app.fetch(request, bindings), {
+      overrideGlobalObjects: false,
+    });
+    // The listener responds to every request, including on failure.
+    this.#server = createServer((request, response) => void listener(request, response));
+    this.#server.requestTimeout = API_REQUEST_MS;
+  }
+
+  /** Serves new requests with these options. The port and the open connections stay. */
+  serve(options: SlipwayApiOptions): void {
     this.#options = options;
     const { product, host, localToken } = options;
     this.#access = new AccessControl({
@@ -74,9 +88,11 @@ export class SlipwayApiServer {
     });
     product.tokens.onRemoval((id) => this.#open.closeAll(id));
     const app = new Hono<{ Bindings: HttpBindings }>();
+    const isPassive = product.passive !== undefined;
     for (const route of allSlipwayApiRoutes(product, this.#access)) {
       const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");
       app.on(route.method, path, (context) => {
+        if (isPassive && route.method !== "GET" && route.worksWhilePassive !== true) throw passiveError();
         const respond = (): Promise<Response> => this.#respond(route, context);
         // Probes do not need the database, and an upload needs it only when it is complete.
         return route.role === "none" ? respond() : this.#withDatabase(context.req.raw, respond);
@@ -84,6 +100,7 @@ export class SlipwayApiServer {
     }
     for (const old of SLIPWAY_LEGACY_ROUTES) {
       app.on(old.method, old.path, (context) => {
+        if (isPassive && old.method !== "GET") return toLegacyResponse(Promise.reject(passiveError()));
         const { raw } = context.req;
         const handle = (principal: ApiCaller): Promise<object> => old.handle(product, principal, raw);
         return this.#withDatabase(raw, () => toLegacyResponse(this.#admit(context, old).then(handle)));
@@ -97,10 +114,7 @@ export class SlipwayApiServer {
       );
     app.notFound(({ req }) => this.#servePage(req.raw));
     app.onError((error) => this.#reject(error));
-    const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
-    // The listener responds to every request, including on failure.
-    this.#server = createServer((request, response) => void listener(request, response));
-    this.#server.requestTimeout = API_REQUEST_MS;
+    this.#app = app;
   }
 
   /** Listens on the requested port, or on one of the following ports. Returns the URL. */

@@ -551,6 +551,11 @@ export class SlipwayClient {
     return this.#call("GET", "/v1/machine");
   }
 
+  /** Activates restored data that is passive. Resolves once Slipway accepts changes. */
+  activate(): Promise<{ readonly wasPassive: boolean }> {
+    return this.#call("POST", "/v1/activate", { isRepeatable: true });
+  }
+
   /** Starts the newest data format on replicas. A leader of release 0.6.0 responds with 404. */
   finishUpgrade(): Promise<DataFormatStatus> {
     return this.#call("POST", "/v1/upgrade/finish", { isRepeatable: true });

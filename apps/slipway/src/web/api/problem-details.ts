@@ -61,6 +61,7 @@ const REJECTION_STATUSES: Readonly<Record<RefusedError["code"], number>> = {
   release_outdated: 409,
   environment_changed: 409,
   name_taken: 409,
+  passive: 409,
   upgrade_blocked: 409,
   upgrade_unfinished: 409,
   project_denied: 403,

@@ -1,6 +1,7 @@
 import { parseDuration } from "@holdfast/sdk/v1";
 import { z } from "zod";
 
+import type { PassiveStatus } from "../../model/passive-status.ts";
 import type { TokenRole } from "../../model/token-scope.ts";
 import { readOnce } from "../../operations/idempotent-request.ts";
 import type { SlipwayOperations } from "../../operations/operations.ts";
@@ -39,6 +40,8 @@ export interface ApiRoute {
   readonly scope: RouteScopeCheck;
   /** Skips the protection against DNS rebinding, for a route with the role "none" that authenticates each request itself. */
   readonly acceptsAnyHost?: true;
+  /** A passive Slipway serves only GET routes and the routes with this flag. */
+  readonly worksWhilePassive?: true;
   readonly query?: z.ZodObject;
   /** The body's schema, or "bytes" if the route reads the raw body itself. */
   readonly body?: z.ZodType | "bytes";
@@ -79,7 +82,12 @@ export async function resolveEnvironmentId(
 
 /** Everything that the API exposes: the operations, plus the features that need a running Slipway. */
 export type ApiBackend = SlipwayOperations &
-  Pick<Platform, "acceptUpload" | "backups" | "urlOf" | "machine" | "finishUpgrade" | "deploy" | "traffic">;
+  Pick<Platform, "acceptUpload" | "urlOf" | "machine" | "finishUpgrade" | "deploy" | "traffic"> & {
+    readonly backups: Pick<Platform["backups"], "make">;
+    /** Both are present only on a `PassivePlatform`. */
+    readonly passive?: PassiveStatus;
+    activate?(actor: string): Promise<void>;
+  };
 
 const REASON_CHARACTERS_MAX = 1_000;
 const NAME_CHARACTERS_MAX = 191;

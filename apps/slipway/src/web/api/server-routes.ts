@@ -1,5 +1,6 @@
 import { z } from "zod";
 
+import { passiveText } from "../../model/passive-status.ts";
 import type { ReplicaStatus } from "../../model/replica-status.ts";
 import type { ProjectScope } from "../../model/token-scope.ts";
 import { sseResponse, type SseResponseEvent } from "./event-stream.ts";
@@ -49,6 +50,17 @@ export function slipwayServerRoutes(product: ApiBackend): readonly ApiRoute[] {
           "X-Slipway-Bytes": String(bytes),
         };
         return new Response(contents, { headers });
+      },
+    }),
+    apiRoute("POST", "/v1/activate", {
+      summary:
+        "Activates restored data that is passive, and responds once Slipway accepts changes. Does nothing if the data is active.",
+      role: "admin",
+      scope: "server",
+      worksWhilePassive: true,
+      handle: async ({ actor }) => {
+        await product.activate?.(actor);
+        return { wasPassive: product.passive !== undefined };
       },
     }),
     apiRoute("POST", "/v1/upgrade/finish", {
@@ -138,18 +150,25 @@ export function monitoringRoutes(product: ApiBackend): readonly ApiRoute[] {
     }),
     apiRoute("GET", "/readyz", {
       summary:
-        "Responds with 200 if Slipway accepts commands, and with 503 while its database is unavailable.",
+        "Responds with 200 if Slipway accepts commands, and with 503 while it is passive or its database is unavailable.",
       role: "none",
       scope: "none",
       query: z.strictObject({
-        exclude: z.literal("database").exactOptional().describe("Ignores an outage of the database."),
+        exclude: z
+          .literal("database")
+          .exactOptional()
+          .describe("Ignores an outage of the database, and the passive state."),
       }),
-      handle: ({ query }) =>
-        Promise.resolve(
-          query.exclude === undefined && product.presence.reason !== undefined
-            ? new Response("The database is unavailable.\n", { status: 503, headers: HEADERS })
-            : new Response("ok\n", { headers: HEADERS }),
-        ),
+      handle: ({ query }) => {
+        const respond = (status: number, text: string): Promise<Response> =>
+          Promise.resolve(new Response(`${text}\n`, { status, headers: HEADERS }));
+        const isStrict = query.exclude === undefined;
+        if (isStrict && product.presence.reason !== undefined)
+          return respond(503, "The database is unavailable.");
+        if (product.passive === undefined) return respond(200, "ok");
+        // A load balancer must keep routing to a passive server, or no client could activate it.
+        return respond(isStrict ? 503 : 200, passiveText());
+      },
     }),
     apiRoute("GET", "/metrics", {
       summary: "Returns metrics in the Prometheus text format.",

@@ -104,6 +104,7 @@ describe("a token that is limited to projects", () => {
       "GET /v1/traffic": [200],
       "GET /v1/machine": [200],
       "POST /v1/backups": [403],
+      "POST /v1/activate": [403],
       "POST /v1/upgrade/finish": [403],
       "GET /v1/audit": [200],
       "GET /v1/tokens": [403],

@@ -146,6 +146,7 @@ export function tokenRoutes({ tokens }: ApiBackend, access: AccessControl): read
     }),
     apiRoute("POST", "/v1/session", {
       summary: "Signs a browser in with a token and sets a session cookie.",
+      worksWhilePassive: true,
       role: "none",
       scope: "none",
       status: 204,
@@ -157,6 +158,7 @@ export function tokenRoutes({ tokens }: ApiBackend, access: AccessControl): read
     }),
     apiRoute("DELETE", "/v1/session", {
       summary: "Signs the browser out.",
+      worksWhilePassive: true,
       role: "none",
       scope: "none",
       status: 204,

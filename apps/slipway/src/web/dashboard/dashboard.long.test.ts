@@ -34,6 +34,19 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
+  test("names the command that activates passive data, until it is activated", async () => {
+    const page = await harness.open("/");
+    let passive: object | undefined = { backupAt: Date.now() };
+    const machine = await new SlipwayClient({ url: harness.url }).machine();
+    await page.route("**/v1/machine", (route) => route.fulfill({ json: { ...machine, passive } }));
+    await page.reload();
+    const command = page.getByRole("status").getByText("npx slipway activate");
+    await command.waitFor();
+    passive = undefined;
+    await command.waitFor({ state: "detached" });
+    await page.context().close();
+  });
+
   test("lists failures first, with the reason and a suggested fix", async () => {
     const { builder } = harness.world.deps;
     builder.failure = new TerminalError(HOSTILE, { code: "build_command_failed" });

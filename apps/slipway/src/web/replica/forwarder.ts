@@ -12,6 +12,7 @@ import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { passiveText } from "../../model/passive-status.ts";
 import { extractToken, PID_HEADER, rejectOtherProcess } from "../api/access.ts";
 import { API_REQUEST_MS } from "../api/api-server.ts";
 import { ApiError, toProblemDetails } from "../api/problem-details.ts";
@@ -39,6 +40,7 @@ export interface ForwarderOptions {
   readonly localToken: string;
   readonly target: () => ForwardTarget | undefined;
   readonly isReady: (ignoresDatabase: boolean) => boolean;
+  readonly isPassive?: () => boolean;
   /** Aborts when the replica begins to shut down. */
   readonly stopping: AbortSignal;
   readonly holdMs?: number;
@@ -70,9 +72,10 @@ export class ApiForwarder {
     const isRead = method === "GET" || method === "HEAD";
     this.#setOwnHeaders(response);
     if (isRead && (path === "/healthz" || path === "/readyz")) {
-      const isOk = path === "/healthz" || this.#options.isReady(query === "exclude=database");
-      response.writeHead(isOk ? 200 : 503, { "Content-Type": "text/plain", "Cache-Control": "no-store" });
-      response.end(isOk ? "ok\n" : "This replica is not ready.\n");
+      const [status, text] =
+        path === "/healthz" ? [200, "ok"] : this.#readiness(query === "exclude=database");
+      response.writeHead(status, { "Content-Type": "text/plain", "Cache-Control": "no-store" });
+      response.end(`${text}\n`);
       return;
     }
     rejectOtherProcess(headers[PID_HEADER]?.toString() ?? null);
@@ -98,6 +101,13 @@ export class ApiForwarder {
       this.#open.delete(response);
       if (isRepeatable) this.#bufferedBytes -= bytes;
     }
+  }
+
+  /** Follows the rules of a single server's `/readyz`. */
+  #readiness(ignoresDatabase: boolean): readonly [status: number, text: string] {
+    if (!this.#options.isReady(ignoresDatabase)) return [503, "This replica is not ready."];
+    if (this.#options.isPassive?.() !== true) return [200, "ok"];
+    return [ignoresDatabase ? 200 : 503, passiveText()];
   }
 
   #setOwnHeaders(response: ServerResponse): void {

@@ -95,6 +95,7 @@ export class Replica {
         this.#secrets !== undefined &&
         !stopping.aborted &&
         (ignoresDatabase || this.#watch.isDatabaseAvailable),
+      isPassive: () => this.#watch.isPassive === true,
     });
     stopping.addEventListener("abort", () => {
       setTimeout(() => this.#exit("The shutdown has timed out."), SHUTDOWN_MS).unref();
@@ -250,7 +251,7 @@ export class Replica {
       await engine.cluster?.whenLeader();
       return engine;
     };
-    return { ...parts, address, joinedDatabase: this.#joinedDatabase, startEngine };
+    return { ...parts, address, joinedDatabase: this.#joinedDatabase, startEngine, waitingEngine: engine };
   }
 
   /** Applies only to a standby. The engine would not replace a leader that is still waiting to open the database. */

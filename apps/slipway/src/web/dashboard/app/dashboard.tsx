@@ -48,6 +48,7 @@ import {
   type DashboardSession,
 } from "../session/session.ts";
 import { TokensPage } from "../tokens/tokens-page.tsx";
+import { PassiveNotice } from "./passive-notice.tsx";
 
 /** The number of recent deployments that are searched. */
 const SEARCHED = 200;
@@ -157,6 +158,7 @@ function Frame(): JSX.Element {
       onSignOut={hasToken ? end : undefined}
     >
       <Connection />
+      <PassiveNotice />
       <CurrentPage route={route} key={route.path.join("/")} />
     </AppShell>
   );

@@ -15,6 +15,7 @@ const VERBS: Readonly<Record<string, string>> = {
   delete: "deleted",
   restore: "restored",
   backup: "created a backup of",
+  activate: "activated",
   postpone: "postponed the deletion of",
   "canary promote": "promoted the canary",
   "canary pause": "paused the canary",
@@ -42,6 +43,7 @@ const DETAILS: Readonly<Record<string, (value: string, formatTime: (ms: number) 
   watch: (paths) => `watched paths: ${paths || "all"}`,
   previews: (mode) => `previews: ${mode}`,
   hasNewToken: (isNew) => (isNew === "true" ? "new token" : "stored token"),
+  backupAt: (time, formatTime) => `restored backup: ${formatTime(Number(time))}`,
   dueAt: (time, formatTime) => `permanent deletion: ${formatTime(Number(time))}`,
 };
 

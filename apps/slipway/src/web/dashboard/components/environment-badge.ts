@@ -13,6 +13,11 @@ const NEVER: EnvironmentStatus = {
   mark: "wait",
 };
 const STOPPED: EnvironmentStatus = { word: "Stopped", phrase: "is stopped", mark: "stopped" };
+const PASSIVE: EnvironmentStatus = {
+  word: "Not activated",
+  phrase: "starts when Slipway is activated",
+  mark: "pause",
+};
 const AWAITED: EnvironmentStatus = {
   word: "Requests are waiting for the next version",
   phrase: "is being replaced, and requests are waiting",
@@ -41,6 +46,7 @@ export function environmentBadge(environment: EnvironmentView): EnvironmentStatu
   const { all, healthy, trouble } = instances;
   if (live === undefined) return NEVER;
   if (isStopped) return STOPPED;
+  if (environment.isPassive === true) return PASSIVE;
   if (awaited !== undefined) return AWAITED;
   if (all === 0 && startFailure !== undefined) return FAILED;
   if (all === 0) return isStoppedUnexpectedly === true ? DOWN : ASLEEP;
