@@ -305,6 +305,11 @@ export const commandGroups: readonly CommandGroup[] = [
         () => import("./commands/backup.ts"),
       ),
       command("restore", "create a data directory from a backup", () => import("./commands/restore.ts")),
+      command(
+        "activate",
+        "resume work on restored data that is passive",
+        () => import("./commands/activate.ts"),
+      ),
       { name: "log", summary: "move data to or from a shared log", subcommands: log },
       { name: "partitions", summary: "add partitions to existing data", subcommands: partitions },
     ],

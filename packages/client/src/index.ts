@@ -59,6 +59,7 @@ export type {
   PauseRequest,
   QueueOptions,
   ResumeResponse,
+  ActivationResult,
   HealthInfo,
   Identity,
   IncidentDetail,

@@ -32,8 +32,15 @@ export type {
   EventTopicId,
 } from "./event-rows.ts";
 export { deriveRandomSeed, hashBytes, hashText } from "./hash.ts";
-export { afterRestore, RESTORE_DOCUMENT, type RestoreHistory } from "./restore-history.ts";
 export { currentCommitAnswers, openCommitQuestion } from "./records/commit-questions.ts";
+export {
+  afterRestore,
+  RESTORE_DOCUMENT,
+  type RestoreHistory,
+  restoreProtectionOf,
+  type RestoreProtection,
+  storedRestoreHistory,
+} from "./restore-history.ts";
 export { activeRestoreWindowMs, originOf } from "./rules/core/origins.ts";
 export { hashJson, matchesJsonHash } from "./json-hash.ts";
 export {

@@ -1,5 +1,7 @@
 /** The stored record of the restores that the data has been through. Every partition has it as a document. */
 
+import { documentRowKey, type Tables } from "./tables/tables.ts";
+
 export const RESTORE_DOCUMENT = "restore/history";
 
 /** The number of earlier timelines that are remembered. The commits of a forgotten one would count as lost. */
@@ -18,6 +20,30 @@ export type RestoreHistory = {
   /** Set if the restore itself has activated the data. The first start then replaces `activatedAt` with its own time. */
   readonly awaitsFirstStart?: true;
 };
+
+/** Returns undefined if the data has never been restored. */
+export function storedRestoreHistory({ documents }: Tables): RestoreHistory | undefined {
+  const text = documents.get(documentRowKey(RESTORE_DOCUMENT))?.text;
+  return text === undefined ? undefined : (JSON.parse(text) as RestoreHistory);
+}
+
+/** What a backup's manifest says about the protection of its data. */
+export type RestoreProtection = {
+  /** Absent if the data has no restore window. */
+  readonly restoreWindowMs?: number;
+  /** Set if the data is a passive copy: the time of the backup that it came from, in ISO 8601 format. */
+  readonly restoredFrom?: string;
+};
+
+export function restoreProtectionOf(tables: Tables): RestoreProtection {
+  const { restoreWindowMs = 0 } = tables.settings;
+  const history = storedRestoreHistory(tables);
+  const isPassive = history !== undefined && history.activatedAt === undefined;
+  return {
+    ...(restoreWindowMs > 0 && { restoreWindowMs }),
+    ...(isPassive && { restoredFrom: new Date(history.backupAt).toISOString() }),
+  };
+}
 
 /** Returns the history of data that is restored at `now`. The timeline differs from that of every other restore of the backup. */
 export function afterRestore(

@@ -78,6 +78,7 @@ export type {
   ClusterMemberInfo,
   ClusterPartitionInfo,
   ClusterServerInfo,
+  ActivationResult,
   PendingUpgrade,
   ConfigEntryInfo,
   StorageUsage,

@@ -29,3 +29,4 @@ export {
 } from "./admin/operations/backup/backup-location.ts";
 export { AwsCredentialsError } from "./admin/operations/aws/credentials.ts";
 export { S3Error } from "./admin/operations/backup/s3.ts";
+export { restoreWithReport } from "./hosts/standalone/restore-report.ts";

@@ -28,6 +28,7 @@ import {
   type PartitionLinkSnapshot,
   decodeRecords,
   RecordVersionError,
+  restoreProtectionOf,
   StateMachine,
   Tables,
   type StoreReader,
@@ -78,6 +79,10 @@ export type DataDirectoryReport = {
   readonly log: LogInspection | undefined;
   /** Undefined if the tables could not be built because of damage. */
   readonly tables: TableCheckReport | undefined;
+  /** The recorded restore window in ms, or 0 if there is none. Absent if the tables could not be built. */
+  readonly restoreWindowMs?: number;
+  /** True if the data is a copy that has not been activated. Absent if the tables could not be built. */
+  readonly isPassive?: boolean;
   /** All problems, worst first. If empty, nothing that was acknowledged is lost. */
   readonly problems: readonly string[];
   /** Set if the data has several partitions. `tables` and `problems` then cover all of them, and `store` and `log` describe the first. */
@@ -116,9 +121,16 @@ export async function inspectDirectoryWithTables(
   validateDataPaths(directory);
   requirePartitionLayoutFile(directory);
   const layout = readLayoutFile(directory);
-  return layout === undefined
-    ? inspectPartition(directory, onTables)
-    : inspectPartitions(directory, layout, onTables);
+  let protection: Pick<DataDirectoryReport, "restoreWindowMs" | "isPassive"> = {};
+  const read = (tables: Tables): void => {
+    const { restoreWindowMs = 0, restoredFrom } = restoreProtectionOf(tables);
+    protection = { restoreWindowMs, isPassive: protection.isPassive === true || restoredFrom !== undefined };
+    onTables?.(tables);
+  };
+  const report = await (layout === undefined
+    ? inspectPartition(directory, read)
+    : inspectPartitions(directory, layout, read));
+  return { ...report, ...protection };
 }
 
 async function inspectPartitions(

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { formatBytes, escapeLine } from "@holdfast/protocol";
+import { formatBytes, formatDuration, escapeLine } from "@holdfast/protocol";
 import { inspectDataDirectory, type DataDirectoryReport } from "@holdfast/server";
 import { CHECKPOINT_FILE, isS3Address, listReplacedCopies, restoreBackup } from "@holdfast/server/backup";
 
@@ -95,7 +95,7 @@ function withReplacedCopies(error: unknown, directory: string): unknown {
 }
 
 function show(report: DataDirectoryReport, out: CliOutput): void {
-  const { directory, tables, inUseBy, problems } = report;
+  const { directory, tables, inUseBy, problems, restoreWindowMs, isPassive } = report;
   out.print(`${out.paint("bold", "Data directory")} ${escapeLine(directory)}`);
   out.print();
   out.fields([
@@ -106,6 +106,8 @@ function show(report: DataDirectoryReport, out: CliOutput): void {
     ["Journal entries", tables === undefined ? undefined : String(tables.journalEntries)],
     ["Objects", tables === undefined ? undefined : String(tables.objects)],
     ["Timers", tables === undefined ? undefined : String(tables.timers)],
+    ["Restore window", restoreWindowMs ? formatDuration(restoreWindowMs) : undefined],
+    ["Passive", isPassive ? "yes: a server runs nothing until you run holdfast activate" : undefined],
   ]);
   out.print();
   if (inUseBy !== undefined) {
@@ -116,6 +118,10 @@ function show(report: DataDirectoryReport, out: CliOutput): void {
   if (problems.length > 0) showProblems(report, out);
   else if (inUseBy === undefined) {
     out.print(out.paint("green", "No data was lost: every invocation is accounted for."));
+    if (restoreWindowMs === 0)
+      out.note(
+        "Recommendation: set backup.restoreWindow. Without it, a restore can repeat transactions and lose outbox rows, and a restored copy acts as production. See docs/operations/backup.md.",
+      );
   }
 }
 

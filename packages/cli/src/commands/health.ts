@@ -10,7 +10,7 @@ export const health: CliCommand = defineCommand({
   description:
     "The exit code is 0 if the server is healthy, 1 if it has a problem (such as an unreachable deployment that an invocation needs), and " +
     "5 if no server responds. The loss of the last follower and open incidents are shown but do not affect the exit code; use holdfast incidents for that. With --live, the exit code is 1 only if the process must be " +
-    "restarted. With --ready, it is 1 while the server is not accepting work, for example during startup or when its disk is full.",
+    "restarted. With --ready, it is 1 while the server is not accepting work, for example during startup, when its disk is full, or when its data is passive.",
   options: {
     live: { type: "boolean", help: "check only that the process is alive (liveness probe)" },
     ready: { type: "boolean", help: "check only that the server accepts work (readiness probe)" },
@@ -54,7 +54,8 @@ function isHealthy({ status, problems }: HealthInfo): boolean {
 }
 
 /** The report's `status` ignores problems outside the server, but the exit code does not. */
-function statusText({ status, problems }: HealthInfo): string {
+function statusText({ status, problems, isPassive }: HealthInfo): string {
+  if (status === "ok" && isPassive === true) return "passive";
   return status === "ok" && problems.length > 0
     ? `running, with ${countNoun(problems.length, "problem")}`
     : status;

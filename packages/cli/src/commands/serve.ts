@@ -134,13 +134,20 @@ function authenticationText({ values }: LoadedConfig): string {
 
 function announce(server: StartedServer, config: LoadedConfig, isNew: boolean, out: CliOutput): void {
   const { ingressUrl, adminUrl, data, cluster, recovery, pids } = server;
-  const { records, continued } = recovery;
+  const { records, continued, isPassive } = recovery;
   if (out.isJson) {
     const where = { ingressUrl, adminUrl, data, pid: process.pid, partitionPids: pids };
-    out.jsonLine({ event: "ready", ready: true, ...where, records, continued });
+    out.jsonLine({ event: "ready", ready: true, ...where, records, continued, isPassive });
     return;
   }
-  out.print(out.paint("green", "Holdfast is ready."));
+  if (isPassive === true)
+    out.print(
+      out.paint(
+        "yellow",
+        "Holdfast is passive, and only serves reads. Stop the original, and then run holdfast activate.",
+      ),
+    );
+  else out.print(out.paint("green", "Holdfast is ready."));
   out.fields([
     ["  Ingress", ingressUrl],
     ["  Admin", adminUrl],
@@ -250,6 +257,12 @@ function showRehearsal(report: Rehearsal, out: CliOutput): void {
     ["  Newest record", report.lastRecordAt],
     ["  Partitions", String(report.partitions)],
     ["  Overdue timers", String(report.overdueTimers)],
+    [
+      "  Passive",
+      report.isPassive
+        ? "yes: a start only serves reads, and does the following after holdfast activate"
+        : "no: a start acts as production",
+    ],
   ]);
   const sections = {
     "A start would take over these invocations": report.invocations.map(

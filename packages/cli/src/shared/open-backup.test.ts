@@ -6,12 +6,12 @@ import { test } from "node:test";
 import { BackupDirectory, backupName, packBackup, readBackupManifest } from "@holdfast/server/backup";
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { openBackup, requireSameInstallation } from "./open-backup.ts";
+import { openBackup, selectRestorableBackup } from "./open-backup.ts";
 
 test("no backup is selected from a location with several installations", async (t) => {
   const directory = temporaryDirectory(t);
   const open = async (source: string) => {
-    const { contents } = await openBackup(source, { directory }, requireSameInstallation);
+    const { contents } = await openBackup(source, { directory }, selectRestorableBackup);
     return (await readBackupManifest(contents)).position;
   };
   const write = (position: number, installation?: string) =>
@@ -43,11 +43,30 @@ test("no backup is selected from a location with several installations", async (
 
 test("a backup that cannot be read prevents the selection, unless it is archived", async () => {
   const check = (code) =>
-    requireSameInstallation(
+    selectRestorableBackup(
       { read: () => Promise.reject(Object.assign(new Error(code), { code })) },
       ["a.tar"],
       "",
     );
   await assert.rejects(check("AccessDenied"), { code: "AccessDenied" });
   await assert.doesNotReject(check("InvalidObjectState"));
+});
+
+test("the backup of a passive copy is restored only by its name", async (t) => {
+  const directory = temporaryDirectory(t);
+  const time = "2030-01-01T00:00:00Z";
+  const write = (position: number, about) =>
+    new BackupDirectory(directory).write(
+      backupName(position * 1_000),
+      packBackup({ version: "1", time, position, ...about }, []),
+    );
+  const open = async (source: string) => {
+    const { contents } = await openBackup(source, { directory }, selectRestorableBackup);
+    return (await readBackupManifest(contents)).position;
+  };
+  await write(2, { installation: "copy", restoredFrom: time });
+  await assert.rejects(open("."), { code: "backup-not-found", message: /only backups of passive copies/ });
+  await write(1, { installation: "production" });
+  assert.equal(await open("."), 1);
+  assert.equal(await open(backupName(2_000)), 2);
 });

@@ -14,6 +14,7 @@ import {
   type DeploymentInfo,
   type Duration,
   type FlowControl,
+  type ActivationResult,
   type HealthInfo,
   type MetricsFilter,
   type MetricsResponse,
@@ -229,6 +230,11 @@ export class AdminClient {
    */
   finishUpgrade(): Promise<ClusterInfo> {
     return this.#transport.exchange("POST", ["cluster", "finish-upgrade"], {});
+  }
+
+  /** Activates restored data, which then resumes all work. Stop the original first. Does nothing if the data is active. */
+  activate(): Promise<ActivationResult> {
+    return this.#transport.exchange("POST", ["activate"], {});
   }
 
   /** Returns all of the server's limits, such as the maximum input size, and the setting that controls each one. */

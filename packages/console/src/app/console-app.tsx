@@ -155,9 +155,15 @@ function ServerStatus({ health: { value, error } }: HealthProps): JSX.Element | 
 }
 
 /** Returns the most important status, and the section of the page that explains it. */
-function mainStatus({ status, problems, incidents }: HealthInfo): BadgeState & { readonly section: string } {
+function mainStatus({
+  status,
+  problems,
+  incidents,
+  isPassive,
+}: HealthInfo): BadgeState & { readonly section: string } {
   const { urgent = 0, canWait = 0, acknowledged = 0 } = incidents ?? {};
   if (status !== "ok") return { word: status, mark: "fail", section: "health" };
+  if (isPassive === true) return { word: "Passive copy", mark: "pause", section: "health" };
   if (urgent === 0 && problems.length > 0)
     return { word: countNoun(problems.length, "problem"), mark: "fail", section: "health" };
   // The header has room for the most important count only.

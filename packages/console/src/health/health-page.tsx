@@ -1,6 +1,12 @@
 /** The server's health page: log and checkpoint, disk and memory, versions, and non-default settings. */
 import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo } from "@holdfast/client";
-import { incidentCountsText, formatBytes, escapeLine, formatSetting } from "@holdfast/protocol";
+import {
+  incidentCountsText,
+  formatBytes,
+  formatDuration,
+  escapeLine,
+  formatSetting,
+} from "@holdfast/protocol";
 import {
   DetailList,
   hrefTo,
@@ -76,8 +82,9 @@ export function HealthPage({ query }: { readonly query: UiRoute["query"] }): JSX
 }
 
 /** Returns the summary. It only counts the problems, because the frame lists them above the heading on every page. */
-function summarize({ status, problems, incidents }: HealthInfo): string {
+function summarize({ status, problems, incidents, isPassive }: HealthInfo): string {
   if (status !== "ok") return `The server is ${status}`;
+  if (isPassive === true) return "The server is passive";
   const open = incidentCountsText(incidents);
   if (problems.length === 0)
     return open === undefined ? "The server is healthy" : `The server is running, with ${open}`;
@@ -127,7 +134,15 @@ function healthDetails(health: HealthInfo, leader: string | undefined, now: numb
     ["Batches since checkpoint", log && formatCount(log.durablePosition - log.checkpointPosition)],
     ["Running attempts", <a href={running}>{formatCount(runningAttempts)}</a>],
     ["Deployments", deployed],
+    ["Restore window", restoreWindowText(health.restoreWindowMs)],
   ];
+}
+
+function restoreWindowText(ms: number | undefined): string | undefined {
+  if (ms === undefined) return undefined;
+  return ms > 0
+    ? formatDuration(ms)
+    : "None. Set backup.restoreWindow, so that a restore neither repeats transactions nor loses outbox rows";
 }
 
 type DiskProps = { readonly disk: NonNullable<HealthInfo["disk"]>; readonly query: UiRoute["query"] };

@@ -56,7 +56,13 @@ const CALLERS_MAX = 100;
 const PRINCIPALS_MAX = 100_000;
 /** The server's documents that every part of a partition needs. */
 const SHARED_DOCUMENTS: ReadonlySet<string> = new Set(
-  ["ids-secret", "stream-tokens/secret", "incident-cursors/failed-undos"].map(documentRowKey),
+  [
+    "ids-secret",
+    "stream-tokens/secret",
+    "incident-cursors/failed-undos",
+    "restore/history",
+    "restore/secret",
+  ].map(documentRowKey),
 );
 /** The key prefixes of the incidents that operators see, with one partition and with several. */
 const INCIDENTS = documentRowKey("incidents/");

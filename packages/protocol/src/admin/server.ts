@@ -69,6 +69,10 @@ export type HealthInfo = {
    * not check for incidents.
    */
   readonly incidents?: IncidentCounts;
+  /** True while the data is a copy that has not been activated. `problems` then has the code `passive`. Older servers omit it. */
+  readonly isPassive?: boolean;
+  /** The setting `backup.restoreWindow` as the data records it, in ms. 0 if restores are not protected. Older servers omit it. */
+  readonly restoreWindowMs?: number;
   /** Includes problems outside the server, such as unreachable handlers. Those do not affect `status`. */
   readonly problems: ReadonlyArray<{
     readonly code: string;
@@ -87,6 +91,11 @@ export type HealthInfo = {
     /** The partition that does not respond or does not receive its messages. */
     readonly partition?: number;
   }>;
+};
+
+export type ActivationResult = {
+  /** False if the data was already active. */
+  readonly wasPassive: boolean;
 };
 
 /** The servers that share a log. */

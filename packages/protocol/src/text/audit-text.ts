@@ -3,6 +3,7 @@
 const PHRASES: ReadonlyMap<string, string> = new Map([
   ["acknowledge incident", "acknowledged the incident"],
   ["abandon-calls", "abandoned the calls of"],
+  ["activate data", "activated the data restored from"],
   ["backfill schedule", "backfilled the schedule"],
   ["cancel", "cancelled"],
   ["change deployment", "changed the deployment"],

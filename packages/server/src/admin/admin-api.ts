@@ -148,6 +148,7 @@ const ROUTES: readonly Row[] = [
   ["GET", "/audit", "viewer", listAuditLog],
   // A backup contains every payload, and the key that signs requests to handlers.
   ["GET", "/backup", "admin", getBackup],
+  ["POST", "/activate", "admin", server.activateRoute],
   ["GET", "/changes", "viewer", getChangeFeed],
   ["GET", "/deployments", "viewer", deployments.listDeploymentsRoute],
   ["POST", "/deployments", "operator", dualApiRegisterRoute],
@@ -313,7 +314,12 @@ export function createAdminApi(
       api = found.api;
       requireRole(identity, requiredRole(found.handler, query));
       // Some routes reach other systems before they propose a record.
-      if (engine.isPassive && isWriteRequest(method, segments)) throw new HoldfastError("passive");
+      if (
+        engine.isPassive &&
+        isWriteRequest(method, segments) &&
+        found.handler.handler !== server.activateRoute
+      )
+        throw new HoldfastError("passive");
       const requestEngine = isWriteRequest(method, segments)
         ? auditedEngine(engine, scope.audit, known, (entry) => settings.onAction?.(auditToLogEntry(entry)))
         : engine;

@@ -15,6 +15,7 @@ import { auditToLogEntry } from "./operations/access/operator-action-log.ts";
 import type { OperatorInfo } from "./operations/access/operator-auth.ts";
 import { auditedEngine } from "./operations/audit/audited-engine.ts";
 import { FIND_AUDIT_LINKS_RPC } from "./operations/audit/invocation-audit-links.ts";
+import { serveActivation } from "./operations/backup/activation.ts";
 import { FIND_BULK_MATCHES_RPC, RUN_BULK_SLICE_RPC } from "./operations/bulk/bulk-slice.ts";
 import { CALL_GRAPH_RPC, FIND_RESTART_EXCLUSION_RPC, READ_SENDS_RPC } from "./operations/bulk/call-graph.ts";
 import { READ_CALL_TREE_NODES_RPC, SEARCH_CALLEES_RPC } from "./operations/call-tree/call-tree.ts";
@@ -124,6 +125,7 @@ export function serveAdminProcedures(scope: AdminDeps & { readonly engine: Engin
   );
   serveRemoteReads(engine);
   serveCalleeRestarts(engine);
+  serveActivation(engine, settings.closing);
   partitions.serve(SQL_QUERY_ROWS_RPC, (request) =>
     request === undefined ? [] : exportPartitionQueryRows(engine, settings, request),
   );

@@ -63,3 +63,4 @@ export {
 export { WebhookQueueWorker } from "./webhook-queue-worker.ts";
 export { WEBHOOK_QUEUE_BYTES_MAX, WebhookQueue, type WebhookQueueEntry } from "./webhook-queue.ts";
 export { throwIfCancelWasLate } from "./late-cancel.ts";
+export { hasUsedOutbox } from "./outbox/claims.ts";

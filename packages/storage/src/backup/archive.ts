@@ -15,7 +15,7 @@
 
 import { createHash, type Hash } from "node:crypto";
 
-import type { PartitionLayout } from "@holdfast/engine";
+import type { PartitionLayout, RestoreProtection } from "@holdfast/engine";
 
 import { CHECKPOINT_FILE } from "../engine-data.ts";
 import {
@@ -40,7 +40,7 @@ const TAR_END_BYTES = 2 * TAR_BLOCK_BYTES;
 const PARTITION_PREFIX = /^partitions-1\/\d\d?\//;
 const SEGMENT_NAME = /^log\/\d{16}-\d{8,16}\.segment$/;
 
-export type BackupManifest = {
+export type BackupManifest = RestoreProtection & {
   readonly format: number;
   readonly version: string;
   /** The time of the backup, in ISO 8601 format. The backup contains everything that was acknowledged up to this time. */
@@ -50,6 +50,8 @@ export type BackupManifest = {
   readonly bytes: number;
   /** Set if the data has several partitions. */
   readonly layout?: PartitionLayout;
+  /** With stopped partitions, the engine time of their newest record. If they are a snapshot, the original ran on from there. */
+  readonly lastRecordAt?: number;
   /** Identifies the data directory or shared log that was backed up. Older versions did not record it. */
   readonly installation?: string | undefined;
 };

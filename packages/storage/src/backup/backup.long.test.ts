@@ -7,6 +7,7 @@ import {
   existsSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -16,11 +17,13 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
+import { storedRestoreHistory } from "@holdfast/engine";
 import { seededRandom, temporaryDirectory, until } from "@holdfast/testkit";
 
 import { openDataDirectory } from "../data-directory.ts";
 import { lockDirectory } from "../directory-lock.ts";
-import { inspectDataDirectory } from "../doctor.ts";
+import { inspectDataDirectory, inspectDirectoryWithTables } from "../doctor.ts";
+import { EmbeddedLog } from "../log/embedded-log.ts";
 import {
   BackupDamagedError,
   BackupVersionError,
@@ -104,6 +107,50 @@ for (const fixture of [
     assert.equal(statSync(restored).mode & 0o777, 0o700);
   });
 }
+
+test("stopped partitions are lost from their newest record on, however late they are backed up", async (t) => {
+  const times: number[] = [];
+  await inspectDirectoryWithTables(directoryOf(t, "10-partitions"), ({ meta }) => void times.push(meta.now));
+  const restored = join(temporaryDirectory(t), "restored");
+  await restoreBackup(streamOf(await backupOf(t, "10-partitions")), restored);
+  const earlier: unknown[] = [];
+  await inspectDirectoryWithTables(
+    restored,
+    (tables) => void earlier.push(storedRestoreHistory(tables)?.earlier),
+  );
+  assert.deepEqual(
+    earlier,
+    times.map(() => [[0, Math.max(...times)]]),
+  );
+});
+
+test("unreadable data is still restored, unless it should be passive", async (t) => {
+  const directory = directoryOf(t, "10-busy");
+  {
+    await using log = await EmbeddedLog.open({ dir: join(directory, "log") });
+    await log.append({ position: log.tail() + 1, payload: Buffer.alloc(9, 0xff) }, log.tail());
+  }
+  const names = [
+    "checkpoint.db",
+    ...readdirSync(join(directory, "log"))
+      .filter((name) => name.endsWith(".segment"))
+      .map((name) => `log/${name}`),
+  ];
+  const files = names.map((name) => {
+    const contents = readFileSync(join(directory, name));
+    return { name, bytes: contents.length, contents: [contents] };
+  });
+  const about = { version: "1", time: "2030-01-01T00:00:00Z", position: 1 };
+  const [notices, parent] = [[] as string[], temporaryDirectory(t)];
+  await restoreBackup(packBackup(about, files).contents, join(parent, "plain"), {
+    onNotice: (text) => notices.push(text),
+  });
+  assert.match(notices.join(), /cannot read all of their data/);
+  await assert.rejects(
+    restoreBackup(packBackup({ ...about, restoreWindowMs: 1 }, files).contents, join(parent, "protected")),
+  );
+  assert.deepEqual(readdirSync(parent), ["plain"]);
+});
 
 test("a damaged or truncated backup is rejected and leaves no files behind", async (t) => {
   const backup = await backupOf(t, "4");

@@ -6,10 +6,10 @@
 import { createReadStream, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
-import type { PartitionLayout } from "@holdfast/engine";
+import { type PartitionLayout, type RestoreProtection, restoreProtectionOf } from "@holdfast/engine";
 
 import { lockDirectory } from "../directory-lock.ts";
-import { inspectDataDirectory, type DataDirectoryReport } from "../doctor.ts";
+import { inspectDirectoryWithTables, type DataDirectoryReport } from "../doctor.ts";
 import { CHECKPOINT_FILE } from "../engine-data.ts";
 import { inspectLog } from "../log/inspect.ts";
 import { parseSegmentFileName } from "../log/segment.ts";
@@ -40,7 +40,12 @@ export async function backUpOffline(directory: string, version: string): Promise
     throw new Error(`There is no Holdfast data in ${directory}: log/ is missing`);
   // Fail early if a server is running. Without this check, the inspection would first read the whole directory.
   await (await lockDirectory(directory)).release();
-  const report = await inspectDataDirectory(directory);
+  let protection: RestoreProtection | undefined;
+  let lastRecordAt = 0;
+  const report = await inspectDirectoryWithTables(directory, (tables) => {
+    protection ??= restoreProtectionOf(tables);
+    lastRecordAt = Math.max(lastRecordAt, tables.meta.now);
+  });
   if ((report.partitions ?? [report]).some(isDamaged))
     throw new DirectoryDamagedError(`Cannot back up ${directory}. ${report.problems[0]}`);
   await using locks = new AsyncDisposableStack();
@@ -63,10 +68,12 @@ export async function backUpOffline(directory: string, version: string): Promise
   }
   // A running server creates its backups in partition 0.
   const installation = dataDirectoryFingerprint(paths[0] ?? directory);
-  const about = { version, time: new Date().toISOString(), position, installation };
+  const about = { version, time: new Date().toISOString(), position, installation, ...protection };
   const held = locks.move();
-  return packBackup(stored ? { ...about, layout: withoutGeneration(stored) } : about, files, () =>
-    held.disposeAsync(),
+  return packBackup(
+    stored ? { ...about, layout: withoutGeneration(stored), lastRecordAt } : about,
+    files,
+    () => held.disposeAsync(),
   );
 }
 

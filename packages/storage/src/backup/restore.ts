@@ -23,6 +23,7 @@ import {
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 
+import type { Tables } from "@holdfast/engine";
 import { STORE_VERSION_MIN } from "@holdfast/engine/versions";
 
 import { chownToDirectoryOwner, lockDirectory } from "../directory-lock.ts";
@@ -83,7 +84,9 @@ export type RestoreOptions = {
   readonly activate?: boolean | undefined;
   /** Called with the manifest before anything is written. */
   readonly onManifest?: (manifest: BackupManifest) => void;
-  /** Called when a store in an older format is migrated to the current one. */
+  /** Called with the tables of each partition, in order. They are valid only during the call. */
+  readonly onTables?: (tables: Tables) => void;
+  /** Called when a store in an older format is migrated to the current one, and if the data cannot be read. */
   readonly onNotice?: (message: string) => void;
 };
 
@@ -111,7 +114,7 @@ export async function restoreBackup(
     mkdirSync(work, { mode: DIRECTORY_MODE });
     const manifest = await unpackInto(work, stream, options);
     const skipped = options.keepPositions === true ? 0 : skippedSince(Date.parse(manifest.time));
-    const restore = { manifest, now: Date.now(), activate: options.activate === true };
+    const restore = { ...options, manifest, now: Date.now(), activate: options.activate === true };
     for (const path of restoreLayout(work, manifest)) {
       await skipPositions(path, skipped, options.keepPositions === true ? undefined : restore, options);
       fsyncPartitionDirectory(path);
@@ -236,8 +239,8 @@ function skippedSince(time: number): number {
 }
 
 /**
- * Shifts the positions of the store and of the log forward by `skipped`, and records the restore. Also migrates a store in an older format to the
- * current one.
+ * Shifts the positions of the store and of the log forward by `skipped`, and records the restore. Also migrates a store in an older
+ * format to the current one.
  */
 async function skipPositions(
   work: string,
@@ -264,7 +267,7 @@ async function skipPositions(
       throw new Error(`Cannot restore into ${dirname(work)}: the disk is full`);
     appending = [];
   };
-  const record = restore && new RestoreRecordBuilder(storeRowReader(store));
+  const record = restore && new RestoreRecordBuilder(storeRowReader(store), restore);
   if (existsSync(old)) {
     await using behind = await EmbeddedLog.open({ dir: old, minimumTail: from });
     for await (const { payload } of behind.read(from + 1)) {
@@ -272,7 +275,8 @@ async function skipPositions(
       if (append(payload) === APPENDED) await finish();
     }
   }
-  if (restore !== undefined && record !== undefined) append(record.build(restore));
+  const batch = record?.build();
+  if (batch !== undefined) append(batch);
   await finish();
   await log.close();
   await store.commit([], from + skipped);

@@ -67,9 +67,14 @@ async function replayDirectory(
     throw invalidLogCopy(`There is no data in ${data}`, "Restore a backup into the directory first.");
   // With existing data, this only compares the layout with the settings.
   if (hasPartitions(config)) configuredLayout(config);
-  const { inUseBy, problems, partitions } = await inspectDirectoryWithTables(data, onTables);
+  const {
+    inUseBy,
+    problems,
+    partitions,
+    isPassive = false,
+  } = await inspectDirectoryWithTables(data, onTables);
   if (inUseBy !== undefined) throw new DirectoryLockedError(data, undefined);
-  return { partitions: partitions?.length ?? 1, problems, warnings: [] };
+  return { partitions: partitions?.length ?? 1, isPassive, problems, warnings: [] };
 }
 
 function destinationsOf(values: Config): Rehearsal["destinations"] {

@@ -30,15 +30,18 @@ import {
   openEngineLog,
   storeReplicaLocation,
 } from "../../cluster/index.ts";
+import { isCopiedLog, isPassiveData } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "../standalone/config.ts";
 import { invalidLogCopy } from "../standalone/log-copy.ts";
 import { partitionConfig } from "../standalone/partition-config.ts";
 import { s3Options } from "../standalone/s3-options.ts";
 import { LogUnreachableError, openSharedLog, wrapBackendErrors } from "../standalone/shared-log-backend.ts";
-import { partitionCountError, requirePartitionLayout } from "../standalone/shared-log-setup.ts";
+import { partitionCountError, recallLogId, requirePartitionLayout } from "../standalone/shared-log-setup.ts";
 
 export type SharedLogRehearsalResult = {
   readonly partitions: number;
+  /** True if a start would only serve reads until the data is activated. */
+  readonly isPassive: boolean;
   /** Damage and inconsistencies in the data. */
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
@@ -59,6 +62,7 @@ export async function replaySharedLog(
   const marker = await readLogPartitionMarker(main);
   if (marker !== undefined) await requirePartitionLayout(main, marker, config);
   else if (count > 1) throw partitionCountError(1, count);
+  let isPassive = false;
   const problems: string[] = [];
   const warnings: string[] = [];
   const links = new Map<number, PartitionLinkSnapshot>();
@@ -70,6 +74,8 @@ export async function replaySharedLog(
       marker === undefined ? config : partitionConfig(config, { ...marker.layout, partition }, {});
     const { tables, tail } = await replay(entries, values, (text) => warnings.push(text), replica);
     onTables(tables);
+    const logId = (await recallLogId(entries)) ?? "";
+    isPassive ||= isPassiveData(tables) || isCopiedLog(tables, { logId, location: entries.location });
     problems.push(...verifyTables(tables).problems.map(({ subject, problem }) => `${subject} ${problem}`));
     links.set(partition, readPartitionLinks(tables));
     tails.set(entries, tail);
@@ -81,7 +87,7 @@ export async function replaySharedLog(
   if (grown.includes(true))
     warnings.push("A running server is writing to this log. A start would join its cluster");
   else if (marker !== undefined) problems.push(...checkLinkInvariants(marker.layout, links));
-  return { partitions: count, problems, warnings };
+  return { partitions: count, isPassive, problems, warnings };
 }
 
 async function replay(

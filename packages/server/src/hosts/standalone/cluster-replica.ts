@@ -422,7 +422,8 @@ export abstract class ClusterReplica implements ClusterAdmin {
     const expiryMs = termExpiryMs(this.#parts.values["cluster.takeOverAfter"]);
     const { logSlowAfterMs } = { ...defaultEngineLimits, ...options.limits };
     const limits = { ...options.limits, logSlowAfterMs: Math.min(logSlowAfterMs, expiryMs) };
-    const engine = await Engine.recover({ ...options, limits, onFailed: fail });
+    const logLocation = { logId: this.#parts.logId, location: this.#parts.entries.location };
+    const engine = await Engine.recover({ ...options, limits, logLocation, onFailed: fail });
     this.#engine = engine;
     const end = opened.move();
     const hooks = this.adoptEngine(engine, end);

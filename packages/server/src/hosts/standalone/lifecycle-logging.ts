@@ -31,7 +31,7 @@ export function logServerStarted(
     readonly data: string;
   },
 ): void {
-  const { wasCrash, records, continued, ingressUrl, adminUrl } = details;
+  const { wasCrash, isPassive, records, continued, ingressUrl, adminUrl } = details;
   const version = HOLDFAST_VERSION;
   const ms = Math.round(details.ms);
   const found =
@@ -39,8 +39,8 @@ export function logServerStarted(
       ? ""
       : `. Replayed ${records} ${records === 1 ? "record" : "records"} since the last checkpoint and resumed ${continued} running ${continued === 1 ? "invocation" : "invocations"}`;
   const message =
-    `Holdfast ${version} is ready${wasCrash === true ? " after a crash" : ""} (started in ${formatDuration(ms, 1)}): ` +
-    `ingress ${ingressUrl}, admin ${adminUrl}${found}`;
+    `Holdfast ${version} is ${isPassive === true ? "passive" : "ready"}${wasCrash === true ? " after a crash" : ""} (started in ${formatDuration(ms, 1)}): ` +
+    `ingress ${ingressUrl}, admin ${adminUrl}${found}${isPassive === true ? ". It only serves reads until you run holdfast activate" : ""}`;
   log.write("info", "started", message, { version, pid: process.pid, ...details, ms });
 }
 

@@ -35,5 +35,5 @@ export function linkMetrics(engine: Engine): readonly MetricSample[] {
 }
 
 function waitOf(engine: Engine, { oldestSentAt }: PartitionLinkState): number {
-  return oldestSentAt === 0 ? 0 : Math.max(0, engine.now() - oldestSentAt);
+  return oldestSentAt === 0 || engine.isPassive ? 0 : Math.max(0, engine.now() - oldestSentAt);
 }

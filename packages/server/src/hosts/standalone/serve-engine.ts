@@ -67,7 +67,7 @@ import { logAdminAction } from "./lifecycle-logging.ts";
 import { serverWideConfig } from "./partition-config.ts";
 import { linkMetrics } from "./partition-link-health.ts";
 import { watchServerProblems } from "./problem-watch.ts";
-import { ServerBackups } from "./server-backups.ts";
+import { ServerBackups, warnOfOldBackups } from "./server-backups.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
 export type ServeEngineDeps = {
@@ -173,6 +173,7 @@ export async function serveAdminApi(
   const backups = opened.adopt(new ServerBackups(engine, config, systemClock, cluster?.fencingId), (part) =>
     part.close(),
   );
+  engine.whenActive(() => warnOfOldBackups(engine.tables, values, log.warn));
   const consoleUrl = values["incidents.consoleUrl"].trim() || listeners.admin.server.url;
   const alerts = opened.adopt(createAlerts(engine, parts, consoleUrl), (part) => part.close());
   const watch = await watchServerProblems({ ...parts, engine, backups, alerts, cluster, values }, opened);

@@ -1,7 +1,7 @@
 /** Creates a server's backups, both for the admin API and on a schedule. */
 
-import { COORDINATOR_ID } from "@holdfast/engine";
-import { HoldfastError } from "@holdfast/protocol";
+import { COORDINATOR_ID, type Tables } from "@holdfast/engine";
+import { formatDuration, HoldfastError } from "@holdfast/protocol";
 import { dataDirectoryFingerprint, type PackedBackup } from "@holdfast/storage/backup";
 
 import {
@@ -107,4 +107,15 @@ export class ServerBackups {
     this.#scheduled?.close();
     this.#partitions?.close();
   }
+}
+
+/** The oldest scheduled backup reaches the age of `backup.keep` intervals just before it is removed. */
+export function warnOfOldBackups(tables: Tables, values: Config, warn: (message: string) => void): void {
+  const { restoreWindowMs = 0 } = tables.settings;
+  const ageMs = values["backup.interval"] * values["backup.keep"];
+  if (values["backup.to"] === "" || !tables.partitions.isCoordinator) return;
+  if (restoreWindowMs > 0 && ageMs > restoreWindowMs)
+    warn(
+      `Scheduled backups are kept for ${formatDuration(ageMs)}, but backup.restoreWindow is only ${formatDuration(restoreWindowMs)}. A restore of an older backup can repeat transactions and lose outbox rows. Increase backup.restoreWindow, or lower backup.keep`,
+    );
 }

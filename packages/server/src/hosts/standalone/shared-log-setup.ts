@@ -121,6 +121,12 @@ export function logFencingId(logId: string, { location }: SharedLogStore): strin
   return idOf(Buffer.from(`${logId} ${location}`));
 }
 
+/** Returns undefined if no server has used the log yet. */
+export async function recallLogId(entries: SharedLogStore): Promise<string | undefined> {
+  const secret = await entries.recall(SECRET);
+  return secret && idOf(secret);
+}
+
 function idOf(secret: Uint8Array): string {
   return hash("sha256", secret).slice(0, 16);
 }
@@ -152,8 +158,8 @@ export async function requirePartitionLogId(
   partition: number,
   id: string | undefined,
 ): Promise<void> {
-  const secret = await entries.recall(SECRET);
-  if (secret === undefined || idOf(secret) !== id) throw missingPartitionLogError(partition);
+  const stored = await recallLogId(entries);
+  if (stored === undefined || stored !== id) throw missingPartitionLogError(partition);
 }
 
 function missingPartitionLogError(partition: number): HoldfastError {

@@ -134,9 +134,10 @@ async function startPartitions(server: Server, opened: AsyncDisposableStack): Pr
   await Promise.all(
     partitions.map(async ({ number }) => replication?.gateway.peers.watchOf(number).next(LEADERS_MS)),
   );
-  const sum = (field: keyof RecoveryStats): number =>
+  const sum = (field: "records" | "continued"): number =>
     recoveries.reduce((total, each) => total + each[field], 0);
-  return { records: sum("records"), continued: sum("continued") };
+  const isPassive = recoveries.some((each) => each.isPassive === true);
+  return { records: sum("records"), continued: sum("continued"), ...(isPassive && { isPassive }) };
 }
 
 async function stopPartitions({ partitions, replication }: Server, ms: number): Promise<void> {

@@ -87,3 +87,7 @@ export class OutboxClaimIssuer {
     await this.#engine.propose({ kind: "keep-documents" }, [{ key, text }]);
   }
 }
+
+export function hasUsedOutbox(tables: EngineAccess["tables"]): boolean {
+  return readDocument(tables, ENGINE_ID) !== undefined;
+}

@@ -13,6 +13,7 @@ import type { RunIfLeader, DeploymentLink } from "../invoker/transport.ts";
 import type { CheckpointThresholds } from "../processor/checkpointer.ts";
 import type { CompletionWaiters } from "../processor/completion-waiters.ts";
 import type { InvocationIdSecret } from "../processor/id-secret.ts";
+import type { LogLocation } from "../restores/log-location.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";
 import type { StartCompatibilityCheck } from "./compatibility-gate.ts";
 import type { DeployedCode } from "./engine-access.ts";
@@ -88,6 +89,8 @@ export type EngineOptions = {
   readonly identity?: KeyObject;
   /** The ID by which handlers identify a log that several servers share. */
   readonly sharedLogId?: string;
+  /** Set for a shared log, so that a copy of it under another name starts passive. */
+  readonly logLocation?: LogLocation;
   /** The callers in this process that are already waiting for invocations to complete. Default: none. */
   readonly completions?: CompletionWaiters;
   /** Called for each record that is applied from the log, before its completions are announced. */

@@ -56,6 +56,7 @@ import type { RetentionSweeper } from "../processor/retention.ts";
 import type { StreamListener } from "../processor/stream-watchers.ts";
 import { Activation, PASSIVE_REASON } from "../restores/activation.ts";
 import { missingRepeatableIdSecret } from "../restores/repeatable-ids.ts";
+import { warnOfDelayedRestoreWindow } from "../restores/restore-history.ts";
 import { dueTimerRecords } from "../schedules/due-occurrences.ts";
 import { scheduleLintError } from "../schedules/schedule-lint.ts";
 import { InvocationTracer } from "../tracing/invocation-tracer.ts";
@@ -212,6 +213,7 @@ export class Engine implements EngineAccess {
       clock: options.clock,
       testClock: options.testClock,
       log: options.log,
+      logLocation: options.logLocation,
       store: options.store,
       settings: { ...settings, attemptsMax: limits.attemptsMax },
       checkpoints,
@@ -288,6 +290,7 @@ export class Engine implements EngineAccess {
       (keys) => dueTimerRecords(this, this.links?.timeouts.admit(keys) ?? keys),
       documents,
     );
+    warnOfDelayedRestoreWindow(this.tables, this.#options.onWarning);
     if (this.#options.testClock === undefined) this.#retention.start();
     this.#processor.afterDurable = () => this.#inFlightCounter.check();
     this.#inFlightCounter.check();

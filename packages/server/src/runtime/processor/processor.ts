@@ -25,6 +25,7 @@ import { formatDuration, HoldfastError, type Result } from "@holdfast/protocol";
 import { storeRowReader, type LogBatch, type CheckpointStore, type PartitionLog } from "@holdfast/storage";
 
 import { HandlerMeters, type MetricSample, toSample, type Clock } from "../../base/index.ts";
+import { copiedLogChange, isCopiedLog, locationChange, type LogLocation } from "../restores/log-location.ts";
 import { activationChanges, isPassiveData, withNeededRestoreWindow } from "../restores/restore-history.ts";
 import {
   chooseAppendUrgency,
@@ -63,6 +64,8 @@ export type RecoveryStats = {
   readonly records: number;
   /** The number of invocations that were running and got a new attempt. */
   readonly continued: number;
+  /** Set while the data is passive. */
+  readonly isPassive?: true;
 };
 
 export class PartitionProcessor {
@@ -203,21 +206,24 @@ export class PartitionProcessor {
 
   /** Prepares to append at the end of the log. Call this before the first proposal, because the log may have advanced. */
   takeOver(): void {
+    this.#isPassive = this.isPassive;
     this.#hasTakenOver = true;
-    this.#isPassive = isPassiveData(this.tables);
     this.#batcher.skipTo(this.#options.log.tail());
     this.clock.startAt(this.tables.meta.now);
   }
 
   get isPassive(): boolean {
-    return this.#hasTakenOver ? this.#isPassive : isPassiveData(this.tables);
+    if (this.#hasTakenOver) return this.#isPassive;
+    return isPassiveData(this.tables) || isCopiedLog(this.tables, this.#options.logLocation);
   }
 
   /** Serves reads of passive data until `start`. No timer fires, no attempt starts, and the recorded settings stay in force. */
   async startPassive(): Promise<void> {
     this.#watchStorage();
+    if (this.#options.log.isShared !== true) return;
     // The followers learn of the term from its first entry.
-    if (this.#options.log.isShared === true) await this.proposeOwn({ kind: "keep-documents" });
+    const changes = isPassiveData(this.tables) ? undefined : [copiedLogChange(this.tables, this.clock.now())];
+    await this.proposeOwn({ kind: "keep-documents" }, changes);
   }
 
   /** Damage before this call would have made recovery fail. */
@@ -265,6 +271,9 @@ export class PartitionProcessor {
       ...(running.length === 0 ? {} : { running: running.length }),
     };
     const changes = [...activationChanges(this.tables, now), ...documents];
+    const { logLocation } = this.#options;
+    if (logLocation !== undefined && (record.settings.restoreWindowMs ?? 0) > 0)
+      changes.push(locationChange(logLocation));
     const started = this.#proposeInternal(record, (done) =>
       this.submit(record, done, "urgent", changes.length === 0 ? undefined : changes),
     );
@@ -280,7 +289,7 @@ export class PartitionProcessor {
   }
 
   get recovery(): RecoveryStats {
-    return this.#recovery;
+    return this.isPassive ? { ...this.#recovery, isPassive: true } : this.#recovery;
   }
 
   get durablePosition(): number {
@@ -731,6 +740,7 @@ export type PartitionProcessorOptions = {
   readonly clock: Clock;
   readonly testClock?: Clock | undefined;
   readonly log: PartitionLog;
+  readonly logLocation?: LogLocation | undefined;
   readonly store: CheckpointStore;
   readonly settings: ApplySettings;
   readonly checkpoints: CheckpointThresholds;

@@ -1,6 +1,7 @@
 /** Reads the restores that the data has been through, which `restoreBackup` writes in every partition, and records the activation. */
 
 import {
+  activeRestoreWindowMs,
   type ApplySettings,
   type DocumentChange,
   documentRowKey,
@@ -51,4 +52,12 @@ export function withNeededRestoreWindow(
     `backup.restoreWindow is not set, but the restored data has a window of ${formatDuration(restoreWindowMs)}. It stays in force until that time has passed since the activation, so that lost transactions do not commit again. Set it to protect later restores too`,
   );
   return { ...settings, restoreWindowMs };
+}
+
+export function warnOfDelayedRestoreWindow(tables: Tables, onWarning: (message: string) => void): void {
+  const isDelayed = (tables.settings.restoreWindowMs ?? 0) > 0 && activeRestoreWindowMs(tables) === 0;
+  if (isDelayed && tables.partitions.isCoordinator)
+    onWarning(
+      "backup.restoreWindow does not protect transactions until the cluster has finished its upgrade. Run holdfast cluster to see what holds it back, and create a backup afterward",
+    );
 }

@@ -5,6 +5,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 
+import { restoreProtectionOf, type Tables } from "@holdfast/engine";
 import { HOLDFAST_VERSION, errorMessage, HoldfastError } from "@holdfast/protocol";
 import { CHECKPOINT_FILE, type CheckpointStore } from "@holdfast/storage";
 import { type BackupFile, packBackup, type PackedBackup } from "@holdfast/storage/backup";
@@ -18,7 +19,11 @@ export type BackupOptions = {
   readonly installation?: string | undefined;
 };
 
-export type BackupSourceEngine = { readonly store: CheckpointStore; checkpoint(): Promise<void> };
+export type BackupSourceEngine = {
+  readonly tables: Tables;
+  readonly store: CheckpointStore;
+  checkpoint(): Promise<void>;
+};
 
 /**
  * Returns a backup that is generated as it is read, and the log position that it reflects. Only one backup can be open at a
@@ -31,13 +36,14 @@ export async function createEngineBackup(
   const key = identityKeyBackupFiles(keyPath);
   // Take the timestamp before the checkpoint, so that the backup contains everything acknowledged up to that time.
   const time = new Date().toISOString();
+  const protection = restoreProtectionOf(engine.tables);
   const copy = await copyCheckpointStore(engine);
   const { appliedPosition: position, bytes } = copy;
   const files = [
     ...key,
     { name: CHECKPOINT_FILE, bytes, contents: throttleChunks(copy.contents, rateMax), sha256: copy.sha256 },
   ];
-  const manifest = { version: HOLDFAST_VERSION, time, position, installation };
+  const manifest = { version: HOLDFAST_VERSION, time, position, installation, ...protection };
   return { ...packBackup(manifest, files, copy.close), position };
 }
 

@@ -8,6 +8,7 @@
 
 import { randomUUID } from "node:crypto";
 
+import { restoreProtectionOf } from "@holdfast/engine";
 import { HOLDFAST_VERSION, errorMessage, HoldfastError, MINUTE } from "@holdfast/protocol";
 import { CHECKPOINT_FILE } from "@holdfast/storage";
 import { packBackup, backupEntryName, type BackupFile, type PackedBackup } from "@holdfast/storage/backup";
@@ -101,13 +102,14 @@ export class PartitionBackups {
     await this.#inAll(PREPARE, id);
     try {
       const time = new Date().toISOString();
+      const protection = restoreProtectionOf(this.#engine.tables);
       await this.#inAll(POSTPONE, id);
       const copies = await this.#inAll(OPEN, id);
       const stores = copies.map(({ bytes }, partition) => this.#storeFile(id, partition, bytes, rateMax));
       const position = Math.max(...copies.map(({ appliedPosition }) => appliedPosition));
       renewLater();
       return packBackup(
-        { version: HOLDFAST_VERSION, time, position, layout, installation },
+        { version: HOLDFAST_VERSION, time, position, layout, installation, ...protection },
         [...identityKeyBackupFiles(keyPath), ...stores],
         end,
       );

@@ -11,7 +11,7 @@ import {
   type ReloadingCertificate,
 } from "../../../base/index.ts";
 import type { WebhookQueueEntry, WebhookQueue } from "../../../ingress/index.ts";
-import type { EngineAccess } from "../../../runtime/index.ts";
+import { type EngineAccess, PASSIVE_REASON } from "../../../runtime/index.ts";
 import { unprotectedSdkWarnings } from "../deployments/unprotected-sdk.ts";
 
 /** The minimum clock offset that is reported, in milliseconds. Users are unlikely to notice a smaller offset. */
@@ -31,6 +31,8 @@ export function serverProblems(
   const { status, reason, deploymentsUnreachable, deploymentRefusals, clockAheadMs } = engine.health();
   const problems: ServerProblem[] =
     status === "ok" || reason === undefined ? [] : [{ code: status, message: reason }];
+  if (engine.isPassive)
+    problems.push({ code: "passive", message: `The server only serves reads, because ${PASSIVE_REASON}` });
   for (const id of deploymentsUnreachable) {
     const row = engine.tables.deployments.get(id);
     // An unreachable deployment without in-flight invocations is not a problem. It may be an old version that was shut down.

@@ -51,6 +51,7 @@ export async function gatherPartitionHealth(
       ...report?.info.partitions[0],
       id,
     })),
+    isPassive: infos.some(({ isPassive }) => isPassive === true),
     runningAttempts: sumBy(infos, ({ runningAttempts }) => runningAttempts),
     deployments: {
       total: own.deployments.total,

@@ -1,7 +1,8 @@
-/** The `/health`, `/counts`, `/metrics`, `/whoami`, `/limits` and `/config` routes. */
+/** The `/health`, `/counts`, `/metrics`, `/whoami`, `/limits`, `/config` and `/activate` routes. */
 
 import {
   HoldfastError,
+  type ActivationResult,
   type ClusterInfo,
   type ClusterServerInfo,
   type HealthInfo,
@@ -19,7 +20,9 @@ import {
   toIso,
   formatMetrics,
 } from "../../../base/index.ts";
-import { callAllPartitions } from "../../../runtime/index.ts";
+import { auditEntryWrite, callAllPartitions, readRestoreHistory } from "../../../runtime/index.ts";
+import { auditToLogEntry } from "../../operations/access/operator-action-log.ts";
+import { activateOtherPartitions } from "../../operations/backup/activation.ts";
 import { serverProblems, serverProblemMetrics } from "../../operations/health/server-problems.ts";
 import {
   gatherPartitionHealth,
@@ -80,6 +83,8 @@ export function localPartitionHealth({ engine, settings }: Sources): PartitionHe
     ...(engine.diskBudget === undefined ? {} : { data: engine.diskBudget.usage }),
     ...activePauseRules(engine.tables),
     ...(settings.incidents === undefined ? {} : { incidents: settings.incidents.counts() }),
+    isPassive: engine.isPassive,
+    restoreWindowMs: engine.tables.settings.restoreWindowMs ?? 0,
     problems: settings.problems?.() ?? serverProblems(engine),
   };
   return { info, unreachable };
@@ -138,6 +143,17 @@ export async function partitionMetrics({ engine, settings }: Sources): Promise<r
 export function sendMetrics(req: HttpRequest, res: HttpResponse, samples: readonly MetricSample[]): void {
   const format = negotiateMetricsFormat(req.headers.accept);
   sendBytes(res, 200, METRICS_CONTENT_TYPE[format], [Buffer.from(formatMetrics(samples, format))]);
+}
+
+export async function activateRoute(exchange: AdminRequest): Promise<AdminResponse> {
+  readQuery(exchange);
+  const { engine, audit, operator, settings } = exchange;
+  const target = toIso(readRestoreHistory(engine.tables)?.backupAt ?? 0);
+  const entry = audit.entryOf(operator, { action: "activate data", target });
+  const wasPassive = await engine.activate([auditEntryWrite(entry)]);
+  if (wasPassive) settings.onAction?.(auditToLogEntry(entry));
+  const body: ActivationResult = { wasPassive: (await activateOtherPartitions(engine)) || wasPassive };
+  return { body };
 }
 
 // The routes under `/cluster`, for servers that share a log.
