@@ -118,9 +118,9 @@ func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*o
 		return runStep(t.executeStep(t.Name, wire.RoleRepeatable, sqlbridge.Execution{}))
 	}
 	s := t.session
-	execution := sqlbridge.Execution{
-		Keys: s.keyring, Invocation: sqlbridge.Invocation{ID: s.start.InvocationID, Scope: s.start.Scope, Key: s.start.Key},
-	}
+	execution := sqlbridge.Execution{Keys: s.keyring, Invocation: sqlbridge.Invocation{
+		ID: s.start.InvocationID, Scope: s.start.Scope, Key: s.start.Key, Handler: s.handler.target.Service + "/" + s.handler.target.Handler,
+	}}
 	var history *sqlbridge.History
 	for range maxTickets {
 		op, err := runStep(t.issueStep(ticketPrefix+t.Name, wire.RoleTicket))
@@ -145,7 +145,7 @@ func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*o
 		}
 		if op, err = runStep(st); !isTicketUsed(err) {
 			t.release(ticket, err == nil)
-			if err == nil && undo != nil && !t.hasExecuted.Load() && t.mayBeLost() {
+			if err == nil && undo != nil && !t.hasExecuted.Load() && (t.mayBeLost() || t.KeyRetention > 0) {
 				s.undoChecks = append(s.undoChecks, func(ctx context.Context) error { return t.RequireNotUndone(ctx, execution) })
 			}
 			return op, err
@@ -154,8 +154,12 @@ func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*o
 	return nil, c.fail(t.lostTicketsError(maxTickets))
 }
 
-// isRecorded reports whether the commit gets a row in the commit history.
-func (t *transaction) isRecorded() bool { return t.session.received != nil }
+// isRecorded reports whether the commit gets a row in the commit history. A key that outlives the restore window
+// identifies the transaction better than a fingerprint does.
+func (t *transaction) isRecorded() bool {
+	r := t.session.received
+	return r != nil && t.KeyRetention.Milliseconds() < r.rules.WindowMs
+}
 
 // mayBeLost reports whether a restore may have lost a commit or an undo of the transaction.
 func (t *transaction) mayBeLost() bool {

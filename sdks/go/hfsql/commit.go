@@ -71,15 +71,42 @@ func (t *transaction) execute(ctx context.Context, e sqlbridge.Execution) (resul
 	}
 	switch {
 	case cause != nil && isLast:
-		return nil, &sqlbridge.Unverified{Message: fmt.Sprintf("%v; cannot check whether transaction %q was committed: %v", err, t.name, cause)}
+		return nil, t.unverifiedError(err, cause)
 	case state.isCommitted() || state.isTaken():
 		return t.committedResult(state, e.Keys, e.Ticket)
+	case !isLast || t.isUndo:
+		return nil, err
+	}
+	// A failure means "no effect", which is untrue if the key was committed with another ticket.
+	switch earlier, _, cause := t.readCommitRow(ctx, e); {
+	case sqlbridge.IsPause(cause):
+		return nil, cause
+	case cause != nil:
+		return nil, t.unverifiedError(err, cause)
+	case earlier.isCommitted:
+		return earlier.result, nil
 	}
 	return nil, err
 }
 
+func (t *transaction) unverifiedError(err, cause error) error {
+	return &sqlbridge.Unverified{Message: fmt.Sprintf("%v; cannot check whether transaction %q was committed: %v", err, t.name, cause)}
+}
+
+// requireNotUndone pauses the invocation if the database has an undo of a commit in the journal.
+func (t *transaction) requireNotUndone(ctx context.Context, e sqlbridge.Execution) error {
+	if err := t.requireKeyNotUndone(ctx, e); err != nil {
+		return err
+	}
+	return t.requireNoLostUndo(ctx, e)
+}
+
 func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result []byte, err error) {
 	history, err := t.db.openHistory(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	keyRow, err := t.openCommitRow(ctx, e)
 	if err != nil {
 		return nil, err
 	}
@@ -93,8 +120,14 @@ func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result
 			result, err = t.committedResult(state, e.Keys, e.Ticket)
 			return false, err
 		}
+		var keyed earlierRecord
+		if keyRow != nil {
+			if keyed, err = keyRow.lock(ctx, tx); err != nil {
+				return false, err
+			}
+		}
 		g := &gate{transaction: t, stepContext: ctx, conn: conn, tx: tx, ticket: ticket, mark: state}
-		if result, err = t.callUnlessSkipped(ctx, e, g, history); err != nil {
+		if result, err = t.callUnlessSkipped(ctx, e, g, history, keyed); err != nil {
 			return false, err
 		}
 		isStored, err := g.ticket.store(ctx, tx, g.mark, e.Keys.Seal(result, encryption.TicketPlace(e.Ticket)))
@@ -105,6 +138,9 @@ func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result
 		}
 		if err == nil && history != nil && !t.isUndo {
 			err = history.insert(ctx, tx, ticket.id, e.Keys.Seal(result, history.resultPlace()))
+		}
+		if err == nil && keyRow != nil && (t.isUndo || !keyed.isCommitted) {
+			err = keyRow.write(ctx, tx, result)
 		}
 		return err == nil, err
 	})
@@ -123,9 +159,13 @@ func (t *transaction) take(ctx context.Context, tx *sql.Tx, ticket ticket, mark 
 	return state, nil
 }
 
-// callUnlessSkipped skips the function of an undo if the transaction was never committed, or was undone before a
-// restore. Revoking the ticket waits for an execution that holds it, and keeps a later one from committing.
-func (t *transaction) callUnlessSkipped(ctx context.Context, e sqlbridge.Execution, g *gate, history *historyTable) ([]byte, error) {
+// callUnlessSkipped skips the function of a transaction whose key is committed, and that of an undo if the transaction
+// was never committed or is already undone. Revoking the ticket waits for an execution that holds it, and keeps a later
+// one from committing.
+func (t *transaction) callUnlessSkipped(ctx context.Context, e sqlbridge.Execution, g *gate, history *historyTable, keyed earlierRecord) ([]byte, error) {
+	if !t.isUndo && keyed.isCommitted {
+		return keyed.result, nil
+	}
 	if !t.isUndo {
 		return g.call(ctx, e, nil)
 	}
@@ -136,8 +176,10 @@ func (t *transaction) callUnlessSkipped(ctx context.Context, e sqlbridge.Executi
 	}
 	undone := e.UndoneResult
 	switch {
-	case err != nil || recorded.isUndone:
+	case err != nil || recorded.isUndone || keyed.isUndone:
 		return []byte{}, err
+	case keyed.isCommitted:
+		undone = keyed.result
 	case e.IsUndoneResult:
 	case state != stateGone && state != stateOpen:
 		if undone, err = t.committedResult(state, e.Keys, e.UndoneTicket); err != nil {

@@ -42,7 +42,7 @@ type DB struct {
 	dialect Dialect
 	home    atomic.Pointer[string] // the schema of new tickets, once it is known
 
-	history expiringTable
+	history, commits expiringTable
 
 	mu        sync.Mutex
 	recorded  map[string]struct{} // tickets whose results are in a journal, and whose rows may still exist
@@ -60,6 +60,7 @@ func New(pool *sql.DB, dialect Dialect) *DB {
 	return &DB{
 		pool: pool, dialect: dialect, recorded: map[string]struct{}{},
 		history: expiringTable{name: historyTableName, columns: dialect.historyColumns()},
+		commits: expiringTable{name: commitsTableName, columns: dialect.commitsColumns()},
 	}
 }
 

@@ -213,5 +213,5 @@ func (t *transaction) historyRecord(h *historyTable, row *historyRow, keys *encr
 		return earlierRecord{isUndone: isUndone}, nil
 	}
 	result, err := t.decrypt(keys, row.result, h.resultPlace())
-	return earlierRecord{isCommitted: true, result: result}, err
+	return earlierRecord{isCommitted: err == nil, result: result}, err
 }

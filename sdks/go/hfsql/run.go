@@ -34,7 +34,7 @@ var ErrCommitRejected = hf.NewError("commit-rejected")
 //     a statement pauses the invocation. Savepoints are allowed.
 //   - Restore the role if it changes it. Session settings stay on the pool's connection.
 //
-// The options are [Undo], [Isolation], [ReadOnly], [holdfast.Timeout], [holdfast.StopTimeout] and
+// The options are [Undo], [Isolation], [ReadOnly], [Deduplicate], [holdfast.Timeout], [holdfast.StopTimeout] and
 // [holdfast.RetryPolicy].
 //
 // The journal has two steps: "transaction ticket: NAME" inserts a row into the table holdfast_transactions, and
@@ -76,6 +76,8 @@ type transaction struct {
 	fn     func(ctx context.Context, tx Tx, undone []byte) (any, error)
 	undo   *undoOption
 	isUndo bool
+	// An undo has that of the transaction that it reverses.
+	deduplication *deduplication
 }
 
 type undoOption struct {
@@ -140,7 +142,7 @@ func ReadOnly() hf.StepOption {
 func (t *transaction) describe(options []hf.StepOption) *sqlbridge.Transaction {
 	d := &sqlbridge.Transaction{
 		Name: t.name, ResultType: t.resultType,
-		Issue: t.db.issue, Execute: t.execute, Release: t.db.release, RequireNotUndone: t.requireNoLostUndo,
+		Issue: t.db.issue, Execute: t.execute, Release: t.db.release, RequireNotUndone: t.requireNotUndone,
 	}
 	for _, each := range options {
 		if own, ok := each.(option); ok {
@@ -152,8 +154,14 @@ func (t *transaction) describe(options []hf.StepOption) *sqlbridge.Transaction {
 	if d.IsReadOnly = t.mode.ReadOnly; d.IsReadOnly && (t.undo != nil || t.isUndo) {
 		d.Err = errors.New("ReadOnly cannot be combined with Undo, because a read-only transaction makes no changes")
 	}
+	if t.deduplication != nil {
+		if d.KeyRetention = t.deduplication.retention; d.IsReadOnly && !t.isUndo {
+			d.Err = errors.New("ReadOnly cannot be combined with Deduplicate, because a read-only transaction commits nothing")
+		}
+	}
 	if t.undo != nil {
 		undo := &transaction{db: t.db, name: "undo " + t.name, resultType: reflect.TypeFor[hf.Void](), mode: t.mode, fn: t.undo.fn, isUndo: true}
+		undo.deduplication = t.deduplication
 		d.Undo = undo.describe(t.undo.options)
 	}
 	return d

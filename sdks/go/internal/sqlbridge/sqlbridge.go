@@ -16,12 +16,13 @@ const CodeTicketUsed = "transaction-ticket-used"
 
 // A Transaction describes the steps of one transaction, or of its undo.
 type Transaction struct {
-	Name       string
-	ResultType reflect.Type
-	Options    []any // each is a holdfast.StepOption
-	IsReadOnly bool  // it has no ticket
-	Undo       *Transaction
-	Err        error // incorrect use, which pauses the invocation
+	Name         string
+	ResultType   reflect.Type
+	Options      []any         // each is a holdfast.StepOption
+	IsReadOnly   bool          // it has no ticket
+	KeyRetention time.Duration // of Deduplicate, or 0
+	Undo         *Transaction
+	Err          error // incorrect use, which pauses the invocation
 
 	// Issue inserts a ticket.
 	Issue func(context.Context) (string, error)
@@ -36,7 +37,10 @@ type Transaction struct {
 }
 
 // An Invocation is the one that runs a transaction.
-type Invocation struct{ ID, Scope, Key string }
+type Invocation struct {
+	ID, Scope, Key string
+	Handler        string // "service/handler", with the current names
+}
 
 // An Execution is one call of a transaction's step.
 type Execution struct {
