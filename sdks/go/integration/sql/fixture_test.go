@@ -33,13 +33,13 @@ const hangLimit = 3 * time.Minute
 
 // A fixture is an empty database, a server that reads its outbox, and handlers in this process.
 type fixture struct {
-	dialect  hfsql.Dialect
-	dsn      string
-	pool     *sql.DB
-	db       *hfsql.DB
-	client   *ingress.Client
-	adminURL string
-	handlers sync.Map // from a test's name to its func(hf.Context) (int64, error)
+	dialect              hfsql.Dialect
+	dsn                  string
+	pool                 *sql.DB
+	db                   *hfsql.DB
+	client               *ingress.Client
+	ingressURL, adminURL string
+	handlers             sync.Map // from a test's name to its func(hf.Context) (int64, error)
 }
 
 var runTest = hf.NewHandler[string, int64]("tests", "run")
@@ -51,18 +51,25 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestMySQL(t *testing.T)    { runTests(t, hfsql.MySQL, "HOLDFAST_TEST_MYSQL_DSN") }
-func TestPostgres(t *testing.T) { runTests(t, hfsql.Postgres, "HOLDFAST_TEST_POSTGRES_DSN") }
+func TestMySQL(t *testing.T)    { runTests(t, hfsql.MySQL) }
+func TestPostgres(t *testing.T) { runTests(t, hfsql.Postgres) }
 
-func runTests(t *testing.T, dialect hfsql.Dialect, variable string) {
+// newFixture creates the database, and makes the test parallel.
+func newFixture(t *testing.T, dialect hfsql.Dialect) (f *fixture, outboxURL string) {
+	variable := "HOLDFAST_TEST_" + strings.ToUpper(string(dialect)) + "_DSN"
 	if os.Getenv(variable) == "" {
 		t.Skipf("set %s to test against this database", variable)
 	}
 	t.Parallel()
-	f := &fixture{dialect: dialect}
-	f.startServer(t, f.createDatabase(t, os.Getenv(variable)))
+	f = &fixture{dialect: dialect}
+	return f, f.createDatabase(t, os.Getenv(variable))
+}
+
+func runTests(t *testing.T, dialect hfsql.Dialect) {
+	f, outboxURL := newFixture(t, dialect)
+	f.startServer(t, t.TempDir(), "HOLDFAST_OUTBOX_URL="+outboxURL)
 	f.serve(t)
-	for _, tests := range []map[string]func(*testing.T, *fixture){transactionTests, gateTests, outboxTests, encryptionTests} {
+	for _, tests := range []map[string]func(*testing.T, *fixture){transactionTests, gateTests, outboxTests, encryptionTests, deduplicateTests} {
 		for name, test := range tests {
 			t.Run(name, func(t *testing.T) { test(t, f) })
 		}
@@ -100,20 +107,28 @@ func (f *fixture) createDatabase(t *testing.T, adminDSN string) (outboxURL strin
 	return outboxURL
 }
 
-func (f *fixture) startServer(t *testing.T, outboxURL string) {
-	server := exec.Command(cmp.Or(os.Getenv("HOLDFAST_BIN"), "holdfast"),
-		"serve", "--data", t.TempDir(), "--ingress-port", "0", "--admin-port", "0", "--json")
-	server.Env, server.Stderr = append(os.Environ(), "HOLDFAST_OUTBOX_URL="+outboxURL), os.Stderr
+func holdfastCommand(args ...string) *exec.Cmd {
+	command := exec.Command(cmp.Or(os.Getenv("HOLDFAST_BIN"), "holdfast"), args...)
+	command.Stderr = os.Stderr
+	return command
+}
+
+func (f *fixture) startServer(t *testing.T, data string, variables ...string) (stop func()) {
+	server := holdfastCommand("serve", "--data", data, "--ingress-port", "0", "--admin-port", "0", "--json")
+	server.Env = append(os.Environ(), variables...)
 	output := must(server.StdoutPipe())
 	check(server.Start())
-	t.Cleanup(func() {
+	stop = sync.OnceFunc(func() {
 		server.Process.Signal(os.Interrupt)
 		server.Wait()
 	})
+	t.Cleanup(stop)
 	var ready struct{ IngressURL, AdminURL string }
 	check(json.NewDecoder(output).Decode(&ready))
 	go io.Copy(io.Discard, output)
-	f.client, f.adminURL = must(ingress.New(ready.IngressURL, ingress.Admin(ready.AdminURL))), ready.AdminURL
+	f.ingressURL, f.adminURL = ready.IngressURL, ready.AdminURL
+	f.client = must(ingress.New(f.ingressURL, ingress.Admin(f.adminURL)))
+	return stop
 }
 
 func (f *fixture) serve(t *testing.T) {
