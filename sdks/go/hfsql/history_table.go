@@ -66,7 +66,7 @@ func (db *DB) openHistory(ctx context.Context, e sqlbridge.Execution) (*historyT
 		return nil, nil
 	}
 	var expiredBy int64 // No row expires while lost ones may still be needed.
-	if e.History.Lost == nil {
+	if !e.History.MayHaveLostCommits() {
 		expiredBy = e.History.Now()
 	}
 	name, err := db.history.open(ctx, db, expiredBy)

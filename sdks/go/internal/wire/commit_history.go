@@ -13,7 +13,7 @@ type CommitHistoryRules struct {
 	Time     int64  // when the attempt was sent
 	WindowMs int64
 	// Lost lists the earlier timelines, oldest first. One that is neither listed nor current is lost entirely. It is
-	// not nil for one window after an activation, during which no row may expire.
+	// not nil for one window after an activation, and later if the invocation has asked a question. No row may then expire.
 	Lost []LostPeriod
 	// Answers maps a transaction's fingerprint to AnswerNew, AnswerAllNew or the ID of the commit to reuse.
 	Answers map[string]string
@@ -40,9 +40,7 @@ func ParseCommitHistoryRules(text string) (*CommitHistoryRules, error) {
 }
 
 // MayHaveLostCommits reports whether a transaction must look for a commit from before a restore.
-func (r *CommitHistoryRules) MayHaveLostCommits() bool {
-	return r.Lost != nil || r.Unanswered != "" || len(r.Answers) > 0
-}
+func (r *CommitHistoryRules) MayHaveLostCommits() bool { return r.Lost != nil }
 
 // MaxQuestionCommits is the maximum length of [CommitQuestion.Lost].
 const MaxQuestionCommits = 10
