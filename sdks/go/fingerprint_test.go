@@ -108,6 +108,9 @@ func TestFingerprintCoversWhatTheHandlerReads(t *testing.T) {
 			return withSignal(func(ctx Context) { _, _ = Select(ctx, leftSignal.Future(ctx), rightSignal.Future(ctx)) },
 				[]string{"left", "right"}[variant], `"a"`)
 		},
+		"a header of the call": func(variant int) *fakeEngine {
+			return withFee(t, func(ctx Context) { _, _ = feeHandler.Send(ctx, "fee", Header("x-account", "ab"[variant:])) }).open()
+		},
 		"a random value": func(variant int) *fakeEngine {
 			e := withFee(t, func(ctx Context) { Random(ctx) })
 			e.start.RandomSeed += uint64(variant)

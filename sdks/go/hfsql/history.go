@@ -151,7 +151,7 @@ func (h *historyTable) settledLostCommits(ctx context.Context) ([]historyRow, er
 func (h *historyTable) question(lost []historyRow, keys *encryption.Keyring) error {
 	question := wire.CommitQuestion{Fingerprint: h.Fingerprint, Step: h.Step, Evidence: h.Evidence, HasMore: len(lost) > wire.MaxQuestionCommits}
 	for _, row := range lost[:min(len(lost), wire.MaxQuestionCommits)] {
-		result := "(erased)"
+		result := wire.ErasedResult
 		if row.hasResult {
 			result = sqlbridge.ValueExcerpt(keys, row.result)
 		}

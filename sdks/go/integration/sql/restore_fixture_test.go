@@ -60,7 +60,8 @@ type scenario struct {
 	t *testing.T
 
 	isWaiting, mayContinue chan struct{} // isWaiting is closed when the scenario ends
-	backedUp               chan struct{}
+	phase                  int
+	backedUp               chan struct{} // closed after the older backup
 	restores               *atomic.Int32
 	commits                atomic.Int64
 	payers                 sync.Map // has the ID of each invocation that has called pay
@@ -96,44 +97,54 @@ func runScenarios(t *testing.T, dialect hfsql.Dialect) {
 			}()
 		}
 	}
-	// between calls fn once every scenario waits or has ended.
-	between := func(fn func()) {
+	older, newer := filepath.Join(t.TempDir(), "older.tar"), filepath.Join(t.TempDir(), "newer.tar")
+	backUp := func(file string) { check(holdfastCommand("backup", file, "--admin-url", f.adminURL).Run()) }
+	restore := func(file string) {
+		stop()
+		data := filepath.Join(t.TempDir(), "restored")
+		check(holdfastCommand("restore", file, data, "--activate").Run())
+		restores.Add(1)
+		stop = f.startServer(t, data, variables...)
+	}
+	for _, enterPhase := range []func(){
+		func() { backUp(older); close(backedUp) },
+		func() { backUp(newer) },
+		func() { restore(older) },
+		func() { restore(older) },
+		func() { restore(newer) },
+		func() { panic("a scenario has too many restores") },
+	} {
 		scenarios = slices.DeleteFunc(scenarios, func(s *scenario) bool {
 			_, isRunning := <-s.isWaiting
 			return !isRunning
 		})
-		fn()
+		if len(scenarios) == 0 {
+			return
+		}
+		enterPhase()
 		for _, s := range scenarios {
 			s.mayContinue <- struct{}{}
 		}
 	}
-	backup := filepath.Join(t.TempDir(), "backup.tar")
-	between(func() {
-		check(holdfastCommand("backup", backup, "--admin-url", f.adminURL).Run())
-		close(backedUp)
-	})
-	for len(scenarios) > 0 {
-		between(func() {
-			if len(scenarios) == 0 {
-				return
-			}
-			stop()
-			data := filepath.Join(t.TempDir(), "restored")
-			check(holdfastCommand("restore", backup, data, "--activate").Run())
-			restores.Add(1)
-			stop = f.startServer(t, data, variables...)
-		})
-	}
 }
 
-// backUp returns once the backup has been made.
-func (s *scenario) backUp() {
+// nextPhase waits until every scenario has called it or has ended, and the server is ready for the next phase.
+func (s *scenario) nextPhase() {
+	s.phase++
 	s.isWaiting <- struct{}{}
 	<-s.mayContinue
 }
 
-// restore returns once the server has been replaced by one with the data of the backup. It must follow backUp.
-func (s *scenario) restore() { s.backUp() }
+// backUp makes the older backup. A second call makes the newer one.
+func (s *scenario) backUp() { s.nextPhase() }
+
+// restore replaces the server. The first two calls restore the older backup, and the third one restores the newer.
+func (s *scenario) restore() {
+	if s.phase == 1 {
+		s.backUp()
+	}
+	s.nextPhase()
+}
 
 func (s *scenario) isRestored() bool { return s.restores.Load() > 0 }
 
@@ -206,7 +217,10 @@ func (s *scenario) submit(j job) (id string) {
 
 type commitQuestion struct {
 	Evidence string
-	Lost     []struct{ ID, Evidence, Result string }
+	Lost     []struct {
+		ID, Evidence, Result string
+		IsErased             bool
+	}
 }
 
 type description struct {

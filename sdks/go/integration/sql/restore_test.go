@@ -32,6 +32,8 @@ var restoreScenarios = map[string]func(*scenario){
 	"key, lost undo, failure":   func(s *scenario) { restoreUndo(s, false, true, true) },
 	"key, lost undo, success":   func(s *scenario) { restoreUndo(s, false, false, true) },
 	"undo of a reused commit":   restoreReusedUndo,
+	"newer backup, failure":     func(s *scenario) { restoreNewerBackup(s, true) },
+	"newer backup, success":     func(s *scenario) { restoreNewerBackup(s, false) },
 	"key after other results":   restoreKey,
 	"outbox":                    restoreOutbox,
 	"expiry":                    restoreExpiry,
@@ -225,7 +227,7 @@ func restoreTicket(s *scenario, isErased bool) {
 	s.restore()
 	if !isErased {
 		s.succeed(id)
-	} else if _, question := s.nextQuestion(); len(question.Lost) != 1 || question.Lost[0].Result != "(erased)" {
+	} else if _, question := s.nextQuestion(); len(question.Lost) != 1 || !question.Lost[0].IsErased {
 		s.t.Errorf("got %+v, want an erased commit", question)
 	}
 	if s.wantLedger(1); stepKeys.len() != 1 {
@@ -294,6 +296,36 @@ func restoreReusedUndo(s *scenario) {
 	})(5))
 	if _, err := s.outcome(id); !errors.Is(err, errDeclined) {
 		s.t.Errorf("got %v", err)
+	}
+	s.wantLedger(-5, 5)
+}
+
+// The older backup reuses the commit under other tickets, and then undoes it. The newer one has the original ticket.
+func restoreNewerBackup(s *scenario, failsAgain bool) {
+	paid, mayShip := make(chan struct{}), make(chan struct{})
+	reportPaid := sync.OnceFunc(func() { close(paid) })
+	id := s.send(s.define("shop", func(ctx hf.Context, cents int64) ([]int64, error) {
+		check(s.awaitBackup(ctx))
+		must(s.pay(ctx, cents, s.refund(cents)))
+		reportPaid()
+		return nil, hf.Do(ctx, "ship", func(context.Context) error {
+			<-mayShip
+			if restores := s.restores.Load(); restores == 2 || restores == 3 && failsAgain {
+				return errDeclined
+			}
+			return nil
+		})
+	})(5))
+	s.backUp()
+	<-paid
+	s.backUp()
+	close(mayShip)
+	for range 3 {
+		s.settle(id)
+		s.restore()
+	}
+	if status := s.settle(id); (status == "completed") != failsAgain {
+		s.t.Errorf("the invocation is %s", status)
 	}
 	s.wantLedger(-5, 5)
 }

@@ -54,6 +54,9 @@ type CommitQuestion struct {
 	HasMore     bool         `json:"hasMore"`
 }
 
+// ErasedResult is the [LostCommit.Result] of a row that has been erased.
+const ErasedResult = "(erased)"
+
 // A LostCommit describes a row of the commit history. Evidence and Result are excerpts.
 type LostCommit struct {
 	ID           string `json:"id"`
