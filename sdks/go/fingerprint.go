@@ -217,11 +217,15 @@ func (s *session) countIssued(c *wire.Command) {
 	}
 }
 
-// progress describes what the handler had observed before a command without reading a value: random numbers, and
-// where a cancellation stopped it. It uses the recorded command, because a replay learns of a cancellation earlier.
+// progress describes what the handler had observed before a command without reading a value: random numbers, the
+// IDs of awakeables, and where a cancellation stopped it. It uses the recorded command, because a replay learns of a
+// cancellation earlier.
 func (s *session) progress(c *wire.Command, commandIndex uint32) (text string) {
 	if s.usage.uuids+s.usage.randoms > 0 {
 		text = "seed " + strconv.FormatUint(s.start.RandomSeed, 10)
+	}
+	if s.usage.awakeables > 0 {
+		text += " awakeables of " + s.start.InvocationID
 	}
 	if c.CancelsBefore.Value > 0 {
 		text += fmt.Sprint(" cancelled before ", commandIndex, " by ", s.cancelReason)

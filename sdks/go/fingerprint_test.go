@@ -116,6 +116,12 @@ func TestFingerprintCoversWhatTheHandlerReads(t *testing.T) {
 			e.start.RandomSeed += uint64(variant)
 			return e.open()
 		},
+		"the ID of an awakeable": func(variant int) *fakeEngine {
+			e := withFee(t, func(ctx Context) { NewAwakeable[int](ctx) })
+			e.start.RawID[23] += byte(variant)
+			e.start.InvocationID = wire.FormatInvocationID(e.start.RawID)
+			return e.open()
+		},
 		"a cancellation": func(variant int) *fakeEngine {
 			e := withFee(t, func(ctx Context) { _ = All(ctx, After(ctx, time.Millisecond)) }).open()
 			if e.until(wire.TypeSleep); variant == 0 {
