@@ -14,6 +14,7 @@ import {
 import { readProtocolVectors } from "@holdfast/testkit/protocol-schema";
 
 import { SeededRandom } from "../context/random.ts";
+import { digestHex, digestOf } from "../replay/digest.ts";
 import { fromHex } from "./testing/hex.ts";
 
 const vectors = readProtocolVectors("keys") as {
@@ -31,6 +32,7 @@ const vectors = readProtocolVectors("keys") as {
   }>;
   random: Array<{ seed: string; words: number[]; floats: number[]; uuids: string[]; alternating: unknown[] }>;
   hashes: Array<{ bytes: string; hash: number }>;
+  originDigests: Array<{ origin: string; digest: string }>;
 };
 
 test("invocation IDs match the vectors", () => {
@@ -76,4 +78,8 @@ test("random values match the vectors", () => {
 
 test("hashes match the vectors", () => {
   for (const { bytes, hash } of vectors.hashes) assert.equal(hash32(fromHex(bytes)), hash);
+});
+
+test("the digests of origins match the vectors", () => {
+  for (const { origin, digest } of vectors.originDigests) assert.equal(digestHex(digestOf(origin)), digest);
 });
