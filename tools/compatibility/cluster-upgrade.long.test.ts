@@ -1,22 +1,23 @@
 /** Upgrades clusters of earlier releases under load, as docs/operations/upgrades.md#upgrade-a-cluster describes. */
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 
 import { holdfast, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { LOG_BACKENDS } from "../../packages/cli/src/testing/log-backends.ts";
-import { NEXT_FORMAT, RELEASED_FORMAT, writeNextFormatCheckout } from "./testing/next-format.ts";
-import { BASELINE_RELEASES, installRelease, lacksRelease } from "./testing/releases.ts";
+import { ROOT } from "../source-files.ts";
+import {
+  BASELINE_RELEASES,
+  installRelease,
+  lacksRelease,
+  NEXT_FORMAT,
+  RELEASED_FORMAT,
+} from "./testing/releases.ts";
 import { NAMES, ShopCluster } from "./testing/shop-cluster.ts";
 import { programOf, startServer } from "./testing/shop.ts";
 
 const [RELEASE_0_5, LATEST] = BASELINE_RELEASES;
 const [POSTGRES, MARIADB, NATS] = LOG_BACKENDS;
-
-const checkout = new TemporaryDirectory();
-const next = checkout.path;
-before(() => writeNextFormatCheckout(next));
-after(() => checkout[Symbol.dispose]());
 
 function clusterTest(title, { release, topology, backend }, run) {
   const skip = lacksRelease(release.commit) ?? backend.skip;
@@ -26,7 +27,7 @@ function clusterTest(title, { release, topology, backend }, run) {
     const cluster = resources.use(new ShopCluster(topology, (await backend.start(resources)).url("shop")));
     await cluster.open(previous);
     await run(cluster, previous);
-    await cluster.deployHandlers(next);
+    await cluster.deployHandlers(ROOT);
     await cluster.progress();
     t.diagnostic(await cluster.checkBooks());
   });
@@ -38,14 +39,13 @@ async function upgradeLeaderFirst(cluster, count, options) {
   while (NAMES.length - old.size < count) {
     const leader = await cluster.leader();
     const [name] = old.has(leader) ? [leader] : old;
-    await cluster.replace(name, next, options);
+    await cluster.replace(name, ROOT, options);
     old.delete(name);
   }
   return [...old];
 }
 
 const formatsOf = (info) => [...new Set((info.partitions ?? [info]).map(({ format }) => format))];
-const retire = (cluster) => cluster.admin("/services/mail/retire", { dryRun: true });
 const cli = (cluster, program, ...args) =>
   holdfast([...args, "--admin-url", cluster.anyMember.adminUrl], { program: programOf(program) });
 
@@ -56,7 +56,7 @@ for (const backend of LOG_BACKENDS)
     async (cluster) => {
       const [last] = await upgradeLeaderFirst(cluster, 2);
       assert.equal(await cluster.leader(), last);
-      await cluster.replace(last, next);
+      await cluster.replace(last, ROOT);
     },
   );
 
@@ -74,7 +74,7 @@ for (const scenario of [
       const [old] = await upgradeLeaderFirst(cluster, 2);
       await letUpgradedMembersLead(cluster, old, previous);
       await checkHeldBack(cluster, old);
-      await checkBackup(cluster, previous, scenario.backend === NATS ? next : previous);
+      await checkBackup(cluster, previous, scenario.backend === NATS ? ROOT : previous);
       for (const name of NAMES) if (name !== old) await cluster.replace(name, previous);
 
       const finishUpgradeAfter = "Infinity";
@@ -82,9 +82,9 @@ for (const scenario of [
       const waiting = await cluster.status(({ upgrade }) => /waits for an operator/.test(upgrade?.reason));
       assert.deepEqual(formatsOf(waiting), [RELEASED_FORMAT]);
       if (scenario.finishes === "by itself")
-        for (const name of NAMES) await cluster.replace(name, next, { finishUpgradeAfter: "10s" });
+        for (const name of NAMES) await cluster.replace(name, ROOT, { finishUpgradeAfter: "10s" });
       else {
-        const { code, stdout, stderr } = await cli(cluster, next, "cluster", "finish-upgrade", "--yes");
+        const { code, stdout, stderr } = await cli(cluster, ROOT, "cluster", "finish-upgrade", "--yes");
         assert.deepEqual([code, stdout], [0, `The cluster writes data format ${NEXT_FORMAT}.\n`], stderr);
       }
       await checkSwitched(cluster, previous);
@@ -104,16 +104,23 @@ async function checkHeldBack(cluster, old) {
   assert.deepEqual([info.format, info.upgrade.format], [RELEASED_FORMAT, NEXT_FORMAT]);
   assert.match(info.upgrade.reason, new RegExp(`^${old}\\S* runs an older version$`));
   assert.equal((await cluster.admin("/version")).body.storageFormat, RELEASED_FORMAT);
-  const [finished, retired] = [await cluster.admin("/cluster/finish-upgrade", {}), await retire(cluster)];
+  const finished = await cluster.admin("/cluster/finish-upgrade", {});
   assert.deepEqual([finished.status, finished.body.error], [409, "upgrade-blocked"]);
-  assert.deepEqual([retired.status, retired.body.error], [409, "upgrade-unfinished"]);
+  assert.deepEqual(await resolveCommit(cluster), [409, "upgrade-unfinished"]);
+}
+
+/** Sends a request that needs the new format, and returns its status and error code. */
+async function resolveCommit(cluster) {
+  const [{ id }] = (await cluster.admin("/invocations?limit=1")).body.items;
+  const { status, body } = await cluster.admin(`/invocations/${id}/resolve-commit`, { answer: "new" });
+  return [status, body.error];
 }
 
 /** A store has one copy at a time, and these clusters write a shared checkpoint every few seconds. */
 function backUp(cluster, name) {
   const path = cluster.work.file(name);
   return until(async () => {
-    const { code, stderr } = await cli(cluster, next, "backup", path);
+    const { code, stderr } = await cli(cluster, ROOT, "backup", path);
     if (!stderr.includes("another copy is in progress")) assert.equal(code, 0, stderr);
     return code === 0 && path;
   }, "a backup");
@@ -131,9 +138,9 @@ async function checkBackup(cluster, previous, restorer) {
 async function checkSwitched(cluster, previous) {
   const info = await cluster.status((each) => formatsOf(each).join() === String(NEXT_FORMAT));
   assert.equal(info.upgrade, undefined);
-  assert.equal((await retire(cluster)).status, 200);
+  assert.deepEqual(await resolveCommit(cluster), [409, "no-commit-question"]);
   // The format survives a change of the leader.
-  await cluster.replace(await cluster.leader(), next);
+  await cluster.replace(await cluster.leader(), ROOT);
   await cluster.status((each) => formatsOf(each).join() === String(NEXT_FORMAT));
   const backup = await backUp(cluster, "switched.tar");
   const restored = await holdfast(["restore", backup, cluster.work.file("late")], {
@@ -153,7 +160,7 @@ test(
       "cluster.finishUpgradeAfter": "Infinity",
     };
     for (const [name, settings] of Object.entries({ shared, alone: {} })) {
-      await using server = await startServer(next, { data: work.file(name), settings });
+      await using server = await startServer(ROOT, { data: work.file(name), settings });
       const { storageFormat } = await (await fetch(`${server.adminUrl}/version`)).json();
       assert.equal(storageFormat, NEXT_FORMAT, name);
     }

@@ -10,8 +10,13 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { lacksMariadb } from "@holdfast/testkit/mariadb";
 
 import { packArchive } from "../../../apps/slipway/src/storage/archive-file.ts";
-import { NEXT_FORMAT, RELEASED_FORMAT } from "../../../tools/compatibility/testing/next-format.ts";
-import { installRelease, lacksRelease, RELEASES } from "../../../tools/compatibility/testing/releases.ts";
+import {
+  installRelease,
+  lacksRelease,
+  NEXT_FORMAT,
+  RELEASED_FORMAT,
+  RELEASES,
+} from "../../../tools/compatibility/testing/releases.ts";
 import { S3_MISSING, s3Program } from "../servers/s3-server.ts";
 import { FAULT_TABLE, TEST_MIGRATION, writeNextSlipwayCheckout } from "./testing/next-slipway.ts";
 import { SlipwayReplicas } from "./testing/slipway-replicas.ts";

@@ -31,6 +31,10 @@ export const BASELINE_RELEASES: readonly Release[] = RELEASES.filter(
   (release) => release.name === "0.5" || release === RELEASES.at(-1),
 );
 
+/** The data format of the latest release, and the newer one of the current code. */
+export const RELEASED_FORMAT = 10;
+export const NEXT_FORMAT = 11;
+
 /** Returns the reason to skip tests that need the commit, as in a shallow clone or an unpacked archive. */
 export function lacksRelease(commit: string): string | undefined {
   return spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT }).status === 0

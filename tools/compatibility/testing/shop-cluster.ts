@@ -27,6 +27,8 @@ export const NAMES: readonly string[] = ["one", "two", "three"];
 const CHECKPOINT_ENTRIES = 200;
 /** Leaders change only when a test stops them, and not because the machine is busy, or through rebalancing. */
 const TAKE_OVER_AFTER = "1m";
+/** Upgraded members have a restore window, whose rules must wait for the new format. */
+const RESTORE_WINDOW_MS = 86_400_000;
 
 export type Topology = "servers" | "partitions" | "embedded replicas";
 
@@ -84,6 +86,7 @@ export class ShopCluster implements AsyncDisposable {
     { finishUpgradeAfter, directory = name }: StartOptions,
   ): Promise<ShopMember> {
     const data = this.work.file(directory);
+    const isUpgraded = checkout !== this.#release;
     const cluster = {
       name,
       checkpointEntries: CHECKPOINT_ENTRIES,
@@ -94,10 +97,11 @@ export class ShopCluster implements AsyncDisposable {
       return startReplica(checkout, {
         dir: data,
         limits: BUSY_MACHINE_LIMITS,
+        ...(isUpgraded && { settings: { restoreWindowMs: RESTORE_WINDOW_MS } }),
         cluster: { ...cluster, log: this.#logUrl },
       });
     const settings = {
-      ...(checkout !== this.#release && BUSY_MACHINE_SETTINGS),
+      ...(isUpgraded && { ...BUSY_MACHINE_SETTINGS, "backup.restoreWindow": `${RESTORE_WINDOW_MS}ms` }),
       ...Object.fromEntries(Object.entries(cluster).map(([key, value]) => [`cluster.${key}`, value])),
       ...(this.#topology === "partitions" && { "partitions.count": 2 }),
       "log.url": this.#logUrl,

@@ -61,7 +61,6 @@ const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
   "packages/cli/src/init/go/checkout-sources.ts": ["tools"],
   "packages/cli/src/init/go/module-path.ts": ["tools"],
   "packages/server/src/behavior/transactions/mysql-failover.contract.ts": ["tools"],
-  "tools/compatibility/testing/next-format.ts": ["e2e"],
   "tools/compatibility/testing/releases.ts": ["e2e"],
   "tools/go/testing/go-checks.ts": ["fault-tests", "e2e"],
   "tools/package/build-executable.ts": ["e2e"],

@@ -1,9 +1,9 @@
-/** Provides a Slipway with the next data format, and a migration that waits for it. */
+/** Provides a copy of the current Slipway, with a migration that waits for the new data format and can be made to fail. */
 import assert from "node:assert/strict";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { NEXT_FORMAT, writeNextFormatCheckout } from "../../../../tools/compatibility/testing/next-format.ts";
+import { NEXT_FORMAT } from "../../../../tools/compatibility/testing/releases.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 export const TEST_MIGRATION = "9999-project-labels";
@@ -12,11 +12,7 @@ export const FAULT_TABLE = "migration_fault";
 
 /** In the copy, `GET /v1/labels` stands for a request that needs the migration. */
 export function writeNextSlipwayCheckout(directory: string): void {
-  writeNextFormatCheckout(directory);
-  cpSync(join(ROOT, "apps/slipway"), join(directory, "apps/slipway"), {
-    recursive: true,
-    filter: (source) => !source.endsWith(".test.ts"),
-  });
+  copySources(directory);
   const insertBefore = (path: string, anchor: string, added: string): void => {
     const file = join(directory, "apps/slipway/src", path);
     const text = readFileSync(file, "utf8");
@@ -49,4 +45,17 @@ export function writeNextSlipwayCheckout(directory: string): void {
     'apiRoute("GET", "/v1/audit"',
     'apiRoute("GET", "/v1/labels", { summary: "", role: "read", scope: "server", handle: () => product.labels() }),',
   );
+}
+
+function copySources(directory: string): void {
+  mkdirSync(join(directory, "node_modules"), { recursive: true });
+  for (const path of ["package.json", "packages", "apps/slipway", "node_modules/@holdfast"])
+    cpSync(join(ROOT, path), join(directory, path), {
+      recursive: true,
+      verbatimSymlinks: true,
+      filter: (source) => !source.endsWith(".test.ts"),
+    });
+  for (const name of readdirSync(join(ROOT, "node_modules")))
+    if (name !== "@holdfast")
+      symlinkSync(join(ROOT, "node_modules", name), join(directory, "node_modules", name));
 }

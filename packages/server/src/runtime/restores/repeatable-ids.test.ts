@@ -7,6 +7,7 @@ import { until } from "@holdfast/testkit";
 import { backUp, open } from "../../behavior/transactions/testing/restored-engine.ts";
 
 const WINDOW = { settings: { restoreWindowMs: 86_400_000 } };
+const FORMAT_10 = { settings: { ...WINDOW.settings, edition: 9 } };
 const CHILDREN = 7;
 
 /** `shop.pay` starts equal calls, sends and subscribers once it has a signal. */
@@ -72,7 +73,16 @@ it("gives other IDs to the work of a reused key", async (t) => {
   assert.equal((await finish(engine, id)).union(first).size, 2 * CHILDREN);
 });
 
-it("keeps the IDs random without a restore window", async (t) => {
-  const [before, after] = await startedIds(t, {}, [1]);
-  assert.equal(after.union(before).size, 2 * CHILDREN);
+for (const [name, options] of Object.entries({ "without a restore window": {}, "in format 10": FORMAT_10 }))
+  it(`keeps the IDs random ${name}`, async (t) => {
+    const [before, after] = await startedIds(t, options, [1]);
+    assert.equal(after.union(before).size, 2 * CHILDREN);
+  });
+
+it("rejects an answer about lost commits in format 10, whose programs cannot read the record", async (t) => {
+  const { services, start } = createShop();
+  const engine = await open(t, undefined, services, FORMAT_10);
+  await assert.rejects(engine.handle(await start(engine)).act("resolve-commit", { answer: "new" }), {
+    code: "upgrade-unfinished",
+  });
 });

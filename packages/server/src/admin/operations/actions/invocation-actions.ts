@@ -20,7 +20,7 @@ import {
 
 import { EPOCH_MS_MAX, truncateForList } from "../../../base/index.ts";
 import { rejectionToError, throwIfCancelWasLate } from "../../../ingress/index.ts";
-import type { EngineAccess } from "../../../runtime/index.ts";
+import { type EngineAccess, requireBehavior } from "../../../runtime/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import { runYielding } from "../journal/cooperative-work.ts";
 import { resolveDeployment } from "../registry/deployment-lookup.ts";
@@ -57,9 +57,9 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   }),
   "complete-step": prepareCompleteStep,
   move: prepareInvocationMove,
-  "resolve-commit": (_, row, { answer = "", attempt = row.attempt }) => {
+  "resolve-commit": ({ tables }, row, { answer = "", attempt = row.attempt }) => {
+    requireBehavior(tables, "origins", "Resolving a commit");
     const fingerprint = openCommitQuestion(row)?.fingerprint;
-    // The record must not reach the log without a question, because an older member cannot read it.
     if (fingerprint === undefined) throw new HoldfastError("no-commit-question", { id: row.id });
     if (attempt !== row.attempt) {
       const message = `The open question of ${row.id} is from attempt ${row.attempt}, not ${attempt}`;
