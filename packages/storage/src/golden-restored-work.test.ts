@@ -5,7 +5,7 @@ import { cpSync } from "node:fs";
 import { test } from "node:test";
 
 import { openCommitQuestion, originOf } from "@holdfast/engine";
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { inspectDataDirectory } from "./doctor.ts";
 import { LOST_AMOUNT, openShop } from "./testing/restored-work.ts";
@@ -22,7 +22,11 @@ for (const [place, firstCommit] of [
     assert.deepEqual([problems, store.format], [[], 11]);
     await using opened = await openShop(directory.file("data"), directory.file("shop.db"));
     const { client, idOf, calleeOf, price, ledger } = opened;
-    const resultOf = (key) => client.handle(idOf(key)).attach();
+    const resultOf = async (key) => {
+      const status = await until(() => /completed|paused/.exec(calleeOf(key)?.status ?? "")?.[0]);
+      assert.equal(status, "completed", `${key}: the fingerprints have changed`);
+      return await client.handle(idOf(key)).attach();
+    };
 
     await price(`${place} waiting`, LOST_AMOUNT);
     assert.equal(await resultOf(`${place} waiting`), firstCommit);

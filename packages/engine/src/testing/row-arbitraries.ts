@@ -143,6 +143,7 @@ const restoreExtras = fc.record(
       },
       PLAIN,
     ),
+    commitTimeline: number,
     commitAnswers: fc.array(fc.tuple(anyText, anyText), { maxLength: 2 }),
   },
   { ...PLAIN, requiredKeys: ["origin"] },
