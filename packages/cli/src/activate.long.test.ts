@@ -51,7 +51,7 @@ async function prepare(t, originalSettings) {
   await completed.attach();
   const running = await client.send(shop.ship);
   await until(() => state.attempts === 1);
-  await client.admin.schedules.create("yearly", shop.echo, { cron: "0 0 1 1 *" });
+  await client.admin.schedules.create("often", shop.echo, { every: "1s" });
   mkdirSync(directory.file("backups"));
   await commands.text("backup", directory.file("backups"));
   await server.close();

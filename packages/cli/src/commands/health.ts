@@ -96,7 +96,7 @@ function show(info: HealthInfo, out: CliOutput): void {
           `Partition ${id}`,
           state === "unavailable"
             ? state
-            : `${state}, durable up to log position ${durablePosition}, checkpoint at log position ${checkpointPosition}`,
+            : `${state === "active" && info.isPassive === true ? "running" : state}, durable up to log position ${durablePosition}, checkpoint at log position ${checkpointPosition}`,
         ] as const,
     ),
     ...Object.entries(invocations ?? {}).map(

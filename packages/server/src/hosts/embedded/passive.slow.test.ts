@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 
 import { DAY } from "@holdfast/protocol";
-import { service } from "@holdfast/sdk";
+import { object, service } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { restoreBackup } from "../../admin/operations/backup/directory-backup.ts";
@@ -127,6 +129,37 @@ test("a backup without the setting restores active data", async (t) => {
   await restore("copy");
   assert.equal((await open("copy", WINDOW)).isPassive, false);
   await until(() => ran.includes("running"));
+});
+
+test("a passive engine connects to no Kafka broker, and measures its data", async (t) => {
+  let connections = 0;
+  const broker = createServer((socket) => ((connections += 1), socket.destroy())).listen(0, "127.0.0.1");
+  t.after(() => broker.close());
+  await once(broker, "listening");
+  const kafka = { clusters: [{ name: "main", brokers: [`127.0.0.1:${broker.address().port}`] }] };
+  const { open, restore } = await prepare(t);
+  const counter = object("counter", { add: async (ctx) => ctx.state.set("count", 1) });
+  const options = { ...WINDOW, kafka, services: [counter] };
+  const original = await open("subscribed", options);
+  await original.call(counter.add, "a");
+  const { id } = await original.subscriptions.create({
+    source: "kafka://main/orders",
+    sink: "service://counter/add",
+  });
+  await restore("copy", await backUp(original));
+  await original.close();
+
+  const copy = await open("copy", options);
+  await until(() => copy.engine.diskBudget.usage.stateBytes > 0);
+  await assert.rejects(copy.subscriptions.delete(id), { code: "passive" });
+  connections = 0;
+  await copy.close();
+  const again = await open("copy", options);
+  assert.equal((await again.subscriptions.list()).length, 1);
+  await again.checkpoint();
+  assert.equal(connections, 0);
+  await again.activate();
+  await until(() => connections > 0);
 });
 
 test("a passive engine leaves the outbox's database alone", async (t) => {

@@ -35,6 +35,21 @@ test("failures are retried with backoff, in order, and health reports them until
   assert.deepEqual([mock.ids(), harness.alerts.problems()], [["a-began", "b-began"], []]);
 });
 
+test("the queued alerts of passive data are sent only after its activation", async (t) => {
+  const { mock, harness } = await failing(t, { status: 503 });
+  await harness.retryDelay();
+  mock.reply = () => undefined;
+  const entry = `chat=${mock.url}/hook format=webhook`;
+  let activate;
+  harness.whenActive = (act) => void (activate = act);
+  await harness.start(entry);
+  // A restart waits for the requests of the previous start.
+  await harness.start(entry);
+  assert.deepEqual(mock.ids(), []);
+  activate();
+  await until(() => mock.accepted.length === 2);
+});
+
 test("Retry-After is honored in every format, up to an hour", async (t) => {
   const dates = { date: "Mon, 07 Jan 2030 09:00:00 GMT", "retry-after": "Mon, 07 Jan 2030 09:05:00 GMT" };
   const cases: Array<[Reply, number]> = [

@@ -264,6 +264,7 @@ export class Engine implements EngineAccess {
       if (!this.isPassive) return await this.#startWork(wasCrash);
       this.#activation.hold();
       await this.#processor.startPassive();
+      void this.diskBudget.measure();
     } catch (error) {
       this.abandon();
       throw error;

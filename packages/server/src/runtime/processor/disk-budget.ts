@@ -93,11 +93,17 @@ export class DiskBudget {
     this.#nextScanAt = clock.elapsed() + (isFinished ? breakMs : 0);
   }
 
+  /** Measures the data once, and removes nothing. Never rejects. */
+  async measure(): Promise<void> {
+    // The engine may stop during the scan, and the store reports damage itself.
+    await this.#scan(false).catch(() => undefined);
+  }
+
   close(): void {
     this.#closed = true;
   }
 
-  async #scan(): Promise<void> {
+  async #scan(trims = true): Promise<void> {
     const stateBytes = await this.#storedBytes("objects", "");
     let eventBytes = 0;
     for (const prefix of ["events/", "batches/", "expired-events/"])
@@ -107,7 +113,7 @@ export class DiskBudget {
       listBytes += bytes;
       if (++count % STEP_ROWS === 0) await this.#pause();
     }
-    this.#streams = await this.#scanStreams();
+    this.#streams = await this.#scanStreams(trims);
     this.#others = { stateBytes, listBytes, eventBytes };
   }
 
@@ -121,8 +127,8 @@ export class DiskBudget {
     }
   }
 
-  /** Also trims the streams whose timers predate lower default limits. */
-  async #scanStreams(): Promise<Streams> {
+  /** With `trims`, also trims the streams whose timers predate lower default limits. */
+  async #scanStreams(trims: boolean): Promise<Streams> {
     const { tables, clock } = this.#deps;
     const streams: Streams = { bytes: 0, evictableBytes: 0, candidates: [] };
     const overdue: string[] = [];
@@ -130,7 +136,7 @@ export class DiskBudget {
     for (const [key, row] of tables.sequences.streams.each("streams/", "streams0")) {
       const { bytes, pages } = row;
       streams.bytes += bytes;
-      if (isStreamTrimOverdue({ tables, at: clock.now() }, row)) overdue.push(key);
+      if (trims && isStreamTrimOverdue({ tables, at: clock.now() }, row)) overdue.push(key);
       if (isStreamEvictable(row) && bytes > 0) {
         streams.evictableBytes += bytes;
         streams.candidates.push({ key, bytes, writtenAt: pages.at(-1)?.lastAt ?? 0 });

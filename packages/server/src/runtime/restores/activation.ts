@@ -49,7 +49,9 @@ export class Activation {
   async #run(documents: readonly DocumentChange[]): Promise<void> {
     if (this.#isClosed) throw new HoldfastError("shutting-down");
     await this.#start(documents);
-    const waiting = this.#isClosed ? [] : (this.#waiting ?? []);
+    // A deposed leader ends the start without knowing whether its record is in the log.
+    if (this.#isClosed) throw new HoldfastError("outcome-unknown");
+    const waiting = this.#waiting ?? [];
     this.#waiting = undefined;
     for (const act of waiting)
       try {

@@ -44,6 +44,7 @@ export class AlertsHarness {
   alerts: Alerts;
   isDiskFull = false;
   timeoutMs = 10_000;
+  whenActive = (act: () => void): void => act();
 
   constructor(t: TestContext) {
     t.after(() => this.alerts?.close());
@@ -57,6 +58,7 @@ export class AlertsHarness {
       consoleUrl: "https://ops.example/",
       clock: this.clock,
       timeoutMs: this.timeoutMs,
+      whenActive: this.whenActive,
       onInternalError: assert.ifError,
     });
     return this;
