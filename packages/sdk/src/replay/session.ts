@@ -181,8 +181,10 @@ export class HandlerSession implements SdkSessionPort {
 
   #trackReceivedValues(rules: CommitHistoryRules): ReceivedValues {
     const { start } = this;
-    const progress = (): string =>
-      `${this.#commands.cancels} ${this.positions.hasRandomValues ? start.randomSeed : ""}`;
+    const progress = (): string => {
+      const { hasRandomValues, hasAwakeables } = this.positions;
+      return `${this.#commands.cancels} ${hasRandomValues ? start.randomSeed : ""}${hasAwakeables ? start.invocationId : ""}`;
+    };
     const received = new ReceivedValues(rules, start, this.environment, progress);
     this.#operations.receipts.onResult = (operation, result) => received.addResult(operation, result);
     return received;

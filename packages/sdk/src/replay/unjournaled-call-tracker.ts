@@ -128,6 +128,10 @@ export class CtxCallPositions {
     return this.#calls("uuid") + this.#calls("random") > 0;
   }
 
+  get hasAwakeables(): boolean {
+    return this.#calls("awakeable") > 0;
+  }
+
   count(method: Method, name: string | undefined): void {
     const methods = (this.#methods ??= new Map<Method, CallSequence>());
     if (!methods.has(method)) methods.set(method, new CallSequence(method));

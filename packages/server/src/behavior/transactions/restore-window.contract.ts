@@ -265,17 +265,18 @@ export function restoreWindowContract(kind) {
         assert.equal((await nextQuestion(restored)).lost.length, 2);
       });
 
-    it("asks if a random value has changed", async (t) => {
-      const { pay, ledger } = await openBank(t);
-      const order = workflow("order", async (ctx) => [ctx.uuid(), await pay(ctx, 1)]);
-      const original = await open(t, undefined, [order], WINDOW);
-      const backup = await backUp(original);
-      await original.call(order, "a");
-      const restored = await open(t, backup, [order], WINDOW);
-      await restored.send(order, "a");
-      assert.equal((await nextQuestion(restored)).lost.length, 1);
-      assert.deepEqual(await ledger(), [1]);
-    });
+    for (const method of ["uuid", "awakeable"])
+      it(`asks if the value of ctx.${method}() has changed`, async (t) => {
+        const { pay, ledger } = await openBank(t);
+        const order = workflow("order", (ctx) => (ctx[method](), pay(ctx, 1)));
+        const original = await open(t, undefined, [order], WINDOW);
+        const backup = await backUp(original);
+        await original.call(order, "a");
+        const restored = await open(t, backup, [order], WINDOW);
+        await restored.send(order, "a");
+        assert.equal((await nextQuestion(restored)).lost.length, 1);
+        assert.deepEqual(await ledger(), [1]);
+      });
 
     for (const isErased of [false, true])
       it(`${isErased ? "asks about an erased commit" : "keeps the keys of later steps"} if the backup has only the ticket`, async (t) => {
