@@ -9,15 +9,20 @@ import (
 
 func TestCommitVectors(t *testing.T) {
 	var vectors struct {
-		Origins []struct{ Origin, Digest string }
-		Keys    []struct{ Scope, ObjectKey, Key, ID string }
-		Schemas map[Dialect]struct{ History, Commits string }
+		OriginDigests []struct{ Origin, Digest string }
+		Keys          []struct{ Scope, ObjectKey, Key, ID string }
+		Schemas       map[Dialect]struct{ History, Commits string }
 	}
-	data, err := os.ReadFile("../../protocol/vectors/commits.json")
-	if err = errors.Join(err, json.Unmarshal(data, &vectors)); err != nil || len(vectors.Origins) == 0 || len(vectors.Keys) == 0 {
-		t.Fatalf("cannot read the vectors: %v", err)
+	for _, file := range []string{"keys.json", "commits.json"} {
+		data, err := os.ReadFile("../../protocol/vectors/" + file)
+		if err = errors.Join(err, json.Unmarshal(data, &vectors)); err != nil {
+			t.Fatal(err)
+		}
 	}
-	for _, v := range vectors.Origins {
+	if len(vectors.OriginDigests) == 0 || len(vectors.Keys) == 0 {
+		t.Fatal("a list of vectors is missing")
+	}
+	for _, v := range vectors.OriginDigests {
 		if got := originDigest(v.Origin); got != v.Digest {
 			t.Errorf("got %s, want %+v", got, v)
 		}
