@@ -23,6 +23,7 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
       "rules",
       "Shared logic for attempts, locks, limits, timers and journals; `restate-compatibility.ts` covers Restate's SDKs",
     ],
+    ["restore-history.ts", "The stored record of the restores that the data has been through"],
     ["tables", "The state of a partition: in-memory rows on top of a checkpoint"],
     ["codec", "The encoding of records and rows in every released format"],
     ["effect.ts", "The output of the state machine"],
