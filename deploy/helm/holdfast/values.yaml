@@ -47,6 +47,8 @@ backup:
   to: ""
   interval: 1d
   keep: 7
+  # How far back a restore may go without repeating transactions. Choose more than the age of the oldest backup.
+  # restoreWindow: 8d
   # The endpoint and region of the store. `cluster.checkpoints` in `settings` also uses them.
   endpoint: ""
   region: ""

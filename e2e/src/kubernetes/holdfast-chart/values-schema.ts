@@ -118,6 +118,10 @@ export function valuesSchema(): object {
       keep: z.int().min(1).max(10_000),
       endpoint: z.string().regex(/^(https?:\/\/[^@]+)?$/),
       region: z.string(),
+      restoreWindow: z
+        .string()
+        .regex(/^([0-9].*[a-z])?$/)
+        .optional(),
     }),
     updateStrategy: z.enum(["RollingUpdate", "OnDelete"]),
     storage: z.strictObject({ size: z.string().regex(/^[0-9.]+[MGT]i?$/), className: z.string() }),
