@@ -18,6 +18,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { storedRestoreHistory } from "@holdfast/engine";
+import { STORE_VERSION_MIN } from "@holdfast/engine/versions";
 import { seededRandom, temporaryDirectory, until } from "@holdfast/testkit";
 
 import { openDataDirectory } from "../data-directory.ts";
@@ -96,7 +97,9 @@ for (const fixture of [
     const after = await inspectDataDirectory(restored);
     assert.deepEqual(after.problems, []);
     assert.deepEqual(after.tables, before.tables);
-    assert.equal(after.store.isOlder, false);
+    // Only a start upgrades the data, so that the release that wrote it can still open it.
+    if (before.store.format >= STORE_VERSION_MIN) assert.equal(after.store.format, before.store.format);
+    else assert.ok(after.store.format >= STORE_VERSION_MIN);
     // Fencing tokens are derived from positions.
     assert.ok(after.store.appliedPosition >= 1_000_000_000);
     assert.ok(
