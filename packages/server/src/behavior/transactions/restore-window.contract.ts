@@ -535,7 +535,8 @@ export function restoreWindowContract(kind) {
       await original.close();
       // The original has started the last row, but has neither copied nor deleted it.
       await run(
-        "INSERT INTO holdfast_outbox (id, handler, input, claim) SELECT row_id, handler, '7', claim FROM holdfast_outbox_history WHERE handler = 'event:paid'",
+        `INSERT INTO holdfast_outbox (id, handler, input, claim) ${kind.dialect === "postgres" ? "OVERRIDING SYSTEM VALUE " : ""}` +
+          "SELECT row_id, handler, '7', claim FROM holdfast_outbox_history WHERE handler = 'event:paid'",
       );
       await run("DELETE FROM holdfast_outbox_history WHERE handler = 'event:paid'");
       await settled(await open(t, backup, [shop, account], options), 7);
