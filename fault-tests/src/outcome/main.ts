@@ -1,12 +1,14 @@
 /** The command line of the outcome test. */
 import { parseOptions, readInteger, runCommand } from "@holdfast/testkit";
 
+import { runRestoreSeed } from "./restores/run-seed.ts";
 import { runSeed } from "./run-seed.ts";
 
 const HELP = `Usage: npm run test:outcome -- [options]
 
   --seed N        The first seed. Default: 1.
   --count N       The number of seeds. Default: 1 with --seed, and otherwise 100.
+  --restores      Run the seeds that restore backups.
   --trace         Print the features, the providers' requests and the operator's commands.
   --without A,B   Disable "partitions", or the features that the trace lists after "with".`;
 
@@ -14,15 +16,17 @@ await runCommand(HELP, async () => {
   const options = parseOptions(process.argv.slice(2), {
     seed: { type: "string" },
     count: { type: "string" },
+    restores: { type: "boolean" },
     trace: { type: "boolean" },
     without: { type: "string" },
   });
   const first = readInteger("--seed", options.seed, 1) ?? 1;
   const count = readInteger("--count", options.count, 1) ?? (options.seed === undefined ? 100 : 1);
   const trace = options.trace === true ? console.log : undefined;
+  const run = options.restores === true ? runRestoreSeed : runSeed;
   let failedCount = 0;
   for (let seed = first; seed < first + count; seed++) {
-    const { findings } = await runSeed({ seed, trace, without: options.without?.split(",") });
+    const { findings } = await run({ seed, trace, without: options.without?.split(",") });
     for (const { subject, problem } of findings) console.log(`seed ${seed}: ${subject}: ${problem}`);
     if (findings.length > 0) failedCount += 1;
   }

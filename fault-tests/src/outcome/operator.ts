@@ -84,6 +84,13 @@ export class Operator {
     await this.#bulk({ action: "move", filter: { status: ["paused"] } });
   }
 
+  async restartFailuresOf(service: string): Promise<void> {
+    const ids = (await this.#remainingFailures())
+      .filter((each) => each.service === service)
+      .map(({ id }) => id);
+    if (ids.length > 0) await this.#restart({ filter: { ids } });
+  }
+
   /** Accepts a rollback's offer to restart the invocations that have failed since the release. */
   async restartAfterRollback(ids: readonly string[]): Promise<void> {
     if (ids.length > 0) await this.#restart({ filter: { ids }, includeSkipped: false });

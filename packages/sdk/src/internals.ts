@@ -8,6 +8,6 @@ export { endpointManifest } from "./endpoint/manifest.ts";
 export { type ByteTransport, SdkNativeConnection } from "./endpoint/native-connection.ts";
 export { HandlerRegistry } from "./endpoint/handler-table.ts";
 export { LeaderEpochTracker } from "./node/leader-terms.ts";
-export { type Environment, defaultSessionEnvironment } from "./replay/environment.ts";
+export { type Environment, defaultSessionEnvironment, systemTimers } from "./replay/environment.ts";
 export { OrphanedExecutions } from "./replay/step-executions.ts";
 export { trackMicrotaskDrain, pickDeferFunction } from "./replay/microtask-drain.ts";

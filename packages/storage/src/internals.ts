@@ -1,4 +1,5 @@
 /** Parts of a data directory, for programs that read its files directly or keep them on another disk. */
+export { RestoreRecordBuilder } from "./backup/restore-record.ts";
 export type { Disk, DiskFile } from "./log/disk.ts";
 export { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 export { EmbeddedLog } from "./log/embedded-log.ts";

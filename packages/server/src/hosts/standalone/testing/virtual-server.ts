@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { evenLayout } from "@holdfast/engine";
+import { defaultApplySettings, evenLayout } from "@holdfast/engine";
 import { type HandlerEndpoint, type LogSink, MessageType, type Servable } from "@holdfast/protocol";
 import { inProcessEndpoint } from "@holdfast/sdk";
 import { OrphanedExecutions } from "@holdfast/sdk/internals";
@@ -26,22 +26,27 @@ import {
   TEST_START_TIME,
   VirtualClock,
 } from "../../../base/index.ts";
-import { createIngress, defaultCallLimits } from "../../../ingress/index.ts";
+import { createIngress, defaultCallLimits, Outbox, OUTBOX_DEFAULTS } from "../../../ingress/index.ts";
 import { Alerts, IncidentWatch, PartitionDetectors } from "../../../monitoring/index.ts";
 import { Engine } from "../../../runtime/index.ts";
 import { InProcessTransport } from "../../../runtime/invoker/in-process-transport.ts";
 import { versionInfo } from "../serve-engine.ts";
+import { backUpDisks, type MemoryBackup, type MemoryDisk, restoreDisks } from "./memory-backup.ts";
 import { connectPartitions } from "./memory-partitions.ts";
 
 /** The clock advances after this many event-loop ticks without work. A pending request may work without writing records. */
 const IDLE_TICKS = 2;
 const IDLE_TICKS_IN_REQUEST = 10;
 const BYTES_MAX = 32 * 1024 * 1024;
+const OUTBOX_INTERVAL_MS = 1_000;
 
 export type VirtualServerOptions = {
   readonly partitions: number;
   readonly random: () => number;
   readonly log: LogSink;
+  readonly restoreWindowMs?: number;
+  /** The URL of an outbox in SQLite. Other databases would respond in real time. */
+  readonly outboxUrl?: string;
 };
 
 type HandlerProcess = {
@@ -57,14 +62,15 @@ export class VirtualServer {
   readonly adminUrl = "http://admin.invalid";
   readonly clock: VirtualClock = new VirtualClock(TEST_START_TIME);
   readonly #options: VirtualServerOptions;
-  readonly #disks: ReadonlyArray<{ readonly log: MemoryLogData; readonly store: MemoryStoreData }>;
   /** The processes that respond at each address, oldest first. */
   readonly #deployments = new Map<string, readonly HandlerProcess[]>();
   readonly #errors: unknown[] = [];
+  #disks: readonly MemoryDisk[];
   #engines: Engine[] = [];
   #apis = { ingress: [] as HttpHandler[], admin: [] as HttpHandler[] };
   #process = new AbortController();
   #starting: Promise<void> | undefined;
+  #downtime: Promise<void> | undefined;
   #pendingRequests = 0;
 
   constructor(options: VirtualServerOptions) {
@@ -118,6 +124,7 @@ export class VirtualServer {
   }
 
   readonly fetch: typeof fetch = async (url, init) => {
+    while (this.#downtime !== undefined) await this.#downtime;
     this.#pendingRequests += 1;
     try {
       await this.#starting;
@@ -136,12 +143,39 @@ export class VirtualServer {
 
   /** Restarts all partitions from their durable data, as soon as no request is pending. Handlers can lose their memory too. */
   async crash({ includesHandlers }: { readonly includesHandlers: boolean }): Promise<void> {
-    while (this.#pendingRequests > 0 || this.#starting !== undefined)
-      await new Promise<void>((resolve) => void this.clock.after(1, resolve));
+    while (this.#isBusy) await this.#sleep(1);
     this.#stop();
     if (includesHandlers) for (const each of [...this.#deployments.values()].flat()) delete each.running;
-    this.#starting = this.#start(true).finally(() => (this.#starting = undefined));
-    await this.#starting;
+    await this.#restart(true);
+  }
+
+  backUp(): MemoryBackup {
+    return backUpDisks(this.#disks, this.clock.now());
+  }
+
+  /** Loses all data as soon as no request is pending, and starts on the activated backup after the downtime. Requests wait meanwhile. */
+  async restore(backup: MemoryBackup, downtimeMs: number): Promise<void> {
+    while (this.#isBusy) await this.#sleep(1);
+    this.#stop();
+    this.#downtime = this.#sleep(downtimeMs)
+      .then(async () => {
+        this.#disks = await restoreDisks(backup, this.clock.now());
+        await this.#restart(false);
+      })
+      .finally(() => (this.#downtime = undefined));
+    await this.#downtime;
+  }
+
+  get #isBusy(): boolean {
+    return this.#pendingRequests > 0 || this.#starting !== undefined || this.#downtime !== undefined;
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.clock.after(ms, resolve));
+  }
+
+  #restart(wasCrash: boolean): Promise<void> {
+    return (this.#starting = this.#start(wasCrash).finally(() => (this.#starting = undefined)));
   }
 
   async #settle(): Promise<void> {
@@ -164,7 +198,7 @@ export class VirtualServer {
     this.#engines = [];
     this.#apis = { ingress: [], admin: [] };
     const { signal } = this.#process;
-    const { partitions, random } = this.#options;
+    const { partitions, random, restoreWindowMs = 0, outboxUrl } = this.#options;
     // The timers and errors of a process end with it.
     const onError = (error: unknown): void => void (signal.aborted || this.#errors.push(error));
     const clock: Clock = {
@@ -181,6 +215,7 @@ export class VirtualServer {
         store: await MemoryStore.open({ memory: disk.store }),
         placement: partitions === 1 ? undefined : { ...evenLayout(partitions), partition },
         checkStart: replayCheckUnstartedCall,
+        settings: { ...defaultApplySettings, restoreWindowMs },
         outside: {
           connect: ({ url }) => new InProcessTransport(this.#endpointAt(url), BYTES_MAX),
           discover: async (url) => this.#endpointAt(url).manifest,
@@ -193,6 +228,14 @@ export class VirtualServer {
     }
     if (partitions > 1) connectPartitions(this.#engines, clock, signal);
     for (const engine of this.#engines) this.#serveApis(engine, onError);
+    if (outboxUrl === undefined) return;
+    const outbox = await Outbox.open(this.#engines[0] ?? assert.fail(), clock, {
+      url: outboxUrl,
+      table: OUTBOX_DEFAULTS.table,
+      intervalMs: OUTBOX_INTERVAL_MS,
+      limits: { ...defaultCallLimits, acceptsLargeIntegers: false },
+    });
+    signal.addEventListener("abort", () => void outbox.close());
   }
 
   #processesAt(url: string): readonly HandlerProcess[] {
