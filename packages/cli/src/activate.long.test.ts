@@ -7,6 +7,7 @@ import { createServer } from "node:http";
 import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
+import { DAY } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
 import { BUSY_MACHINE_SETTINGS, TemporaryDirectory, until } from "@holdfast/testkit";
@@ -153,6 +154,17 @@ test("--activate restores active data, and a backup that is older than its windo
   );
   assert.match(report.warnings.join(), /old, but its restore window is 1ms/);
   assert.equal(await (await start("copy")).client.invocation(running.invocationId).attach(), "shipped");
+});
+
+test("the backup of a disk image loses the time since its newest record", async (t) => {
+  const { directory, commands } = await prepare(t, { "backup.restoreWindow": "8d" });
+  const [image, file] = [directory.file("original"), directory.file("image.tar")];
+  const { lastRecordAt } = await commands.json("serve", "--data", image, "--rehearse");
+  t.mock.timers.enable({ apis: ["Date"], now: Date.parse(lastRecordAt) + 9 * DAY });
+  await commands.text("backup", file, "--data", image);
+  const { lost, warnings } = await commands.json("restore", file, directory.file("copy"));
+  assert.equal(lost.from, lastRecordAt);
+  assert.match(warnings.join(), /9d old, but its restore window is 8d/);
 });
 
 test("without the setting, restored data is active, and doctor recommends the setting", async (t) => {

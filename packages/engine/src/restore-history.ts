@@ -13,7 +13,7 @@ export type RestoreHistory = {
   readonly timeline: number;
   /** The earlier timelines, oldest first, each with the engine time from which its records are lost. */
   readonly earlier: ReadonlyArray<readonly [timeline: number, lostFrom: number]>;
-  /** The time of the restored backup. */
+  /** The time of the data in the restored backup. */
   readonly backupAt: number;
   /** The engine time of the activation. Absent while the data is passive. */
   readonly activatedAt?: number;

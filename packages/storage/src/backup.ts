@@ -1,6 +1,7 @@
 /** Creates and restores backups of data directories. */
 export {
   BackupDamagedError,
+  backupDataTime,
   type BackupFile,
   type BackupManifest,
   BackupVersionError,

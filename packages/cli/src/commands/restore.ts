@@ -44,11 +44,11 @@ export const restore: CliCommand = defineCommand({
         onManifest: ({ bytes }) => out.note(`Restoring ${formatBytes(bytes)} from ${escapeLine(name)}`),
         onNotice: (message) => out.note(escapeLine(message)),
       });
-      const { time, position, version, bytes } = manifest;
+      const { time, position, version, bytes, restoredFrom = time } = manifest;
       const { lost, checks, warnings, isPassive } = report;
       out.result({ directory, backup: name, time, position, version, bytes, ...report }, () => {
         out.print(
-          `${escapeLine(directory)} contains everything acknowledged up to ${escapeLine(lost.from)}.`,
+          `${escapeLine(directory)} contains everything acknowledged up to ${escapeLine(restoredFrom)}.`,
         );
         if (!isPassive)
           out.note("Steps recorded after that time will run again when a server starts on this directory.");

@@ -50,11 +50,16 @@ export type BackupManifest = RestoreProtection & {
   readonly bytes: number;
   /** Set if the data has several partitions. */
   readonly layout?: PartitionLayout;
-  /** With stopped partitions, the engine time of their newest record. If they are a snapshot, the original ran on from there. */
+  /** For a stopped directory, the engine time of its newest record. If it is a snapshot, the original ran on from there. */
   readonly lastRecordAt?: number;
   /** Identifies the data directory or shared log that was backed up. Older versions did not record it. */
   readonly installation?: string | undefined;
 };
+
+/** Returns the time from which a restore can lose work, in epoch milliseconds. */
+export function backupDataTime({ time, lastRecordAt = Infinity }: BackupManifest): number {
+  return Math.min(lastRecordAt, Date.parse(time));
+}
 
 /** Returns the name under which a backup stores a file of a partition. */
 export function backupEntryName(partition: number, name: string): string {

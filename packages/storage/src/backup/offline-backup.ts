@@ -68,12 +68,17 @@ export async function backUpOffline(directory: string, version: string): Promise
   }
   // A running server creates its backups in partition 0.
   const installation = dataDirectoryFingerprint(paths[0] ?? directory);
-  const about = { version, time: new Date().toISOString(), position, installation, ...protection };
+  const about = {
+    version,
+    time: new Date().toISOString(),
+    position,
+    installation,
+    ...protection,
+    ...(lastRecordAt > 0 && { lastRecordAt }),
+  };
   const held = locks.move();
-  return packBackup(
-    stored ? { ...about, layout: withoutGeneration(stored), lastRecordAt } : about,
-    files,
-    () => held.disposeAsync(),
+  return packBackup(stored ? { ...about, layout: withoutGeneration(stored) } : about, files, () =>
+    held.disposeAsync(),
   );
 }
 

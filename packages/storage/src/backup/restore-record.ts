@@ -12,7 +12,7 @@ import {
 } from "@holdfast/engine";
 
 import { errorMessage } from "../error-message.ts";
-import type { BackupManifest } from "./archive.ts";
+import { backupDataTime, type BackupManifest } from "./archive.ts";
 
 /** The facts of one restore, which are the same in every partition. */
 export type Restore = {
@@ -49,7 +49,7 @@ export class RestoreRecordBuilder {
   #encode(tables: Tables): Uint8Array {
     const { manifest, now, activate, onTables } = this.#restore;
     const { meta, settings } = tables;
-    const backupAt = Date.parse(manifest.time);
+    const backupAt = backupDataTime(manifest);
     const history = afterRestore(storedRestoreHistory(tables), {
       now,
       backupAt,

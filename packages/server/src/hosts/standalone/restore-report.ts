@@ -2,7 +2,7 @@
 
 import { activeRestoreWindowMs, IN_PROCESS_SCHEME, type Tables } from "@holdfast/engine";
 import { formatDuration } from "@holdfast/protocol";
-import { type BackupManifest, restoreBackup } from "@holdfast/storage/backup";
+import { backupDataTime, type BackupManifest, restoreBackup } from "@holdfast/storage/backup";
 
 import { toIso } from "../../base/index.ts";
 import { hasUsedOutbox, SUBSCRIPTION_DOCUMENTS } from "../../ingress/index.ts";
@@ -33,14 +33,14 @@ export async function restoreWithReport(
   };
   const manifest = await restoreBackup(contents, directory, { ...options, onTables });
   const { restoreWindowMs = 0, restoredFrom } = manifest;
-  const [from, now] = [restoredFrom ?? manifest.time, Date.now()];
+  const [from, now] = [restoredFrom ?? toIso(backupDataTime(manifest)), Date.now()];
   const ageMs = now - Date.parse(from);
   const warnings: string[] = [];
   if (restoredFrom !== undefined)
     warnings.push(`This is the backup of a passive copy, whose data is from ${restoredFrom}`);
   if (restoreWindowMs > 0 && ageMs > restoreWindowMs)
     warnings.push(
-      `The backup is ${formatDuration(ageMs, 2)} old, but its restore window is ${formatDuration(restoreWindowMs)}. Transactions from before the window can commit again, and outbox rows from that time can be lost. Use a newer backup if you have one`,
+      `The data in the backup is ${formatDuration(ageMs, 2)} old, but its restore window is ${formatDuration(restoreWindowMs)}. Transactions from before the window can commit again, and outbox rows from that time can be lost. Use a newer backup if you have one`,
     );
   if (restoreWindowMs > 0 && !isInForce)
     warnings.push(
