@@ -156,6 +156,23 @@ test("--activate restores active data, and a backup that is older than its windo
   assert.equal(await (await start("copy")).client.invocation(running.invocationId).attach(), "shipped");
 });
 
+test("data that is older than its window causes a warning before its activation, and at its first start", async (t) => {
+  const { commands, start, restore } = await prepare(t, { "backup.restoreWindow": "1ms" });
+  const warning = /outside its restore window of 1ms/;
+  await restore("passive");
+  await start("passive");
+  assert.match((await commands.run("health")).stdout, warning);
+  assert.match((await commands.run("activate")).stderr, warning);
+  assert.match((await commands.json("activate", "--yes")).warnings.join(), warning);
+  assert.doesNotMatch((await commands.run("health")).stdout, warning);
+
+  await restore("active", "--activate");
+  const { server, lines } = await start("active");
+  assert.match(lines.join(), warning);
+  await server.close();
+  assert.doesNotMatch((await start("active", { "backup.restoreWindow": "1ms" })).lines.join(), warning);
+});
+
 test("the backup of a disk image loses the time since its newest record", async (t) => {
   const { directory, commands } = await prepare(t, { "backup.restoreWindow": "8d" });
   const [image, file] = [directory.file("original"), directory.file("image.tar")];

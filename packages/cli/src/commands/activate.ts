@@ -10,13 +10,15 @@ export const activate: CliCommand = defineCommand({
   examples: [{ line: "holdfast activate --yes", help: "activate the data without a question" }],
   async run({ options, out, admin }) {
     const question = "If the original still runs, work is done twice. Has it stopped permanently?";
-    if (!options.yes) {
-      const { isPassive, partitions } = await admin.health();
-      const mayBePassive = isPassive === true || partitions.some(({ status }) => status === "unavailable");
-      if (mayBePassive && !(await out.confirm(question))) return ExitCode.failed;
-    }
+    const { isPassive, partitions, problems } = await admin.health();
+    const warnings = problems.flatMap(({ code, message }) =>
+      code === "restore-window-exceeded" ? message : [],
+    );
+    out.warnings(warnings);
+    const mayBePassive = isPassive === true || partitions.some(({ status }) => status === "unavailable");
+    if (mayBePassive && !options.yes && !(await out.confirm(question))) return ExitCode.failed;
     const result = await admin.activate();
-    out.result(result, () =>
+    out.result({ ...result, ...(warnings.length > 0 && { warnings }) }, () =>
       out.print(
         result.wasPassive ? "The data is active, and its work has resumed." : "The data was already active.",
       ),

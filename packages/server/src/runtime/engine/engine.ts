@@ -56,7 +56,7 @@ import type { RetentionSweeper } from "../processor/retention.ts";
 import type { StreamListener } from "../processor/stream-watchers.ts";
 import { Activation, PASSIVE_REASON } from "../restores/activation.ts";
 import { missingRepeatableIdSecret } from "../restores/repeatable-ids.ts";
-import { warnOfDelayedRestoreWindow } from "../restores/restore-history.ts";
+import { outdatedDataWarning, warnOfDelayedRestoreWindow } from "../restores/restore-history.ts";
 import { dueTimerRecords } from "../schedules/due-occurrences.ts";
 import { scheduleLintError } from "../schedules/schedule-lint.ts";
 import { InvocationTracer } from "../tracing/invocation-tracer.ts";
@@ -277,6 +277,8 @@ export class Engine implements EngineAccess {
       ? this.#processor.capacityRejectionOf({ kind: "keep-documents" })
       : undefined;
     if (rejection !== undefined) throw rejection;
+    const warning = outdatedDataWarning(this.tables, this.now());
+    if (warning !== undefined) this.#options.onWarning(warning);
     for (const change of [
       this.#options.idSecret?.pendingChange(this.tables),
       this.checkedRelease.changeAtStart(),

@@ -11,6 +11,8 @@ import {
 } from "@holdfast/engine";
 import { formatDuration } from "@holdfast/protocol";
 
+import { toIso } from "../../base/index.ts";
+
 const parsed = new WeakMap<object, { readonly text: string; readonly history: RestoreHistory }>();
 
 /** Returns undefined if the data has never been restored. */
@@ -30,9 +32,8 @@ export function isPassiveData(tables: Tables): boolean {
 /** Returns the change that the first start of restored data must record. Lost commits are recognized from `now` on. */
 export function activationChanges(tables: Tables, now: number): DocumentChange[] {
   const history = readRestoreHistory(tables);
-  if (history === undefined) return [];
-  const { awaitsFirstStart, ...rest } = history;
-  if (history.activatedAt !== undefined && awaitsFirstStart !== true) return [];
+  if (history === undefined || hasStarted(history)) return [];
+  const { awaitsFirstStart: _awaitsFirstStart, ...rest } = history;
   return [{ key: RESTORE_DOCUMENT, text: JSON.stringify({ ...rest, activatedAt: now }) }];
 }
 
@@ -52,6 +53,19 @@ export function withNeededRestoreWindow(
     `backup.restoreWindow is not set, but the restored data has a window of ${formatDuration(restoreWindowMs)}. It stays in force until that time has passed since the activation, so that lost transactions do not commit again. Set it to protect later restores too`,
   );
   return { ...settings, restoreWindowMs };
+}
+
+/** Returns a warning if restored data has not started yet, and is older than its window. It may have aged since the restore. */
+export function outdatedDataWarning(tables: Tables, now: number): string | undefined {
+  const history = readRestoreHistory(tables);
+  const { restoreWindowMs = 0 } = tables.settings;
+  if (history === undefined || hasStarted(history) || !tables.partitions.isCoordinator) return undefined;
+  if (restoreWindowMs === 0 || now - history.backupAt <= restoreWindowMs) return undefined;
+  return `The restored data is from ${toIso(history.backupAt)}, which is outside its restore window of ${formatDuration(restoreWindowMs)}. Transactions from before the window can commit again, and outbox rows from that time can be lost`;
+}
+
+function hasStarted({ activatedAt, awaitsFirstStart }: RestoreHistory): boolean {
+  return activatedAt !== undefined && awaitsFirstStart !== true;
 }
 
 export function warnOfDelayedRestoreWindow(tables: Tables, onWarning: (message: string) => void): void {

@@ -11,7 +11,7 @@ import {
   type ReloadingCertificate,
 } from "../../../base/index.ts";
 import type { WebhookQueueEntry, WebhookQueue } from "../../../ingress/index.ts";
-import { type EngineAccess, PASSIVE_REASON } from "../../../runtime/index.ts";
+import { type EngineAccess, outdatedDataWarning, PASSIVE_REASON } from "../../../runtime/index.ts";
 import { unprotectedSdkWarnings } from "../deployments/unprotected-sdk.ts";
 
 /** The minimum clock offset that is reported, in milliseconds. Users are unlikely to notice a smaller offset. */
@@ -31,8 +31,7 @@ export function serverProblems(
   const { status, reason, deploymentsUnreachable, deploymentRefusals, clockAheadMs } = engine.health();
   const problems: ServerProblem[] =
     status === "ok" || reason === undefined ? [] : [{ code: status, message: reason }];
-  if (engine.isPassive)
-    problems.push({ code: "passive", message: `The server only serves reads, because ${PASSIVE_REASON}` });
+  if (engine.isPassive) problems.push(...passiveProblems(engine));
   for (const id of deploymentsUnreachable) {
     const row = engine.tables.deployments.get(id);
     // An unreachable deployment without in-flight invocations is not a problem. It may be an old version that was shut down.
@@ -109,6 +108,14 @@ function unreachable(
         : `The handlers ${where} (${services}) are running but reject requests from this server; ${waiting}. ${rejection}`,
     deployment: id,
   };
+}
+
+function passiveProblems(engine: EngineAccess): ServerProblem[] {
+  const warning = outdatedDataWarning(engine.tables, engine.now());
+  return [
+    { code: "passive", message: `The server only serves reads, because ${PASSIVE_REASON}` },
+    ...(warning === undefined ? [] : [{ code: "restore-window-exceeded", message: warning }]),
+  ];
 }
 
 /** Reports only the deployments that receive new calls. The others end with their in-flight invocations. */
