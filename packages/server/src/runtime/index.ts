@@ -170,5 +170,5 @@ export { OtlpHttpSender } from "./tracing/http-sender.ts";
 export type { SpanSink } from "./tracing/invocation-tracer.ts";
 export { SpanExporter, type SpanSender } from "./tracing/span-exporter.ts";
 export { PASSIVE_REASON } from "./restores/activation.ts";
-export { isCopiedLog } from "./restores/log-location.ts";
+export { copiedLogChange, isCopiedLog } from "./restores/log-location.ts";
 export { isPassiveData, outdatedDataWarning, readRestoreHistory } from "./restores/restore-history.ts";

@@ -11,7 +11,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { OwnPartition } from "@holdfast/engine";
+import { BinaryWriter, encodeRecord, type OwnPartition, type Tables } from "@holdfast/engine";
 import { HoldfastError, redactUrl } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 import {
@@ -41,10 +41,17 @@ import {
   partitionCheckpointUrl,
   storeReplicaLocation,
 } from "../../cluster/index.ts";
-import { Engine, identityKeyPath, LOG_MARK_META_KEY } from "../../runtime/index.ts";
+import {
+  copiedLogChange,
+  Engine,
+  identityKeyPath,
+  isCopiedLog,
+  isPassiveData,
+  LOG_MARK_META_KEY,
+} from "../../runtime/index.ts";
 import { addCopyAttempt, listCopyAttempts, readCopyAttempt, saveCopyAttempt } from "./copy-attempts.ts";
 import { openSharedLog, wrapBackendErrors } from "./shared-log-backend.ts";
-import { IDENTITY_KEY_NAME } from "./shared-log-setup.ts";
+import { IDENTITY_KEY_NAME, recallLogId } from "./shared-log-setup.ts";
 
 const FILE_MODE = 0o600;
 /** Contains the position at which this copy tries to store its `moved` entry. It is removed when the copy is complete. */
@@ -214,7 +221,7 @@ export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copie
     writeFileSync(claim, String(log.tail() + 1), { mode: FILE_MODE, flush: true });
     await log.move(destination);
   }
-  engine.follow({ position: log.tail(), payload: new Uint8Array(0) });
+  engine.follow({ position: log.tail(), payload: await finalBatch(engine.tables, entries) });
   await engine.checkpoint();
   const position = store.appliedPosition();
   const key = await entries.recall(IDENTITY_KEY_NAME);
@@ -223,6 +230,17 @@ export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copie
   clearMovedMarker(directory);
   rmSync(claim, { force: true });
   return { position, bytes: 0 };
+}
+
+/** A directory has no location to compare, so the data of a log under another name must record that it is passive. */
+async function finalBatch(tables: Tables, entries: SharedLogStore): Promise<Uint8Array> {
+  const writer = new BinaryWriter();
+  const current = { logId: (await recallLogId(entries)) ?? "", location: entries.location };
+  if (!isPassiveData(tables) && isCopiedLog(tables, current)) {
+    const documents = [copiedLogChange(tables, systemClock.now())];
+    encodeRecord(writer, { at: tables.meta.now, body: { kind: "keep-documents" }, documents });
+  }
+  return writer.take();
 }
 
 function bucketOf({ checkpoints, placement, url }: LogCopyOptions): CheckpointStorage["bucket"] {

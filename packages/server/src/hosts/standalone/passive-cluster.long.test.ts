@@ -10,7 +10,14 @@ import {
   until,
 } from "@holdfast/testkit";
 
-import { copyToShared, loadConfig, rehearse, restoreBackup, startServer } from "../../index.ts";
+import {
+  copyToDirectory,
+  copyToShared,
+  loadConfig,
+  rehearse,
+  restoreBackup,
+  startServer,
+} from "../../index.ts";
 import { readRestoreHistory } from "../../runtime/index.ts";
 import { adminRequests } from "./testing/admin-requests.ts";
 
@@ -89,5 +96,20 @@ describe("a passive cluster", { skip: postgresPrograms() === undefined && "needs
     await adminRequests(copy.adminUrl).ok("POST", "/activate", {});
     await copy.close();
     assert.equal(await readiness(await start(t, "protected_copy", WINDOW)), "ready");
+  });
+
+  it("a directory is passive only if it is copied from a log under another name", async (t) => {
+    for (const name of ["kept", "renamed"]) await (await start(t, name, WINDOW)).close();
+    postgres.query("ALTER SCHEMA renamed RENAME TO renamed_copy");
+    for (const [schema, isPassive] of [
+      ["kept", false],
+      ["renamed_copy", true],
+    ] as const) {
+      const data = folder.file(schema);
+      await copyToDirectory({ directory: data, url: postgres.url(schema), onNotice() {} });
+      const { engine } = await start(t, schema, { ...WINDOW, data, "log.url": "" });
+      assert.equal(engine.isPassive, isPassive);
+      assert.equal(readRestoreHistory(engine.tables)?.earlier.length, isPassive ? 1 : undefined);
+    }
   });
 });
