@@ -26,7 +26,9 @@ import { openNatsLogStore } from "./nats-entry-store.ts";
 import { parseNatsUrl } from "./server-address.ts";
 
 test("an address has servers, a login, a name and options", () => {
-  assert.deepEqual(parseNatsUrl("nats://me:a%40b@one:1,two:2/mine?replicas=5&bytes-max=1000"), {
+  const { login, ...address } = parseNatsUrl("nats://me:a%40b@one:1,two:2/mine?replicas=5&bytes-max=1000");
+  assert.deepEqual([login.readPassword, login.timeoutMs], [undefined, 2_000]);
+  assert.deepEqual(address, {
     connection: { servers: ["one:1", "two:2"], user: "me", pass: "a@b" },
     name: "mine",
     replicas: 5,
@@ -35,7 +37,7 @@ test("an address has servers, a login, a name and options", () => {
   });
   const { connection, name } = parseNatsUrl(" tls://secret@[::1]:4222\n");
   assert.deepEqual([connection, name], [{ servers: ["[::1]:4222"], token: "secret", tls: {} }, "holdfast"]);
-  for (const [address, message] of [
+  for (const [url, message] of [
     ["http://me:secret@one", /must have the form nats:/],
     ["nats://me:secret@one/a.b", /use only letters/],
     ["nats://me:secret@one/?replica=1", /Unknown option "replica".* Valid options: replicas/],
@@ -44,7 +46,7 @@ test("an address has servers, a login, a name and options", () => {
     ...["@", "/", "/a?"].map((inside) => [`nats://me:1${inside}secret@one/mine`, /percent-encoded/] as const),
   ] as const)
     assert.throws(
-      () => parseNatsUrl(address),
+      () => parseNatsUrl(url),
       (error: Error) => message.test(error.message) && !error.message.includes("secret"),
     );
 });

@@ -20,7 +20,9 @@ const open: typeof openPostgresLogStore = (url, ...rest) =>
 test("an address may have several hosts, and a schema", () => {
   assert.deepEqual(parsePostgresUrl("postgres://me:a%40b@one:1,two:2/db?schema=mine&sslmode=require"), {
     schema: "mine",
-    urls: ["postgres://me:a%40b@one:1/db?sslmode=require", "postgres://me:a%40b@two:2/db?sslmode=require"],
+    urls: ["postgres://me:a%40b@one:1/db", "postgres://me:a%40b@two:2/db"],
+    // Node's defaults verify the server's certificate.
+    tls: {},
   });
   assert.deepEqual(parsePostgresUrl(" postgresql://[::1]/db\n"), {
     schema: "holdfast",
