@@ -14,7 +14,6 @@ import { OutboxTable } from "../../ingress/outbox/outbox-table.ts";
 import { backUp, open } from "./testing/restored-engine.ts";
 import { intercepted, openShop } from "./testing/shop-database.ts";
 
-const ignore = () => {};
 const deduplicate = { key: "order-7", retention: "8d" };
 const mail = service("mail", { send: async () => {} });
 

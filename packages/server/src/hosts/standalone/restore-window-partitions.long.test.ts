@@ -21,7 +21,10 @@ test("a caller and its callees in two partitions reuse their lost commits", asyn
     book,
     async pay(ctx, keys) {
       await ctx.run("wait", () => (waiting.resolve(), backedUp.promise));
-      const numbers = [await book(ctx), ...(await Promise.all(keys.map((key) => ctx.call(account.book, key))))];
+      const numbers = [
+        await book(ctx),
+        ...(await Promise.all(keys.map((key) => ctx.call(account.book, key)))),
+      ];
       await ctx.run("report", () => void returned.push(numbers));
     },
   });
