@@ -3,10 +3,11 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from "node:path";
 import { it } from "node:test";
 
+import { storedRestoreHistory } from "@holdfast/engine";
 import { object } from "@holdfast/sdk";
 import { backUpOffline, restoreBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, partitionDirectory, readLayoutFile } from "@holdfast/storage/data-directory";
-import { inspectDataDirectory } from "@holdfast/storage/doctor";
+import { inspectDataDirectory, inspectDirectoryWithTables } from "@holdfast/storage/doctor";
 import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
@@ -28,6 +29,19 @@ async function post(url: string, body: unknown) {
   const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
   return await response.json().catch(() => undefined);
 }
+
+it("dates the lost period by the partition whose clock is furthest behind", async (t) => {
+  const { servers, adminUrl } = await servePartitions(t, [list], { "partitions.count": 2 });
+  using scratch = new TemporaryDirectory();
+  const behind = Date.now() - 60_000;
+  t.mock.method(servers[1].engine, "now", () => behind);
+  const histories = [];
+  await restoreBackup((await fetch(`${adminUrl}/backup`)).body, scratch.file("restored"));
+  await inspectDirectoryWithTables(scratch.file("restored"), (tables) =>
+    histories.push(storedRestoreHistory(tables).earlier),
+  );
+  assert.deepEqual(histories, [[[0, behind]], [[0, behind]]]);
+});
 
 it("backs up one cut of all partitions, although a message is sent between two copies", async (t) => {
   const { servers, ingressUrls, adminUrl, keyIn, folder, start, stop } = await servePartitions(t, [list]);

@@ -32,7 +32,8 @@ const CALL = { timeoutMs: MINUTE };
 
 /** The input of each procedure is the ID of the backup. */
 const PREPARE: Rpc<string, void> = { name: "backup.prepare" };
-const POSTPONE: Rpc<string, void> = { name: "backup.postpone" };
+/** Returns the time of the partition. Holdfast 0.6 returns nothing. */
+const POSTPONE: Rpc<string, number | undefined> = { name: "backup.postpone" };
 const OPEN: Rpc<string, Pick<CheckpointCopy, "appliedPosition" | "bytes">> = { name: "backup.open" };
 /** Returns the next block of the copy, or its hash at the end. */
 const READ: Rpc<string, Uint8Array | string> = { name: "backup.read" };
@@ -42,6 +43,7 @@ const END: Rpc<string, void> = { name: "backup.end" };
 export type PartitionBackupSource = BackupSourceEngine & {
   readonly partitions?: RpcChannel | undefined;
   readonly links?: { isPostponing: boolean } | undefined;
+  now(): number;
   whenDurable(notify: () => void, refuse: (error: HoldfastError) => void): void;
 };
 
@@ -70,6 +72,7 @@ export class PartitionBackups {
       this.#part = { id };
       this.#setPostponing(true);
       this.#expire(this.#part, POSTPONED_MS_MAX);
+      return engine.now();
     });
     calls.serve(OPEN, (id) => this.#open(id));
     calls.serve(READ, async (id) => {
@@ -103,13 +106,15 @@ export class PartitionBackups {
     try {
       const time = new Date().toISOString();
       const protection = restoreProtectionOf(this.#engine.tables);
-      await this.#inAll(POSTPONE, id);
+      // Commits are dated by the clock of their partition, which can be on another machine.
+      const times = await this.#inAll(POSTPONE, id);
+      const lastRecordAt = Math.min(...times.map((each) => each ?? Date.parse(time)));
       const copies = await this.#inAll(OPEN, id);
       const stores = copies.map(({ bytes }, partition) => this.#storeFile(id, partition, bytes, rateMax));
       const position = Math.max(...copies.map(({ appliedPosition }) => appliedPosition));
       renewLater();
       return packBackup(
-        { version: HOLDFAST_VERSION, time, position, layout, installation, ...protection },
+        { version: HOLDFAST_VERSION, time, position, layout, lastRecordAt, installation, ...protection },
         [...identityKeyBackupFiles(keyPath), ...stores],
         end,
       );
