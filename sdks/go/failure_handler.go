@@ -82,8 +82,7 @@ func (h *handler) decodeFailedInvocation(in handlerInput) (any, error) {
 			return nil, err
 		}
 		in.receive(input)
-		failure := header.Failure.failure()
-		in.receive(fmt.Appendf(nil, "%q failed with %d: %s", []string{header.Service, header.Handler, header.Key}, failure.Code, failure.Message))
+		in.receive(fmt.Appendf(nil, "%q %s", []string{header.Service, header.Handler, header.Key}, comparableFailure(header.Failure.failure())))
 		failed := reflect.Zero(h.inputType).Interface().(failedInvocationDecoder).decodeFailure(in.keys(), header, input, err)
 		if reflect.TypeOf(failed) == h.inputType {
 			return failed, nil

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -33,12 +34,12 @@ type receivedValues struct {
 	starts   int       // the calls, sends and events, whose number keeps one from taking the commit of an equal one
 	input    string    // a line of evidence
 	results  []string  // likewise, for the last results
-	tickets  []string  // the latest ones, and only after a restore
+
+	known sqlbridge.KnownCommits // only after a restore
 }
 
 const (
 	maxEvidenceResults = 5
-	maxKnownTickets    = 1000
 	maxStepPathLength  = 500
 )
 
@@ -119,10 +120,21 @@ func (s *session) receiveStatus(op *operation) {
 		s.receiveOutcome(op, "none", []byte("none"))
 		return
 	}
-	// The other metadata, such as the stack, can differ between equal failures.
-	e := fromFailure(*op.result.Failure)
-	kind := fmt.Sprintf("failure %q %q %q %q", e.Name, e.Code, e.CancelReason, []byte(e.Data))
-	s.receiveOutcome(op, kind, fmt.Appendf(nil, "failed with %d: %s", e.Status, e.Message))
+	s.receiveOutcome(op, "failure", comparableFailure(*op.result.Failure))
+}
+
+// comparableFailure describes everything that a handler can read from a failure. The other metadata, such as the stack,
+// can differ between equal failures.
+func comparableFailure(f wire.Failure) []byte {
+	e := fromFailure(f)
+	text := fmt.Appendf(nil, "failed with %d: %s; %q %q %q %q %s", e.Status, e.Message, e.Name, e.Code, e.CancelReason, e.AbandonedSteps, e.Data)
+	for cause := e.cause; cause != nil; cause = errors.Unwrap(cause) {
+		text = fmt.Appendf(text, "; cause %q", cause)
+		if coded, ok := cause.(*Error); ok {
+			text = fmt.Appendf(text, " %q %q", coded.Name, coded.Code)
+		}
+	}
+	return text
 }
 
 // receiveStateKeys returns its argument.
@@ -250,16 +262,6 @@ func (s *session) newHistoryEntry(name string, ticket *step) *sqlbridge.History 
 		Fingerprint:        s.conceal(digestOf(r.sequence[:], "transaction", name, s.progress(ticket.op.command, ticket.commandIndex))),
 		Step:               fmt.Sprintf("%.*s", maxStepPathLength, s.start.Service+"/"+s.start.Handler+"/"+name),
 		Evidence:           strings.Join(append([]string{r.input}, r.results...), "\n"),
+		Known:              &r.known,
 	}
-}
-
-// addKnownTicket returns the latest tickets in the journal. Later calls do not change the returned slice.
-func (s *session) addKnownTicket(ticket string) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r := s.received
-	if r.rules.MayHaveLostCommits() {
-		r.tickets = append(r.tickets[max(0, len(r.tickets)+1-maxKnownTickets):], ticket)
-	}
-	return r.tickets
 }

@@ -14,6 +14,7 @@ const testRules = `{"origin":"inv_1","context":"","timeline":0,"time":1,"windowM
 
 var (
 	feeHandler  = NewHandler[string, Void]("bank", "fee")
+	debtHandler = NewHandler[FailedInvocation[Void], Void]("debts", "book")
 	paidEvent   = NewEvent[string]("paid", nil)
 	leftSignal  = NewSignal[string]("left")
 	rightSignal = NewSignal[string]("right")
@@ -85,6 +86,19 @@ func TestFingerprintCoversWhatTheHandlerReads(t *testing.T) {
 		},
 		"a result":  func(variant int) *fakeEngine { return withFee(t, readStep("ab"[variant:], nil)).open() },
 		"a failure": func(variant int) *fakeEngine { return withFee(t, readStep("", NewError("ab"[variant:]))).open() },
+		"the cause of a failure": func(variant int) *fakeEngine {
+			return withFee(t, readStep("", &Error{Message: "declined", cause: errors.New("ab"[variant:])})).open()
+		},
+		"the data that a failure handler receives": func(variant int) *fakeEngine {
+			e := withFee(t, nothing, debtHandler.Handle(func(ctx Context, _ FailedInvocation[Void]) (Void, error) {
+				_, err := feeHandler.Send(ctx, "fee")
+				return Void{}, err
+			}))
+			e.start.Service, e.start.Handler, e.start.Key = "debts", "book", ""
+			header := `{"failure":{"code":500,"message":"declined","metadata":[["holdfast.data","` + "12"[variant:] + `"]]}}`
+			e.journal[0].(*wire.Command).Headers = []wire.Pair{{Key: failureInfoHeader, Value: header}}
+			return e.open()
+		},
 		"a failure from All": func(variant int) *fakeEngine {
 			return withFee(t, func(ctx Context) {
 				_ = All(ctx, Go(ctx, "list", func(context.Context) (int, error) { return 0, []error{nil, NewError("a")}[variant] }))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -136,8 +137,10 @@ func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*o
 			if history == nil {
 				history = s.newHistoryEntry(t.Name, op.step)
 			}
-			entry := *history
-			entry.KnownTickets, execution.History = s.addKnownTicket(ticket), &entry
+			if execution.History = history; t.mayBeLost() {
+				id, _, _ := strings.Cut(ticket, "@")
+				history.Known.IDs.Store(id, true)
+			}
 		}
 		st := t.executeStep(t.Name, wire.RoleTransaction, execution)
 		if undo != nil {

@@ -26,6 +26,9 @@ const (
 	rowMoved     = "moved" // the former ID of a reused commit, with the next ID in invocation_id
 )
 
+var errInvalidHistoryRow = hf.Pause(errors.New(`a row in ` + historyTableName + ` has an invalid value in its "id" or "result" column. ` +
+	`Correct it, and resume the invocation`))
+
 // HistorySchema returns the statement that creates the table holdfast_history, which [Run] uses while the server has
 // the setting backup.restoreWindow. The advice for [Dialect.TransactionsSchema] applies.
 func (d Dialect) HistorySchema() string {
@@ -175,13 +178,57 @@ func (h *historyTable) findLost(ctx context.Context, column, value string) (*his
 
 // listLost returns the oldest lost commits that are unaccounted for: at most one more than a question can have.
 func (h *historyTable) listLost(ctx context.Context) ([]historyRow, error) {
+	skipped, _ := h.Known.Skipped.Load(h.db)
+	after, _ := skipped.(rowPosition)
 	o := &operands{dialect: h.db.dialect}
-	known := []string{"''"}
-	for _, recorded := range h.KnownTickets {
-		known = append(known, o.token(h.db.ticket(recorded).id))
+	var ids []string
+	for isEnd := false; !isEnd && len(ids) <= wire.MaxQuestionCommits; {
+		page, err := h.listCandidates(ctx, after)
+		if err != nil {
+			return nil, err
+		}
+		for _, after = range page {
+			if _, isKnown := h.Known.IDs.Load(after.id); isKnown && len(ids) == 0 {
+				h.Known.Skipped.Store(h.db, after)
+			} else if !isKnown && len(ids) <= wire.MaxQuestionCommits {
+				ids = append(ids, o.token(after.id))
+			}
+		}
+		isEnd = len(page) < idsPerStatement
 	}
-	return h.query(ctx, h.db.pool, fmt.Sprintf("%s AND state = '%s' AND id NOT IN (%s) ORDER BY committed_ms, id LIMIT %d",
-		h.isLost(o), rowCommitted, strings.Join(known, ", "), wire.MaxQuestionCommits+1), o)
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	return h.query(ctx, h.db.pool, "id IN ("+strings.Join(ids, ", ")+") ORDER BY committed_ms, id", o)
+}
+
+// A rowPosition orders the rows by age. The zero value precedes all of them.
+type rowPosition struct {
+	committedMs int64
+	id          string
+}
+
+// listCandidates returns the next page of the commits that appear to be lost.
+func (h *historyTable) listCandidates(ctx context.Context, after rowPosition) (page []rowPosition, err error) {
+	o := &operands{dialect: h.db.dialect}
+	statement := fmt.Sprintf("SELECT committed_ms, id FROM %s WHERE %s AND state = '%s' AND committed_ms >= %s AND (committed_ms > %[4]s OR id > %s) "+
+		"ORDER BY committed_ms, id LIMIT %d", h.name, h.isLost(o), rowCommitted, o.number(after.committedMs), o.token(after.id), idsPerStatement)
+	rows, err := h.db.pool.QueryContext(ctx, statement, o.args...)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", h.name, err)
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var row rowPosition
+		if err := rows.Scan(&row.committedMs, &row.id); err != nil {
+			return nil, err
+		}
+		if !idPattern.MatchString(row.id) {
+			return nil, errInvalidHistoryRow
+		}
+		page = append(page, row)
+	}
+	return page, rows.Err()
 }
 
 // isLost returns a condition in which each term is one range of the index on origin, timeline and time.
@@ -217,8 +264,7 @@ func (h *historyTable) query(ctx context.Context, tx Tx, condition string, o *op
 			return nil, err
 		}
 		if row.result, err = base64.StdEncoding.DecodeString(result.String); err != nil || !idPattern.MatchString(row.id) {
-			return nil, hf.Pause(errors.New(`a row in ` + historyTableName + ` has an invalid value in its "id" or "result" column. ` +
-				`Correct it, and resume the invocation`))
+			return nil, errInvalidHistoryRow
 		}
 		row.hasResult = result.Valid
 		found = append(found, row)

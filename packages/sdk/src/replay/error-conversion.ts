@@ -61,6 +61,9 @@ const OTHERWISE_STORED: ReadonlySet<string> = new Set([
   "cause",
 ]);
 
+/** The stack of an encoded error. */
+const STACK_PROPERTY = /,"stack":"[^"\\]*(?:\\.[^"\\]*)*"/g;
+
 /** The maximum length of a stored stack, in characters. The top frames are enough for diagnosis. */
 const STACK_LENGTH_MAX = 4_000;
 
@@ -193,6 +196,14 @@ export function failureToError(failure: Failure, isOfCallee = false): TerminalEr
   const stack = metadata.get(STACK);
   if (stack !== undefined) define(error, "stack", stack);
   return error;
+}
+
+/** Describes everything that a handler can read from a failure, except for the stacks, which differ between equal failures. */
+export function comparableFailureText({ code, message, metadata = [] }: Failure): string {
+  const fields = metadata
+    .filter(([key]) => key !== STACK)
+    .map(([key, text]) => `; ${key}=${key === CAUSE ? text.replaceAll(STACK_PROPERTY, "") : text}`);
+  return `failed with ${code}: ${message}${fields.join("")}`;
 }
 
 /** Encodes the cause, or only its message if the cause cannot be stored. */

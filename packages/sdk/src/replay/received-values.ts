@@ -8,15 +8,18 @@ import {
   type CommitHistoryRules,
   decodeValue,
   encodeValue,
+  FAILURE_INFO_HEADER,
   type InputCommand,
   MessageType,
   type NotificationResult,
+  type OnFailureHeader,
   type StartMessage,
 } from "@holdfast/protocol";
 
 import { addDigest, digestHex, digestOf, type Digest } from "./digest.ts";
 import type { DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
+import { comparableFailureText } from "./error-conversion.ts";
 import { eventPayloadDecoders, triggeringEvents } from "./event-payloads.ts";
 import { callInputLocation } from "./session-codec.ts";
 
@@ -70,6 +73,10 @@ export class ReceivedValues {
     const value = events === undefined ? input.value : this.#plainBytes(decodeAll);
     this.#add(digestOf(this.rules.context, service, handler, key, scope, value), 0);
     this.#evidence.push([key === "" ? "input" : `input for key ${JSON.stringify(key)}`, input.value]);
+    const header = input.headers.find(([name]) => name === FAILURE_INFO_HEADER);
+    if (header === undefined) return;
+    const failed = JSON.parse(header[1]) as OnFailureHeader;
+    this.#addValue(`failure for key ${JSON.stringify(failed.key)}`, comparableFailureText(failed.failure), 0);
   }
 
   ignore(operation: DurableOp): void {
@@ -212,7 +219,7 @@ function contentOf(result: Exclude<NotificationResult, { readonly kind: "invocat
     case "value":
       return result.value;
     case "failure":
-      return `failed with ${result.failure.code}: ${result.failure.message}`;
+      return comparableFailureText(result.failure);
     case "state-keys":
       return JSON.stringify(result.keys);
     case "void":

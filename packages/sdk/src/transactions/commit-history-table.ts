@@ -24,6 +24,10 @@ const TABLE = new ExpiringTable("holdfast_history", (dialect) => {
 });
 
 const ROW_ID = /^[0-9a-f-]{36}$/;
+const OLDEST_FIRST = "ORDER BY committed_ms, id";
+const IDS_PER_PAGE = 500;
+
+type SqlRow = Readonly<Record<string, string | null>>;
 
 /**
  * A "dismissed" row is a lost commit that an operator wants no more questions about. It can still be reused. A "moved" row has the
@@ -49,6 +53,14 @@ export type NewHistoryRow = {
   readonly step: string;
   readonly evidence: string;
   readonly result: Uint8Array;
+};
+
+/** The commits in an attempt's journal. They are accounted for, although those of the last minutes before a backup appear to be lost. */
+export type KnownCommits = {
+  /** The IDs of the journal's tickets. */
+  readonly ids: Set<string>;
+  /** For each database, the condition that skips the oldest of these commits, so that an attempt reads them only once. */
+  readonly skipped: Map<DatabaseAdapter<unknown>, string>;
 };
 
 type Writer = { readonly invocationId: string; readonly scope?: string; readonly key: string };
@@ -141,10 +153,25 @@ export class CommitHistoryTable {
   }
 
   /** Returns the oldest lost commits that are unaccounted for: one more than fit in a question. */
-  listLost(exceptIds: readonly string[]): Promise<HistoryRow[]> {
-    const isUnknown = `state = 'committed' AND id NOT IN ('${exceptIds.join("', '")}')`;
-    const order = `ORDER BY committed_ms, id LIMIT ${QUESTION_COMMITS_MAX + 1}`;
-    return this.#select(`${this.#isLost()} AND ${isUnknown} ${order}`);
+  async listLost({ ids: known, skipped }: KnownCommits): Promise<HistoryRow[]> {
+    const isCandidate = `${this.#isLost()} AND state = 'committed'`;
+    const ids: string[] = [];
+    for (
+      let after = skipped.get(this.#db) ?? "", isEnd = false;
+      !isEnd && ids.length <= QUESTION_COMMITS_MAX;
+    ) {
+      const page = await this.#db.query(
+        `SELECT id, committed_ms FROM ${this.name} WHERE ${isCandidate}${after} ${OLDEST_FIRST} LIMIT ${IDS_PER_PAGE}`,
+      );
+      for (const { id, committedAt } of page.map((row) => toHistoryRow(row as SqlRow))) {
+        after = ` AND committed_ms >= ${committedAt} AND (committed_ms > ${committedAt} OR id > '${id}')`;
+        if (!known.has(id)) ids.push(id);
+        else if (ids.length === 0) skipped.set(this.#db, after);
+      }
+      isEnd = page.length < IDS_PER_PAGE;
+    }
+    const listed = `id IN ('${ids.slice(0, QUESTION_COMMITS_MAX + 1).join("', '")}')`;
+    return ids.length === 0 ? [] : await this.#select(`${listed} ${OLDEST_FIRST}`);
   }
 
   /** Each term is one range of the index on origin, timeline and time. */
@@ -164,7 +191,7 @@ export class CommitHistoryTable {
       `${this.#db.dialect === "postgres" ? `encode(${column}, 'hex')` : `hex(${column})`} AS ${column}_hex`;
     const columns = `id, invocation_id, timeline, committed_ms, state, ${hex("step")}, ${hex("evidence")}, result`;
     const rows = await this.#db.query(`SELECT ${columns} FROM ${this.name} WHERE ${condition}`, tx);
-    return rows.map((row) => toHistoryRow(row as Readonly<Record<string, string | null>>));
+    return rows.map((row) => toHistoryRow(row as SqlRow));
   }
 
   #identity(id: string, fingerprint: string, state: RowState): Record<string, string> {
@@ -204,7 +231,7 @@ function assignments(values: Readonly<Record<string, string>>): string {
     .join(", ");
 }
 
-function toHistoryRow(row: Readonly<Record<string, string | null>>): HistoryRow {
+function toHistoryRow(row: SqlRow): HistoryRow {
   const id = row["id"] ?? "";
   if (!ROW_ID.test(id))
     throw new UsageError('A row in holdfast_history has an invalid value in its "id" column.');

@@ -16,18 +16,15 @@ import { systemTimers, type ValuePlace } from "../replay/environment.ts";
 import { CommitQuestionError } from "../replay/error-conversion.ts";
 import type { ReceivedValues } from "../replay/received-values.ts";
 import type { TxCommitState } from "./commit-deduplication.ts";
-import { CommitHistoryTable, type HistoryRow } from "./commit-history-table.ts";
+import { CommitHistoryTable, type HistoryRow, type KnownCommits } from "./commit-history-table.ts";
 import { ticketId } from "./commit-ticket-table.ts";
 import type { TransactionSpec } from "./transaction-body.ts";
 
 /** Concurrent transactions may be about to reuse the lost commits, so a question waits until the list has been unchanged this long. */
 const [POLL_MS, UNCHANGED_POLLS] = [500, 4];
-/** The number of an attempt's latest tickets that are excluded from its questions. */
-const KNOWN_TICKETS_MAX = 500;
 const STEP_LENGTH_MAX = 500;
 
-/** The tickets that each attempt has in its journal. Their commits are accounted for, even if they appear to be lost. */
-const knownTickets = new WeakMap<ReceivedValues, string[]>();
+const knownByAttempt = new WeakMap<ReceivedValues, KnownCommits>();
 
 /** A commit of this transaction from before a restore. */
 export type EarlierCommit = { readonly id: string; readonly value: unknown };
@@ -40,12 +37,12 @@ export class CommitHistoryEntry {
   readonly #pollMs: number;
 
   /** Call this when the handler starts the transaction, before it receives another result. */
-  constructor(plan: TransactionSpec, received: ReceivedValues, timeoutMs = Infinity) {
+  constructor(plan: TransactionSpec, received: ReceivedValues, fingerprint: string, timeoutMs = Infinity) {
     // The question must be asked before the step times out.
     this.#pollMs = Math.min(POLL_MS, timeoutMs / (4 * UNCHANGED_POLLS));
     this.#plan = plan;
     this.#received = received;
-    this.#fingerprint = received.nextTransactionFingerprint(plan.name);
+    this.#fingerprint = fingerprint;
     this.#evidence = received.describe();
   }
 
@@ -55,10 +52,7 @@ export class CommitHistoryEntry {
   }
 
   addTicket(ticket: string): void {
-    if (!this.mayBeLost) return;
-    const known = knownTickets.get(this.#received) ?? [];
-    knownTickets.set(this.#received, known);
-    if (known.push(ticketId(ticket)) > 2 * KNOWN_TICKETS_MAX) known.splice(0, KNOWN_TICKETS_MAX);
+    if (this.mayBeLost) this.#known.ids.add(ticketId(ticket));
   }
 
   /** Call this outside a transaction. */
@@ -132,6 +126,12 @@ export class CommitHistoryEntry {
     return true;
   }
 
+  get #known(): KnownCommits {
+    const known = knownByAttempt.get(this.#received) ?? { ids: new Set(), skipped: new Map() };
+    knownByAttempt.set(this.#received, known);
+    return known;
+  }
+
   get #isDeclaredNew(): boolean {
     const answer = this.#received.rules.answers?.[this.#fingerprint];
     return answer === COMMIT_ANSWER_NEW || answer === COMMIT_ANSWER_ALL_NEW;
@@ -156,7 +156,7 @@ export class CommitHistoryEntry {
 
   async #settledLostCommits(table: CommitHistoryTable, signal: AbortSignal): Promise<HistoryRow[]> {
     for (let [before, unchanged] = ["", 0]; ;) {
-      const lost = await table.listLost(knownTickets.get(this.#received) ?? []);
+      const lost = await table.listLost(this.#known);
       const ids = lost.map(({ id }) => id).join();
       [before, unchanged] = [ids, ids === before ? unchanged + 1 : 0];
       if (lost.length === 0 || unchanged === UNCHANGED_POLLS) return lost;

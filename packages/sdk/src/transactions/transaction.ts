@@ -139,10 +139,12 @@ export function transaction<Db extends Database, Output>(
   const deduplication = deduplicate === undefined ? undefined : parseDeduplication(deduplicate);
   const openRecord = deduplication && (() => CommitDedupRow.open(plan, deduplication));
   const { received } = session;
+  // Every transaction takes a number, so that a change of the window does not give one the fingerprint of another.
+  const fingerprint = received?.nextTransactionFingerprint(plan.name) ?? "";
   // A key that outlives the restore window identifies the transaction better than a fingerprint does.
   const isRecorded = received !== undefined && (deduplication?.retentionMs ?? 0) < received.rules.windowMs;
   const history = isRecorded
-    ? new CommitHistoryEntry(plan, received, toMilliseconds(limits.timeout, "timeout"))
+    ? new CommitHistoryEntry(plan, received, fingerprint, toMilliseconds(limits.timeout, "timeout"))
     : undefined;
   return start(
     { ...plan, tickets: CommitTicketTable.of(driver), openRecord, history },

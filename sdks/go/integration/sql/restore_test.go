@@ -20,6 +20,7 @@ var restoreScenarios = map[string]func(*scenario){
 	"repeated request":          restoreRepeatedRequest,
 	"other invoices":            func(s *scenario) { restoreOtherInvoices(s, false) },
 	"other invoices in callees": func(s *scenario) { restoreOtherInvoices(s, true) },
+	"long journal":              restoreLongJournal,
 	"equal call":                restoreEqualCall,
 	"random value":              restoreRandomValue,
 	"short timeout":             restoreShortTimeout,
@@ -71,6 +72,40 @@ func restoreCallees(s *scenario) {
 	if stepKeys.len() != 3 {
 		s.t.Errorf("the steps had %d keys, want 3", stepKeys.len())
 	}
+}
+
+// The commits in the journal appear to be lost, because they directly precede the backup.
+func restoreLongJournal(s *scenario) {
+	if s.keys != nil {
+		return // Encryption changes nothing here, and the scenario is slow.
+	}
+	const count = 1050
+	waiting := make(chan struct{})
+	wait := sync.OnceFunc(func() { close(waiting) })
+	id := s.send(s.define("shop", func(ctx hf.Context, _ int64) ([]int64, error) {
+		for range count {
+			check(hfsql.Do(ctx, s.db, "visit", func(context.Context, hfsql.Tx) error { return nil }))
+		}
+		wait()
+		check(s.awaitBackup(ctx))
+		for _, cents := range must(hf.Run(ctx, "list", func(context.Context) ([]int64, error) {
+			return map[bool][]int64{false: {2}, true: {2, 3, 4}}[s.isRestored()], nil
+		})) {
+			must(s.pay(ctx, cents))
+		}
+		return nil, nil
+	})(0))
+	<-waiting
+	s.backUp()
+	s.succeed(id)
+	s.restore()
+	_, question := s.nextQuestion()
+	if len(question.Lost) != 1 {
+		s.t.Fatalf("the question has %d lost commits, want 1", len(question.Lost))
+	}
+	s.answer(id, question.Lost[0].ID)
+	s.succeed(id)
+	s.wantLedger(2, 3, 4)
 }
 
 func restoreFanOut(s *scenario) {

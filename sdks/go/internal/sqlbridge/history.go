@@ -2,6 +2,7 @@ package sqlbridge
 
 import (
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
@@ -16,8 +17,15 @@ type History struct {
 	Fingerprint string
 	Step        string // "service/handler/step"
 	Evidence    string // the input and the last results, for an operator
-	// KnownTickets are in the journal, so their commits are accounted for even if they appear to be lost.
-	KnownTickets []string
+	Known       *KnownCommits
+}
+
+// KnownCommits are those in an attempt's journal. They are accounted for, although those of the last minutes before a
+// backup appear to be lost.
+type KnownCommits struct {
+	IDs sync.Map // has the ID of each ticket as a key
+	// Skipped maps a database to the last of its oldest rows that are known, so that an attempt reads them only once.
+	Skipped sync.Map
 }
 
 // Now returns the server's time. It is too early by the time that the rules took to arrive, and never too late.

@@ -42,6 +42,14 @@ function nextQuestion(engine) {
   });
 }
 
+/** Resolves with the first open question, or with undefined once `count` invocations have completed. */
+async function questionOrEnd(engine, count) {
+  const question = () => rowsOf(engine).map(openCommitQuestion).find(Boolean);
+  const completed = () => rowsOf(engine).filter(({ status }) => status === "completed").length;
+  await until(() => question() !== undefined || completed() === count);
+  return question();
+}
+
 /** Returns a time that is later than every commit so far, and that no later commit precedes. */
 async function nextMillisecond() {
   const time = Date.now() + 1;
@@ -228,6 +236,87 @@ export function restoreWindowContract(kind) {
       await restored.handle(id).attach();
       assert.deepEqual(await ledger(), [10, 10]);
       assert.ok(rowsOf(restored).every(({ extras }) => extras?.commitAnswers === undefined));
+    });
+
+    for (const reader of ["handler", "failure handler"])
+      for (const differs of ["data", "stack"])
+        it(`${differs === "data" ? "asks" : "reuses the commit"} if a ${reader} reads a failure with another ${differs}`, async (t) => {
+          const { pay, pause, lose, ledger } = await openBank(t);
+          let run = 1;
+          const decline = () => {
+            const cause = Object.assign(new Error("no funds"), { stack: `at run ${run}` });
+            const data = { owed: differs === "data" ? run : 1 };
+            throw Object.assign(new TerminalError("declined", { data, cause }), { stack: `at run ${run}` });
+          };
+          const debts = service("debts", { book: (ctx, { failure }) => pay(ctx, failure.data.owed) });
+          const shop = service("shop", {
+            pay: handler({ onFailure: debts.book }, async (ctx) => {
+              await pause(ctx);
+              const charge = ctx.run("charge", decline);
+              await (reader === "handler" ? charge.catch(({ data }) => pay(ctx, data.owed)) : charge);
+            }),
+          });
+          const count = reader === "handler" ? 1 : 2;
+          const { restore } = await lose([shop, debts], shop.pay, {}, (original) => settled(original, count));
+          run = 2;
+          const question = await questionOrEnd(await restore(), count);
+          assert.match(question?.evidence ?? "none", differs === "data" ? /"owed":2/ : /^none$/);
+          assert.deepEqual(await ledger(), [1]);
+        });
+
+    it("does not ask about the commits in a long journal", async (t) => {
+      const { pay, ledger } = await openBank(t);
+      const [waiting, backedUp] = [Promise.withResolvers(), Promise.withResolvers()];
+      let isRestored = false;
+      const shop = service("shop", {
+        async pay(ctx) {
+          for (let round = 0; round < 21; round++)
+            await Promise.all(Array.from({ length: 50 }, () => pay(ctx, 1)));
+          await ctx.run("wait", () => (waiting.resolve(), backedUp.promise.then(() => isRestored)));
+          for (const cents of isRestored ? [2, 3, 4] : [2]) await pay(ctx, cents);
+        },
+      });
+      const original = await open(t, undefined, [shop], WINDOW);
+      const { invocationId } = await original.send(shop.pay);
+      await waiting.promise;
+      const backup = await backUp(original);
+      backedUp.resolve();
+      await settled(original, 1);
+      isRestored = true;
+      const restored = await open(t, backup, [shop], WINDOW);
+      const { lost } = await questionOrEnd(restored, 1);
+      assert.equal(lost.length, 1);
+      await restored.handle(invocationId).act("resolve-commit", { answer: lost[0].id });
+      assert.equal(await questionOrEnd(restored, 1), undefined);
+      assert.deepEqual((await ledger()).slice(1_049), [1, 2, 3, 4]);
+    });
+
+    it("does not exchange concurrent commits if a shorter window leaves another transaction to its key", async (t) => {
+      const { db, book, pay, ledger } = await openBank(t);
+      const backedUp = Promise.withResolvers();
+      let isRestored = false;
+      const shop = service("shop", {
+        async pay(ctx) {
+          await ctx.run("wait", () => backedUp.promise);
+          const second = (tx) => (isRestored ? book(tx, 3) : Promise.reject(new TerminalError("lost")));
+          await Promise.allSettled([
+            pay(ctx, 1, { deduplicate: { key: "fee", retention: "5d" } }),
+            pay(ctx, 2),
+            transaction(ctx, db, "book", (tx) => second(tx).then(() => 0)),
+          ]);
+        },
+      });
+      const original = await open(t, undefined, [shop], WINDOW);
+      const { invocationId } = await original.send(shop.pay);
+      const backup = await backUp(original);
+      backedUp.resolve();
+      await settled(original, 1);
+      isRestored = true;
+      const restored = await open(t, backup, [shop], { settings: { restoreWindowMs: 4 * 86_400_000 } });
+      // The history row of the transaction with the key remains unaccounted for.
+      while ((await questionOrEnd(restored, 1)) !== undefined)
+        await restored.handle(invocationId).act("resolve-commit", { answer: "all-new" });
+      assert.deepEqual(await ledger(), [1, 2, 3]);
     });
 
     for (const isAnswered of [false, true])
