@@ -50,7 +50,10 @@ export type BackupManifest = RestoreProtection & {
   readonly bytes: number;
   /** Set if the data has several partitions. */
   readonly layout?: PartitionLayout;
-  /** For a stopped directory, the engine time of its newest record. If it is a snapshot, the original ran on from there. */
+  /**
+   * For a stopped directory, the engine time of its newest record. If it is a snapshot, the original ran on from there. For running
+   * partitions, the earliest time of their clocks.
+   */
   readonly lastRecordAt?: number;
   /** Identifies the data directory or shared log that was backed up. Older versions did not record it. */
   readonly installation?: string | undefined;

@@ -83,6 +83,9 @@ func runScenarios(t *testing.T, dialect hfsql.Dialect) {
 	variants := map[string]*services{"plain": f.serveJobs(t, "plain", nil), "encrypted": f.serveJobs(t, "encrypted", keys)}
 	for variant, services := range variants {
 		for name, test := range restoreScenarios {
+			if variant == "encrypted" && name == "long journal" {
+				continue // It is slow, and encryption changes nothing in it.
+			}
 			s := &scenario{
 				fixture: f, services: services, backedUp: backedUp, restores: &restores,
 				isWaiting: make(chan struct{}), mayContinue: make(chan struct{}),

@@ -76,9 +76,6 @@ func restoreCallees(s *scenario) {
 
 // The commits in the journal appear to be lost, because they directly precede the backup.
 func restoreLongJournal(s *scenario) {
-	if s.keys != nil {
-		return // Encryption changes nothing here, and the scenario is slow.
-	}
 	const count = 1050
 	waiting := make(chan struct{})
 	wait := sync.OnceFunc(func() { close(waiting) })
