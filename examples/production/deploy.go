@@ -83,6 +83,13 @@ func awaitUpload(ctx hf.Context) (string, error) {
 
 func (a *App) build(ctx hf.Context, image, checksum string) error {
 	return hf.Do(ctx, "build", func(ctx context.Context) error {
+		// A workflow that is repeated after a restore must not replace an image that has been live.
+		if was, err := wasLive(ctx, a.Pool, image); err != nil || was {
+			return err
+		}
+		if err := clearUndoneMark(ctx, a.Pool, image); err != nil {
+			return err
+		}
 		size, err := a.Uploads.Verify(ctx, image, checksum)
 		if err != nil {
 			return err

@@ -38,10 +38,14 @@ func (d domain) accepts(release Release) error {
 }
 
 // checkRevision rejects an outdated release before it has any effect. The switch checks again.
+// A release that has already reached its switch continues, because a restore may have lost the result of that switch.
 func (a *App) checkRevision(ctx hf.Context, release Release) error {
 	return hfsql.Do(ctx, a.DB, "check revision", func(ctx context.Context, tx hfsql.Tx) error {
 		live, err := readDomain(ctx, tx, release.App, "")
-		if err != nil {
+		if err != nil || live.image == release.Image() {
+			return err
+		}
+		if ready, err := exists(ctx, tx, "ready_images WHERE image = ?", release.Image()); err != nil || ready {
 			return err
 		}
 		return live.accepts(release)

@@ -41,6 +41,8 @@ func (a *App) Definitions() []hf.Definition {
 		RollBack.Handle(a.rollBack),
 		Delete.Handle(a.delete, hf.Private()),
 		Remove.Handle(a.remove, hf.Private()),
+		Discard.Handle(a.discard),
+		ScheduleDeletions.Handle(a.scheduleDeletions),
 		// A release that renames or changes declared state fails its check.
 		hf.States("domain", deletions),
 	}

@@ -5,7 +5,7 @@ CREATE DATABASE holdfast;
 CREATE USER holdfast IDENTIFIED BY 'LOG_PASSWORD';
 GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON holdfast.* TO holdfast;
 
--- The application. The SDK creates the table holdfast_transactions.
+-- The application. The SDK creates the tables holdfast_transactions and holdfast_history.
 CREATE DATABASE shop COLLATE utf8mb4_bin;
 CREATE USER shop IDENTIFIED BY 'SHOP_PASSWORD';
 GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON shop.* TO shop;
@@ -17,6 +17,8 @@ CREATE TABLE shop.domains (
 );
 
 CREATE TABLE shop.ready_images (image VARCHAR(64) PRIMARY KEY);
+
+CREATE TABLE shop.undone_images (image VARCHAR(64) PRIMARY KEY);
 
 CREATE TABLE shop.switches (
   id SERIAL PRIMARY KEY,

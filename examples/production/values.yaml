@@ -18,6 +18,8 @@ settings:
 backup:
   interval: 1h
   keep: 72
+  # Longer than the age of the oldest backup.
+  restoreWindow: 4d
 
 envSecrets: [holdfast-env]
 fileSecrets: [holdfast-tls, authorities]

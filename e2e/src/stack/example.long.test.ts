@@ -19,8 +19,9 @@ it("the chart accepts the example's values", { skip: toolMissing("helm") }, asyn
   const values = parse(readFileSync(join(EXAMPLE, "values.yaml"), "utf8"));
   values.backup.to = "s3://shop/backups";
   const { replicas, template } = (await renderChart(values)).StatefulSet.spec;
-  const [{ env, envFrom, readinessProbe }] = template.spec.containers;
+  const [{ args, env, envFrom, readinessProbe }] = template.spec.containers;
   assert.equal(replicas, 3);
+  assert.ok(args.includes("--set=backup.restoreWindow=4d"));
   assert.equal(readinessProbe.httpGet.scheme, "HTTPS");
   assert.deepEqual(env.slice(-2), values.env);
   const secrets = [...envFrom.map(({ secretRef }) => secretRef.name), ...values.fileSecrets];

@@ -10,9 +10,9 @@ import (
 	"sync"
 )
 
-// entry is a request that has taken effect.
+// entry is a request. The books list those that have taken effect.
 type entry struct {
-	Action string `json:"action"` // "PUT" or "DELETE"
+	Action string `json:"action"` // the method
 	Path   string `json:"path"`
 }
 
@@ -22,6 +22,7 @@ type region struct {
 	usedKeys map[string]bool
 	exists   map[string]bool
 	books    []entry
+	requests []entry // including repetitions and health checks
 }
 
 func (r *region) change(_ http.ResponseWriter, request *http.Request) {
@@ -43,9 +44,11 @@ func (r *region) checkHealth(response http.ResponseWriter, request *http.Request
 	}
 }
 
-func (r *region) listBooks(response http.ResponseWriter, _ *http.Request) {
-	if err := json.NewEncoder(response).Encode(r.books); err != nil {
-		log.Print(err)
+func list(entries *[]entry) http.HandlerFunc {
+	return func(response http.ResponseWriter, _ *http.Request) {
+		if err := json.NewEncoder(response).Encode(*entries); err != nil {
+			log.Print(err)
+		}
 	}
 }
 
@@ -55,11 +58,13 @@ func main() {
 		"PUT /{kind}/{image}":    r.change,
 		"DELETE /{kind}/{image}": r.change,
 		"GET /instances/{image}": r.checkHealth,
-		"GET /books":             r.listBooks,
+		"GET /books":             list(&r.books),
+		"GET /requests":          list(&r.requests),
 	} {
 		http.HandleFunc(pattern, func(response http.ResponseWriter, request *http.Request) {
 			r.mutex.Lock()
 			defer r.mutex.Unlock()
+			r.requests = append(r.requests, entry{request.Method, request.URL.Path})
 			handle(response, request)
 		})
 	}
