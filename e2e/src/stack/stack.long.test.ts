@@ -65,7 +65,9 @@ describe("the production example", { skip }, () => {
   before(async () => (stack = await Stack.install(resources)));
   after(() => resources.disposeAsync());
 
-  for (const [name, { description, prepare, cause }] of Object.entries(SITUATIONS)) {
+  for (const [name, { description, prepare, cause, readBooks: read = readBooks }] of Object.entries(
+    SITUATIONS,
+  )) {
     if (!selected.includes(name)) continue;
     it(`keeps the books right: ${name}`, async (t) => {
       await prepare?.(stack);
@@ -75,9 +77,9 @@ describe("the production example", { skip }, () => {
       await stack.untilHealthy();
       await traffic.progress(Math.max(20, WORKFLOWS_PER_SITUATION - traffic.deployments.length));
       await traffic.stop();
-      assert.deepEqual(judge(traffic.deployments, await readBooks(stack), false), []);
+      assert.deepEqual(judge(traffic.deployments, await read(stack), false), []);
       await runDeletions(stack);
-      assert.deepEqual(judge(traffic.deployments, await readBooks(stack), true), []);
+      assert.deepEqual(judge(traffic.deployments, await read(stack), true), []);
       rows.push(`| \`${name}\` | ${description} | ${waitsOf(traffic).join(" | ")} |`);
       t.diagnostic(rows.at(-1));
       if (IS_UPDATING && rows.length === Object.keys(SITUATIONS).length)
@@ -183,7 +185,7 @@ const TABLE_HEAD = [
 ];
 
 function waitsOf({ deployments, longestCallMs }) {
-  const results = deployments.map(({ resultMs }) => resultMs).toSorted((a, b) => a - b);
+  const results = deployments.flatMap(({ resultMs }) => resultMs ?? []).toSorted((a, b) => a - b);
   const waits = [longestCallMs, results[results.length >> 1], results.at(-1)];
   return [deployments.length, ...waits.map((ms) => `${(ms / 1_000).toFixed(1)} s`)];
 }

@@ -13,18 +13,43 @@ export interface Books {
   readonly ready: readonly string[];
 }
 
-export async function readBooks(stack: Stack): Promise<Books> {
+/** Returns the regions' effective requests, or all of them, in the form of `Books.actions`. */
+export async function readRegions(stack: Stack, list: "books" | "requests"): Promise<Books["actions"]> {
   const actions = new Map<string, string[]>();
   for (const region of REGIONS) {
     const [pod] = await stack.pods(`app=region-${region}`);
-    const response = await fetch(`http://${pod?.address}:8000/books`);
+    const response = await fetch(`http://${pod?.address}:8000/${list}`);
     for (const { action, path } of (await response.json()) as { action: string; path: string }[])
       actions.set(region + path, [...(actions.get(region + path) ?? []), action]);
   }
+  return actions;
+}
+
+export async function readBooks(stack: Stack): Promise<Books> {
+  const actions = await readRegions(stack, "books");
   const query = async (text: string) => (await stack.services.mysql.primary.query(text)) as Books["switches"];
   const switches = await query("SELECT app, image FROM shop.switches ORDER BY id");
   const ready = (await query("SELECT image FROM shop.ready_images")).map(({ image }) => image);
   return { actions, switches, ready, domains: await query("SELECT app, image FROM shop.domains") };
+}
+
+/**
+ * Omits the requests that a restore may repeat with new idempotency keys: an action that follows the same action, and the earlier
+ * rollouts of an image that never went live. The switches stay as they are.
+ */
+export async function readBooksAfterRestore(stack: Stack): Promise<Books> {
+  const books = await readBooks(stack);
+  const switched = new Set(books.switches.map(({ image }) => image));
+  const actions = [...books.actions].map(([path, all]) => {
+    const changes = all.filter((action, index) => action !== all[index - 1]);
+    return [path, switched.has(imageOf(path)) ? changes : changes.slice(-2)] as const;
+  });
+  return { ...books, actions: new Map(actions) };
+}
+
+/** Takes a key of `Books.actions`. */
+export function imageOf(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
 }
 
 /** What the caller of a deployment without a switch must be told. A healthy one must switch, whatever the trouble. */

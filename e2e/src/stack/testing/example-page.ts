@@ -23,17 +23,33 @@ export interface PageCommands {
   readonly upgrade: string;
   /** Returns the servers to the version before the upgrade. */
   readonly downgrade: string;
+  /** Starts the current version's data format. */
+  readonly finishUpgrade: string;
+  /** Stores a backup in S3. */
+  readonly backup: string;
+  /** Starts a copy of the newest backup as the Helm release "drill". */
+  readonly startDrill: string;
+  readonly removeDrill: string;
+  /** Replaces the servers with active ones on the newest backup. */
+  readonly restore: string;
+  /** Schedules the deletions that a restore has lost. */
+  readonly scheduleDeletions: string;
 }
 
 export function readPageCommands(): PageCommands {
-  const blocks = [...readFileSync(PAGE, "utf8").matchAll(/^```sh\n([^]*?)^```/gm)].map(
-    ([, code = ""]) => code,
-  );
-  const [addresses = "", build, ...installation] = blocks;
-  const [handlers = "", upgrade = "", downgrade = ""] = installation.splice(-3);
+  const [setup = "", recovery = ""] = readFileSync(PAGE, "utf8").split("\n## Restore from S3\n");
+  const [addresses = "", build, ...installation] = shellBlocksOf(setup);
+  const [handlers = "", upgrade = "", downgrade = "", finishUpgrade = ""] = installation.splice(-4);
   const [release, rollback = ""] = handlers.split("\n");
   const identity = installation.find((block) => block.includes("create configmap holdfast-identity"));
-  if (build !== "npm ci && npm run package\n" || release !== "bash release.sh 2" || identity === undefined)
+  const [backup = "", functions = "", startDrill = "", removeDrill = "", restore = "", ...rest] =
+    shellBlocksOf(recovery);
+  if (
+    build !== "npm ci && npm run package\n" ||
+    release !== "bash release.sh 2" ||
+    identity === undefined ||
+    rest.length !== 1
+  )
     throw new Error(`${PAGE} has other commands than the ones that the stack test replaces.`);
   return {
     addressNames: addresses.match(/\b[A-Z][A-Z0-9_]+(?==)/g) ?? [],
@@ -42,5 +58,15 @@ export function readPageCommands(): PageCommands {
     rollback,
     upgrade,
     downgrade,
+    finishUpgrade,
+    backup,
+    startDrill: functions + startDrill,
+    removeDrill,
+    restore: functions + restore,
+    scheduleDeletions: rest.join(""),
   };
+}
+
+function shellBlocksOf(markdown: string): string[] {
+  return [...markdown.matchAll(/^```sh\n([^]*?)^```/gm)].map(([, code = ""]) => code);
 }

@@ -17,6 +17,7 @@ export const PREVIOUS_RELEASE: Release = RELEASES.at(-1) ?? assert.fail("There i
 interface Values {
   readonly env: readonly { readonly name: string; readonly value: string }[];
   readonly envSecrets: readonly string[];
+  readonly backup: object;
 }
 
 /**
@@ -62,12 +63,19 @@ export async function installPreviousRelease(stack: Stack): Promise<void> {
   await stack.untilHealthy();
 }
 
-/** Returns the path of the example's values for the release's chart. It has no `env`, so a Secret holds those variables. */
+/**
+ * Returns the path of the example's values for the release's chart. It has no `env`, so a Secret holds those variables. The release
+ * has no restore window.
+ */
 async function writeValues(stack: Stack): Promise<string> {
   const { env, ...values } = parse(readFileSync(join(stack.project, "values.yaml"), "utf8")) as Values;
   const literals = env.map(({ name, value }) => `--from-literal=${name}=${value}`);
   await stack.kubectl("create", "secret", "generic", "previous-env", ...literals);
   const path = stack.services.folder.file("previous-values.json");
-  writeFileSync(path, JSON.stringify({ ...values, envSecrets: [...values.envSecrets, "previous-env"] }));
+  const backup = { ...values.backup, restoreWindow: undefined };
+  writeFileSync(
+    path,
+    JSON.stringify({ ...values, backup, envSecrets: [...values.envSecrets, "previous-env"] }),
+  );
   return path;
 }

@@ -45,7 +45,7 @@ export async function startServices(resources: AsyncDisposableStack) {
     REGISTRY: `${registry.host}/team`,
     MYSQL_HOSTS: [mysql.primary, mysql.replica].map(({ port }) => `${HOST_ADDRESS}:${port}`).join(","),
     MYSQL_PRIMARY: primary.address,
-    MYSQL_ADMIN: `mysql --socket ${mysql.primary.socket} --user root`,
+    MYSQL_ADMIN: mysqlAdminCommand(mysql),
     CA_FILE: folder.file("ca.pem"),
     S3_REGION: "us-east-1",
     S3_ENDPOINT: `https://${await relay(new URL(store.endpoint).port, { cert, key })}`,
@@ -58,6 +58,11 @@ export async function startServices(resources: AsyncDisposableStack) {
     UPLOAD_SECRET: store.keys.AWS_SECRET_ACCESS_KEY,
   };
   return { folder, cluster, nodes, startNode, mysql, primary, store, docker, addresses };
+}
+
+/** Returns the command that connects to the current primary. */
+export function mysqlAdminCommand({ primary }: MysqlPair): string {
+  return `mysql --socket ${primary.socket} --user root`;
 }
 
 async function startMysql(folder: TemporaryDirectory): Promise<MysqlPair> {

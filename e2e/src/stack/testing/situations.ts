@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
 
-import { readBooks } from "./books.ts";
+import { type Books, readBooks, readBooksAfterRestore } from "./books.ts";
 import { CURRENT_VERSION, readPageCommands } from "./example-page.ts";
 import {
   arrangePods,
@@ -15,6 +15,7 @@ import {
   loseSecondNode,
   moveLeader,
 } from "./faults.ts";
+import { loseLog } from "./lost-log.ts";
 import { installPreviousRelease, PREVIOUS_RELEASE } from "./previous-release.ts";
 import { ADD_STEP, releaseWith } from "./releases.ts";
 import { assertVersion, ROLLING_UPDATE_EXITS, ServerExits } from "./rolling-update.ts";
@@ -28,6 +29,8 @@ export interface Situation {
   /** Runs before the traffic starts. */
   readonly prepare?: (stack: Stack) => Promise<void>;
   readonly cause: (stack: Stack, traffic: Traffic) => Promise<void>;
+  /** Replaces `readBooks` for the judge. */
+  readonly readBooks?: (stack: Stack) => Promise<Books>;
 }
 
 interface Incident {
@@ -42,14 +45,14 @@ const ROUND = 40;
 export const SITUATIONS: Readonly<Record<string, Situation>> = {
   // This is first, so that the other situations meet a log and volumes that the previous release has created.
   upgrade: {
-    description: `Helm upgrades the servers from ${PREVIOUS_RELEASE.name}, rolls them back, and upgrades them again.`,
+    description: `Helm upgrades the servers from ${PREVIOUS_RELEASE.name}, rolls them back, and upgrades them permanently.`,
     async prepare(stack) {
       await installPreviousRelease(stack);
       // The rolling update then replaces the leader first.
       await moveLeader(stack, ({ name }) => name === "holdfast-2");
     },
     async cause(stack, traffic) {
-      const { upgrade, downgrade } = readPageCommands();
+      const { upgrade, downgrade, finishUpgrade } = readPageCommands();
       const updates = [
         { commands: upgrade, version: CURRENT_VERSION },
         { commands: downgrade, version: PREVIOUS_RELEASE.name },
@@ -69,6 +72,10 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
           updates.slice(0, index + 1).flatMap(() => ROLLING_UPDATE_EXITS),
         );
       }
+      const waiting = await startWaiting(stack, traffic, "finish");
+      await stack.shell(finishUpgrade);
+      assert.equal((await stack.holdfast<{ upgrade?: object }>("cluster")).upgrade, undefined);
+      await traffic.finish(waiting);
     },
   },
 
@@ -203,6 +210,13 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         [],
       );
     },
+  },
+
+  // This is last, because it gives the log's database another name.
+  "lost-log": {
+    description: "After a drill, the log's database and the volumes are lost, and restored from S3.",
+    cause: loseLog,
+    readBooks: readBooksAfterRestore,
   },
 };
 

@@ -10,7 +10,7 @@ import { debianArchive } from "../../../../tools/package/docker/testing/debian.t
 import { KUBERNETES_PATH } from "../../servers/kubernetes-cluster.ts";
 import { readPageCommands, ROOT } from "./example-page.ts";
 import { goImageCommands, goSetting } from "./go-image.ts";
-import { type Services, startServices } from "./services.ts";
+import { mysqlAdminCommand, type Services, startServices } from "./services.ts";
 
 export const REGIONS = ["eu", "us", "ap"] as const;
 export const SERVERS = "app=holdfast";
@@ -147,7 +147,7 @@ export class Stack {
   shell(commands: string, directory: string = this.project): Promise<string> {
     return runProgram("bash", ["-eo", "pipefail", "-c", commands], {
       directory,
-      environment: this.#environment,
+      environment: { ...this.#environment, MYSQL_ADMIN: mysqlAdminCommand(this.services.mysql) },
     });
   }
 

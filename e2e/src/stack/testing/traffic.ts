@@ -28,11 +28,14 @@ export interface Deployment {
   readonly app: string;
   readonly revision: number;
   readonly image: string;
-  readonly invocationId: string;
+  /** Changes if the workflow is started again after a restore. */
+  invocationId: string;
   /** The time from the report of its upload to its result, in ms. */
   resultMs?: number;
   /** What the caller was told: "succeeded", or the code of the failure. */
   report?: string;
+  /** True once the caller has sent a cancellation. */
+  isCancelled?: boolean;
 }
 
 interface Interruptions {
@@ -50,13 +53,20 @@ export class Traffic implements AsyncDisposable {
   readonly deployments: Deployment[] = [];
   /** The longest time that a request other than the wait for a result needed, including its repetitions, in ms. */
   longestCallMs = 0;
-  readonly #caller: Caller;
+  readonly #stack: Stack;
+  #caller: Caller;
+  /** Set while the log is lost. */
+  #outage: PromiseWithResolvers<void> | undefined = undefined;
+  #interruptedAt = 0;
+  /** The deployments that had no result when the log was lost. */
+  #interrupted = new Set<Deployment>();
   readonly #callers: Promise<unknown>;
   #isStopping = false;
   #failure: Error | undefined = undefined;
 
   /** With zero apps, only the caller of `start` deploys. */
   constructor(stack: Stack, appCount: number = APPS) {
+    this.#stack = stack;
     this.#caller = new Caller(stack);
     const apps = Array.from({ length: appCount }, (_, index) =>
       this.#deployRepeatedly(index).catch((error: Error) => void (this.#failure ??= error)),
@@ -107,15 +117,75 @@ export class Traffic implements AsyncDisposable {
   /** Starts a workflow, which then waits for its upload. */
   async start(app: string, revision: number, kind: Deployment["kind"] = "healthy"): Promise<Deployment> {
     const image = `${app}-${revision}`;
-    const reply = await this.#call(`/deploy/${image}/run/send`, { app, revision });
-    const { invocationId } = JSON.parse(successful(reply)) as { invocationId: string };
+    const invocationId = await this.#send({ app, revision, image }).catch((error) => {
+      if (this.#outage === undefined) throw error;
+      return "";
+    });
+    if (this.#outage !== undefined) return this.#outage.promise.then(() => this.start(app, revision, kind));
     const deployment = { kind, app, revision, image, invocationId };
     this.deployments.push(deployment);
     return deployment;
   }
 
+  async #send({ app, revision, image }: Pick<Deployment, "app" | "revision" | "image">): Promise<string> {
+    const reply = await this.#call(`/deploy/${image}/run/send`, { app, revision });
+    return (JSON.parse(successful(reply)) as { invocationId: string }).invocationId;
+  }
+
   /** Uploads the source, reports it, and waits for the result. */
-  async finish(deployment: Deployment, { afterUpload, cancelAfterMs }: Interruptions = {}): Promise<void> {
+  async finish(deployment: Deployment, interruptions: Interruptions = {}): Promise<void> {
+    try {
+      if (!this.#interrupted.has(deployment)) await this.#complete(deployment, interruptions);
+    } catch (error) {
+      if (!this.#interrupted.has(deployment)) throw error;
+    }
+    if (!this.#interrupted.has(deployment)) return;
+    await this.#outage?.promise;
+    await this.repeat(deployment, interruptions);
+  }
+
+  /** Abandons all requests, because the log is lost. */
+  interrupt(): void {
+    this.#outage = Promise.withResolvers();
+    this.#interruptedAt = performance.now();
+    this.#interrupted = new Set(this.deployments.filter(({ report }) => report === undefined));
+    this.#caller[Symbol.dispose]();
+  }
+
+  /** Continues after a restore, and repeats every deployment except those that had ended before its backup. */
+  async resume(endedBeforeBackup: ReadonlySet<Deployment>): Promise<void> {
+    const lost = this.deployments.filter(
+      (each) => !endedBeforeBackup.has(each) && !this.#interrupted.has(each),
+    );
+    this.#caller = new Caller(this.#stack);
+    this.longestCallMs = Math.max(this.longestCallMs, performance.now() - this.#interruptedAt);
+    this.#outage?.resolve();
+    this.#outage = undefined;
+    const repeatInOrder = async (ofApp: Deployment[]) => {
+      for (const deployment of ofApp) await this.repeat(deployment);
+    };
+    const apps = Map.groupBy(lost, ({ app }) => app);
+    await Promise.all([this.untilAllEnded(), ...[...apps.values()].map(repeatInOrder)]);
+  }
+
+  /** Does what the page tells callers to do after a restore. */
+  async repeat(deployment: Deployment, interruptions: Interruptions = {}): Promise<void> {
+    const { image, invocationId, report, isCancelled } = deployment;
+    if (report === "succeeded" || (report === undefined && isCancelled !== true)) {
+      deployment.invocationId = await this.#send(deployment);
+      await this.#complete(deployment, interruptions);
+    } else {
+      const cancelled = await this.#caller.admin(`/invocations/${invocationId}/cancel`, {});
+      if (cancelled.status !== 404 && cancelled.status !== 409) successful(cancelled);
+      if (cancelled.status !== 404) await this.#result(image);
+      deployment.report ??= "cancelled";
+    }
+    if (deployment.report === "succeeded") return;
+    const discarded = await this.#caller.ingress("/region/discard", image);
+    if (!discarded.body.includes("image-was-live")) successful(discarded);
+  }
+
+  async #complete(deployment: Deployment, { afterUpload, cancelAfterMs }: Interruptions): Promise<void> {
     const { image, invocationId } = deployment;
     const url = JSON.parse(successful(await this.#call(`/deploy/${image}/uploadUrl`))) as string;
     const source = `the source of ${image}`;
@@ -127,15 +197,19 @@ export class Traffic implements AsyncDisposable {
     if (deployment.kind !== "overtaken") successful(resolved);
     if (cancelAfterMs !== undefined) {
       await delay(cancelAfterMs);
+      deployment.isCancelled = true;
       const cancelled = await this.#caller.admin(`/invocations/${invocationId}/cancel`, {});
       // The workflow may have completed already.
       if (cancelled.status !== 409) successful(cancelled);
     }
+    deployment.report = await this.#result(image);
+    deployment.resultMs ??= performance.now() - began;
+  }
+
+  async #result(image: string): Promise<string> {
     const result = await this.#caller.ingress(`/restate/workflow/deploy/${image}/attach`);
     if (!result.isFromHandler) successful(result);
-    deployment.report =
-      result.status === 200 ? "succeeded" : (JSON.parse(result.body) as { error: string }).error;
-    deployment.resultMs = performance.now() - began;
+    return result.status === 200 ? "succeeded" : (JSON.parse(result.body) as { error: string }).error;
   }
 
   async #call(path: string, value?: unknown): Promise<Reply> {
