@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { test } from "node:test";
 
@@ -10,7 +10,15 @@ import { connect } from "@holdfast/client";
 import { DAY } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
-import { BUSY_MACHINE_SETTINGS, TemporaryDirectory, until } from "@holdfast/testkit";
+import {
+  BUSY_MACHINE_SETTINGS,
+  EngineProcess,
+  HoldfastProcess,
+  postgresPrograms,
+  PostgresServer,
+  TemporaryDirectory,
+  until,
+} from "@holdfast/testkit";
 
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 import { runInProcess } from "./testing/run-in-process.ts";
@@ -142,6 +150,75 @@ test("a restored server only serves reads until an admin activates it", async (t
   assert.equal((await commands.text("audit")).match(/activated the data/g).length, 1);
   await until(() => existsSync(scheduled) && readdirSync(scheduled).some((name) => name.endsWith(".tar")));
   assert.ok(lines.some((line) => /kept for 7d, but backup.restoreWindow is only 2d/.test(line)));
+});
+
+/** Restores passive data, and serves a release that is newer than the backup. */
+async function prepareRelease(t) {
+  const { opened, directory, commands, restore } = await prepare(t, { "backup.restoreWindow": "8d" });
+  await restore("copy");
+  const shop = service("shop", { echo: async () => "released", ship: async () => {} });
+  const { url } = opened.use(await served([shop]));
+  const spawn = (...args) =>
+    opened.use(new HoldfastProcess([...args, "--ingress-port", "0", "--admin-port", "0", "--json"]));
+  const activate = ({ adminUrl }) => connect({ adminUrl }).admin.activate();
+  const echo = ({ ingressUrl }) => connect({ url: ingressUrl }).call(shop.echo, "backed up");
+  return { opened, directory, commands, url, spawn, activate, echo };
+}
+
+test("serve registers --service-url after the activation, and can stop before it", async (t) => {
+  const { directory, url, spawn, activate, echo } = await prepareRelease(t);
+  const args = ["serve", "--data", directory.file("copy"), "--service-url", url];
+  const stopped = spawn(...args);
+  assert.equal((await stopped.event("waiting")).error, "passive");
+  stopped.signal("SIGTERM");
+  assert.equal((await stopped.ended).code, 0);
+
+  const server = spawn(...args);
+  const ready = await server.event("ready");
+  await server.event("waiting");
+  await activate(ready);
+  await server.event("registered");
+  assert.equal(await echo(ready), "released");
+});
+
+test(
+  "a follower registers --service-url after another server has received the activation",
+  { skip: postgresPrograms() === undefined && "needs PostgreSQL" },
+  async (t) => {
+    const { opened, directory, commands, url, spawn, activate, echo } = await prepareRelease(t);
+    const log = opened.adopt(await PostgresServer.start(), (postgres) => postgres.stop()).url("restored");
+    await commands.text("log", "copy", directory.file("copy"), log);
+    const leader = opened.use(
+      await EngineProcess.start({ data: directory.file("leader"), settings: { "log.url": log } }),
+    );
+    const follower = spawn("serve", "--data", directory.file("follower"), "--log", log, "--service-url", url);
+    assert.equal((await follower.event("waiting")).error, "passive");
+    await activate(leader);
+    await follower.event("registered");
+    assert.equal(await echo(leader), "released");
+  },
+);
+
+test("dev loads its services after the activation, and can stop before it", async (t) => {
+  const { directory, spawn, activate, echo } = await prepareRelease(t);
+  const file = directory.file("services.mjs");
+  writeFileSync(
+    file,
+    `import { service } from ${JSON.stringify(import.meta.resolve("@holdfast/sdk"))};
+    export const shop = service("shop", { echo: async () => "edited", ship: async () => {} });`,
+  );
+  const args = ["dev", file, "--data", directory.file("copy")];
+  const stopped = spawn(...args);
+  await stopped.says(/services start after you run holdfast activate/);
+  stopped.signal("SIGTERM");
+  assert.equal((await stopped.ended).code, 0);
+
+  const dev = spawn(...args);
+  const server = await dev.event("server");
+  await dev.says(/services start after you run holdfast activate/);
+  await activate(server);
+  await dev.event("ready");
+  assert.equal(await echo(server), "edited");
 });
 
 test("--activate restores active data, and a backup that is older than its window causes a warning", async (t) => {

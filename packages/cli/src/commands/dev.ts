@@ -16,7 +16,7 @@ import { shouldUseColor } from "../output/colors.ts";
 import type { CliOutput } from "../output/output.ts";
 import type { CliEnv } from "../process-environment.ts";
 import { serverOptionSpecs, inProcessAdmin } from "../server/server-options.ts";
-import { createShutdownSignal } from "../server/shutdown-signal.ts";
+import { createShutdownSignal, waitForAbort } from "../server/shutdown-signal.ts";
 import { engineFailureExitCode, toStartupError } from "../server/start-failure.ts";
 import { readPort } from "../shared/option-parsers.ts";
 
@@ -86,6 +86,10 @@ export const dev: CliCommand = defineCommand({
     const { engine, ingressUrl, adminUrl } = server;
     reporter.server({ ingressUrl, adminUrl, data, identityKey: isUrl ? engine.identityKey : undefined });
     if (notice !== undefined) reporter.warning(notice);
+    if (engine.isPassive) {
+      reporter.warning("The data is passive. Your services start after you run holdfast activate.");
+      await Promise.race([new Promise<void>((done) => engine.whenActive(done)), waitForAbort(stop)]);
+    }
     const lastPort = readLastDevPort(data);
     const deployment = new DevDeployment({
       server,

@@ -215,10 +215,13 @@ async function register(
 
 const PAUSE_MS_MIN = 200;
 const PAUSE_MS_MAX = 5_000;
+/** Short, because new calls run on the backup's release between the activation and the registration. */
+const ACTIVATION_POLL_MS = 250;
 
 /**
  * Registers services, retrying while their address is unreachable, because the server and the services may start in any
- * order. Other errors are thrown, because a retry would not fix them. Returns undefined if `signal` aborts.
+ * order. With passive data, it waits for the activation. Other errors are thrown, because a retry would not fix them. Returns
+ * undefined if `signal` aborts.
  */
 async function registerWhenReachable(
   admin: AdminClient,
@@ -231,7 +234,13 @@ async function registerWhenReachable(
       return await admin.deployments.register(request);
     } catch (error) {
       if (options.signal.aborted) return undefined;
-      if (!(error instanceof HoldfastClientError) || error.code !== "deployment-unreachable") throw error;
+      if (!(error instanceof HoldfastClientError)) throw error;
+      if (error.code === "passive") {
+        options.onWaiting(error);
+        await waitForActivation(admin, options.signal);
+        continue;
+      }
+      if (error.code !== "deployment-unreachable") throw error;
       if (pause === PAUSE_MS_MIN) options.onWaiting(error);
     }
     await wait(pause, undefined, { signal: options.signal }).catch(() => {
@@ -240,6 +249,15 @@ async function registerWhenReachable(
     pause = Math.min(PAUSE_MS_MAX, pause * 2);
   }
   return undefined;
+}
+
+/** Polls, because another server or partition process may receive the activation. Also returns if `signal` aborts. */
+async function waitForActivation(admin: AdminClient, signal: AbortSignal): Promise<void> {
+  while (await wait(ACTIVATION_POLL_MS, true, { signal }).catch(() => false)) {
+    // The request fails while a cluster has no leader.
+    const health = await admin.health().catch(() => undefined);
+    if (health?.isPassive === false) return;
+  }
 }
 
 async function reportRehearsal(config: LoadedConfig, out: CliOutput): Promise<ExitCode> {
