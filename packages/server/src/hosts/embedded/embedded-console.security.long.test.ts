@@ -79,6 +79,10 @@ test("a port that is in use or an ineffective option fails startup and releases 
     open("second", { settings: { "retry.factor": 3 } }),
     /applies only to a standalone server/,
   );
+  await assert.rejects(open("second", { port: 0, settings: { "backup.restoreWindow": "8d" } }), {
+    code: "config-invalid",
+    message: /settings\.restoreWindowMs/,
+  });
   await using second = await open("second", { port: 0 });
   assert.match(await second.call(mail.send, "bo"), /^bo /);
 });

@@ -15,7 +15,13 @@ import { loadTls } from "../standalone/tls-settings.ts";
 /** The setting groups that apply to the embedded console. The engine has its own options. */
 const GROUPS = ["admin", "audit", "backup", "incidents", "query"] as const;
 
-type ConsoleSetting = Extract<SettingKey, `${(typeof GROUPS)[number]}.${string}`>;
+/** The only setting in these groups that configures the engine. */
+const RESTORE_WINDOW = "backup.restoreWindow";
+
+type ConsoleSetting = Exclude<
+  Extract<SettingKey, `${(typeof GROUPS)[number]}.${string}`>,
+  typeof RESTORE_WINDOW
+>;
 
 export type ConsoleOptions = {
   /** The port to listen on. Use 0 to pick a free port. Default: 9070. */
@@ -117,6 +123,11 @@ function configOf(options: ConsoleOptions, dir: string): LoadedConfig {
   const named = Object.entries({ "admin.port": port, "admin.host": host, "admin.token": token });
   const input = Object.fromEntries(named.filter(([, value]) => value !== undefined));
   const config = loadConfig({ arguments: { ...settings, ...input, data: dir } });
+  if (RESTORE_WINDOW in settings)
+    throw configError(
+      `console.settings contains "${RESTORE_WINDOW}", but an embedded engine takes its restore window from settings.restoreWindowMs`,
+      "Move the value to that option of Holdfast.open.",
+    );
   const foreign = Object.keys(settings).find((key) => !isConsoleSetting(key));
   if (foreign === undefined) return config;
   throw configError(
@@ -126,5 +137,5 @@ function configOf(options: ConsoleOptions, dir: string): LoadedConfig {
 }
 
 function isConsoleSetting(key: string): boolean {
-  return GROUPS.some((group) => key.startsWith(`${group}.`));
+  return key !== RESTORE_WINDOW && GROUPS.some((group) => key.startsWith(`${group}.`));
 }
