@@ -42,7 +42,15 @@ export class ExpiringTable {
       await db.query(`CREATE TABLE IF NOT EXISTS ${table} (${this.#columns(db.dialect)})${engine}`);
     } catch (error) {
       // In PostgreSQL, only one of several concurrent statements succeeds.
-      if (!(await exists())) throw error;
+      if (await exists()) return;
+      // Only the message changes, because callers may depend on the class and code of the driver's error.
+      if (error instanceof Error)
+        Reflect.set(
+          error,
+          "message",
+          `The table ${table} can be neither read nor created: ${error.message}. If the database user lacks privileges, create the table with a migration, and grant SELECT, INSERT, UPDATE and DELETE on it (docs/reference/transactions.md)`,
+        );
+      throw error;
     }
   }
 }
