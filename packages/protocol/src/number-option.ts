@@ -43,7 +43,10 @@ function parseNumber(unit: NumberOptionRule["unit"], text: string): number | und
 export function describeNumberRule({ unit, min, max }: NumberOptionRule, raw: unknown): string {
   if (unit === "count")
     return max === undefined ? `a number of at least ${min}` : `a number from ${min} to ${max}`;
-  const range = raw === Infinity || raw === "Infinity" ? `minimum ${min}, not unlimited` : `minimum ${min}`;
+  const value = typeof raw === "string" ? parseNumber(unit, raw.trim()) : raw;
+  let range = `minimum ${min}`;
+  if (value === Infinity) range += ", not unlimited";
+  else if (typeof value === "number" && max !== undefined && value > max) range += `, maximum ${max}`;
   if (unit === "bytes") return `a size such as "10MiB", or a number of bytes (${range})`;
   const ambiguity = explainAmbiguousDuration(raw);
   return `a duration such as "10m", or a number of milliseconds (${range})${ambiguity === undefined ? "" : `. ${ambiguity}`}`;

@@ -130,6 +130,7 @@ for (const [what, key, value, expected] of [
   ["a negative size", "ingress.bodyBytesMax", -1, /a number of bytes \(minimum 1/],
   ["an invalid duration", "retention.journal", "soon", /expected a duration such as "10m"/],
   ["a duration below the minimum", "log.slowAfter", "99ms", /minimum 100/],
+  ["a duration above the maximum", "backup.restoreWindow", "100000d", /maximum 3153600000000/],
   ["an unknown enum value", "retry.onMaxAttempts", "explode", /expected one of pause, kill/],
   ["a number for text", "data", 5, /expected a string/],
   ["an object for a list", "ingress.corsOrigins", {}, /expected a list of strings/],
