@@ -17,8 +17,16 @@ export function readRestoreWindowMs(read: DbReader): Promise<number | undefined>
   return getRecord(read, WINDOW_RECORD);
 }
 
-export async function saveRestoreWindowMs(database: SlipwayDb, ms: number | undefined): Promise<void> {
+export async function saveRestoreWindowMs(
+  database: SlipwayDb,
+  ms: number | undefined,
+  onWarning: (message: string) => void,
+): Promise<void> {
   if ((await readRestoreWindowMs(database.read)) === ms) return;
+  if (ms === undefined)
+    onWarning(
+      "The data had a restore window, but restoreWindow is not set. A copy that is restored from a later backup will act as production. Set restoreWindow, and restart Slipway",
+    );
   await database.change((change) =>
     ms === undefined ? deleteRecord(change, WINDOW_RECORD) : putRecord(change, WINDOW_RECORD, ms),
   );

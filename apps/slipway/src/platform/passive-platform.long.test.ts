@@ -295,7 +295,9 @@ describe("the restore window", { skip: process.platform !== "linux" }, () => {
     const file = await backUpAfterStart("--restore-window=7d");
     await using copy = new TestData();
     assert.doesNotMatch(await command(copy, "restore", file, "--activate"), /passive|outside/);
-    await copy.start("serve").says(/traffic on port/);
+    const server = copy.start("serve");
+    await server.says(/traffic on port/);
+    await server.says(/had a restore window, but restoreWindow is not set/);
     const audit = await new SlipwayClient({ url: apiUrl(copy) }).audit();
     assert.partialDeepStrictEqual(audit[0], { actor: "restore", action: "activate" });
     assert.match(

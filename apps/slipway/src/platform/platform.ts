@@ -150,7 +150,7 @@ export class Platform extends SlipwayOperations {
     if (upgrade !== undefined) events.onWarning(upgrade);
     await finishRestore(machine, events.onWarning);
     await reconcileAlertCursors(machine);
-    await saveRestoreWindowMs(machine.database, config.restoreWindowMs);
+    await saveRestoreWindowMs(machine.database, config.restoreWindowMs, events.onWarning);
 
     // 2. The machine is ready, so interrupted workflows can resume.
     const services = defineSlipwayServices(machine);
