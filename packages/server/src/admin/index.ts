@@ -69,3 +69,4 @@ export { inProcessAdminFetch } from "./routes/in-process-fetch.ts";
 export { isConsoleRequest, sendConsolePage } from "./routes/server/console-page.ts";
 export { sendMetrics } from "./routes/server/server-info.ts";
 export { RoutingView } from "./operations/triggers/routing-view.ts";
+export { unprotectedSdkWarnings } from "./operations/deployments/unprotected-sdk.ts";

@@ -4,6 +4,7 @@ import { activeRestoreWindowMs, IN_PROCESS_SCHEME, type Tables } from "@holdfast
 import { formatDuration } from "@holdfast/protocol";
 import { backupDataTime, type BackupManifest, restoreBackup } from "@holdfast/storage/backup";
 
+import { unprotectedSdkWarnings } from "../../admin/index.ts";
 import { toIso } from "../../base/index.ts";
 import { hasUsedOutbox, SUBSCRIPTION_DOCUMENTS } from "../../ingress/index.ts";
 
@@ -27,15 +28,17 @@ export async function restoreWithReport(
   // The data does not record whether a handler uses transactions.
   const features = new Set<string>(["calls", "transactions"]);
   let isInForce = true;
+  const sdkWarnings = new Set<string>();
   const onTables = (tables: Tables): void => {
     for (const feature of featuresOf(tables)) features.add(feature);
+    for (const warning of oldSdkWarnings(tables)) sdkWarnings.add(warning);
     isInForce &&= activeRestoreWindowMs(tables) > 0;
   };
   const manifest = await restoreBackup(contents, directory, { ...options, onTables });
   const { restoreWindowMs = 0, restoredFrom } = manifest;
   const [from, now] = [restoredFrom ?? toIso(backupDataTime(manifest)), Date.now()];
   const ageMs = now - Date.parse(from);
-  const warnings: string[] = [];
+  const warnings = [...sdkWarnings];
   if (restoredFrom !== undefined)
     warnings.push(`This is the backup of a passive copy, whose data is from ${restoredFrom}`);
   if (restoreWindowMs > 0 && ageMs > restoreWindowMs)
@@ -54,6 +57,14 @@ export async function restoreWithReport(
   return { manifest, report: { isPassive, restoreWindowMs, lost, checks, warnings } };
 }
 
+/** Covers the deployments that could commit after the backup: those that receive new calls or have in-flight invocations. */
+function* oldSdkWarnings(tables: Tables): Generator<string> {
+  const current = new Set([...tables.services.values()].map(({ deployment }) => deployment));
+  for (const { id, live, manifest } of tables.deploymentRows())
+    if ((live > 0 || current.has(id)) && unprotectedSdkWarnings(tables, manifest).length > 0)
+      yield `Deployment ${id} uses ${manifest.sdk}, which records no commits. Its transactions from the lost period commit again unless they use deduplicate. Check the database for duplicates`;
+}
+
 function* featuresOf(tables: Tables): Generator<Feature> {
   const deployments = tables.deploymentRows();
   if (deployments.some(({ url }) => !url.startsWith(IN_PROCESS_SCHEME))) yield "deployments";
@@ -68,7 +79,7 @@ function checkTexts(hasWindow: boolean) {
     calls:
       "Calls and events from that period are lost. Send them again with their idempotency keys. Steps recorded in that period run again.",
     transactions: hasWindow
-      ? "If handlers use SQL transactions, a lost commit is reused when the work is the same. If it differs, the invocation pauses with a question: run holdfast incidents."
+      ? "If handlers use SQL transactions with SDK 0.7 or later, a lost commit is reused when the work is the same. If it differs, the invocation pauses with a question: run holdfast incidents."
       : "If handlers use SQL transactions, those without deduplicate commit again. Check the database for duplicates, and set backup.restoreWindow for the next restore.",
     outbox: hasWindow
       ? "Outbox rows from that period start again. Check holdfast health for rows that are rejected or still claimed."
