@@ -77,6 +77,7 @@ test("a restored server only serves reads until an admin activates it", async (t
   const restored = await restore("copy");
   assert.match(restored.stdout, /^.* contains everything acknowledged up to \S+\n$/);
   assert.match(restored.stderr, /The restore loses up to [^]*Schedules[^]*is passive.*holdfast activate/);
+  assert.match(restored.stderr, /releases that they replaced, so stop those before/);
   const data = directory.file("copy");
   assert.equal((await commands.json("serve", "--data", data, "--rehearse")).isPassive, true);
   assert.match(await commands.text("doctor", data), /Restore window +8d\n.*Passive +yes/);

@@ -89,7 +89,7 @@ function checkTexts(hasWindow: boolean) {
     schedules:
       "Schedules treat the period as an outage, so their most recent occurrences run again. Repeat later changes and pauses of schedules.",
     deployments:
-      "Register the deployments from that period again, and check that the earlier ones still run: holdfast deployments list.",
+      "Register the deployments from that period again. Until then, work runs on the releases that they replaced, so stop those before the server starts or is activated (docs/operations/backup.md#activate-the-data). Afterward, check that draining deployments run: holdfast deployments list.",
     promises:
       "Promises, awakeables and signals from that period are lost, and their invocations wait again. Give each the same answer as before.",
     cancellations:
