@@ -46,10 +46,15 @@ test("an address may have several hosts, and a schema", () => {
       wrong,
     );
   const provided =
-    "postgres://one/db?sslmode=require&supa=base-pooler.x&pgbouncer=true&connection_limit=1&read_timeout=9&sslaccept=strict";
-  const known =
-    "&sslcert=a&sslkey=b&sslcrl=c&sslcrldir=d&sslsni=1&sslcertmode=allow&sslpassword=e&sslnegotiation=direct&service=f";
-  assert.deepEqual(parsePostgresUrl(provided + known).urls, [provided + known]);
+    "postgres://one/db?supa=base-pooler.x&pgbouncer=true&connection_limit=1&read_timeout=9&sslaccept=strict";
+  const known = "&sslcrl=c&sslcrldir=d&sslsni=1&sslcertmode=allow&sslpassword=e&service=f";
+  const ours = "&sslmode=require&sslcert=a&sslkey=b&sslnegotiation=direct";
+  assert.deepEqual(parsePostgresUrl(provided + ours + known), {
+    schema: "holdfast",
+    urls: [provided + known],
+    tls: {},
+    sslnegotiation: "direct",
+  });
   for (const wrong of ["", "0", "1.5", "10s", "3601"])
     assert.throws(
       () => parsePostgresUrl(`postgres://one/db?append_timeout=${wrong}`),
