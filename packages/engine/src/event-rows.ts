@@ -116,7 +116,7 @@ export type SubscriberCall = {
   readonly predecessor?: CancelOnSender;
   /** The clock of the sending handler's partition. */
   readonly clock?: CancelOnVectorClock;
-  /** Set with a restore window, if a handler has sent the event without an ID. */
+  /** Set with a restore window, if a handler has sent the event. */
   readonly origin?: InvocationOrigin;
 };
 

@@ -168,6 +168,8 @@ export type InvocationOrigin = {
   readonly id: string;
   /** The fingerprint of the command that started the invocation, or "". */
   readonly context: string;
+  /** The outermost origin, if its work has started this origin under a key or an event ID. */
+  readonly cause?: string;
 };
 
 /** Optional invocation fields, stored like `OptionalCallFields`. Change them with `setExtras` in core/apply-context.ts. */

@@ -16,7 +16,7 @@ import (
 
 // This file decides after a restore whether a transaction has already been committed. A lost commit is reused only if
 // its fingerprint is equal, or if an operator says so. Without such a commit, the transaction is new work only if no
-// other lost commit of its origin is unaccounted for, because any of them could be the same work under other results.
+// other lost commit of its origin or cause is unaccounted for, because any of them could be the same work.
 
 // Concurrent invocations may be about to reuse the lost commits, so a question waits until the list stops changing.
 const (
@@ -212,6 +212,6 @@ func (t *transaction) historyRecord(h *historyTable, row *historyRow, keys *encr
 	if isUndone := h.isLostUndo(row); isUndone || row == nil || !row.hasResult {
 		return earlierRecord{isUndone: isUndone}, nil
 	}
-	result, err := t.decrypt(keys, row.result, h.resultPlace())
+	result, err := t.decrypt(keys, row.result, encryption.TicketPlace(row.origin))
 	return earlierRecord{isCommitted: err == nil, result: result}, err
 }

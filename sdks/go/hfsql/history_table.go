@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	hf "holdfast"
 	"holdfast/internal/sqlbridge"
@@ -40,10 +41,10 @@ func (d Dialect) historyColumns() string {
 	if d.mustBeValid(); d == MySQL {
 		binary, text, engine = "mediumblob", "longtext", " ENGINE=InnoDB"
 	}
-	return fmt.Sprintf("(id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, "+
+	return fmt.Sprintf("(id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, cause varchar(32), fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, "+
 		"committed_ms bigint NOT NULL, expires_ms bigint NOT NULL, state varchar(10) NOT NULL, invocation_id varchar(40) NOT NULL, "+
 		"step %[1]s, scope %[1]s, object_key %[1]s, evidence %[1]s, result %[2]s, "+
-		"UNIQUE (origin, timeline, committed_ms, id), UNIQUE (expires_ms, id))%[3]s", binary, text, engine)
+		"UNIQUE (origin, timeline, committed_ms, id), UNIQUE (cause, timeline, committed_ms, id), UNIQUE (fingerprint, id), UNIQUE (expires_ms, id))%[3]s", binary, text, engine)
 }
 
 // A historyTable is the table as one execution of a transaction uses it.
@@ -52,11 +53,13 @@ type historyTable struct {
 	db     *DB
 	name   string
 	origin string // the digest
+	cause  string // the digest, or "" if the origin has no cause
 	writer sqlbridge.Invocation
 }
 
 type historyRow struct {
 	id, invocationID, state string
+	origin                  string // the digest of the origin that has written the row
 	timeline, committedMs   int64
 	step, evidence          []byte
 	result                  []byte // as it is stored
@@ -76,7 +79,11 @@ func (db *DB) openHistory(ctx context.Context, e sqlbridge.Execution) (*historyT
 	if err != nil {
 		return nil, err
 	}
-	return &historyTable{e.History, db, name, originDigest(e.History.Origin), e.Invocation}, nil
+	h := &historyTable{History: e.History, db: db, name: name, origin: originDigest(e.History.Origin), writer: e.Invocation}
+	if e.History.Cause != "" {
+		h.cause = originDigest(e.History.Cause)
+	}
+	return h, nil
 }
 
 // stampColumns say who last changed a row, and when.
@@ -113,8 +120,12 @@ func (h *historyTable) insert(ctx context.Context, tx *sql.Tx, id string, stored
 	o := &operands{dialect: h.db.dialect}
 	values := append(h.stamp(o, rowCommitted), o.token(id), o.token(h.origin), o.token(h.Fingerprint), o.binary(h.Step),
 		o.binary(h.writer.Scope), o.binary(h.writer.Key), o.binary(h.Evidence), o.token(base64.StdEncoding.EncodeToString(storedResult)))
-	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s, id, origin, fingerprint, step, scope, object_key, evidence, result) VALUES (%s)",
-		h.name, strings.Join(stampColumns, ", "), strings.Join(values, ", ")), o)
+	cause := "NULL"
+	if h.cause != "" {
+		cause = o.token(h.cause)
+	}
+	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s, id, origin, fingerprint, step, scope, object_key, evidence, result, cause) VALUES (%s, %s)",
+		h.name, strings.Join(stampColumns, ", "), strings.Join(values, ", "), cause), o)
 }
 
 // markUndone inserts a row if that of the commit has expired.
@@ -126,10 +137,11 @@ func (h *historyTable) markUndone(ctx context.Context, tx *sql.Tx, id string) er
 }
 
 // adopt makes a lost commit that of the ticket with this ID on the current timeline, so no other transaction reuses it.
+// The row keeps its origin, to which its result is bound.
 func (h *historyTable) adopt(ctx context.Context, tx Tx, lostID, id string) error {
 	o := &operands{dialect: h.db.dialect}
-	err := h.exec(ctx, tx, fmt.Sprintf("UPDATE %s SET id = %s, origin = %s, fingerprint = %s, %s WHERE id = %s AND state <> '%s'",
-		h.name, o.token(id), o.token(h.origin), o.token(h.Fingerprint), h.assignStamp(o, rowCommitted), o.token(lostID), rowUndone), o)
+	err := h.exec(ctx, tx, fmt.Sprintf("UPDATE %s SET id = %s, fingerprint = %s, %s WHERE id = %s AND state <> '%s'",
+		h.name, o.token(id), o.token(h.Fingerprint), h.assignStamp(o, rowCommitted), o.token(lostID), rowUndone), o)
 	if err != nil || lostID == id {
 		return err
 	}
@@ -149,9 +161,15 @@ func readCommit(id string, read func(id string) (*historyRow, error)) (*historyR
 	return row, err
 }
 
+// dismissLost lets the other origins of the cause still ask about their own commits.
 func (h *historyTable) dismissLost(ctx context.Context) error {
 	o := &operands{dialect: h.db.dialect}
-	return h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET state = '%s' WHERE %s AND state = '%s'", h.name, rowDismissed, h.isLost(o), rowCommitted), o)
+	err := h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET state = '%s' WHERE %s AND state = '%s'", h.name, rowDismissed, h.isLostOfOrigin(o), rowCommitted), o)
+	if err != nil || h.cause == "" {
+		return err
+	}
+	o = &operands{dialect: h.db.dialect}
+	return h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET cause = NULL WHERE %s", h.name, h.isLost(o, "cause", h.cause)), o)
 }
 
 // read returns nil if there is no row.
@@ -166,30 +184,46 @@ func (h *historyTable) lock(ctx context.Context, tx *sql.Tx, id string) (*histor
 	return firstRow(h.query(ctx, tx, "id = "+o.token(id)+" FOR UPDATE", o))
 }
 
-// findLost returns a lost commit that has a result, and this value in the column, or nil.
+// findLost returns a lost commit that has a result, and this value in the column, or nil. Only an ID, which an operator
+// chooses, finds another origin's.
 func (h *historyTable) findLost(ctx context.Context, column, value string) (*historyRow, error) {
 	if !hexPattern.MatchString(value) {
 		return nil, nil
 	}
 	o := &operands{dialect: h.db.dialect}
-	return firstRow(h.query(ctx, h.db.pool, fmt.Sprintf("%s AND %s = %s AND state <> '%s' AND result IS NOT NULL LIMIT 1",
-		h.isLost(o), column, o.token(value), rowUndone), o))
+	isLost := h.isLostOfOrigin(o)
+	if column == "id" && h.cause != "" {
+		isLost += " OR " + h.isLost(o, "cause", h.cause)
+	}
+	return firstRow(h.query(ctx, h.db.pool, fmt.Sprintf("(%s) AND %s = %s AND state <> '%s' AND result IS NOT NULL LIMIT 1",
+		isLost, column, o.token(value), rowUndone), o))
 }
 
-// listLost returns the oldest lost commits that are unaccounted for: at most one more than a question can have.
+// listLost returns the oldest lost commits that are unaccounted for: at most one more than a question can have. If the
+// origin has none, its work may have had another key, so those of its cause follow.
 func (h *historyTable) listLost(ctx context.Context) ([]historyRow, error) {
-	skipped, _ := h.Known.Skipped.Load(h.db)
-	after, _ := skipped.(rowPosition)
+	own, err := h.listUnknown(ctx, h.isLostOfOrigin, &h.Known.Skipped)
+	if err != nil || len(own) > 0 || h.cause == "" {
+		return own, err
+	}
+	isOther := func(o *operands) string { return h.isLost(o, "cause", h.cause) + " AND origin <> " + o.token(h.origin) }
+	return h.listUnknown(ctx, isOther, new(sync.Map))
+}
+
+// listUnknown continues at the database's position in skipped, and advances it past known commits.
+func (h *historyTable) listUnknown(ctx context.Context, isLost func(*operands) string, skipped *sync.Map) ([]historyRow, error) {
+	position, _ := skipped.Load(h.db)
+	after, _ := position.(rowPosition)
 	o := &operands{dialect: h.db.dialect}
 	var ids []string
 	for isEnd := false; !isEnd && len(ids) <= wire.MaxQuestionCommits; {
-		page, err := h.listCandidates(ctx, after)
+		page, err := h.listCandidates(ctx, isLost, after)
 		if err != nil {
 			return nil, err
 		}
 		for _, after = range page {
 			if _, isKnown := h.Known.IDs.Load(after.id); isKnown && len(ids) == 0 {
-				h.Known.Skipped.Store(h.db, after)
+				skipped.Store(h.db, after)
 			} else if !isKnown && len(ids) <= wire.MaxQuestionCommits {
 				ids = append(ids, o.token(after.id))
 			}
@@ -209,10 +243,10 @@ type rowPosition struct {
 }
 
 // listCandidates returns the next page of the commits that appear to be lost.
-func (h *historyTable) listCandidates(ctx context.Context, after rowPosition) (page []rowPosition, err error) {
+func (h *historyTable) listCandidates(ctx context.Context, isLost func(*operands) string, after rowPosition) (page []rowPosition, err error) {
 	o := &operands{dialect: h.db.dialect}
 	statement := fmt.Sprintf("SELECT committed_ms, id FROM %s WHERE %s AND state = '%s' AND committed_ms >= %s AND (committed_ms > %[4]s OR id > %s) "+
-		"ORDER BY committed_ms, id LIMIT %d", h.name, h.isLost(o), rowCommitted, o.number(after.committedMs), o.token(after.id), idsPerStatement)
+		"ORDER BY committed_ms, id LIMIT %d", h.name, isLost(o), rowCommitted, o.number(after.committedMs), o.token(after.id), idsPerStatement)
 	rows, err := h.db.pool.QueryContext(ctx, statement, o.args...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", h.name, err)
@@ -231,11 +265,13 @@ func (h *historyTable) listCandidates(ctx context.Context, after rowPosition) (p
 	return page, rows.Err()
 }
 
-// isLost returns a condition in which each term is one range of the index on origin, timeline and time.
-func (h *historyTable) isLost(o *operands) string {
+func (h *historyTable) isLostOfOrigin(o *operands) string { return h.isLost(o, "origin", h.origin) }
+
+// isLost returns a condition in which each term is one range of the index on the column, timeline and time.
+func (h *historyTable) isLost(o *operands, column, digest string) string {
 	var terms []string
 	add := func(format string, values ...any) {
-		terms = append(terms, "(origin = "+o.token(h.origin)+" AND "+fmt.Sprintf(format, values...)+")")
+		terms = append(terms, "("+column+" = "+o.token(digest)+" AND "+fmt.Sprintf(format, values...)+")")
 	}
 	for i, period := range h.Lost {
 		next := h.Timeline
@@ -252,7 +288,7 @@ func (h *historyTable) isLost(o *operands) string {
 
 func (h *historyTable) query(ctx context.Context, tx Tx, condition string, o *operands) (found []historyRow, err error) {
 	rows, err := tx.QueryContext(ctx,
-		"SELECT id, invocation_id, state, timeline, committed_ms, step, evidence, result FROM "+h.name+" WHERE "+condition, o.args...)
+		"SELECT id, origin, invocation_id, state, timeline, committed_ms, step, evidence, result FROM "+h.name+" WHERE "+condition, o.args...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", h.name, err)
 	}
@@ -260,7 +296,7 @@ func (h *historyTable) query(ctx context.Context, tx Tx, condition string, o *op
 	for rows.Next() {
 		var row historyRow
 		var result sql.NullString
-		if err := rows.Scan(&row.id, &row.invocationID, &row.state, &row.timeline, &row.committedMs, &row.step, &row.evidence, &result); err != nil {
+		if err := rows.Scan(&row.id, &row.origin, &row.invocationID, &row.state, &row.timeline, &row.committedMs, &row.step, &row.evidence, &result); err != nil {
 			return nil, err
 		}
 		if row.result, err = base64.StdEncoding.DecodeString(result.String); err != nil || !idPattern.MatchString(row.id) {

@@ -11,11 +11,11 @@ import {
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { OperatorRecords } from "../log-record.ts";
-import { RESTORE_DOCUMENT, type RestoreHistory } from "../restore-history.ts";
+import { storedRestoreHistory } from "../restore-history.ts";
 import type { Invocation, InvocationExtras } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
-import { documentRowKey, type Tables } from "../tables/tables.ts";
+import type { Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./pause-resume.ts";
 
 /** An answer is needed only until its transaction has committed. If it is dropped earlier, the SDK asks again. */
@@ -40,9 +40,8 @@ export function currentCommitAnswers(
     : undefined;
 }
 
-function currentTimeline({ documents }: Tables): number | undefined {
-  const text = documents.get(documentRowKey(RESTORE_DOCUMENT))?.text;
-  return text === undefined ? undefined : (JSON.parse(text) as RestoreHistory).timeline;
+function currentTimeline(tables: Tables): number | undefined {
+  return storedRestoreHistory(tables)?.timeline;
 }
 
 /** Returns the question that has paused the invocation, if any. */

@@ -131,7 +131,10 @@ const lostCommit = fc.record(
 );
 const restoreExtras = fc.record(
   {
-    origin: fc.record({ id: anyText, context: anyText }, PLAIN),
+    origin: fc.record(
+      { id: anyText, context: anyText, cause: anyText },
+      { ...PLAIN, requiredKeys: ["id", "context"] },
+    ),
     commitQuestion: fc.record(
       {
         fingerprint: anyText,

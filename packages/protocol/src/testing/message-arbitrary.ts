@@ -216,6 +216,7 @@ const suspension = awaitingAs(MessageType.Suspension);
 const commitHistory = fc.record(
   {
     origin: text,
+    cause: text,
     context: text,
     timeline: time,
     time,

@@ -17,6 +17,8 @@ export type LostPeriod = {
 export type CommitHistoryRules = {
   /** Identifies the request, row or event that caused the invocation. Its callees and restarts have the same origin. */
   readonly origin: string;
+  /** Present if a handler has started the origin under a key or an event ID: the outermost origin of that handler. */
+  readonly cause?: string;
   /** The fingerprint of the command that started the invocation, or "". */
   readonly context: string;
   /** 0 until the first restore. Each restore starts a timeline with a higher number. */
@@ -81,7 +83,11 @@ export function parseCommitHistoryRules(text: string): CommitHistoryRules {
     rules.windowMs,
     ...periods.flatMap((period) => [period?.timeline, period?.from, period?.ownFrom]),
   ];
-  if (hasStrings(rules, ["origin", "context"]) && numbers.every(Number.isSafeInteger)) return rules;
+  if (
+    hasStrings({ cause: "", ...rules }, ["origin", "cause", "context"]) &&
+    numbers.every(Number.isSafeInteger)
+  )
+    return rules;
   throw new ProtocolError("value-invalid", "The commit history rules of the Start message cannot be read");
 }
 

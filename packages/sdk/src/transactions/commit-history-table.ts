@@ -16,10 +16,10 @@ const BINARY_TYPES = { postgres: "bytea", mysql: "mediumblob", sqlite: "text" } 
 const TABLE = new ExpiringTable("holdfast_history", (dialect) => {
   const [binary, text] = [BINARY_TYPES[dialect], dialect === "mysql" ? "longtext" : "text"];
   return (
-    "id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, " +
+    "id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, cause varchar(32), fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, " +
     "committed_ms bigint NOT NULL, expires_ms bigint NOT NULL, state varchar(10) NOT NULL, invocation_id varchar(40) NOT NULL, " +
     `step ${binary}, scope ${binary}, object_key ${binary}, evidence ${binary}, result ${text}, ` +
-    "UNIQUE (origin, timeline, committed_ms, id), UNIQUE (expires_ms, id)"
+    "UNIQUE (origin, timeline, committed_ms, id), UNIQUE (cause, timeline, committed_ms, id), UNIQUE (fingerprint, id), UNIQUE (expires_ms, id)"
   );
 });
 
@@ -37,6 +37,8 @@ type RowState = "committed" | "dismissed" | "undone" | "moved";
 
 export type HistoryRow = {
   readonly id: string;
+  /** The digest of the origin that has written the row. */
+  readonly origin: string;
   readonly invocationId: string;
   readonly timeline: number;
   readonly committedAt: number;
@@ -69,13 +71,17 @@ export class CommitHistoryTable {
   readonly name: string;
   /** The digest of the origin. */
   readonly origin: string;
+  /** The digest of the origin's cause, if it has one. */
+  readonly #cause: string | undefined;
   readonly #db: DatabaseAdapter<unknown>;
   readonly #writer: Writer;
   readonly #received: ReceivedValues;
 
   private constructor(name: string, db: DatabaseAdapter<unknown>, writer: Writer, received: ReceivedValues) {
     this.name = name;
-    this.origin = digestHex(digestOf(received.rules.origin));
+    const { origin, cause } = received.rules;
+    this.origin = digestHex(digestOf(origin));
+    this.#cause = cause === undefined ? undefined : digestHex(digestOf(cause));
     this.#db = db;
     this.#writer = writer;
     this.#received = received;
@@ -95,6 +101,7 @@ export class CommitHistoryTable {
     const { scope = "", key } = this.#writer;
     const values = {
       ...this.#identity(id, fingerprint, "committed"),
+      ...(this.#cause !== undefined && { cause: `'${this.#cause}'` }),
       step: this.#literal(step),
       scope: this.#literal(scope),
       object_key: this.#literal(key),
@@ -112,9 +119,16 @@ export class CommitHistoryTable {
     await this.#db.query(`${this.#insertSql(values)} ON ${onConflict} ${changes}`, tx);
   }
 
-  /** Makes a lost commit that of the ticket `id` on the current timeline, so that no other transaction reuses it. */
+  /**
+   * Makes a lost commit that of the ticket `id` on the current timeline, so that no other transaction reuses it. The row keeps its
+   * origin, to which its result is bound.
+   */
   async adopt(lostId: string, id: string, fingerprint: string, tx?: unknown): Promise<void> {
-    const changes = assignments(this.#identity(id, fingerprint, "committed"));
+    const changes = assignments({
+      id: `'${id}'`,
+      fingerprint: `'${fingerprint}'`,
+      ...this.#stamp("committed"),
+    });
     await this.#db.query(
       `UPDATE ${this.name} SET ${changes} WHERE id = '${lostId}' AND state <> 'undone'`,
       tx,
@@ -125,10 +139,13 @@ export class CommitHistoryTable {
     await this.#db.query(this.#insertSql(moved), tx);
   }
 
+  /** The other origins of the cause still ask about their own commits. */
   async dismissLost(): Promise<void> {
     await this.#db.query(
-      `UPDATE ${this.name} SET state = 'dismissed' WHERE ${this.#isLost()} AND state = 'committed'`,
+      `UPDATE ${this.name} SET state = 'dismissed' WHERE ${this.#isLost("origin")} AND state = 'committed'`,
     );
+    if (this.#cause !== undefined)
+      await this.#db.query(`UPDATE ${this.name} SET cause = NULL WHERE ${this.#isLost("cause")}`);
   }
 
   /** In a transaction, also locks the row. */
@@ -145,16 +162,27 @@ export class CommitHistoryTable {
       : row;
   }
 
-  /** Returns a lost commit that has a result, and this fingerprint or ID. */
+  /** Returns a lost commit that has a result, and this fingerprint or ID. Only an ID, which an operator chooses, finds another origin's. */
   async findLost(column: "fingerprint" | "id", value: string): Promise<HistoryRow | undefined> {
     if (!/^[0-9a-f-]+$/.test(value)) return undefined;
     const matches = `${column} = '${value}' AND state <> 'undone' AND result IS NOT NULL`;
-    return (await this.#select(`${this.#isLost()} AND ${matches} LIMIT 1`))[0];
+    const orOfCause = column === "id" && this.#cause !== undefined ? ` OR ${this.#isLost("cause")}` : "";
+    return (await this.#select(`(${this.#isLost("origin")}${orOfCause}) AND ${matches} LIMIT 1`))[0];
   }
 
-  /** Returns the oldest lost commits that are unaccounted for: one more than fit in a question. */
-  async listLost({ ids: known, skipped }: KnownCommits): Promise<HistoryRow[]> {
-    const isCandidate = `${this.#isLost()} AND state = 'committed'`;
+  /**
+   * Returns the oldest lost commits that are unaccounted for: one more than fit in a question. If the origin has none, its work may
+   * have had another key, so those of its cause follow.
+   */
+  async listLost(known: KnownCommits): Promise<HistoryRow[]> {
+    const own = await this.#listUnknown(this.#isLost("origin"), known);
+    if (own.length > 0 || this.#cause === undefined) return own;
+    const isOther = `${this.#isLost("cause")} AND origin <> '${this.origin}'`;
+    return await this.#listUnknown(isOther, { ids: known.ids, skipped: new Map() });
+  }
+
+  async #listUnknown(isLost: string, { ids: known, skipped }: KnownCommits): Promise<HistoryRow[]> {
+    const isCandidate = `${isLost} AND state = 'committed'`;
     const ids: string[] = [];
     for (
       let after = skipped.get(this.#db) ?? "", isEnd = false;
@@ -174,8 +202,9 @@ export class CommitHistoryTable {
     return ids.length === 0 ? [] : await this.#select(`${listed} ${OLDEST_FIRST}`);
   }
 
-  /** Each term is one range of the index on origin, timeline and time. */
-  #isLost(): string {
+  /** Each term is one range of the index on the column, timeline and time. */
+  #isLost(column: "origin" | "cause"): string {
+    const digest = column === "origin" ? this.origin : this.#cause;
     const { lost = [], timeline: current } = this.#received.rules;
     const own = `invocation_id = '${this.#writer.invocationId}'`;
     const ofPeriod = ({ timeline, from, ownFrom }: LostPeriod, index: number): string[] => [
@@ -183,13 +212,13 @@ export class CommitHistoryTable {
       `timeline > ${timeline} AND timeline < ${lost[index + 1]?.timeline ?? current}`,
     ];
     const terms = [...lost.flatMap(ofPeriod), `timeline > ${current}`];
-    return `(${terms.map((term) => `(origin = '${this.origin}' AND ${term})`).join(" OR ")})`;
+    return `(${terms.map((term) => `(${column} = '${digest}' AND ${term})`).join(" OR ")})`;
   }
 
   async #select(condition: string, tx?: unknown): Promise<HistoryRow[]> {
     const hex = (column: string): string =>
       `${this.#db.dialect === "postgres" ? `encode(${column}, 'hex')` : `hex(${column})`} AS ${column}_hex`;
-    const columns = `id, invocation_id, timeline, committed_ms, state, ${hex("step")}, ${hex("evidence")}, result`;
+    const columns = `id, origin, invocation_id, timeline, committed_ms, state, ${hex("step")}, ${hex("evidence")}, result`;
     const rows = await this.#db.query(`SELECT ${columns} FROM ${this.name} WHERE ${condition}`, tx);
     return rows.map((row) => toHistoryRow(row as SqlRow));
   }
@@ -238,6 +267,7 @@ function toHistoryRow(row: SqlRow): HistoryRow {
   const result = row["result"];
   return {
     id,
+    origin: row["origin"] ?? "",
     invocationId: row["invocation_id"] ?? "",
     timeline: Number(row["timeline"]),
     committedAt: Number(row["committed_ms"]),

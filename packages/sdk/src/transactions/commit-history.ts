@@ -1,7 +1,7 @@
 /**
  * Records one transaction in the commit history, and decides after a restore whether it has already been committed. A lost commit is
  * reused only if its fingerprint is equal, or if an operator says so. Without such a commit, the transaction is new work only if
- * no other lost commit of its origin is unaccounted for, because any of them could be the same work under changed results.
+ * no other lost commit of its origin or cause is unaccounted for, because any of them could be the same work under changed results.
  */
 import {
   COMMIT_ANSWER_ALL_NEW,
@@ -65,7 +65,7 @@ export class CommitHistoryEntry {
     const result = session.values.encode(
       value,
       `result of transaction ${JSON.stringify(name)}`,
-      locationIn(table),
+      placeIn(table.origin),
     );
     const row = { fingerprint: this.#fingerprint, step: this.#step, evidence: this.#evidence, result };
     await table.insert({ ...row, id: ticketId(ticket) }, tx);
@@ -76,7 +76,7 @@ export class CommitHistoryEntry {
     const row = this.mayBeLost ? await table.readCommit(ticketId(ticket), tx) : undefined;
     await table.markUndone(row?.id ?? ticketId(ticket), tx);
     if (this.#isLostUndo(row)) return { kind: "undone" };
-    const commit = row && this.#toCommit(table, row);
+    const commit = row && this.#toCommit(row);
     return commit === undefined ? { kind: "absent" } : { kind: "committed", value: commit.value };
   }
 
@@ -95,7 +95,7 @@ export class CommitHistoryEntry {
   async reuseOwn(table: CommitHistoryTable, ticket: string): Promise<EarlierCommit | undefined> {
     const row = await table.read(ticketId(ticket));
     if (row?.invocationId !== this.#plan.session.invocationId || row.state === "undone") return undefined;
-    const commit = this.#toCommit(table, row);
+    const commit = this.#toCommit(row);
     if (commit !== undefined) await table.adopt(row.id, row.id, this.#fingerprint);
     // The result has been erased. `findLost` would overlook this commit, because its ticket is known.
     else if (!this.#isDeclaredNew) throw this.#question([row]);
@@ -109,7 +109,7 @@ export class CommitHistoryEntry {
     const same =
       (await table.findLost("fingerprint", this.#fingerprint)) ??
       (answer === undefined ? undefined : await table.findLost("id", answer));
-    if (same !== undefined) return this.#toCommit(table, same);
+    if (same !== undefined) return this.#toCommit(same);
     if (answer === COMMIT_ANSWER_ALL_NEW) await table.dismissLost();
     if (this.#isDeclaredNew) return undefined;
     const lost = await this.#settledLostCommits(table, signal);
@@ -150,8 +150,8 @@ export class CommitHistoryEntry {
     );
   }
 
-  #toCommit(table: CommitHistoryTable, { id, result }: HistoryRow): EarlierCommit | undefined {
-    return result && { id, value: this.#plan.session.environment.codec.decode(result, locationIn(table)) };
+  #toCommit({ id, origin, result }: HistoryRow): EarlierCommit | undefined {
+    return result && { id, value: this.#plan.session.environment.codec.decode(result, placeIn(origin)) };
   }
 
   async #settledLostCommits(table: CommitHistoryTable, signal: AbortSignal): Promise<HistoryRow[]> {
@@ -189,6 +189,6 @@ export class CommitHistoryEntry {
 }
 
 /** Binds a result to its origin, which stays the same when another transaction adopts the row. */
-function locationIn({ origin }: CommitHistoryTable): ValuePlace {
+function placeIn(origin: string): ValuePlace {
   return { kind: "step", journal: origin, completionId: 0 };
 }

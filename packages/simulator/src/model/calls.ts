@@ -37,7 +37,7 @@ import { entryOf, pendingCommands } from "./journal.ts";
 import { completeCommand, cancel, complete } from "./lifecycle.ts";
 import { remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
-import { calleeOrigin } from "./origins.ts";
+import { inheritedOrigin } from "./origins.ts";
 import { sendRequest } from "./requests.ts";
 import { isStrict, schemaStamp, serviceOf, usesRestateSdk } from "./services.ts";
 import { hasSameFields } from "./struct-inputs.ts";
@@ -141,7 +141,7 @@ function submitCall(
   const queueing = isCancelled ? undefined : queueingOfCallee(command);
   const submission = { id, target, idempotencyKey, inputHash, startAt, source, sentBy };
   const cancelKey = cancelKeyOfCallee(state, target, queueing?.group, caller, command);
-  const origin = calleeOrigin(state, caller, submission, command.fingerprint);
+  const origin = inheritedOrigin(state, caller, command.fingerprint ?? id);
   const own = { ...(queueing && { queueing }), ...(cancelKey && { cancelKey }), ...(origin && { origin }) };
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {

@@ -47,7 +47,7 @@ import {
   type ModelOrigin,
   type ModelState,
 } from "./model-state.ts";
-import { inheritedOrigin, namedOrigin, storedOrigin } from "./origins.ts";
+import { inheritedOrigin, namedOrigin, storedOrigin, withCause } from "./origins.ts";
 import type { MessageOf } from "./partition-state.ts";
 import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
 import { POSITIONS_PER_MS, topicName, type ModelBatch, type ModelEvent } from "./stream-state.ts";
@@ -158,7 +158,7 @@ function isValid(address: Omit<EventInput, "value">, bytes = 0): boolean {
 /** Returns nothing if the recipient no longer subscribes to the event. */
 function resolve(
   state: ModelState,
-  { name, key, scope, id: eventId }: EventInput,
+  { name, key, scope }: EventInput,
   { service, handler, id }: EventRecipient,
   sender: Sender | undefined,
 ): Subscriber[] {
@@ -174,10 +174,7 @@ function resolve(
     target,
     (holder) => sender !== undefined && closesCycle(state, sender.invocation, holder),
   );
-  const origin =
-    sender === undefined || eventId !== undefined
-      ? undefined
-      : inheritedOrigin(state, sender.invocation, sender.fingerprint ?? id);
+  const origin = sender && inheritedOrigin(state, sender.invocation, sender.fingerprint ?? id);
   return [
     {
       id,
@@ -288,7 +285,7 @@ function start(
   } as const;
   const origin = storedOrigin(
     state,
-    isBatch ? batchOrigin(state, id, target, events) : (inherited ?? eventOrigin(id, target, last)),
+    isBatch ? batchOrigin(state, id, target, events) : eventOrigin(id, target, last, inherited),
   );
   const extras = { eventsAfter: last.position, ...(cancelKey && { cancelKey }), ...(origin && { origin }) };
   const to = remoteOwnerOf(state, id);
@@ -333,8 +330,15 @@ function isNamed({ id, position }: DeliveredEvent): boolean {
   return id !== `evt_${position.toString(36)}`;
 }
 
-function eventOrigin(id: string, { scope = "" }: ModelBatch["target"], event: DeliveredEvent): ModelOrigin {
-  return isNamed(event) ? namedOrigin("event", scope, event.name, event.key, event.id) : { id, context: "" };
+function eventOrigin(
+  id: string,
+  { scope = "" }: ModelBatch["target"],
+  event: DeliveredEvent,
+  sender: ModelOrigin | undefined,
+): ModelOrigin {
+  return isNamed(event)
+    ? withCause(namedOrigin("event", scope, event.name, event.key, event.id), sender)
+    : (sender ?? { id, context: "" });
 }
 
 function batchOrigin(

@@ -46,7 +46,7 @@ export type ModelEntry = {
   readonly cause: string;
 };
 
-export type ModelOrigin = { readonly id: string; readonly context: string };
+export type ModelOrigin = { readonly id: string; readonly context: string; readonly cause?: string };
 
 export type ModelInvocation = {
   readonly id: string;

@@ -4,6 +4,7 @@
  * - A callee, a failure handler, a restart, and a subscriber of a handler's event without an ID inherit the origin.
  * - A call with an idempotency key and a workflow run are their own origins.
  * - A scheduled occurrence, an event with an ID, and all batches of one handler each have one origin.
+ * - Work with its own key or event ID remembers the outermost origin of whatever started it.
  *
  * Kafka records are not modeled.
  */
@@ -18,8 +19,15 @@ export function namedOrigin(...parts: ReadonlyArray<string | number>): ModelOrig
   return { id: JSON.stringify(parts), context: "" };
 }
 
-export function effectiveOrigin({ id, target, origin }: ModelInvocation): ModelOrigin {
-  if (target.kind === "run") return namedOrigin("workflow", target.scope ?? "", target.service, target.key);
+export function withCause(own: ModelOrigin, starter: ModelOrigin | undefined): ModelOrigin {
+  const cause = starter?.cause ?? starter?.id;
+  return cause === undefined || cause === own.id ? own : { ...own, cause };
+}
+
+export function effectiveOrigin({ id, target, origin, idempotencyKey }: ModelInvocation): ModelOrigin {
+  if (target.kind === "run")
+    return withCause(namedOrigin("workflow", target.scope ?? "", target.service, target.key), origin);
+  if (idempotencyKey !== undefined) return withCause({ id, context: "" }, origin);
   return origin ?? { id, context: "" };
 }
 
@@ -28,15 +36,5 @@ export function inheritedOrigin(
   parent: ModelInvocation,
   context: string,
 ): ModelOrigin | undefined {
-  return storedOrigin(state, { id: effectiveOrigin(parent).id, context });
-}
-
-export function calleeOrigin(
-  state: ModelState,
-  caller: ModelInvocation,
-  { id, target, idempotencyKey }: Pick<ModelInvocation, "id" | "target" | "idempotencyKey">,
-  fingerprint: string | undefined,
-): ModelOrigin | undefined {
-  const isOwnOrigin = idempotencyKey !== undefined || target.kind === "run";
-  return isOwnOrigin ? undefined : inheritedOrigin(state, caller, fingerprint ?? id);
+  return storedOrigin(state, { ...effectiveOrigin(parent), context });
 }

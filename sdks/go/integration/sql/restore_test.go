@@ -20,6 +20,7 @@ var restoreScenarios = map[string]func(*scenario){
 	"repeated request":          restoreRepeatedRequest,
 	"other invoices":            func(s *scenario) { restoreOtherInvoices(s, false) },
 	"other invoices in callees": func(s *scenario) { restoreOtherInvoices(s, true) },
+	"other workflow keys":       restoreOtherKeys,
 	"long journal":              restoreLongJournal,
 	"equal call":                restoreEqualCall,
 	"random value":              restoreRandomValue,
@@ -184,6 +185,29 @@ func restoreOtherInvoices(s *scenario, inCallee bool) {
 	s.answer(payer, "all-new")
 	s.wantResult(id, 3, 2, 4, 5)
 	s.wantLedger(1, 2, 3, 4, 5)
+}
+
+// The first workflow keeps its key, and the others get new ones.
+func restoreOtherKeys(s *scenario) {
+	bank := s.defineBank()
+	id, _ := s.lose(s.define("shop", func(ctx hf.Context, _ int64) (results []int64, _ error) {
+		check(s.awaitBackup(ctx))
+		restores := must(hf.Run(ctx, "prefix", func(context.Context) (int64, error) { return int64(s.restores.Load()), nil }))
+		for i := range 3 + 2*restores {
+			key := fmt.Sprint(s.t.Name(), " ", i, " ", i*restores)
+			results = append(results, must(s.order.Call(ctx, key, bank(i+1)))...)
+		}
+		return results, nil
+	})(0))
+	payer, question := s.nextQuestion()
+	if len(question.Lost) != 2 {
+		s.t.Fatalf("got %+v, want two lost commits", question)
+	}
+	s.answer(payer, question.Lost[0].ID)
+	payer, _ = s.nextQuestion()
+	s.answer(payer, "all-new")
+	s.wantResult(id, 1, 2, 4, 5, 6)
+	s.wantLedger(1, 2, 3, 3, 4, 5)
 }
 
 // readRestores is a step whose result differs after a restore.

@@ -8,6 +8,7 @@ import (
 // CommitHistoryRules is the JSON of [Start.CommitHistory]. Times are the server's, in milliseconds since the Unix epoch.
 type CommitHistoryRules struct {
 	Origin   string // the request, row or event that caused the invocation
+	Cause    string // if a handler has started Origin under a key or an event ID, the outermost origin of that handler
 	Context  string // the fingerprint of the command that started it
 	Timeline int64  // 0 until the first restore
 	Time     int64  // when the attempt was sent

@@ -21,7 +21,7 @@ import { findCallConflict, restartAncestors } from "../../rules/calls/duplicate-
 import { addCallWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { cachedInputDigest, setInputDigest } from "../../rules/core/input-digest.ts";
-import { activeRestoreWindowMs, childOrigin } from "../../rules/core/origins.ts";
+import { childOrigin, withOrigin } from "../../rules/core/origins.ts";
 import { failureOfCode } from "../../rules/core/rejections.ts";
 import { keyTooLongText } from "../../rules/core/versioned-error-texts.ts";
 import { rejectSplitCallGroup } from "../../rules/dispatch/call-partitioning.ts";
@@ -198,14 +198,12 @@ function calleeExtras(
     callee,
     inheritedExtras(tables, row, queueing && { queueing }),
   );
-  if (callee.idempotencyKey !== undefined || target.kind === "run")
-    return callee.type === MessageType.OneWayCall && tables.hasBehavior("callOwnership")
-      ? { ...extras, isSent: true }
-      : extras;
+  const isJoinable = callee.idempotencyKey !== undefined || target.kind === "run";
+  const isSent = isJoinable && callee.type === MessageType.OneWayCall && tables.hasBehavior("callOwnership");
   // Without a fingerprint, the context is unique, so that no lost commit is reused without a question.
-  return activeRestoreWindowMs(tables) === 0
-    ? extras
-    : { ...extras, origin: childOrigin(row, callee.fingerprint ?? id) };
+  return withOrigin(tables, isSent ? { ...extras, isSent } : extras, () =>
+    childOrigin(row, callee.fingerprint ?? id),
+  );
 }
 
 function prepareRemote(

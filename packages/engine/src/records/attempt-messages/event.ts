@@ -32,7 +32,7 @@ export function applyEmitCommand(attempt: CommandContext, command: EmitEventComm
   const { placement, isCoordinator } = tables.partitions;
   const predecessor = inheritableCancelOn(attempt.row, command);
   const clock = tables.events.log.cancelClock;
-  const hasOrigin = event.id === undefined && activeRestoreWindowMs(tables) > 0;
+  const hasOrigin = activeRestoreWindowMs(tables) > 0;
   const starts = plan.starts.map((start) => ({
     ...start,
     ...(hasOrigin && { origin: childOrigin(attempt.row, command.fingerprint ?? start.id) }),

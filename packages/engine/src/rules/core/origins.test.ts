@@ -100,8 +100,10 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
     it("is the callee itself if it has an idempotency key", () => {
       const { key, root, call } = prepare(partition);
       const keyed = call(root, `cart/${key}/add`, { idempotencyKey: "k", meta: { fingerprint: "a" } });
-      assert.deepEqual(originOf(keyed), own(keyed.id));
-      assert.equal(originOf(call(keyed.id, "shop/buy")).id, keyed.id);
+      assert.deepEqual(originOf(keyed), { ...own(keyed.id), cause: root });
+      const nested = call(keyed.id, "shop/buy", { meta: { fingerprint: "b" } });
+      assert.deepEqual(originOf(nested), { id: keyed.id, context: "b", cause: root });
+      assert.equal(originOf(call(keyed.id, `order/${key}/run`)).cause, root, "the outermost origin");
     });
 
     it("is a workflow's key, whoever starts the run", () => {
@@ -109,7 +111,7 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       const expected = named("workflow", "", "order", called.key);
       const run = called.call(called.root, `order/${called.key}/run`, { meta: { fingerprint: "a" } });
       const other = requested.created(() => requested.all.invoke(`order/${called.key}/run`));
-      assert.deepEqual([originOf(run), originOf(other)], [expected, expected]);
+      assert.deepEqual([originOf(run), originOf(other)], [{ ...expected, cause: called.root }, expected]);
       assert.equal(originOf(called.call(run.id, "shop/buy")).id, expected.id);
     });
 
@@ -117,7 +119,8 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       const { all, key, root, call, created, restart } = prepare(partition);
       const callee = call(root, `cart/${key}/add`, { meta: { fingerprint: "a" } });
       const request = created(() => all.invoke(`cart/${all.keyIn(partition, "other")}/add`));
-      for (const original of [callee, request]) {
+      const keyed = call(root, `cart/${all.keyIn(partition, "keyed")}/add`, { idempotencyKey: "k" });
+      for (const original of [callee, request, keyed]) {
         let latest = original;
         for (const _ of ["first", "second"]) {
           all.attempt(latest.id).return({ code: 500, message: "broken" });
@@ -148,7 +151,7 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       assert.deepEqual(originOf(anonymous), own(anonymous.id), "a restore repeats the default IDs");
       const sender = call(root, `cart/${all.keyIn(partition, "sender")}/add`).id;
       const withId = created(() => emit(sender, { id: "e2", fingerprint: "a" }));
-      assert.deepEqual(originOf(withId), named("event", "", "paid", key, "e2"));
+      assert.deepEqual(originOf(withId), { ...named("event", "", "paid", key, "e2"), cause: root });
       assert.deepEqual(originOf(created(() => emit(sender, { fingerprint: "b" }))), {
         id: root,
         context: "b",

@@ -1,6 +1,7 @@
 /**
  * An origin names the cause of an invocation in a way that is the same if the invocation is created again after a restore. The SDKs
- * file their commits under it. A call with an idempotency key and a workflow run are their own origins, whoever starts them.
+ * file their commits under it. A call with an idempotency key and a workflow run are their own origins, whoever starts them. So
+ * is an event with an ID. A handler can choose another key after a restore, so such an origin also names its cause.
  */
 import type { Invocation, InvocationExtras, InvocationOrigin } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
@@ -11,8 +12,11 @@ export function activeRestoreWindowMs(tables: Tables): number {
   return restoreWindowMs > 0 && tables.hasBehavior("origins") ? restoreWindowMs : 0;
 }
 
-export function originOf({ id, target, source, extras }: Readonly<Invocation>): InvocationOrigin {
-  if (target.kind === "run") return rootOrigin("workflow", target.scope ?? "", target.service, target.key);
+export function originOf(row: Readonly<Invocation>): InvocationOrigin {
+  const { id, target, source, extras } = row;
+  if (target.kind === "run")
+    return causedBy(extras?.origin, rootOrigin("workflow", target.scope ?? "", target.service, target.key));
+  if (row.idempotencyKey !== undefined) return causedBy(extras?.origin, { id, context: "" });
   if (extras?.origin !== undefined) return extras.origin;
   if (source.kind !== "subscription") return { id, context: "" };
   // A subscription that is created again has another ID.
@@ -23,9 +27,15 @@ export function rootOrigin(...parts: ReadonlyArray<string | number>): Invocation
   return { id: JSON.stringify(parts), context: "" };
 }
 
+/** Returns `own`, with the outermost origin of the work that started it. */
+export function causedBy(starter: InvocationOrigin | undefined, own: InvocationOrigin): InvocationOrigin {
+  const cause = starter?.cause ?? starter?.id ?? own.id;
+  return cause === own.id ? own : { ...own, cause };
+}
+
 /** Returns the origin of work that `parent` starts. `context` is the fingerprint of the command. */
 export function childOrigin(parent: Readonly<Invocation>, context: string): InvocationOrigin {
-  return { id: originOf(parent).id, context };
+  return { ...originOf(parent), context };
 }
 
 /** Adds the origin if restores are protected. */

@@ -18,7 +18,7 @@ import type { HandlerTarget, InvocationOrigin } from "../../rows.ts";
 import { EVENT_BATCH_BYTES_MAX } from "../../settings.ts";
 import { eventBatchKey, pendingEventKey } from "../../tables/event-tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { rootOrigin, withOrigin } from "../core/origins.ts";
+import { causedBy, rootOrigin, withOrigin } from "../core/origins.ts";
 import { clearTimer, setTimer, recordTimePlus } from "../core/timers.ts";
 import { scheduleWorkSlice, spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { cancelOnFilterFor, cancellingEvent, cancelOnEventNames } from "../events/cancel-on-filters.ts";
@@ -174,7 +174,7 @@ function startHandler(
     startAt: 0,
     source: { kind: "event", id: `${last.name} ${last.id}` },
     extras: withOrigin(context.tables, { eventsAfter: last.position, ...(cancelKey && { cancelKey }) }, () =>
-      isBatch ? batchOrigin(context, id, target, events) : (origin ?? eventOrigin(id, target, last)),
+      isBatch ? batchOrigin(context, id, target, events) : eventOrigin(id, target, last, origin),
     ),
   };
   if (!forwardSubmission(context, submission)) submitInvocation(context, submission);
@@ -188,10 +188,11 @@ function eventOrigin(
   subscriberId: string,
   { scope = "" }: HandlerTarget,
   event: SubscriberEvent,
+  sender: InvocationOrigin | undefined,
 ): InvocationOrigin {
   return hasOwnId(event)
-    ? rootOrigin("event", scope, event.name, event.key, event.id)
-    : { id: subscriberId, context: "" };
+    ? causedBy(sender, rootOrigin("event", scope, event.name, event.key, event.id))
+    : (sender ?? { id: subscriberId, context: "" });
 }
 
 /**

@@ -207,6 +207,51 @@ export function restoreWindowContract(kind) {
         assert.deepEqual(await ledger(), [1, 2, 3, 4, 5]);
       });
 
+    for (const kind of ["workflow key", "idempotency key", "event ID"])
+      it(`asks if a handler chooses another ${kind}, but not if it keeps one`, async (t) => {
+        const { pay, pause, lose, ledger } = await openBank(t);
+        let keys = ["kept", "a", "b"];
+        const book = async (ctx, { cents, signalTo }) =>
+          ctx.sendSignal(signalTo, `paid ${cents}`, await pay(ctx, cents));
+        const due = event("due");
+        const bank = service("bank", { book, onDue: handler({ on: due }, book) });
+        const order = workflow("order", book);
+        const start = {
+          "workflow key": (ctx, key, input) => ctx.send(order, key, input),
+          "idempotency key": (ctx, id, input) => ctx.send(bank.book, input, { id }),
+          "event ID": (ctx, id, input) => ctx.emit(due, input, { id }),
+        }[kind];
+        let results;
+        const shop = service("shop", {
+          async pay(ctx) {
+            await pause(ctx);
+            const commits = [];
+            for (const [index, key] of (await ctx.run("keys", () => keys)).entries()) {
+              await start(ctx, key, { cents: index + 1, signalTo: ctx.invocationId });
+              commits.push(await ctx.signal(`paid ${index + 1}`));
+            }
+            results = commits;
+          },
+        });
+        const { id, restore } = await lose([shop, bank, order], shop.pay, { codec: AES_CODEC });
+        keys = ["kept", "c", "d", "e", "f"];
+        const restored = await restore();
+        const second = await nextQuestion(restored);
+        assert.equal(second.lost.length, 2);
+        await restored.handle(second.id).act("resolve-commit", { answer: second.lost[0].id });
+        const third = await nextQuestion(restored);
+        assert.deepEqual(third.lost, second.lost.slice(1));
+        await restored.handle(third.id).act("resolve-commit", { answer: "all-new" });
+        await restored.handle(id).attach();
+        assert.deepEqual(
+          [results, await ledger()],
+          [
+            [1, 2, 4, 5, 6],
+            [1, 2, 3, 3, 4, 5],
+          ],
+        );
+      });
+
     it("asks if equal calls follow other results, and again after a plain resume", async (t) => {
       const { pay, pause, lose, ledger } = await openBank(t);
       let invoice = "a";

@@ -25,9 +25,9 @@ export function commitHistoryRules(
   const hasAsked = (commitAnswers ?? commitQuestion) !== undefined;
   const windowMs = Math.max(Math.ceil(activeRestoreWindowMs(tables)), hasAsked ? 1 : 0);
   if (windowMs === 0) return undefined;
-  const { id: origin, context } = originOf(row);
+  const { id: origin, ...rest } = originOf(row);
   const { timeline = 0, earlier = [], activatedAt = now } = readRestoreHistory(tables) ?? {};
-  const rules = { origin, context, timeline, time: Math.floor(now), windowMs };
+  const rules = { origin, ...rest, timeline, time: Math.floor(now), windowMs };
   const isOver = now >= activatedAt + windowMs;
   if (timeline === 0 || (isOver && !hasAsked)) return rules;
   const answers = currentCommitAnswers(tables, row);
