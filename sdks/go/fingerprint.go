@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -32,6 +33,7 @@ type receivedValues struct {
 	sequence digest    // of the values in the order in which they were read
 	set      [4]uint64 // the sum of their digests, which does not depend on that order
 	starts   int       // the calls, sends and events, whose number keeps one from taking the commit of an equal one
+	stateOf  string    // the last object whose state the handler or its callers have read
 	input    string    // a line of evidence
 	results  []string  // likewise, for the last results
 
@@ -81,7 +83,7 @@ func (s *session) trackReceivedValues() {
 		s.failProtocol(err.Error())
 		return
 	}
-	s.received = &receivedValues{rules: rules, startedAt: time.Now()}
+	s.received = &receivedValues{rules: rules, stateOf: rules.StateOf, startedAt: time.Now()}
 	s.received.add(digestOf(nil, rules.Context, start.Service, start.Handler, start.Key, start.Scope))
 }
 
@@ -224,8 +226,15 @@ func (s *session) fingerprintCommand(c *wire.Command) {
 
 // countIssued must follow every command, whether it is new or replayed. It requires the lock.
 func (s *session) countIssued(c *wire.Command) {
-	if s.received != nil && (c.Type == wire.TypeCall || c.Type == wire.TypeOneWayCall || c.Type == wire.TypeEmitEvent) {
-		s.received.starts++
+	r := s.received
+	if r == nil {
+		return
+	}
+	switch c.Type {
+	case wire.TypeCall, wire.TypeOneWayCall, wire.TypeEmitEvent:
+		r.starts++
+	case wire.TypeGetEagerState, wire.TypeGetLazyState, wire.TypeGetEagerStateKeys, wire.TypeGetLazyStateKeys:
+		r.stateOf = cmp.Or(r.rules.Object, r.stateOf)
 	}
 }
 
@@ -262,6 +271,7 @@ func (s *session) newHistoryEntry(name string, ticket *step) *sqlbridge.History 
 		Fingerprint:        s.conceal(digestOf(r.sequence[:], "transaction", name, s.progress(ticket.op.command, ticket.commandIndex))),
 		Step:               fmt.Sprintf("%.*s", maxStepPathLength, s.start.Service+"/"+s.start.Handler+"/"+name),
 		Evidence:           strings.Join(append([]string{r.input}, r.results...), "\n"),
+		ReadObject:         r.stateOf,
 		Known:              &r.known,
 	}
 }

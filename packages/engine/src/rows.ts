@@ -170,6 +170,8 @@ export type InvocationOrigin = {
   readonly context: string;
   /** The outermost origin, if its work has started this origin under a key or an event ID. */
   readonly cause?: string;
+  /** The last object whose state the invocation or the work that started it has read. */
+  readonly stateOf?: string;
 };
 
 /** Optional invocation fields, stored like `OptionalCallFields`. Change them with `setExtras` in core/apply-context.ts. */

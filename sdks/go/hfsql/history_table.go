@@ -41,10 +41,12 @@ func (d Dialect) historyColumns() string {
 	if d.mustBeValid(); d == MySQL {
 		binary, text, engine = "mediumblob", "longtext", " ENGINE=InnoDB"
 	}
-	return fmt.Sprintf("(id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, cause varchar(32), fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, "+
+	return fmt.Sprintf("(id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, cause varchar(32), state_of varchar(32), "+
+		"fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, "+
 		"committed_ms bigint NOT NULL, expires_ms bigint NOT NULL, state varchar(10) NOT NULL, invocation_id varchar(40) NOT NULL, "+
 		"step %[1]s, scope %[1]s, object_key %[1]s, evidence %[1]s, result %[2]s, "+
-		"UNIQUE (origin, timeline, committed_ms, id), UNIQUE (cause, timeline, committed_ms, id), UNIQUE (fingerprint, id), UNIQUE (expires_ms, id))%[3]s", binary, text, engine)
+		"UNIQUE (origin, timeline, committed_ms, id), UNIQUE (cause, timeline, committed_ms, id), "+
+		"UNIQUE (state_of, timeline, committed_ms, id), UNIQUE (fingerprint, id), UNIQUE (expires_ms, id))%[3]s", binary, text, engine)
 }
 
 // A historyTable is the table as one execution of a transaction uses it.
@@ -53,9 +55,12 @@ type historyTable struct {
 	db     *DB
 	name   string
 	origin string // the digest
-	cause  string // the digest, or "" if the origin has no cause
+	links  []link
 	writer sqlbridge.Invocation
 }
+
+// A link is a column through which commits of other origins can be the same work.
+type link struct{ column, digest string }
 
 type historyRow struct {
 	id, invocationID, state string
@@ -81,7 +86,10 @@ func (db *DB) openHistory(ctx context.Context, e sqlbridge.Execution) (*historyT
 	}
 	h := &historyTable{History: e.History, db: db, name: name, origin: originDigest(e.History.Origin), writer: e.Invocation}
 	if e.History.Cause != "" {
-		h.cause = originDigest(e.History.Cause)
+		h.links = append(h.links, link{"cause", originDigest(e.History.Cause)})
+	}
+	if e.History.ReadObject != "" {
+		h.links = append(h.links, link{"state_of", originDigest(e.History.ReadObject)})
 	}
 	return h, nil
 }
@@ -120,12 +128,11 @@ func (h *historyTable) insert(ctx context.Context, tx *sql.Tx, id string, stored
 	o := &operands{dialect: h.db.dialect}
 	values := append(h.stamp(o, rowCommitted), o.token(id), o.token(h.origin), o.token(h.Fingerprint), o.binary(h.Step),
 		o.binary(h.writer.Scope), o.binary(h.writer.Key), o.binary(h.Evidence), o.token(base64.StdEncoding.EncodeToString(storedResult)))
-	cause := "NULL"
-	if h.cause != "" {
-		cause = o.token(h.cause)
+	columns := strings.Join(stampColumns, ", ") + ", id, origin, fingerprint, step, scope, object_key, evidence, result"
+	for _, l := range h.links {
+		columns, values = columns+", "+l.column, append(values, o.token(l.digest))
 	}
-	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s, id, origin, fingerprint, step, scope, object_key, evidence, result, cause) VALUES (%s, %s)",
-		h.name, strings.Join(stampColumns, ", "), strings.Join(values, ", "), cause), o)
+	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s) VALUES (%s)", h.name, columns, strings.Join(values, ", ")), o)
 }
 
 // markUndone inserts a row if that of the commit has expired.
@@ -161,15 +168,17 @@ func readCommit(id string, read func(id string) (*historyRow, error)) (*historyR
 	return row, err
 }
 
-// dismissLost lets the other origins of the cause still ask about their own commits.
+// dismissLost lets the linked origins still ask about their own commits.
 func (h *historyTable) dismissLost(ctx context.Context) error {
 	o := &operands{dialect: h.db.dialect}
 	err := h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET state = '%s' WHERE %s AND state = '%s'", h.name, rowDismissed, h.isLostOfOrigin(o), rowCommitted), o)
-	if err != nil || h.cause == "" {
-		return err
+	for _, l := range h.links {
+		if err == nil {
+			o = &operands{dialect: h.db.dialect}
+			err = h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET %s = NULL WHERE %s", h.name, l.column, h.isLost(o, l.column, l.digest)), o)
+		}
 	}
-	o = &operands{dialect: h.db.dialect}
-	return h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET cause = NULL WHERE %s", h.name, h.isLost(o, "cause", h.cause)), o)
+	return err
 }
 
 // read returns nil if there is no row.
@@ -192,22 +201,22 @@ func (h *historyTable) findLost(ctx context.Context, column, value string) (*his
 	}
 	o := &operands{dialect: h.db.dialect}
 	isLost := h.isLostOfOrigin(o)
-	if column == "id" && h.cause != "" {
-		isLost += " OR " + h.isLost(o, "cause", h.cause)
+	if column == "id" && len(h.links) > 0 {
+		isLost += " OR " + h.isLostAndLinked(o)
 	}
 	return firstRow(h.query(ctx, h.db.pool, fmt.Sprintf("(%s) AND %s = %s AND state <> '%s' AND result IS NOT NULL LIMIT 1",
 		isLost, column, o.token(value), rowUndone), o))
 }
 
-// listLost returns the oldest lost commits that are unaccounted for: at most one more than a question can have. If the
-// origin has none, its work may have had another key, so those of its cause follow.
+// listLost returns the oldest lost commits that are unaccounted for: at most one more than a question can have. The linked
+// ones follow if the origin has none, because the same work may have had another key, or another origin may have used
+// the same state.
 func (h *historyTable) listLost(ctx context.Context) ([]historyRow, error) {
 	own, err := h.listUnknown(ctx, h.isLostOfOrigin, &h.Known.Skipped)
-	if err != nil || len(own) > 0 || h.cause == "" {
+	if err != nil || len(own) > 0 || len(h.links) == 0 {
 		return own, err
 	}
-	isOther := func(o *operands) string { return h.isLost(o, "cause", h.cause) + " AND origin <> " + o.token(h.origin) }
-	return h.listUnknown(ctx, isOther, new(sync.Map))
+	return h.listUnknown(ctx, h.isLostAndLinked, new(sync.Map))
 }
 
 // listUnknown continues at the database's position in skipped, and advances it past known commits.
@@ -266,6 +275,15 @@ func (h *historyTable) listCandidates(ctx context.Context, isLost func(*operands
 }
 
 func (h *historyTable) isLostOfOrigin(o *operands) string { return h.isLost(o, "origin", h.origin) }
+
+// isLostAndLinked requires a link.
+func (h *historyTable) isLostAndLinked(o *operands) string {
+	var terms []string
+	for _, l := range h.links {
+		terms = append(terms, h.isLost(o, l.column, l.digest))
+	}
+	return "((" + strings.Join(terms, " OR ") + ") AND origin <> " + o.token(h.origin) + ")"
+}
 
 // isLost returns a condition in which each term is one range of the index on the column, timeline and time.
 func (h *historyTable) isLost(o *operands, column, digest string) string {

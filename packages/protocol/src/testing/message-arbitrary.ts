@@ -217,6 +217,8 @@ const commitHistory = fc.record(
   {
     origin: text,
     cause: text,
+    stateOf: text,
+    object: text,
     context: text,
     timeline: time,
     time,

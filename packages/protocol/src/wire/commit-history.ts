@@ -4,6 +4,7 @@
  */
 
 import { ProtocolError } from "../protocol-error.ts";
+import { MessageType } from "./message.ts";
 
 /** A period that a restore lost: everything that was committed on `timeline` from the engine time `from` on. */
 export type LostPeriod = {
@@ -19,6 +20,10 @@ export type CommitHistoryRules = {
   readonly origin: string;
   /** Present if a handler has started the origin under a key or an event ID: the outermost origin of that handler. */
   readonly cause?: string;
+  /** The last object whose state the invocation or its callers had read before this attempt. */
+  readonly stateOf?: string;
+  /** Present in an object. It replaces `stateOf` once the handler has issued a command that `readsState`. */
+  readonly object?: string;
   /** The fingerprint of the command that started the invocation, or "". */
   readonly context: string;
   /** 0 until the first restore. Each restore starts a timeline with a higher number. */
@@ -73,9 +78,20 @@ export type CommitQuestion = {
   readonly hasMore: boolean;
 };
 
+export function readsState(type: number): boolean {
+  return (
+    type === MessageType.GetEagerState ||
+    type === MessageType.GetLazyState ||
+    type === MessageType.GetEagerStateKeys ||
+    type === MessageType.GetLazyStateKeys ||
+    type === MessageType.ReadList
+  );
+}
+
 export function parseCommitHistoryRules(text: string): CommitHistoryRules {
   const rules = parseObject(text) as CommitHistoryRules;
   const periods = Array.isArray(rules.lost ?? []) ? (rules.lost ?? []) : [undefined];
+  const names = [rules.origin, rules.context, rules.cause ?? "", rules.stateOf ?? "", rules.object ?? ""];
   // The numbers become part of SQL statements.
   const numbers = [
     rules.timeline,
@@ -83,11 +99,7 @@ export function parseCommitHistoryRules(text: string): CommitHistoryRules {
     rules.windowMs,
     ...periods.flatMap((period) => [period?.timeline, period?.from, period?.ownFrom]),
   ];
-  if (
-    hasStrings({ cause: "", ...rules }, ["origin", "cause", "context"]) &&
-    numbers.every(Number.isSafeInteger)
-  )
-    return rules;
+  if (names.every((name) => typeof name === "string") && numbers.every(Number.isSafeInteger)) return rules;
   throw new ProtocolError("value-invalid", "The commit history rules of the Start message cannot be read");
 }
 

@@ -13,6 +13,7 @@ import {
   MessageType,
   type NotificationResult,
   type OnFailureHeader,
+  readsState,
   type StartMessage,
 } from "@holdfast/protocol";
 
@@ -36,6 +37,8 @@ interface Progress {
 
 export class ReceivedValues {
   readonly rules: CommitHistoryRules;
+  /** The last object whose state the handler or its callers have read. */
+  stateOf: string | undefined;
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #progress: Progress;
@@ -53,6 +56,7 @@ export class ReceivedValues {
 
   constructor(rules: CommitHistoryRules, start: StartMessage, environment: Environment, progress: Progress) {
     this.rules = rules;
+    this.stateOf = rules.stateOf;
     this.#start = start;
     this.#environment = environment;
     this.#progress = progress;
@@ -126,6 +130,7 @@ export class ReceivedValues {
   /** Call for every command that a replay has matched, with the recorded one. */
   addCommand(command: Command): void {
     const { type } = command;
+    if (readsState(type)) this.stateOf = this.rules.object ?? this.stateOf;
     if (type === MessageType.Call || type === MessageType.OneWayCall || type === MessageType.EmitEvent)
       this.#starts += 1;
     else if (type === MessageType.GetEagerStateKeys)

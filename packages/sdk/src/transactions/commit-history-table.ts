@@ -16,10 +16,12 @@ const BINARY_TYPES = { postgres: "bytea", mysql: "mediumblob", sqlite: "text" } 
 const TABLE = new ExpiringTable("holdfast_history", (dialect) => {
   const [binary, text] = [BINARY_TYPES[dialect], dialect === "mysql" ? "longtext" : "text"];
   return (
-    "id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, cause varchar(32), fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, " +
+    "id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, cause varchar(32), state_of varchar(32), " +
+    "fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, " +
     "committed_ms bigint NOT NULL, expires_ms bigint NOT NULL, state varchar(10) NOT NULL, invocation_id varchar(40) NOT NULL, " +
     `step ${binary}, scope ${binary}, object_key ${binary}, evidence ${binary}, result ${text}, ` +
-    "UNIQUE (origin, timeline, committed_ms, id), UNIQUE (cause, timeline, committed_ms, id), UNIQUE (fingerprint, id), UNIQUE (expires_ms, id)"
+    "UNIQUE (origin, timeline, committed_ms, id), UNIQUE (cause, timeline, committed_ms, id), " +
+    "UNIQUE (state_of, timeline, committed_ms, id), UNIQUE (fingerprint, id), UNIQUE (expires_ms, id)"
   );
 });
 
@@ -71,8 +73,8 @@ export class CommitHistoryTable {
   readonly name: string;
   /** The digest of the origin. */
   readonly origin: string;
-  /** The digest of the origin's cause, if it has one. */
-  readonly #cause: string | undefined;
+  /** The columns through which commits of other origins can be the same work, with their digests. */
+  readonly #links: ReadonlyArray<readonly [column: "cause" | "state_of", digest: string]>;
   readonly #db: DatabaseAdapter<unknown>;
   readonly #writer: Writer;
   readonly #received: ReceivedValues;
@@ -81,7 +83,13 @@ export class CommitHistoryTable {
     this.name = name;
     const { origin, cause } = received.rules;
     this.origin = digestHex(digestOf(origin));
-    this.#cause = cause === undefined ? undefined : digestHex(digestOf(cause));
+    const links = [
+      ["cause", cause],
+      ["state_of", received.stateOf],
+    ] as const;
+    this.#links = links.flatMap(([column, link]) =>
+      link === undefined ? [] : [[column, digestHex(digestOf(link))] as const],
+    );
     this.#db = db;
     this.#writer = writer;
     this.#received = received;
@@ -101,7 +109,7 @@ export class CommitHistoryTable {
     const { scope = "", key } = this.#writer;
     const values = {
       ...this.#identity(id, fingerprint, "committed"),
-      ...(this.#cause !== undefined && { cause: `'${this.#cause}'` }),
+      ...Object.fromEntries(this.#links.map(([column, digest]) => [column, `'${digest}'`])),
       step: this.#literal(step),
       scope: this.#literal(scope),
       object_key: this.#literal(key),
@@ -139,13 +147,13 @@ export class CommitHistoryTable {
     await this.#db.query(this.#insertSql(moved), tx);
   }
 
-  /** The other origins of the cause still ask about their own commits. */
+  /** The linked origins still ask about their own commits. */
   async dismissLost(): Promise<void> {
     await this.#db.query(
       `UPDATE ${this.name} SET state = 'dismissed' WHERE ${this.#isLost("origin")} AND state = 'committed'`,
     );
-    if (this.#cause !== undefined)
-      await this.#db.query(`UPDATE ${this.name} SET cause = NULL WHERE ${this.#isLost("cause")}`);
+    for (const [column, digest] of this.#links)
+      await this.#db.query(`UPDATE ${this.name} SET ${column} = NULL WHERE ${this.#isLost(column, digest)}`);
   }
 
   /** In a transaction, also locks the row. */
@@ -166,18 +174,18 @@ export class CommitHistoryTable {
   async findLost(column: "fingerprint" | "id", value: string): Promise<HistoryRow | undefined> {
     if (!/^[0-9a-f-]+$/.test(value)) return undefined;
     const matches = `${column} = '${value}' AND state <> 'undone' AND result IS NOT NULL`;
-    const orOfCause = column === "id" && this.#cause !== undefined ? ` OR ${this.#isLost("cause")}` : "";
-    return (await this.#select(`(${this.#isLost("origin")}${orOfCause}) AND ${matches} LIMIT 1`))[0];
+    const isLost = [this.#isLost("origin"), ...(column === "id" ? this.#isLostAndLinked() : [])].join(" OR ");
+    return (await this.#select(`(${isLost}) AND ${matches} LIMIT 1`))[0];
   }
 
   /**
-   * Returns the oldest lost commits that are unaccounted for: one more than fit in a question. If the origin has none, its work may
-   * have had another key, so those of its cause follow.
+   * Returns the oldest lost commits that are unaccounted for: one more than fit in a question. The linked ones follow if the origin
+   * has none, because the same work may have had another key, or another origin may have used the same state.
    */
   async listLost(known: KnownCommits): Promise<HistoryRow[]> {
     const own = await this.#listUnknown(this.#isLost("origin"), known);
-    if (own.length > 0 || this.#cause === undefined) return own;
-    const isOther = `${this.#isLost("cause")} AND origin <> '${this.origin}'`;
+    if (own.length > 0 || this.#links.length === 0) return own;
+    const isOther = `(${this.#isLostAndLinked().join(" OR ")}) AND origin <> '${this.origin}'`;
     return await this.#listUnknown(isOther, { ids: known.ids, skipped: new Map() });
   }
 
@@ -202,9 +210,12 @@ export class CommitHistoryTable {
     return ids.length === 0 ? [] : await this.#select(`${listed} ${OLDEST_FIRST}`);
   }
 
+  #isLostAndLinked(): string[] {
+    return this.#links.map(([column, digest]) => this.#isLost(column, digest));
+  }
+
   /** Each term is one range of the index on the column, timeline and time. */
-  #isLost(column: "origin" | "cause"): string {
-    const digest = column === "origin" ? this.origin : this.#cause;
+  #isLost(column: string, digest = this.origin): string {
     const { lost = [], timeline: current } = this.#received.rules;
     const own = `invocation_id = '${this.#writer.invocationId}'`;
     const ofPeriod = ({ timeline, from, ownFrom }: LostPeriod, index: number): string[] => [

@@ -18,6 +18,7 @@ import {
   type Command,
   type InputCommand,
   type ProtocolMessage,
+  readsState,
 } from "@holdfast/protocol";
 
 import { modeOf } from "./call-state.ts";
@@ -36,6 +37,7 @@ import {
   type ModelState,
 } from "./model-state.ts";
 import { accessState, requireState } from "./object-state.ts";
+import { noteStateRead } from "./origins.ts";
 import { accessPromise } from "./promises.ts";
 import { madeProgress } from "./retry.ts";
 import { sendSignal } from "./signals.ts";
@@ -74,6 +76,7 @@ export function applyCommand(
   if (changesCalls && invocation.ending?.isWaiting === true) throw violation();
   const record = (): void => {
     invocation.journal.push(entry);
+    if (readsState(message.type)) noteStateRead(state, invocation);
     madeProgress(invocation);
     invocation.failuresSinceCommand = 0;
   };

@@ -46,7 +46,12 @@ export type ModelEntry = {
   readonly cause: string;
 };
 
-export type ModelOrigin = { readonly id: string; readonly context: string; readonly cause?: string };
+export type ModelOrigin = {
+  readonly id: string;
+  readonly context: string;
+  readonly cause?: string;
+  readonly stateOf?: string;
+};
 
 export type ModelInvocation = {
   readonly id: string;
@@ -56,7 +61,7 @@ export type ModelInvocation = {
   readonly inputHash: number;
   readonly seedId: string;
   inherited: RestartInheritance | undefined;
-  readonly origin: ModelOrigin | undefined;
+  origin: ModelOrigin | undefined;
   /** The last question about lost commits. It is open only while its attempt is the latest, and the invocation is paused. */
   commitQuestion?: (CommitQuestion & { readonly attempt: number }) | undefined;
   commitAnswers?: ReadonlyArray<readonly [fingerprint: string, answer: string]>;

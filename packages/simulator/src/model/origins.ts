@@ -5,6 +5,7 @@
  * - A call with an idempotency key and a workflow run are their own origins.
  * - A scheduled occurrence, an event with an ID, and all batches of one handler each have one origin.
  * - Work with its own key or event ID remembers the outermost origin of whatever started it.
+ * - An object's handler that reads state remembers that object, and so does all work that it starts afterward.
  *
  * Kafka records are not modeled.
  */
@@ -21,7 +22,16 @@ export function namedOrigin(...parts: ReadonlyArray<string | number>): ModelOrig
 
 export function withCause(own: ModelOrigin, starter: ModelOrigin | undefined): ModelOrigin {
   const cause = starter?.cause ?? starter?.id;
-  return cause === undefined || cause === own.id ? own : { ...own, cause };
+  const caused = cause === undefined || cause === own.id ? own : { ...own, cause };
+  return starter?.stateOf === undefined ? caused : { ...caused, stateOf: starter.stateOf };
+}
+
+export function noteStateRead(state: ModelState, invocation: ModelInvocation): void {
+  const { kind, scope = "", service, key } = invocation.target;
+  if (kind === "run" || kind === "plain") return;
+  const stateOf = namedOrigin("object", scope, service, key).id;
+  if (invocation.origin?.stateOf !== stateOf)
+    invocation.origin = storedOrigin(state, { ...effectiveOrigin(invocation), stateOf }) ?? invocation.origin;
 }
 
 export function effectiveOrigin({ id, target, origin, idempotencyKey }: ModelInvocation): ModelOrigin {

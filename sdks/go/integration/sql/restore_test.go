@@ -21,6 +21,7 @@ var restoreScenarios = map[string]func(*scenario){
 	"other invoices":            func(s *scenario) { restoreOtherInvoices(s, false) },
 	"other invoices in callees": func(s *scenario) { restoreOtherInvoices(s, true) },
 	"other workflow keys":       restoreOtherKeys,
+	"reverted state":            restoreRevertedState,
 	"long journal":              restoreLongJournal,
 	"equal call":                restoreEqualCall,
 	"random value":              restoreRandomValue,
@@ -208,6 +209,27 @@ func restoreOtherKeys(s *scenario) {
 	s.answer(payer, "all-new")
 	s.wantResult(id, 1, 2, 4, 5, 6)
 	s.wantLedger(1, 2, 3, 3, 4, 5)
+}
+
+// A request without a key pays what the state owes. After the restore, another request finds the same state.
+func restoreRevertedState(s *scenario) {
+	owed := hf.NewState[int64]("owed")
+	inAccount := func(role string, fn jobFunc) job {
+		j := s.define(role, fn)(0)
+		return s.define(role+" caller", func(ctx hf.Context, _ int64) ([]int64, error) { return s.account.Call(ctx, s.t.Name(), j) })(0)
+	}
+	credit := inAccount("credit", func(ctx hf.Context, _ int64) ([]int64, error) { return nil, owed.Set(ctx, 100) })
+	payOut := inAccount("pay out", func(ctx hf.Context, _ int64) ([]int64, error) { return s.pay(ctx, must(owed.Get(ctx))) })
+	s.succeed(s.send(credit))
+	s.backUp()
+	s.succeed(s.send(payOut))
+	s.payers.Clear()
+	s.restore()
+	id := s.send(payOut)
+	payer, question := s.nextQuestion()
+	s.answer(payer, question.Lost[0].ID)
+	s.wantResult(id, 1)
+	s.wantLedger(100)
 }
 
 // readRestores is a step whose result differs after a restore.

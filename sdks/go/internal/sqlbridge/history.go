@@ -17,6 +17,7 @@ type History struct {
 	Fingerprint string
 	Step        string // "service/handler/step"
 	Evidence    string // the input and the last results, for an operator
+	ReadObject  string // the last object whose state the handler or its callers have read, or ""
 	Known       *KnownCommits
 }
 

@@ -9,6 +9,8 @@ import (
 type CommitHistoryRules struct {
 	Origin   string // the request, row or event that caused the invocation
 	Cause    string // if a handler has started Origin under a key or an event ID, the outermost origin of that handler
+	StateOf  string // the last object whose state the invocation or its callers had read before this attempt
+	Object   string // replaces StateOf once the handler has read state
 	Context  string // the fingerprint of the command that started it
 	Timeline int64  // 0 until the first restore
 	Time     int64  // when the attempt was sent

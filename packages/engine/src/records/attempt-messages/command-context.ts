@@ -1,9 +1,10 @@
 /** The context in which a command is applied. */
-import { type Command, getCompletionType, type NotificationResult } from "@holdfast/protocol";
+import { type Command, getCompletionType, type NotificationResult, readsState } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
 import type { Invocation, JournalEntry } from "../../rows.ts";
 import type { ApplyContext } from "../../rules/core/apply-context.ts";
+import { recordStateRead } from "../../rules/core/origins.ts";
 import { uncountStalledOnRelease } from "../../rules/deployments/release-outcomes.ts";
 import { addToJournal, completeCommand } from "../../rules/journal/journal.ts";
 import { resetFailureCounts } from "../../rules/lifecycle/attempt-end.ts";
@@ -22,6 +23,7 @@ export type CommandContext = {
 export function appendCommandToJournal({ context, row, entry }: CommandContext): void {
   if (entry === undefined) return;
   addToJournal(row, entry);
+  if (readsState(entry.type)) recordStateRead(context.tables, row);
   row.commandCount += 1;
   resetFailureCounts(row);
   row.failuresSinceCommand = 0;

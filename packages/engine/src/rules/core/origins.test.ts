@@ -115,6 +115,15 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       assert.equal(originOf(called.call(run.id, "shop/buy")).id, expected.id);
     });
 
+    it("names the object whose state an invocation or its caller has read", () => {
+      const { all, key, root, call, send } = prepare(partition);
+      const { id } = call(root, `cart/${key}/add`);
+      assert.equal(originOf(call(id, "shop/buy")).stateOf, undefined);
+      send(id, { type: MessageType.GetEagerStateKeys, keys: [] }, []);
+      const readers = [all.row(id), call(id, "shop/buy"), call(id, `order/${key}/run`)];
+      for (const row of readers) assert.equal(originOf(row).stateOf, named("object", "", "cart", key).id);
+    });
+
     it("stays the same in every restart", () => {
       const { all, key, root, call, created, restart } = prepare(partition);
       const callee = call(root, `cart/${key}/add`, { meta: { fingerprint: "a" } });

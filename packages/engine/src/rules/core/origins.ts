@@ -3,8 +3,9 @@
  * file their commits under it. A call with an idempotency key and a workflow run are their own origins, whoever starts them. So
  * is an event with an ID. A handler can choose another key after a restore, so such an origin also names its cause.
  */
-import type { Invocation, InvocationExtras, InvocationOrigin } from "../../rows.ts";
+import type { HandlerTarget, Invocation, InvocationExtras, InvocationOrigin } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
+import { setExtras } from "./apply-context.ts";
 
 /** Returns 0 if restores are not protected. */
 export function activeRestoreWindowMs(tables: Tables): number {
@@ -27,10 +28,23 @@ export function rootOrigin(...parts: ReadonlyArray<string | number>): Invocation
   return { id: JSON.stringify(parts), context: "" };
 }
 
-/** Returns `own`, with the outermost origin of the work that started it. */
+/** Returns `own`, with the outermost origin and the object of the work that started it. */
 export function causedBy(starter: InvocationOrigin | undefined, own: InvocationOrigin): InvocationOrigin {
-  const cause = starter?.cause ?? starter?.id ?? own.id;
-  return cause === own.id ? own : { ...own, cause };
+  if (starter === undefined) return own;
+  const { cause = starter.id, stateOf } = starter;
+  return { ...own, ...(cause !== own.id && { cause }), ...(stateOf !== undefined && { stateOf }) };
+}
+
+/** Names the object whose state the invocation can read. A workflow's run reads only what it has written itself. */
+export function stateOwnerOf({ kind, scope = "", service, key }: HandlerTarget): string | undefined {
+  return kind === "exclusive" || kind === "shared" ? rootOrigin("object", scope, service, key).id : undefined;
+}
+
+/** A restore reverts state, so work of any origin can find a value that a lost commit has already used. */
+export function recordStateRead(tables: Tables, row: Invocation): void {
+  const stateOf = activeRestoreWindowMs(tables) === 0 ? undefined : stateOwnerOf(row.target);
+  if (stateOf !== row.extras?.origin?.stateOf && stateOf !== undefined)
+    setExtras(row, { origin: { ...originOf(row), stateOf } });
 }
 
 /** Returns the origin of work that `parent` starts. `context` is the fingerprint of the command. */

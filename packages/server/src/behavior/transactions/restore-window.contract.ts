@@ -252,6 +252,40 @@ export function restoreWindowContract(kind) {
         );
       });
 
+    for (const inCallee of [false, true])
+      it(`asks if other work finds state that a lost commit has used, in ${inCallee ? "a callee" : "the handler"}`, async (t) => {
+        const { pay, ledger } = await openBank(t);
+        const bank = service("bank", { book: (ctx, cents) => pay(ctx, cents) });
+        const wallet = object("wallet", {
+          credit: async (ctx, cents) => ctx.state.set("owed", cents),
+          deposit: (ctx, cents) => pay(ctx, cents),
+          async payOut(ctx) {
+            const owed = await ctx.state.get("owed");
+            await (inCallee ? ctx.call(bank.book, owed) : pay(ctx, owed));
+            ctx.state.set("owed", 0);
+          },
+        });
+        const original = await open(t, undefined, [wallet, bank], WINDOW);
+        await original.call(wallet.credit, "ada", 100);
+        await original.call(wallet.credit, "bob", 7);
+        const backup = await backUp(original);
+        await original.call(wallet.deposit, "ada", 1);
+        await original.call(wallet.payOut, "ada");
+        await original.close();
+        const restored = await open(t, backup, [wallet, bank], WINDOW);
+        await restored.call(wallet.deposit, "ada", 2);
+        await restored.call(wallet.payOut, "bob");
+        const paid = restored.call(wallet.payOut, "ada");
+        const { id, lost } = await nextQuestion(restored);
+        assert.deepEqual(
+          lost.map(({ result }) => result),
+          ["2"],
+        );
+        await restored.handle(id).act("resolve-commit", { answer: lost[0].id });
+        await paid;
+        assert.deepEqual(await ledger(), [1, 2, 7, 100]);
+      });
+
     it("asks if equal calls follow other results, and again after a plain resume", async (t) => {
       const { pay, pause, lose, ledger } = await openBank(t);
       let invoice = "a";

@@ -4,6 +4,7 @@ import {
   activeRestoreWindowMs,
   currentCommitAnswers,
   originOf,
+  stateOwnerOf,
   type Invocation,
   type Tables,
 } from "@holdfast/engine";
@@ -27,7 +28,15 @@ export function commitHistoryRules(
   if (windowMs === 0) return undefined;
   const { id: origin, ...rest } = originOf(row);
   const { timeline = 0, earlier = [], activatedAt = now } = readRestoreHistory(tables) ?? {};
-  const rules = { origin, ...rest, timeline, time: Math.floor(now), windowMs };
+  const object = stateOwnerOf(row.target);
+  const rules = {
+    origin,
+    ...rest,
+    ...(object !== undefined && { object }),
+    timeline,
+    time: Math.floor(now),
+    windowMs,
+  };
   const isOver = now >= activatedAt + windowMs;
   if (timeline === 0 || (isOver && !hasAsked)) return rules;
   const answers = currentCommitAnswers(tables, row);
