@@ -16,7 +16,6 @@ export {
   type LostCommit,
   type LostPeriod,
   QUESTION_COMMITS_MAX,
-  readsState,
 } from "./wire/commit-history.ts";
 export { countNoun, formatNumber, pluralNoun } from "./text/pluralize.ts";
 export { COMMIT_QUESTION_TEXT, resolveCommitCommand } from "./admin/commit-question-text.ts";
@@ -98,6 +97,7 @@ export {
   type InputCommand,
   type AttachTarget,
   isCommandType,
+  readsState,
   isNotificationType,
   type JournalMessage,
   type LookAheadRequest,

@@ -4,7 +4,6 @@
  */
 
 import { ProtocolError } from "../protocol-error.ts";
-import { MessageType } from "./message.ts";
 
 /** A period that a restore lost: everything that was committed on `timeline` from the engine time `from` on. */
 export type LostPeriod = {
@@ -77,16 +76,6 @@ export type CommitQuestion = {
   readonly lost: readonly LostCommit[];
   readonly hasMore: boolean;
 };
-
-export function readsState(type: number): boolean {
-  return (
-    type === MessageType.GetEagerState ||
-    type === MessageType.GetLazyState ||
-    type === MessageType.GetEagerStateKeys ||
-    type === MessageType.GetLazyStateKeys ||
-    type === MessageType.ReadList
-  );
-}
 
 export function parseCommitHistoryRules(text: string): CommitHistoryRules {
   const rules = parseObject(text) as CommitHistoryRules;

@@ -611,6 +611,16 @@ export function isFinalAttemptMessage({ type }: SdkMessage): boolean {
   return type === MessageType.End || type === MessageType.Suspension || type === MessageType.Error;
 }
 
+export function readsState(type: number): boolean {
+  return (
+    type === MessageType.GetEagerState ||
+    type === MessageType.GetLazyState ||
+    type === MessageType.GetEagerStateKeys ||
+    type === MessageType.GetLazyStateKeys ||
+    type === MessageType.ReadList
+  );
+}
+
 export function isCommandType(type: number): boolean {
   return type >= 0x0400 && type <= 0x7fff;
 }
