@@ -1,6 +1,7 @@
 package hfsql
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/base64"
@@ -85,9 +86,8 @@ func (db *DB) openHistory(ctx context.Context, e sqlbridge.Execution) (*historyT
 		return nil, err
 	}
 	h := &historyTable{History: e.History, db: db, name: name, origin: originDigest(e.History.Origin), writer: e.Invocation}
-	if e.History.Cause != "" {
-		h.links = append(h.links, link{"cause", originDigest(e.History.Cause)})
-	}
+	// The outermost origin is its own cause, because its work can move into or out of a callee with a key.
+	h.links = []link{{"cause", originDigest(cmp.Or(e.History.Cause, e.History.Origin))}}
 	if e.History.ReadObject != "" {
 		h.links = append(h.links, link{"state_of", originDigest(e.History.ReadObject)})
 	}
@@ -201,7 +201,7 @@ func (h *historyTable) findLost(ctx context.Context, column, value string) (*his
 	}
 	o := &operands{dialect: h.db.dialect}
 	isLost := h.isLostOfOrigin(o)
-	if column == "id" && len(h.links) > 0 {
+	if column == "id" {
 		isLost += " OR " + h.isLostAndLinked(o)
 	}
 	return firstRow(h.query(ctx, h.db.pool, fmt.Sprintf("(%s) AND %s = %s AND state <> '%s' AND result IS NOT NULL LIMIT 1",
@@ -213,7 +213,7 @@ func (h *historyTable) findLost(ctx context.Context, column, value string) (*his
 // the same state.
 func (h *historyTable) listLost(ctx context.Context) ([]historyRow, error) {
 	own, err := h.listUnknown(ctx, h.isLostOfOrigin, &h.Known.Skipped)
-	if err != nil || len(own) > 0 || len(h.links) == 0 {
+	if err != nil || len(own) > 0 {
 		return own, err
 	}
 	return h.listUnknown(ctx, h.isLostAndLinked, new(sync.Map))
@@ -276,7 +276,6 @@ func (h *historyTable) listCandidates(ctx context.Context, isLost func(*operands
 
 func (h *historyTable) isLostOfOrigin(o *operands) string { return h.isLost(o, "origin", h.origin) }
 
-// isLostAndLinked requires a link.
 func (h *historyTable) isLostAndLinked(o *operands) string {
 	var terms []string
 	for _, l := range h.links {

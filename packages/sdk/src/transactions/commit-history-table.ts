@@ -81,7 +81,8 @@ export class CommitHistoryTable {
 
   private constructor(name: string, db: DatabaseAdapter<unknown>, writer: Writer, received: ReceivedValues) {
     this.name = name;
-    const { origin, cause } = received.rules;
+    // The outermost origin is its own cause, because its work can move into or out of a callee with a key.
+    const { origin, cause = origin } = received.rules;
     this.origin = digestHex(digestOf(origin));
     const links = [
       ["cause", cause],
@@ -184,7 +185,7 @@ export class CommitHistoryTable {
    */
   async listLost(known: KnownCommits): Promise<HistoryRow[]> {
     const own = await this.#listUnknown(this.#isLost("origin"), known);
-    if (own.length > 0 || this.#links.length === 0) return own;
+    if (own.length > 0) return own;
     const isOther = `(${this.#isLostAndLinked().join(" OR ")}) AND origin <> '${this.origin}'`;
     return await this.#listUnknown(isOther, { ids: known.ids, skipped: new Map() });
   }

@@ -21,6 +21,8 @@ var restoreScenarios = map[string]func(*scenario){
 	"other invoices":            func(s *scenario) { restoreOtherInvoices(s, false) },
 	"other invoices in callees": func(s *scenario) { restoreOtherInvoices(s, true) },
 	"other workflow keys":       restoreOtherKeys,
+	"into a workflow":           func(s *scenario) { restoreOtherPath(s, false) },
+	"out of a workflow":         func(s *scenario) { restoreOtherPath(s, true) },
 	"reverted state":            restoreRevertedState,
 	"long journal":              restoreLongJournal,
 	"equal call":                restoreEqualCall,
@@ -209,6 +211,22 @@ func restoreOtherKeys(s *scenario) {
 	s.answer(payer, "all-new")
 	s.wantResult(id, 1, 2, 4, 5, 6)
 	s.wantLedger(1, 2, 3, 3, 4, 5)
+}
+
+// A step decides whether the handler pays or a workflow does, and decides differently after the restore.
+func restoreOtherPath(s *scenario, isKeyLost bool) {
+	bank := s.defineBank()
+	id, _ := s.lose(s.define("shop", func(ctx hf.Context, cents int64) ([]int64, error) {
+		check(s.awaitBackup(ctx))
+		if must(hf.Run(ctx, "assess", func(context.Context) (bool, error) { return s.isRestored() != isKeyLost, nil })) {
+			return s.order.Call(ctx, s.t.Name(), bank(cents))
+		}
+		return s.pay(ctx, cents)
+	})(5))
+	payer, question := s.nextQuestion()
+	s.answer(payer, question.Lost[0].ID)
+	s.wantResult(id, 1)
+	s.wantLedger(5)
 }
 
 // A request without a key pays what the state owes. After the restore, another request finds the same state.

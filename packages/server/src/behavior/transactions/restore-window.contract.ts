@@ -286,6 +286,23 @@ export function restoreWindowContract(kind) {
         assert.deepEqual(await ledger(), [1, 2, 7, 100]);
       });
 
+    for (const isKeyLost of [false, true])
+      it(`asks if a payment moves ${isKeyLost ? "out of" : "into"} a workflow that the handler starts`, async (t) => {
+        const { pay, pause, lose, ledger } = await openBank(t);
+        let needsReview = isKeyLost;
+        const review = workflow("review", (ctx, cents) => pay(ctx, cents));
+        const shop = service("shop", {
+          async pay(ctx) {
+            await pause(ctx);
+            await ((await ctx.run("assess", () => needsReview)) ? ctx.call(review, "a", 5) : pay(ctx, 5));
+          },
+        });
+        const { restore } = await lose([shop, review], shop.pay);
+        needsReview = !needsReview;
+        const question = await questionOrEnd(await restore(), needsReview ? 2 : 1);
+        assert.deepEqual([await ledger(), question?.lost.length], [[5], 1]);
+      });
+
     it("asks if equal calls follow other results, and again after a plain resume", async (t) => {
       const { pay, pause, lose, ledger } = await openBank(t);
       let invoice = "a";
