@@ -208,15 +208,16 @@ func (h *historyTable) findLost(ctx context.Context, column, value string) (*his
 		isLost, column, o.token(value), rowUndone), o))
 }
 
-// listLost returns the oldest lost commits that are unaccounted for: at most one more than a question can have. The linked
-// ones follow if the origin has none, because the same work may have had another key, or another origin may have used
+// listLost returns the oldest lost commits that are unaccounted for, enough to overfill a question. The linked
+// ones follow those of the origin, because the same work may have had another key, or another origin may have used
 // the same state.
 func (h *historyTable) listLost(ctx context.Context) ([]historyRow, error) {
 	own, err := h.listUnknown(ctx, h.isLostOfOrigin, &h.Known.Skipped)
-	if err != nil || len(own) > 0 {
+	if err != nil || len(own) > wire.MaxQuestionCommits {
 		return own, err
 	}
-	return h.listUnknown(ctx, h.isLostAndLinked, new(sync.Map))
+	linked, err := h.listUnknown(ctx, h.isLostAndLinked, new(sync.Map))
+	return append(own, linked...), err
 }
 
 // listUnknown continues at the database's position in skipped, and advances it past known commits.

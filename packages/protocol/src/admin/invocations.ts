@@ -303,7 +303,7 @@ export type CommitQuestionInfo = {
   readonly step: string;
   /** Like that of a lost commit. Absent for viewers. */
   readonly evidence?: string;
-  /** Oldest first. Empty if they have expired, or if other transactions have reused them. */
+  /** Those of the same request, row or event come first. Empty if they have expired, or if other transactions have reused them. */
   readonly lost: readonly LostCommitInfo[];
   /** True if `lost` is truncated. */
   readonly hasMore: boolean;

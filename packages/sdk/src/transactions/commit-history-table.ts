@@ -180,14 +180,15 @@ export class CommitHistoryTable {
   }
 
   /**
-   * Returns the oldest lost commits that are unaccounted for: one more than fit in a question. The linked ones follow if the origin
-   * has none, because the same work may have had another key, or another origin may have used the same state.
+   * Returns the oldest lost commits that are unaccounted for, enough to overfill a question. The linked ones follow those of
+   * the origin, because the same work may have had another key, or another origin may have used the same state.
    */
   async listLost(known: KnownCommits): Promise<HistoryRow[]> {
     const own = await this.#listUnknown(this.#isLost("origin"), known);
-    if (own.length > 0) return own;
+    if (own.length > QUESTION_COMMITS_MAX) return own;
     const isOther = `(${this.#isLostAndLinked().join(" OR ")}) AND origin <> '${this.origin}'`;
-    return await this.#listUnknown(isOther, { ids: known.ids, skipped: new Map() });
+    const linked = await this.#listUnknown(isOther, { ids: known.ids, skipped: new Map() });
+    return [...own, ...linked];
   }
 
   async #listUnknown(isLost: string, { ids: known, skipped }: KnownCommits): Promise<HistoryRow[]> {

@@ -23,6 +23,7 @@ var restoreScenarios = map[string]func(*scenario){
 	"other workflow keys":       restoreOtherKeys,
 	"into a workflow":           func(s *scenario) { restoreOtherPath(s, false) },
 	"out of a workflow":         func(s *scenario) { restoreOtherPath(s, true) },
+	"own and linked commits":    restoreOwnAndLinked,
 	"reverted state":            restoreRevertedState,
 	"long journal":              restoreLongJournal,
 	"equal call":                restoreEqualCall,
@@ -227,6 +228,32 @@ func restoreOtherPath(s *scenario, isKeyLost bool) {
 	s.answer(payer, question.Lost[0].ID)
 	s.wantResult(id, 1)
 	s.wantLedger(5)
+}
+
+// A request that is sent again has a lost commit, and another request has used the same state.
+func restoreOwnAndLinked(s *scenario) {
+	total := hf.NewState[int64]("total")
+	charge := s.define("charge", func(ctx hf.Context, cents int64) ([]int64, error) {
+		before := must(total.Get(ctx))
+		return must(s.pay(ctx, cents)), total.Set(ctx, before+cents)
+	})
+	request := s.define("shop", func(ctx hf.Context, cents int64) ([]int64, error) {
+		return s.account.Call(ctx, s.t.Name(), charge(cents))
+	})
+	key := ingress.IdempotencyKey(s.t.Name())
+	s.backUp()
+	s.succeed(s.send(request(100)))
+	s.succeed(s.send(request(1), key))
+	s.payers.Clear()
+	s.restore()
+	id := s.send(request(1), key)
+	payer, question := s.nextQuestion()
+	if len(question.Lost) != 2 {
+		s.t.Fatalf("got %+v, want two lost commits", question)
+	}
+	s.answer(payer, question.Lost[0].ID)
+	s.wantResult(id, 2)
+	s.wantLedger(1, 100)
 }
 
 // A request without a key pays what the state owes. After the restore, another request finds the same state.

@@ -303,6 +303,30 @@ export function restoreWindowContract(kind) {
         assert.deepEqual([await ledger(), question?.lost.length], [[5], 1]);
       });
 
+    it("lists the commits of other work that has used the state, also if the origin has lost one", async (t) => {
+      const { pay, ledger } = await openBank(t);
+      const wallet = object("wallet", {
+        async charge(ctx, cents) {
+          const total = (await ctx.state.get("total")) ?? 0;
+          await pay(ctx, cents);
+          ctx.state.set("total", total + cents);
+        },
+      });
+      const original = await open(t, undefined, [wallet], WINDOW);
+      const backup = await backUp(original);
+      await original.call(wallet.charge, "ada", 100);
+      await original.call(wallet.charge, "ada", 1, { idempotencyKey: "fee" });
+      await original.close();
+      const restored = await open(t, backup, [wallet], WINDOW);
+      await restored.send(wallet.charge, "ada", 1, { idempotencyKey: "fee" });
+      const { lost } = await nextQuestion(restored);
+      assert.deepEqual(
+        lost.map(({ result }) => result),
+        ["2", "1"],
+      );
+      assert.deepEqual(await ledger(), [1, 100]);
+    });
+
     it("asks if equal calls follow other results, and again after a plain resume", async (t) => {
       const { pay, pause, lose, ledger } = await openBank(t);
       let invoice = "a";
