@@ -11,9 +11,13 @@ import { addVolumes } from "./services.ts";
 import { SERVERS, type Stack } from "./stack.ts";
 import { type Deployment, Traffic } from "./traffic.ts";
 
-interface Question {
+interface Transaction {
   readonly step: string;
-  readonly lost: readonly { readonly id: string; readonly step: string }[];
+  readonly evidence: string;
+}
+
+interface Question extends Transaction {
+  readonly lost: readonly (Transaction & { readonly id: string })[];
 }
 
 export async function loseLog(stack: Stack, traffic: Traffic): Promise<void> {
@@ -158,7 +162,12 @@ async function drill(stack: Stack, ended: readonly Deployment[]): Promise<void> 
   assert.deepEqual(await observe(), before);
 }
 
-/** Answers commit questions as the page says, until `work` has settled. Returns the steps that have asked. */
+/** The first line of the evidence is the input. */
+function workOf({ step, evidence }: Transaction): string {
+  return `${step} ${evidence.split("\n")[0]}`;
+}
+
+/** Answers commit questions as the page says, until `work` has settled. Returns the distinct steps that have asked. */
 async function answerQuestions(stack: Stack, work: Promise<unknown>): Promise<string[]> {
   let isSettled = false;
   const settle = () => (isSettled = true);
@@ -173,15 +182,14 @@ async function answerQuestions(stack: Stack, work: Promise<unknown>): Promise<st
       );
       // Its caller may have cancelled it.
       if (detail.status !== "paused") continue;
-      const { step, lost } = detail.commitQuestion ?? assert.fail(JSON.stringify(detail));
-      // A deployment runs each transaction once, and a question lists only the commits of its own deployment.
-      const answer = lost.find((commit) => commit.step === step)?.id ?? "new";
+      const question = detail.commitQuestion ?? assert.fail(JSON.stringify(detail));
+      const answer = question.lost.find((commit) => workOf(commit) === workOf(question))?.id ?? "new";
       await stack.shell(`holdfast invocations resolve-commit ${id} --as ${answer}`);
-      steps.push(step);
+      steps.push(question.step);
     }
     return isSettled;
   };
   await until(answerAll, "the repeated work", { pauseMs: 2_000, msMax: 600_000 });
   await work;
-  return steps;
+  return [...new Set(steps)];
 }
