@@ -8,7 +8,7 @@ import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
 import { DAY } from "@holdfast/protocol";
-import { service } from "@holdfast/sdk";
+import { object, service } from "@holdfast/sdk";
 import { loadConfig, startServer } from "@holdfast/server";
 import {
   BUSY_MACHINE_SETTINGS,
@@ -39,7 +39,7 @@ async function prepare(t, originalSettings) {
       return ctx.run("ship", () => shipping.promise);
     },
   });
-  const handlers = opened.use(await served([shop]));
+  const handlers = opened.use(await served([shop, object("cart", { clear: async () => {} })]));
   let variables = {};
   const commands = commandsWith(() => variables);
   const start = async (name, settings) => {
@@ -228,7 +228,7 @@ test("--activate restores active data, and a backup that is older than its windo
   assert.deepEqual([report.isPassive, report.restoreWindowMs, report.lost.from], [false, 1, report.time]);
   assert.deepEqual(
     report.checks.map(({ feature }) => feature),
-    ["calls", "transactions", "schedules", "deployments", "promises", "cancellations"],
+    ["calls", "transactions", "state", "schedules", "deployments", "promises", "cancellations"],
   );
   assert.match(report.warnings.join(), /old, but its restore window is 1ms/);
   assert.equal(await (await start("copy")).client.invocation(running.invocationId).attach(), "shipped");

@@ -69,6 +69,7 @@ function* featuresOf(tables: Tables): Generator<Feature> {
   const deployments = tables.deploymentRows();
   if (deployments.some(({ url }) => !url.startsWith(IN_PROCESS_SCHEME))) yield "deployments";
   if (tables.services.size > 0) yield* ["promises", "cancellations"] as const;
+  if ([...tables.services.values()].some(({ manifest }) => manifest.kind === "object")) yield "state";
   if (tables.schedules.totals.schedules > 0) yield "schedules";
   if (SUBSCRIPTION_DOCUMENTS.names(tables).length > 0) yield "kafka";
   if (hasUsedOutbox(tables)) yield "outbox";
@@ -81,6 +82,8 @@ function checkTexts(hasWindow: boolean) {
     transactions: hasWindow
       ? "If handlers use SQL transactions with SDK 0.7 or later, a lost commit is reused when the work is the same. If it differs, the invocation pauses with a question: run holdfast incidents."
       : "If handlers use SQL transactions, those without deduplicate commit again. Check the database for duplicates, and set backup.restoreWindow for the next restore.",
+    state:
+      "The state of objects is that of the backup, but your database is newer. Check the balances and counters that handlers keep in state, because other work can use them again.",
     outbox: hasWindow
       ? "Outbox rows from that period start again. Check holdfast health for rows that are rejected or still claimed."
       : "Invocations that outbox rows started in that period are lost, unless outbox.retention covers it. Check holdfast health for rows that are still claimed.",
