@@ -161,7 +161,7 @@ func (h *historyTable) question(lost []historyRow, keys *encryption.Keyring) err
 		})
 	}
 	return sqlbridge.AskOperator(fmt.Errorf("this transaction may already have been committed in the period that the restore lost, but "+
-		"its input or earlier results differ. To compare them and decide, run: holdfast invocations describe %s", h.writer.ID), question)
+		"no lost commit is certainly the same work. To compare them and decide, run: holdfast invocations describe %s", h.writer.ID), question)
 }
 
 // recordUndo returns what a restore may have kept from the journal: the commit of the undone ticket, or its undo.

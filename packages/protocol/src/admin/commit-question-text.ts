@@ -2,11 +2,11 @@
 
 export const COMMIT_QUESTION_TEXT = {
   question:
-    "This transaction may already have been committed in the period that the restore lost. Its input or earlier results differ from " +
-    "those of each lost commit. Compare them, check your database, and say whether it is the same work as one of them.",
+    "This transaction may already have been committed in the period that the restore lost. Each lost commit had another input or " +
+    "other results, or belongs to other work of the same caller or object. Compare them, check your database, and say whether it is the same work as one of them.",
   hidden: "(requires the operator role)",
   none: "The lost commits have expired, or other transactions have reused them. Check your database.",
-  more: "More lost commits exist. To list them, query holdfast_history in your database.",
+  more: "More lost commits exist. To list them, use the query in docs/guides/transactions.md#find-the-remaining-lost-commits.",
   same: "The transaction returns this commit's result, and commits nothing.",
   erased: "The result of this commit was erased. If it is the same work, supply the step's result.",
   new: "The transaction commits. Other transactions can still ask about the lost commits.",

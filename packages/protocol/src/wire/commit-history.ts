@@ -41,7 +41,7 @@ export type CommitHistoryRules = {
   readonly unanswered?: string;
 };
 
-/** "new" commits the transaction, and "all-new" also ends the questions about its origin. Any other value is the ID of a commit to reuse. */
+/** "new" commits the transaction, and "all-new" also ends the questions about the listed commits. Any other value is the ID of a commit to reuse. */
 export type CommitAnswer = string;
 export const COMMIT_ANSWER_NEW = "new";
 export const COMMIT_ANSWER_ALL_NEW = "all-new";

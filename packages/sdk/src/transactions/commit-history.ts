@@ -167,7 +167,7 @@ export class CommitHistoryEntry {
 
   #question(lost: readonly HistoryRow[]): CommitQuestionError {
     const message =
-      "this transaction may already have been committed in the period that the restore lost, but its input or earlier results differ. " +
+      "this transaction may already have been committed in the period that the restore lost, but no lost commit is certainly the same work. " +
       `To compare them and decide, run: holdfast invocations describe ${this.#plan.session.invocationId}`;
     return new CommitQuestionError(message, {
       fingerprint: this.#fingerprint,
