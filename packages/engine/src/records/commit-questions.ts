@@ -20,6 +20,7 @@ import { resumeInvocation } from "./pause-resume.ts";
 
 /** An answer is needed only until its transaction has committed. If it is dropped earlier, the SDK asks again. */
 const ANSWERS_MAX = 100;
+const COMMIT_ID = /^[0-9a-f-]{36}$/;
 
 export function storeCommitQuestion(tables: Tables, row: Invocation, { commitQuestion }: ErrorMessage): void {
   if (commitQuestion === undefined || !tables.hasBehavior("origins")) return;
@@ -83,7 +84,8 @@ export function previewCommitAnswer(
       `The invocation ${id} is not paused by a question about lost commits`,
     );
   const answers = [COMMIT_ANSWER_NEW, COMMIT_ANSWER_ALL_NEW, ...question.lost.map((commit) => commit.id)];
-  return answers.includes(answer)
+  // The SDK asks again if an unlisted ID is not that of a lost commit.
+  return answers.includes(answer) || (question.hasMore && COMMIT_ID.test(answer))
     ? { ok: true }
     : rejectRecord("request-invalid", `The answer must be one of ${answers.join(", ")}`);
 }

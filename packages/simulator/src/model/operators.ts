@@ -111,7 +111,8 @@ function resolveCommit(state: ModelState, { id, fingerprint, answer }: RecordOf<
   const { status, attempt, commitQuestion: question, commitAnswers = [] } = invocation;
   if (status !== "paused" || question?.attempt !== attempt || question.fingerprint !== fingerprint)
     throw new Refused("no-commit-question");
-  if (!["new", "all-new", ...question.lost.map((commit) => commit.id)].includes(answer))
+  const mayBeUnlisted = question.hasMore && /^[0-9a-f-]{36}$/.test(answer);
+  if (!mayBeUnlisted && !["new", "all-new", ...question.lost.map((commit) => commit.id)].includes(answer))
     throw new Refused("request-invalid");
   invocation.commitQuestion = undefined;
   invocation.commitAnswers = [...commitAnswers, [fingerprint, answer] as const].slice(-COMMIT_ANSWERS_MAX);

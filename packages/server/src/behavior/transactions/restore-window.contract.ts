@@ -327,6 +327,27 @@ export function restoreWindowContract(kind) {
       assert.deepEqual(await ledger(), [1, 100]);
     });
 
+    it("accepts a lost commit that does not fit in the question", async (t) => {
+      const { pay, pause, lose, ledger, run } = await openBank(t);
+      let amounts = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11];
+      const shop = service("shop", {
+        async pay(ctx) {
+          await pause(ctx);
+          for (const cents of await ctx.run("list", () => amounts)) await pay(ctx, cents);
+        },
+      });
+      const { id, restore } = await lose([shop], shop.pay);
+      amounts = [11];
+      const restored = await restore();
+      const { lost, hasMore } = await nextQuestion(restored);
+      const rows = await run("SELECT id FROM holdfast_history");
+      const unlisted = rows.filter((row) => !lost.some((commit) => commit.id === row.id));
+      assert.deepEqual([hasMore, unlisted.length], [true, 1]);
+      await restored.handle(id).act("resolve-commit", { answer: unlisted[0].id });
+      await restored.handle(id).attach();
+      assert.equal((await ledger()).length, 11);
+    });
+
     it("asks if equal calls follow other results, and again after a plain resume", async (t) => {
       const { pay, pause, lose, ledger } = await openBank(t);
       let invoice = "a";
