@@ -9,6 +9,9 @@ import type { Finding } from "../applications/application.ts";
 import type { Item } from "../provider.ts";
 import type { Scenario } from "../scenario.ts";
 
+/** From the time of a backup until its activation, in epoch milliseconds. */
+export type LostPeriod = { readonly from: number; readonly until: number };
+
 export class Ledger implements Disposable {
   readonly #directory = new TemporaryDirectory();
   readonly #path = join(this.#directory.path, "shop.db");
@@ -49,6 +52,28 @@ export class Ledger implements Disposable {
   /** Returns the IDs of the entries that are in effect. */
   entries(step: string, subject: string): number[] {
     return this.#select(step, subject, "reversals = 0");
+  }
+
+  /**
+   * A discarded restore can repeat an entry that the original had reversed, and a newer backup then never returns to that work. The
+   * operator finds such entries among the remaining lost commits, and reverses them. Any other surplus entry stays, and is a finding.
+   */
+  reverseAbandonedRepetitions(scenario: Scenario, { from, until }: LostPeriod): void {
+    if (
+      this.#other.prepare("SELECT 1 FROM sqlite_master WHERE name = 'holdfast_history'").get() === undefined
+    )
+      return;
+    const remaining = this.#other.prepare(
+      "SELECT result FROM holdfast_history WHERE committed_ms >= ? AND committed_ms < ? AND state IN ('committed', 'dismissed')",
+    );
+    const reverse = this.#other.prepare(
+      `UPDATE ledger SET reversals = 1 WHERE id = ? AND reversals = 0 AND EXISTS (SELECT 1 FROM ledger AS earlier
+       WHERE earlier.step = ledger.step AND earlier.subject = ledger.subject AND earlier.id < ledger.id AND earlier.reversals > 0)`,
+    );
+    for (const { result } of remaining.all(from, until)) {
+      const id = Number(atob(String(result)));
+      if (reverse.run(id).changes > 0) scenario.trace(`operator: reverse entry ${id}`);
+    }
   }
 
   *expect(step: string, subject: string, count: number): Iterable<Finding> {

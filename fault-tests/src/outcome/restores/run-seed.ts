@@ -12,7 +12,7 @@ import type { Business, RestorableApplication } from "./application.ts";
 import { billing } from "./billing.ts";
 import { continuePausedInvocations, type AnswerPolicy, truthfulAnswers } from "./commit-questions.ts";
 import { Customers } from "./customers.ts";
-import { Ledger } from "./ledger.ts";
+import { Ledger, type LostPeriod } from "./ledger.ts";
 import { purchases } from "./purchases.ts";
 import { refunds } from "./refunds.ts";
 
@@ -81,14 +81,15 @@ async function runWorld(world: World): Promise<void> {
     await server.crash({ includesHandlers: scenario.has(`${name}.handlers`) });
     scenario.trace(name);
   };
-  await Promise.all([
+  const [lost] = await Promise.all([
+    backUpAndRestore(world),
     ...applications.map((application) => application.traffic(client)),
     scenario.has("crashes") && scenario.spread(scenario.subjects("crash", 3), crash),
-    backUpAndRestore(world),
     scenario.sleep(TRAFFIC_MS),
   ]);
   do await operateFor(world, MINUTE);
   while (await hasWorkInFlight(client));
+  for (const period of lost) world.ledger.reverseAbandonedRepetitions(scenario, period);
 }
 
 async function hasWorkInFlight({ admin }: Client): Promise<boolean> {
@@ -96,17 +97,22 @@ async function hasWorkInFlight({ admin }: Client): Promise<boolean> {
   return false;
 }
 
-/** Each restore takes any earlier backup, even one from a period that another restore has discarded. */
-async function backUpAndRestore(world: World): Promise<void> {
+/** Each restore takes any earlier backup, even one from a period that another restore has discarded. Returns what the data has lost. */
+async function backUpAndRestore(world: World): Promise<readonly LostPeriod[]> {
   const { scenario, server, customers } = world;
-  const backups: Array<{ readonly at: number; readonly backup: ReturnType<VirtualServer["backUp"]> }> = [];
+  let lost: readonly LostPeriod[] = [];
+  const backups: Array<{
+    readonly at: number;
+    readonly lost: typeof lost;
+    readonly backup: ReturnType<VirtualServer["backUp"]>;
+  }> = [];
   const repetitions: Array<Promise<void>> = [];
   const wait = (name: string, msMax: number): Promise<void> =>
     operateFor(world, scenario.between(name, 1, msMax));
   await wait("backups.start", 2 * MINUTE);
   for (const name of scenario.subjects("restore", scenario.pick("restores", [1, 2, 2, 3]))) {
     for (const backupName of scenario.subjects(`${name}.backup`, scenario.between(`${name}.backups`, 1, 3))) {
-      backups.push({ at: scenario.now, backup: server.backUp() });
+      backups.push({ at: scenario.now, lost, backup: server.backUp() });
       scenario.trace(`backup ${backups.length}`);
       await wait(`${backupName}.age`, 45 * SECOND);
     }
@@ -117,11 +123,16 @@ async function backUpAndRestore(world: World): Promise<void> {
     if (chosen === undefined) continue;
     scenario.trace("the data is lost");
     await server.restore(chosen.backup, scenario.between(`${name}.downtime`, 5 * SECOND, 30 * SECOND));
+    lost = [
+      ...chosen.lost,
+      { from: scenario.startedAt + chosen.at, until: scenario.startedAt + scenario.now },
+    ];
     scenario.trace(`backup ${backups.indexOf(chosen) + 1} is restored`);
     repetitions.push(customers.repeatRequestsSince(chosen.at));
     await wait(`${name}.recovery`, 30 * SECOND);
   }
   await Promise.all(repetitions);
+  return lost;
 }
 
 /** The operator who restores also restarts failures and answers questions, so no command spans a restore. */
