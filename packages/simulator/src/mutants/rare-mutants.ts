@@ -2,11 +2,4 @@
  * The seeded bugs that take dozens or hundreds of seeds to detect. The long test omits such a bug until it has a saved plan,
  * because the search takes minutes and can fail by chance. After saving a plan, remove the name from this list.
  */
-export const RARE_MUTANTS: readonly string[] = [
-  "segment-header-not-durable",
-  "unproven-batches-trusted",
-  "signal-to-nobody-accepted",
-  "refused-batches-out-of-order",
-  "replica-not-found-waited-for",
-  "drain-begins-steps",
-];
+export const RARE_MUTANTS: readonly string[] = [];
