@@ -151,6 +151,7 @@ async function drill(stack: Stack, ended: readonly Deployment[]): Promise<void> 
     status: string;
   };
   assert.notEqual(status, "completed");
+  // A nonzero exit code would discard the output, whose status is what this asserts.
   assert.match(await inCopy("health || true"), /^Status\W+passive$/m);
   await assert.rejects(inCopy(`invocations cancel ${ids.at(-1)} --yes`), /passive/);
   assert.deepEqual(
