@@ -80,7 +80,7 @@ const APPENDED = 256;
 export type RestoreOptions = {
   /** Does not skip positions. This is only for inspecting a backup. A server must never use the resulting directory. */
   readonly keepPositions?: boolean;
-  /** Makes data with a restore window active at once, instead of passive. */
+  /** Activates the data immediately. Otherwise, data with a restore window starts passive. */
   readonly activate?: boolean | undefined;
   /** Called with the manifest before anything is written. */
   readonly onManifest?: (manifest: BackupManifest) => void;

@@ -106,7 +106,7 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       assert.equal(originOf(call(keyed.id, `order/${key}/run`)).cause, root, "the outermost origin");
     });
 
-    it("is a workflow's key, whoever starts the run", () => {
+    it("is a workflow's key, regardless of the caller", () => {
       const [called, requested] = [prepare(partition), prepare(partition)];
       const expected = named("workflow", "", "order", called.key);
       const run = called.call(called.root, `order/${called.key}/run`, { meta: { fingerprint: "a" } });

@@ -1,7 +1,7 @@
 /**
  * An origin names the cause of an invocation in a way that is the same if the invocation is created again after a restore. The SDKs
- * file their commits under it. A call with an idempotency key and a workflow run are their own origins, whoever starts them. So
- * is an event with an ID. A handler can choose another key after a restore, so such an origin also names its cause.
+ * store it with each commit. A call with an idempotency key, a workflow run and an event with an ID are their own origins, regardless
+ * of the caller. A handler can choose another key after a restore, so such an origin also names its cause.
  */
 import type { HandlerTarget, Invocation, InvocationExtras, InvocationOrigin } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
