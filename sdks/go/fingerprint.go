@@ -1,7 +1,6 @@
 package holdfast
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -33,7 +32,7 @@ type receivedValues struct {
 	sequence digest    // of the values in the order in which they were read
 	set      [4]uint64 // the sum of their digests, which does not depend on that order
 	starts   int       // the calls, sends and events, whose number keeps one from taking the commit of an equal one
-	stateOf  string    // the last object whose state the handler or its callers have read
+	links    []string  // the current value of rules.Links
 	input    string    // a line of evidence
 	results  []string  // likewise, for the last results
 
@@ -83,7 +82,7 @@ func (s *session) trackReceivedValues() {
 		s.failProtocol(err.Error())
 		return
 	}
-	s.received = &receivedValues{rules: rules, stateOf: rules.StateOf, startedAt: time.Now()}
+	s.received = &receivedValues{rules: rules, links: rules.Links, startedAt: time.Now()}
 	s.received.add(digestOf(nil, rules.Context, start.Service, start.Handler, start.Key, start.Scope))
 }
 
@@ -233,8 +232,6 @@ func (s *session) countIssued(c *wire.Command) {
 	switch c.Type {
 	case wire.TypeCall, wire.TypeOneWayCall, wire.TypeEmitEvent:
 		r.starts++
-	case wire.TypeGetEagerState, wire.TypeGetLazyState, wire.TypeGetEagerStateKeys, wire.TypeGetLazyStateKeys:
-		r.stateOf = cmp.Or(r.rules.Object, r.stateOf)
 	}
 }
 
@@ -271,7 +268,7 @@ func (s *session) newHistoryEntry(name string, ticket *step) *sqlbridge.History 
 		Fingerprint:        s.conceal(digestOf(r.sequence[:], "transaction", name, s.progress(ticket.op.command, ticket.commandIndex))),
 		Step:               fmt.Sprintf("%.*s", maxStepPathLength, s.start.Service+"/"+s.start.Handler+"/"+name),
 		Evidence:           strings.Join(append([]string{r.input}, r.results...), "\n"),
-		ReadObject:         r.stateOf,
+		CurrentLinks:       r.links,
 		Known:              &r.known,
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"holdfast/internal/wire"
 )
 
-const testRules = `{"origin":"inv_1","context":"","timeline":0,"time":1,"windowMs":1000}`
+const testRules = `{"origin":"inv_1","links":["inv_1"],"context":"","timeline":0,"time":1,"windowMs":1000}`
 
 var (
 	feeHandler  = NewHandler[string, Void]("bank", "fee")
@@ -57,7 +57,7 @@ func TestNoFingerprintWithoutRestoreWindow(t *testing.T) {
 
 func TestInvalidCommitHistoryRules(t *testing.T) {
 	e := withFee(t, readStep("a", nil))
-	e.start.CommitHistory = `{"origin":"inv_1","timeline":0.5}`
+	e.start.CommitHistory = `{"origin":"inv_1","links":["inv_1"],"timeline":0.5}`
 	expectEqual(t, e.open().attemptError().Code, wire.CodeProtocolViolation)
 }
 
@@ -76,7 +76,7 @@ func TestFingerprintCoversWhatTheHandlerReads(t *testing.T) {
 	for name, start := range map[string]func(variant int) *fakeEngine{
 		"the caller": func(variant int) *fakeEngine {
 			e := withFee(t, nothing)
-			e.start.CommitHistory = `{"origin":"inv_1","windowMs":1,"context":"` + "ab"[variant:] + `"}`
+			e.start.CommitHistory = `{"origin":"inv_1","links":["inv_1"],"windowMs":1,"context":"` + "ab"[variant:] + `"}`
 			return e.open()
 		},
 		"the input": func(variant int) *fakeEngine {

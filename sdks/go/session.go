@@ -160,6 +160,9 @@ func (s *session) Receive(message wire.Message) {
 		s.notify(m)
 	case *wire.RunAck:
 		s.isSuspendRequestedEarly = false
+		if s.received != nil && len(m.Links) > 0 {
+			s.received.links = m.Links
+		}
 		s.acknowledge(m.CompletionID)
 	case *wire.SuspendRequest:
 		s.isDraining = s.isDraining || m.Drains

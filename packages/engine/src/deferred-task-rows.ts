@@ -50,7 +50,11 @@ export type TaskPageSharedData = {
 };
 
 /** The context of a task that runs without being stored in a page. */
-export type ImmediateTaskContext = TaskPageSharedData & { readonly reason?: CancelReason | undefined };
+export type ImmediateTaskContext = TaskPageSharedData & {
+  readonly reason?: CancelReason | undefined;
+  /** The links of a result from another partition. */
+  readonly links?: readonly string[] | undefined;
+};
 
 /** The maximum number of tasks in a page. Stored logs depend on this value. */
 export const TASKS_PER_PAGE_MAX = 500;

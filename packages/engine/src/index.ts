@@ -41,7 +41,7 @@ export {
   type RestoreProtection,
   storedRestoreHistory,
 } from "./restore-history.ts";
-export { activeRestoreWindowMs, originOf, stateOwnerOf } from "./rules/core/origins.ts";
+export { activeRestoreWindowMs, linksOf, originOf } from "./rules/core/origins.ts";
 export { hashJson, matchesJsonHash } from "./json-hash.ts";
 export {
   canonicalStructText,

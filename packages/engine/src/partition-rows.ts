@@ -110,6 +110,8 @@ export type PartitionReplyMessage = {
   /** The ID that the sender chose for the callee, if it differs from `id`. */
   readonly alias?: string | undefined;
   readonly result?: Result | undefined;
+  /** See `resultLinks`. */
+  readonly links?: readonly string[] | undefined;
 };
 
 /** Runs a task whose subject belongs to the receiver: a result, a cancellation, a kill, or the removal of a waiter. */
@@ -119,6 +121,8 @@ export type PartitionTaskMessage = {
   readonly by?: string | undefined;
   readonly reason?: CancelReason | undefined;
   readonly result?: Result | undefined;
+  /** See `resultLinks`. */
+  readonly links?: readonly string[] | undefined;
 };
 
 /** See `lifecycle/deadlock-probe.ts`. */

@@ -168,10 +168,8 @@ export type InvocationOrigin = {
   readonly id: string;
   /** The fingerprint of the command that started the invocation, or "". */
   readonly context: string;
-  /** The outermost origin, if its work has started this origin under a key or an event ID. */
-  readonly cause?: string;
-  /** The last object whose state the invocation or the work that started it has read. */
-  readonly stateOf?: string;
+  /** The origins and objects through which other work can reach the same commits. Read them with `linksOf`. */
+  readonly links?: readonly string[];
 };
 
 /** Optional invocation fields, stored like `OptionalCallFields`. Change them with `setExtras` in core/apply-context.ts. */

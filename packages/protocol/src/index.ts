@@ -15,6 +15,8 @@ export {
   ERASED_COMMIT_RESULT,
   type LostCommit,
   type LostPeriod,
+  LINKS_MAX,
+  MANY_LINKS,
   QUESTION_COMMITS_MAX,
 } from "./wire/commit-history.ts";
 export { countNoun, formatNumber, pluralNoun } from "./text/pluralize.ts";

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// usesPerSweep is less than idsPerStatement, so a sweep deletes more rows than are inserted between two sweeps.
-const usesPerSweep = 100
+// A use inserts one row for each of its links, and a sweep of idsPerStatement rows deletes more than these uses insert.
+const usesPerSweep = 40
 
 var hexPattern = regexp.MustCompile(`^[0-9a-f-]+$`)
 

@@ -16,7 +16,7 @@ import (
 
 // This file decides after a restore whether a transaction has already been committed. A lost commit is reused only if
 // its fingerprint is equal, or if an operator says so. Without such a commit, the transaction is new work only if no
-// other lost commit of its origin, cause or object is unaccounted for, because any of them could be the same work.
+// other lost commit of its origin or links is unaccounted for, because any of them could be the same work.
 
 // Concurrent invocations may be about to reuse the lost commits, so a question waits until the list stops changing.
 const (

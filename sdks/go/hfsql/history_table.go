@@ -1,12 +1,12 @@
 package hfsql
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -26,6 +26,7 @@ const (
 	rowDismissed = "dismissed" // a lost commit that causes no more questions, but can still be reused
 	rowUndone    = "undone"
 	rowMoved     = "moved" // the former ID of a reused commit, with the next ID in invocation_id
+	rowLink      = "link"  // a commit's link after the first, with the commit's ID in invocation_id. It is also the fingerprint.
 )
 
 var errInvalidHistoryRow = hf.Pause(errors.New(`a row in ` + historyTableName + ` has an invalid value in its "id" or "result" column. ` +
@@ -42,12 +43,12 @@ func (d Dialect) historyColumns() string {
 	if d.mustBeValid(); d == MySQL {
 		binary, text, engine = "mediumblob", "longtext", " ENGINE=InnoDB"
 	}
-	return fmt.Sprintf("(id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, cause varchar(32), state_of varchar(32), "+
+	return fmt.Sprintf("(id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, link varchar(32), "+
 		"fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, "+
 		"committed_ms bigint NOT NULL, expires_ms bigint NOT NULL, state varchar(10) NOT NULL, invocation_id varchar(40) NOT NULL, "+
 		"step %[1]s, scope %[1]s, object_key %[1]s, evidence %[1]s, result %[2]s, "+
-		"UNIQUE (origin, timeline, committed_ms, id), UNIQUE (cause, timeline, committed_ms, id), "+
-		"UNIQUE (state_of, timeline, committed_ms, id), UNIQUE (fingerprint, id), UNIQUE (expires_ms, id))%[3]s", binary, text, engine)
+		"UNIQUE (origin, timeline, committed_ms, id), UNIQUE (link, timeline, committed_ms, id), "+
+		"UNIQUE (fingerprint, timeline, committed_ms, id), UNIQUE (expires_ms, id))%[3]s", binary, text, engine)
 }
 
 // A historyTable is the table as one execution of a transaction uses it.
@@ -55,13 +56,10 @@ type historyTable struct {
 	*sqlbridge.History
 	db     *DB
 	name   string
-	origin string // the digest
-	links  []link
+	origin string   // the digest
+	links  []string // the digests
 	writer sqlbridge.Invocation
 }
-
-// A link is a column through which commits of other origins can be the same work.
-type link struct{ column, digest string }
 
 type historyRow struct {
 	id, invocationID, state string
@@ -86,10 +84,8 @@ func (db *DB) openHistory(ctx context.Context, e sqlbridge.Execution) (*historyT
 		return nil, err
 	}
 	h := &historyTable{History: e.History, db: db, name: name, origin: originDigest(e.History.Origin), writer: e.Invocation}
-	// The outermost origin is its own cause, because its work can move into or out of a callee with a key.
-	h.links = []link{{"cause", originDigest(cmp.Or(e.History.Cause, e.History.Origin))}}
-	if e.History.ReadObject != "" {
-		h.links = append(h.links, link{"state_of", originDigest(e.History.ReadObject)})
+	for _, link := range e.History.CurrentLinks {
+		h.links = append(h.links, originDigest(link))
 	}
 	return h, nil
 }
@@ -126,14 +122,23 @@ func (h *historyTable) exec(ctx context.Context, tx Tx, statement string, o *ope
 
 func (h *historyTable) insert(ctx context.Context, tx *sql.Tx, id string, storedResult []byte) error {
 	o := &operands{dialect: h.db.dialect}
-	values := append(h.stamp(o, rowCommitted), o.token(id), o.token(h.origin), o.token(h.Fingerprint), o.binary(h.Step),
+	values := append(h.stamp(o, rowCommitted), o.token(id), o.token(h.origin), o.token(h.Fingerprint), o.token(h.links[0]), o.binary(h.Step),
 		o.binary(h.writer.Scope), o.binary(h.writer.Key), o.binary(h.Evidence), o.token(base64.StdEncoding.EncodeToString(storedResult)))
-	columns := strings.Join(stampColumns, ", ") + ", id, origin, fingerprint, step, scope, object_key, evidence, result"
-	for _, l := range h.links {
-		columns, values = columns+", "+l.column, append(values, o.token(l.digest))
-	}
-	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s) VALUES (%s)", h.name, columns, strings.Join(values, ", ")), o)
+	tuples := append([]string{tuple(values)}, h.linkTuples(o, id, "NULL", "NULL", "NULL", "NULL", "NULL")...)
+	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s, id, origin, fingerprint, link, step, scope, object_key, evidence, result) VALUES %s",
+		h.name, strings.Join(stampColumns, ", "), strings.Join(tuples, ", ")), o)
 }
+
+// linkTuples returns the rows for the links after the first: the stamp, id, origin, fingerprint and link, and then rest.
+func (h *historyTable) linkTuples(o *operands, commitID string, rest ...string) (tuples []string) {
+	for _, link := range h.links[1:] {
+		values := append(h.stampAs(o, rowLink, commitID), o.token(newUUID()), "''", o.token(rowLink), o.token(link))
+		tuples = append(tuples, tuple(append(values, rest...)))
+	}
+	return tuples
+}
+
+func tuple(values []string) string { return "(" + strings.Join(values, ", ") + ")" }
 
 // markUndone inserts a row if that of the commit has expired.
 func (h *historyTable) markUndone(ctx context.Context, tx *sql.Tx, id string) error {
@@ -144,19 +149,22 @@ func (h *historyTable) markUndone(ctx context.Context, tx *sql.Tx, id string) er
 }
 
 // adopt makes a lost commit that of the ticket with this ID on the current timeline, so no other transaction reuses it.
-// The row keeps its origin, to which its result is bound.
+// The row keeps its origin, to which its result is bound. Outside a transaction, the next execution repeats this after
+// a crash, and surplus links are harmless.
 func (h *historyTable) adopt(ctx context.Context, tx Tx, lostID, id string) error {
 	o := &operands{dialect: h.db.dialect}
-	err := h.exec(ctx, tx, fmt.Sprintf("UPDATE %s SET id = %s, fingerprint = %s, %s WHERE id = %s AND state <> '%s'",
-		h.name, o.token(id), o.token(h.Fingerprint), h.assignStamp(o, rowCommitted), o.token(lostID), rowUndone), o)
-	if err != nil || lostID == id {
+	err := h.exec(ctx, tx, fmt.Sprintf("UPDATE %s SET id = %s, fingerprint = %s, link = %s, %s WHERE id = %s AND state <> '%s'",
+		h.name, o.token(id), o.token(h.Fingerprint), o.token(h.links[0]), h.assignStamp(o, rowCommitted), o.token(lostID), rowUndone), o)
+	o = &operands{dialect: h.db.dialect}
+	tuples := h.linkTuples(o, id)
+	if lostID != id { // Another backup can have the former ticket in its journal.
+		tuples = append(tuples, tuple(append(h.stampAs(o, rowMoved, id), o.token(lostID), o.token(h.origin), "''", "NULL")))
+	}
+	if err != nil || len(tuples) == 0 {
 		return err
 	}
-	// Another backup can have the former ticket in its journal.
-	o = &operands{dialect: h.db.dialect}
-	values := append(h.stampAs(o, rowMoved, id), o.token(lostID), o.token(h.origin), "''")
-	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s, id, origin, fingerprint) VALUES (%s)",
-		h.name, strings.Join(stampColumns, ", "), strings.Join(values, ", ")), o)
+	return h.exec(ctx, tx, fmt.Sprintf("INSERT INTO %s (%s, id, origin, fingerprint, link) VALUES %s",
+		h.name, strings.Join(stampColumns, ", "), strings.Join(tuples, ", ")), o)
 }
 
 // readCommit returns the row of a ticket's commit, even if another ticket has since reused it.
@@ -168,14 +176,14 @@ func readCommit(id string, read func(id string) (*historyRow, error)) (*historyR
 	return row, err
 }
 
-// dismissLost lets the linked origins still ask about their own commits.
+// dismissLost lets the linked commits keep their origin and their other links, through which they can still cause a question.
 func (h *historyTable) dismissLost(ctx context.Context) error {
 	o := &operands{dialect: h.db.dialect}
 	err := h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET state = '%s' WHERE %s AND state = '%s'", h.name, rowDismissed, h.isLostOfOrigin(o), rowCommitted), o)
-	for _, l := range h.links {
+	for _, format := range []string{"DELETE FROM %s WHERE %s AND state = '" + rowLink + "'", "UPDATE %s SET link = NULL WHERE %s"} {
 		if err == nil {
 			o = &operands{dialect: h.db.dialect}
-			err = h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET %s = NULL WHERE %s", h.name, l.column, h.isLost(o, l.column, l.digest)), o)
+			err = h.exec(ctx, h.db.pool, fmt.Sprintf(format, h.name, h.isLostAndLinked(o)), o)
 		}
 	}
 	return err
@@ -200,74 +208,89 @@ func (h *historyTable) findLost(ctx context.Context, column, value string) (*his
 		return nil, nil
 	}
 	o := &operands{dialect: h.db.dialect}
-	isLost := h.isLostOfOrigin(o)
+	isRelated := "origin = " + o.token(h.origin)
 	if column == "id" {
-		isLost += " OR " + h.isLostAndLinked(o)
+		isRelated += fmt.Sprintf(" OR %s OR id IN (SELECT invocation_id FROM %s WHERE %s)", h.isLostAndLinked(o), h.name, h.isLostAndLinked(o))
 	}
-	return firstRow(h.query(ctx, h.db.pool, fmt.Sprintf("(%s) AND %s = %s AND state <> '%s' AND result IS NOT NULL LIMIT 1",
-		isLost, column, o.token(value), rowUndone), o))
+	return firstRow(h.query(ctx, h.db.pool, fmt.Sprintf("(%s) AND %s AND state <> '%s' AND result IS NOT NULL LIMIT 1",
+		isRelated, h.isLost(o, column, value), rowUndone), o))
 }
 
 // listLost returns the oldest lost commits that are unaccounted for, enough to overfill a question. The linked
 // ones follow those of the origin, because the same work may have had another key, or another origin may have used
 // the same state.
 func (h *historyTable) listLost(ctx context.Context) ([]historyRow, error) {
-	own, err := h.listUnknown(ctx, h.isLostOfOrigin, &h.Known.Skipped)
+	own, err := h.listUnknown(ctx, &h.Known.Skipped, func(o *operands) string {
+		return fmt.Sprintf("%s AND state = '%s'", h.isLostOfOrigin(o), rowCommitted)
+	})
 	if err != nil || len(own) > wire.MaxQuestionCommits {
 		return own, err
 	}
-	linked, err := h.listUnknown(ctx, h.isLostAndLinked, new(sync.Map))
-	return append(own, linked...), err
+	linked, err := h.listUnknown(ctx, new(sync.Map), func(o *operands) string {
+		return fmt.Sprintf("%s AND origin <> %s AND state IN ('%s', '%s')", h.isLostAndLinked(o), o.token(h.origin), rowCommitted, rowLink)
+	})
+	isOwn := func(row historyRow) bool { return row.origin == h.origin }
+	return append(own, slices.DeleteFunc(linked, isOwn)...), err
 }
 
-// listUnknown continues at the database's position in skipped, and advances it past known commits.
-func (h *historyTable) listUnknown(ctx context.Context, isLost func(*operands) string, skipped *sync.Map) ([]historyRow, error) {
+// listUnknown continues at the database's position in skipped, and advances it past known commits. It deletes the links
+// of commits that have been reused or undone, so that each is read only once.
+func (h *historyTable) listUnknown(ctx context.Context, skipped *sync.Map, isCandidate func(*operands) string) ([]historyRow, error) {
 	position, _ := skipped.Load(h.db)
-	after, _ := position.(rowPosition)
-	o := &operands{dialect: h.db.dialect}
+	after, _ := position.(candidate)
 	var ids []string
 	for isEnd := false; !isEnd && len(ids) <= wire.MaxQuestionCommits; {
-		page, err := h.listCandidates(ctx, isLost, after)
+		page, err := h.listCandidates(ctx, isCandidate, after)
+		var outdated []string
+		for _, after = range page {
+			switch _, isKnown := h.Known.IDs.Load(after.commitID.String); {
+			case !after.commitID.Valid:
+				outdated = append(outdated, after.id)
+			case isKnown && len(ids) == 0:
+				skipped.Store(h.db, after)
+			case !isKnown && len(ids) <= wire.MaxQuestionCommits && !slices.Contains(ids, after.commitID.String):
+				ids = append(ids, after.commitID.String)
+			}
+		}
+		if err == nil && len(outdated) > 0 {
+			err = h.exec(ctx, h.db.pool, h.db.deleteStatement(h.name, outdated), new(operands))
+		}
 		if err != nil {
 			return nil, err
-		}
-		for _, after = range page {
-			if _, isKnown := h.Known.IDs.Load(after.id); isKnown && len(ids) == 0 {
-				skipped.Store(h.db, after)
-			} else if !isKnown && len(ids) <= wire.MaxQuestionCommits {
-				ids = append(ids, o.token(after.id))
-			}
 		}
 		isEnd = len(page) < idsPerStatement
 	}
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	return h.query(ctx, h.db.pool, "id IN ("+strings.Join(ids, ", ")+") ORDER BY committed_ms, id", o)
+	return h.query(ctx, h.db.pool, "id IN ('"+strings.Join(ids, "', '")+"') ORDER BY committed_ms, id", new(operands))
 }
 
-// A rowPosition orders the rows by age. The zero value precedes all of them.
-type rowPosition struct {
+// A candidate is the row of a commit or of a link. Candidates are ordered by age, and the zero value precedes all of them.
+type candidate struct {
 	committedMs int64
 	id          string
+	commitID    sql.NullString // not valid if the commit of a link is accounted for
 }
 
-// listCandidates returns the next page of the commits that appear to be lost.
-func (h *historyTable) listCandidates(ctx context.Context, isLost func(*operands) string, after rowPosition) (page []rowPosition, err error) {
+// listCandidates returns the next page of the rows that appear to be lost.
+func (h *historyTable) listCandidates(ctx context.Context, isCandidate func(*operands) string, after candidate) (page []candidate, err error) {
 	o := &operands{dialect: h.db.dialect}
-	statement := fmt.Sprintf("SELECT committed_ms, id FROM %s WHERE %s AND state = '%s' AND committed_ms >= %s AND (committed_ms > %[4]s OR id > %s) "+
-		"ORDER BY committed_ms, id LIMIT %d", h.name, isLost(o), rowCommitted, o.number(after.committedMs), o.token(after.id), idsPerStatement)
+	commitID := fmt.Sprintf("CASE state WHEN '%s' THEN (SELECT target.id FROM %s target WHERE target.id = candidate.invocation_id AND "+
+		"target.timeline = candidate.timeline AND target.state = '%s') ELSE id END", rowLink, h.name, rowCommitted)
+	statement := fmt.Sprintf("SELECT committed_ms, id, %s FROM %s candidate WHERE %s AND committed_ms >= %s AND (committed_ms > %[4]s OR id > %s) "+
+		"ORDER BY committed_ms, id LIMIT %d", commitID, h.name, isCandidate(o), o.number(after.committedMs), o.token(after.id), idsPerStatement)
 	rows, err := h.db.pool.QueryContext(ctx, statement, o.args...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", h.name, err)
 	}
 	defer rows.Close()
 	for rows.Next() {
-		var row rowPosition
-		if err := rows.Scan(&row.committedMs, &row.id); err != nil {
+		var row candidate
+		if err := rows.Scan(&row.committedMs, &row.id, &row.commitID); err != nil {
 			return nil, err
 		}
-		if !idPattern.MatchString(row.id) {
+		if !idPattern.MatchString(row.id) || row.commitID.Valid && !idPattern.MatchString(row.commitID.String) {
 			return nil, errInvalidHistoryRow
 		}
 		page = append(page, row)
@@ -279,10 +302,15 @@ func (h *historyTable) isLostOfOrigin(o *operands) string { return h.isLost(o, "
 
 func (h *historyTable) isLostAndLinked(o *operands) string {
 	var terms []string
-	for _, l := range h.links {
-		terms = append(terms, h.isLost(o, l.column, l.digest))
+	for _, link := range h.links {
+		terms = append(terms, h.isLost(o, "link", link))
 	}
-	return "((" + strings.Join(terms, " OR ") + ") AND origin <> " + o.token(h.origin) + ")"
+	if slices.Contains(h.CurrentLinks, wire.ManyLinks) {
+		terms = append(terms, h.isLost(o, "fingerprint", rowLink))
+	} else if len(h.links) > 1 {
+		terms = append(terms, h.isLost(o, "link", originDigest(wire.ManyLinks)))
+	}
+	return "(" + strings.Join(terms, " OR ") + ")"
 }
 
 // isLost returns a condition in which each term is one range of the index on the column, timeline and time.

@@ -8,6 +8,7 @@ import { findCallConflict } from "../rules/calls/duplicate-call-conflicts.ts";
 import { addCallWaiter } from "../rules/calls/waiters.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { isResultDeliveryTask } from "../rules/core/deferred-tasks.ts";
+import { resultLinks } from "../rules/core/origins.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { cancelLocalCallee, taskCancelReason } from "../rules/lifecycle/cancel-tree.ts";
 import { submitInvocation, type SubmitInvocationResult } from "../rules/lifecycle/submit.ts";
@@ -45,6 +46,7 @@ export function applyPartitionInvoke(
     id: row.id,
     alias: row.id === message.id ? undefined : message.id,
     result: requester.kind === "call" ? result : undefined,
+    links: resultLinks(row),
   });
   if (!waits || message.isCancelled !== true) return;
   const number = message.hasRule === true ? (requester.resultId ?? 0) : 0;
@@ -96,7 +98,7 @@ export function applyPartitionLookup(
     : requester.kind === "reschedule"
       ? runRescheduleCommand(context, id, startAt)
       : invocationOutputResult(row);
-  sendToPartition(context, from, { kind: "reply", requester, id, result });
+  sendToPartition(context, from, { kind: "reply", requester, id, result, links: resultLinks(row) });
 }
 
 function addRemoteWaiter(

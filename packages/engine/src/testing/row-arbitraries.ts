@@ -132,7 +132,7 @@ const lostCommit = fc.record(
 const restoreExtras = fc.record(
   {
     origin: fc.record(
-      { id: anyText, context: anyText, cause: anyText, stateOf: anyText },
+      { id: anyText, context: anyText, links: fc.array(anyText, { maxLength: 3 }) },
       { ...PLAIN, requiredKeys: ["id", "context"] },
     ),
     commitQuestion: fc.record(

@@ -213,12 +213,14 @@ const awaitingAs = <Type extends typeof MessageType.Suspension | typeof MessageT
     );
 const suspension = awaitingAs(MessageType.Suspension);
 
+const links = fc.array(
+  text.filter((link) => link !== ""),
+  { minLength: 1, maxLength: 3 },
+);
 const commitHistory = fc.record(
   {
     origin: text,
-    cause: text,
-    stateOf: text,
-    object: text,
+    links,
     context: text,
     timeline: time,
     time,
@@ -227,7 +229,7 @@ const commitHistory = fc.record(
     answers: fc.dictionary(text, text, { ...PLAIN, maxKeys: 2 }),
     unanswered: text,
   },
-  { ...PLAIN, requiredKeys: ["origin", "context", "timeline", "time", "windowMs"] },
+  { ...PLAIN, requiredKeys: ["origin", "links", "context", "timeline", "time", "windowMs"] },
 );
 
 const lostCommit = fc.record(
@@ -359,7 +361,10 @@ const controlArbitraries: Readonly<Record<string, fc.Arbitrary<ProtocolMessage>>
     PLAIN,
   ),
   StepStopped: fc.record({ type: fc.constant(MessageType.StepStopped), completionId: id }, PLAIN),
-  RunAck: fc.record({ type: fc.constant(MessageType.RunAck), completionId: id }, PLAIN),
+  RunAck: fc.record(
+    { type: fc.constant(MessageType.RunAck), completionId: id, links },
+    { ...PLAIN, requiredKeys: ["type", "completionId"] },
+  ),
   RunAttemptFailed: fc.record(
     {
       type: fc.constant(MessageType.RunAttemptFailed),

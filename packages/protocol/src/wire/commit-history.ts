@@ -17,12 +17,11 @@ export type LostPeriod = {
 export type CommitHistoryRules = {
   /** Identifies the request, row or event that caused the invocation. Its callees and restarts have the same origin. */
   readonly origin: string;
-  /** Present if a handler has started the origin under a key or an event ID: the outermost origin of that handler. */
-  readonly cause?: string;
-  /** The last object whose state the invocation or its callers had read before this attempt. */
-  readonly stateOf?: string;
-  /** Present in an object. It replaces `stateOf` once the handler has issued a command that `readsState`. */
-  readonly object?: string;
+  /**
+   * Opaque names of the origins and objects through which other work can reach the same commits. The first is the outermost origin.
+   * A `RunAck` replaces them if they have changed.
+   */
+  readonly links: readonly string[];
   /** The fingerprint of the command that started the invocation, or "". */
   readonly context: string;
   /** 0 until the first restore. Each restore starts a timeline with a higher number. */
@@ -40,6 +39,11 @@ export type CommitHistoryRules = {
   /** The fingerprint of a transaction whose question is still open, although the lost commits may have expired. */
   readonly unanswered?: string;
 };
+
+/** Work with more links keeps the first, and has `MANY_LINKS` in place of the others. */
+export const LINKS_MAX = 10;
+/** Links its work to all work that has several links. */
+export const MANY_LINKS = "*";
 
 /** "new" commits the transaction, and "all-new" also ends the questions about the listed commits. Any other value is the ID of a commit to reuse. */
 export type CommitAnswer = string;
@@ -80,7 +84,8 @@ export type CommitQuestion = {
 export function parseCommitHistoryRules(text: string): CommitHistoryRules {
   const rules = parseObject(text) as CommitHistoryRules;
   const periods = Array.isArray(rules.lost ?? []) ? (rules.lost ?? []) : [undefined];
-  const names = [rules.origin, rules.context, rules.cause ?? "", rules.stateOf ?? "", rules.object ?? ""];
+  const links: readonly unknown[] = Array.isArray(rules.links) ? rules.links : [];
+  const names = [rules.origin, rules.context, links[0], ...links];
   // The numbers become part of SQL statements.
   const numbers = [
     rules.timeline,

@@ -104,7 +104,7 @@ export function writeControlMessage(writer: ProtobufWriter, message: NonJournalM
     case MessageType.SetTags:
       return writeProtoPairs(writer, 1, Object.entries(message.tags));
     case MessageType.RunAck:
-      return writer.uint32(1, message.completionId);
+      return writeRunAck(writer, message);
     case MessageType.Start:
       return writeStart(writer, message);
     case MessageType.Suspension:
@@ -493,14 +493,22 @@ function readSuspendRequest(reader: ProtobufReader): SuspendRequestMessage {
   };
 }
 
+function writeRunAck(writer: ProtobufWriter, { completionId, links }: RunAckMessage): void {
+  writer.uint32(1, completionId);
+  if (links !== undefined) for (const link of links) writer.string(180, link);
+}
+
 function readRunAck(reader: ProtobufReader): RunAckMessage {
   let completionId = 0;
+  let links: string[] | undefined;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) completionId = reader.uint32();
+    else if (field === 180) (links ??= []).push(reader.string());
     else reader.skip();
   }
   requireCompletionId(completionId, "RunAck");
-  return { type: MessageType.RunAck, completionId };
+  const ack = { type: MessageType.RunAck, completionId };
+  return links === undefined ? ack : { ...ack, links };
 }
 
 function readRunAttemptFailed(reader: ProtobufReader): RunAttemptFailedMessage {

@@ -333,7 +333,12 @@ export type ProposeRunCompletionMessage = {
 };
 
 /** Confirms that a proposed result is durable. The proposing attempt receives this instead of the completion. */
-export type RunAckMessage = { readonly type: typeof MessageType.RunAck; readonly completionId: number };
+export type RunAckMessage = {
+  readonly type: typeof MessageType.RunAck;
+  readonly completionId: number;
+  /** Holdfast extension: present if `CommitHistoryRules.links` has changed. */
+  readonly links?: readonly string[];
+};
 
 /**
  * Reports that the function of a `Run` failed and that the SDK will retry it after `nextDelayMs`. This message is recorded

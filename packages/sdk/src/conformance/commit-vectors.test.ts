@@ -24,7 +24,7 @@ function emptyDatabase(dialect) {
 for (const dialect of ["postgres", "mysql"]) {
   test(`holdfast_history has the shared columns in ${dialect}`, async () => {
     const db = emptyDatabase(dialect);
-    await CommitHistoryTable.open(db, { key: "" }, { rules: { origin: "" }, time: 0 });
+    await CommitHistoryTable.open(db, { key: "" }, { rules: { origin: "" }, links: [], time: 0 });
     assert.equal(db.created(), vectors.schemas[dialect].history);
   });
 

@@ -13,7 +13,6 @@ import {
   MessageType,
   type NotificationResult,
   type OnFailureHeader,
-  readsState,
   type StartMessage,
 } from "@holdfast/protocol";
 
@@ -37,8 +36,8 @@ interface Progress {
 
 export class ReceivedValues {
   readonly rules: CommitHistoryRules;
-  /** The last object whose state the handler or its callers have read. */
-  stateOf: string | undefined;
+  /** The current value of `rules.links`. */
+  links: readonly string[];
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #progress: Progress;
@@ -56,7 +55,7 @@ export class ReceivedValues {
 
   constructor(rules: CommitHistoryRules, start: StartMessage, environment: Environment, progress: Progress) {
     this.rules = rules;
-    this.stateOf = rules.stateOf;
+    this.links = rules.links;
     this.#start = start;
     this.#environment = environment;
     this.#progress = progress;
@@ -81,6 +80,10 @@ export class ReceivedValues {
     if (header === undefined) return;
     const failed = JSON.parse(header[1]) as OnFailureHeader;
     this.#addValue(`failure for key ${JSON.stringify(failed.key)}`, comparableFailureText(failed.failure), 0);
+  }
+
+  updateLinks(links = this.links): void {
+    this.links = links;
   }
 
   ignore(operation: DurableOp): void {
@@ -130,7 +133,6 @@ export class ReceivedValues {
   /** Call for every command that a replay has matched, with the recorded one. */
   addCommand(command: Command): void {
     const { type } = command;
-    if (readsState(type)) this.stateOf = this.rules.object ?? this.stateOf;
     if (type === MessageType.Call || type === MessageType.OneWayCall || type === MessageType.EmitEvent)
       this.#starts += 1;
     else if (type === MessageType.GetEagerStateKeys)

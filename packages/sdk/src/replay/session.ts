@@ -373,6 +373,7 @@ export class HandlerSession implements SdkSessionPort {
   #enqueue(message: NotificationOrRunAck): void {
     this.#queue.push(message);
     if (message.type === MessageType.CallCompletion) this.#commands.pendingCalls -= 1;
+    else if (message.type === MessageType.RunAck) this.received?.updateLinks(message.links);
     else if (message.type === MessageType.Signal && isCancelNotification(message))
       this.cancellations.enqueue(message.reason);
   }

@@ -3,11 +3,19 @@
  * inserts a row under the ID of its ticket. The row commits with the transaction, so it stays true when a restore removes the result
  * from the journal. Statements have no parameters, so free text is sent in hexadecimal.
  */
-import { decodeBase64, encodeBase64, QUESTION_COMMITS_MAX, toHex, type LostPeriod } from "@holdfast/protocol";
+import {
+  decodeBase64,
+  encodeBase64,
+  MANY_LINKS,
+  QUESTION_COMMITS_MAX,
+  toHex,
+  type LostPeriod,
+} from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
 import { digestHex, digestOf } from "../replay/digest.ts";
 import type { ReceivedValues } from "../replay/received-values.ts";
+import { deleteByIdsSql } from "./commit-ticket-table.ts";
 import type { DatabaseAdapter } from "./database.ts";
 import { ExpiringTable } from "./expiring-table.ts";
 
@@ -16,12 +24,12 @@ const BINARY_TYPES = { postgres: "bytea", mysql: "mediumblob", sqlite: "text" } 
 const TABLE = new ExpiringTable("holdfast_history", (dialect) => {
   const [binary, text] = [BINARY_TYPES[dialect], dialect === "mysql" ? "longtext" : "text"];
   return (
-    "id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, cause varchar(32), state_of varchar(32), " +
+    "id varchar(36) PRIMARY KEY, origin varchar(32) NOT NULL, link varchar(32), " +
     "fingerprint varchar(32) NOT NULL, timeline bigint NOT NULL, " +
     "committed_ms bigint NOT NULL, expires_ms bigint NOT NULL, state varchar(10) NOT NULL, invocation_id varchar(40) NOT NULL, " +
     `step ${binary}, scope ${binary}, object_key ${binary}, evidence ${binary}, result ${text}, ` +
-    "UNIQUE (origin, timeline, committed_ms, id), UNIQUE (cause, timeline, committed_ms, id), " +
-    "UNIQUE (state_of, timeline, committed_ms, id), UNIQUE (fingerprint, id), UNIQUE (expires_ms, id)"
+    "UNIQUE (origin, timeline, committed_ms, id), UNIQUE (link, timeline, committed_ms, id), " +
+    "UNIQUE (fingerprint, timeline, committed_ms, id), UNIQUE (expires_ms, id)"
   );
 });
 
@@ -33,9 +41,10 @@ type SqlRow = Readonly<Record<string, string | null>>;
 
 /**
  * A "dismissed" row is a lost commit that an operator wants no more questions about. It can still be reused. A "moved" row has the
- * former ID of a reused commit, and the next ID in `invocation_id`.
+ * former ID of a reused commit, and the next ID in `invocation_id`. A commit's row has its first link. Each further one has a "link"
+ * row without an origin, with the fingerprint "link", and the commit's ID in `invocation_id`.
  */
-type RowState = "committed" | "dismissed" | "undone" | "moved";
+type RowState = "committed" | "dismissed" | "undone" | "moved" | "link";
 
 export type HistoryRow = {
   readonly id: string;
@@ -73,24 +82,18 @@ export class CommitHistoryTable {
   readonly name: string;
   /** The digest of the origin. */
   readonly origin: string;
-  /** The columns through which commits of other origins can be the same work, with their digests. */
-  readonly #links: ReadonlyArray<readonly [column: "cause" | "state_of", digest: string]>;
+  /** The digests of the links. */
+  readonly #links: readonly string[];
+  readonly #hasManyLinks: boolean;
   readonly #db: DatabaseAdapter<unknown>;
   readonly #writer: Writer;
   readonly #received: ReceivedValues;
 
   private constructor(name: string, db: DatabaseAdapter<unknown>, writer: Writer, received: ReceivedValues) {
     this.name = name;
-    // The outermost origin is its own cause, because its work can move into or out of a callee with a key.
-    const { origin, cause = origin } = received.rules;
-    this.origin = digestHex(digestOf(origin));
-    const links = [
-      ["cause", cause],
-      ["state_of", received.stateOf],
-    ] as const;
-    this.#links = links.flatMap(([column, link]) =>
-      link === undefined ? [] : [[column, digestHex(digestOf(link))] as const],
-    );
+    this.origin = digestOfName(received.rules.origin);
+    this.#links = received.links.map(digestOfName);
+    this.#hasManyLinks = received.links.includes(MANY_LINKS);
     this.#db = db;
     this.#writer = writer;
     this.#received = received;
@@ -110,14 +113,14 @@ export class CommitHistoryTable {
     const { scope = "", key } = this.#writer;
     const values = {
       ...this.#identity(id, fingerprint, "committed"),
-      ...Object.fromEntries(this.#links.map(([column, digest]) => [column, `'${digest}'`])),
+      link: `'${this.#links[0]}'`,
       step: this.#literal(step),
       scope: this.#literal(scope),
       object_key: this.#literal(key),
       evidence: this.#literal(evidence),
       result: `'${encodeBase64(result)}'`,
     };
-    await this.#db.query(this.#insertSql(values), tx);
+    await this.#db.query(this.#insertSql(values, ...this.#linkRows(id)), tx);
   }
 
   /** Inserts a row if that of the commit has expired. */
@@ -130,11 +133,15 @@ export class CommitHistoryTable {
 
   /**
    * Makes a lost commit that of the ticket `id` on the current timeline, so that no other transaction reuses it. The row keeps its
-   * origin, to which its result is bound.
+   * origin, to which its result is bound. Without `tx`, the next execution repeats this after a crash, and surplus links are harmless.
    */
   async adopt(lostId: string, id: string, fingerprint: string, tx?: unknown): Promise<void> {
+    const added = this.#linkRows(id);
+    // Another backup can have the former ticket in its journal.
+    if (lostId !== id) added.push({ ...this.#identity(lostId, "", "moved"), invocation_id: `'${id}'` });
     const changes = assignments({
       id: `'${id}'`,
+      link: `'${this.#links[0]}'`,
       fingerprint: `'${fingerprint}'`,
       ...this.#stamp("committed"),
     });
@@ -142,19 +149,16 @@ export class CommitHistoryTable {
       `UPDATE ${this.name} SET ${changes} WHERE id = '${lostId}' AND state <> 'undone'`,
       tx,
     );
-    if (lostId === id) return;
-    // Another backup can have the former ticket in its journal.
-    const moved = { ...this.#identity(lostId, "", "moved"), invocation_id: `'${id}'` };
-    await this.#db.query(this.#insertSql(moved), tx);
+    if (added.length > 0) await this.#db.query(this.#insertSql(...added), tx);
   }
 
-  /** The linked origins still ask about their own commits. */
+  /** The linked commits keep their origin and their other links, through which they can still cause a question. */
   async dismissLost(): Promise<void> {
     await this.#db.query(
       `UPDATE ${this.name} SET state = 'dismissed' WHERE ${this.#isLost("origin")} AND state = 'committed'`,
     );
-    for (const [column, digest] of this.#links)
-      await this.#db.query(`UPDATE ${this.name} SET ${column} = NULL WHERE ${this.#isLost(column, digest)}`);
+    await this.#db.query(`DELETE FROM ${this.name} WHERE ${this.#isLostAndLinked()} AND state = 'link'`);
+    await this.#db.query(`UPDATE ${this.name} SET link = NULL WHERE ${this.#isLostAndLinked()}`);
   }
 
   /** In a transaction, also locks the row. */
@@ -174,9 +178,13 @@ export class CommitHistoryTable {
   /** Returns a lost commit that has a result, and this fingerprint or ID. Only an ID, which an operator chooses, finds another origin's. */
   async findLost(column: "fingerprint" | "id", value: string): Promise<HistoryRow | undefined> {
     if (!/^[0-9a-f-]+$/.test(value)) return undefined;
-    const matches = `${column} = '${value}' AND state <> 'undone' AND result IS NOT NULL`;
-    const isLost = [this.#isLost("origin"), ...(column === "id" ? this.#isLostAndLinked() : [])].join(" OR ");
-    return (await this.#select(`(${isLost}) AND ${matches} LIMIT 1`))[0];
+    const isLinked = this.#isLostAndLinked();
+    const linked = ` OR ${isLinked} OR id IN (SELECT invocation_id FROM ${this.name} WHERE ${isLinked})`;
+    const isRelated = `(origin = '${this.origin}'${column === "id" ? linked : ""})`;
+    const hasResult = "state <> 'undone' AND result IS NOT NULL";
+    return (
+      await this.#select(`${this.#isLost(column, value)} AND ${isRelated} AND ${hasResult} LIMIT 1`)
+    )[0];
   }
 
   /**
@@ -184,36 +192,47 @@ export class CommitHistoryTable {
    * the origin, because the same work may have had another key, or another origin may have used the same state.
    */
   async listLost(known: KnownCommits): Promise<HistoryRow[]> {
-    const own = await this.#listUnknown(this.#isLost("origin"), known);
+    const own = await this.#listUnknown(`${this.#isLost("origin")} AND state = 'committed'`, known);
     if (own.length > QUESTION_COMMITS_MAX) return own;
-    const isOther = `(${this.#isLostAndLinked().join(" OR ")}) AND origin <> '${this.origin}'`;
+    const isOther = `${this.#isLostAndLinked()} AND origin <> '${this.origin}' AND state IN ('committed', 'link')`;
     const linked = await this.#listUnknown(isOther, { ids: known.ids, skipped: new Map() });
-    return [...own, ...linked];
+    return [...own, ...linked.filter(({ origin }) => origin !== this.origin)];
   }
 
-  async #listUnknown(isLost: string, { ids: known, skipped }: KnownCommits): Promise<HistoryRow[]> {
-    const isCandidate = `${isLost} AND state = 'committed'`;
-    const ids: string[] = [];
+  /** Deletes the links of commits that have been reused or undone, so that each is read only once. */
+  async #listUnknown(isCandidate: string, { ids: known, skipped }: KnownCommits): Promise<HistoryRow[]> {
+    const linkedId =
+      `SELECT target.id FROM ${this.name} target ` +
+      "WHERE target.id = candidate.invocation_id AND target.timeline = candidate.timeline AND target.state = 'committed'";
+    const columns = `id, committed_ms, CASE state WHEN 'link' THEN (${linkedId}) ELSE id END AS commit_id`;
+    const ids = new Set<string>();
     for (
       let after = skipped.get(this.#db) ?? "", isEnd = false;
-      !isEnd && ids.length <= QUESTION_COMMITS_MAX;
+      !isEnd && ids.size <= QUESTION_COMMITS_MAX;
     ) {
-      const page = await this.#db.query(
-        `SELECT id, committed_ms FROM ${this.name} WHERE ${isCandidate}${after} ${OLDEST_FIRST} LIMIT ${IDS_PER_PAGE}`,
-      );
-      for (const { id, committedAt } of page.map((row) => toHistoryRow(row as SqlRow))) {
+      const page = (await this.#db.query(
+        `SELECT ${columns} FROM ${this.name} candidate WHERE ${isCandidate}${after} ${OLDEST_FIRST} LIMIT ${IDS_PER_PAGE}`,
+      )) as readonly SqlRow[];
+      const outdated: string[] = [];
+      for (const row of page) {
+        const [{ id, committedAt }, commitId] = [toHistoryRow(row), row["commit_id"]];
         after = ` AND committed_ms >= ${committedAt} AND (committed_ms > ${committedAt} OR id > '${id}')`;
-        if (!known.has(id)) ids.push(id);
-        else if (ids.length === 0) skipped.set(this.#db, after);
+        if (typeof commitId !== "string") outdated.push(id);
+        else if (!known.has(commitId)) ids.add(requireRowId(commitId));
+        else if (ids.size === 0) skipped.set(this.#db, after);
       }
+      if (outdated.length > 0) await this.#db.query(deleteByIdsSql(this.#db, this.name, outdated));
       isEnd = page.length < IDS_PER_PAGE;
     }
-    const listed = `id IN ('${ids.slice(0, QUESTION_COMMITS_MAX + 1).join("', '")}')`;
-    return ids.length === 0 ? [] : await this.#select(`${listed} ${OLDEST_FIRST}`);
+    const listed = `id IN ('${[...ids].slice(0, QUESTION_COMMITS_MAX + 1).join("', '")}')`;
+    return ids.size === 0 ? [] : await this.#select(`${listed} ${OLDEST_FIRST}`);
   }
 
-  #isLostAndLinked(): string[] {
-    return this.#links.map(([column, digest]) => this.#isLost(column, digest));
+  #isLostAndLinked(): string {
+    const terms = this.#links.map((digest) => this.#isLost("link", digest));
+    if (this.#hasManyLinks) terms.push(this.#isLost("fingerprint", "link"));
+    else if (terms.length > 1) terms.push(this.#isLost("link", digestOfName(MANY_LINKS)));
+    return `(${terms.join(" OR ")})`;
   }
 
   /** Each term is one range of the index on the column, timeline and time. */
@@ -236,6 +255,15 @@ export class CommitHistoryTable {
     return rows.map((row) => toHistoryRow(row as SqlRow));
   }
 
+  #linkRows(commitId: string): Array<Record<string, string>> {
+    return this.#links.slice(1).map((digest) => ({
+      ...this.#identity(crypto.randomUUID(), "link", "link"),
+      origin: "''",
+      link: `'${digest}'`,
+      invocation_id: `'${commitId}'`,
+    }));
+  }
+
   #identity(id: string, fingerprint: string, state: RowState): Record<string, string> {
     return {
       id: `'${id}'`,
@@ -256,8 +284,11 @@ export class CommitHistoryTable {
     };
   }
 
-  #insertSql(values: Readonly<Record<string, string>>): string {
-    return `INSERT INTO ${this.name} (${Object.keys(values).join(", ")}) VALUES (${Object.values(values).join(", ")})`;
+  /** The first row must have every column that another row has. */
+  #insertSql(...rows: ReadonlyArray<Readonly<Record<string, string>>>): string {
+    const columns = Object.keys(rows[0] ?? {});
+    const tuples = rows.map((row) => `(${columns.map((column) => row[column] ?? "NULL").join(", ")})`);
+    return `INSERT INTO ${this.name} (${columns.join(", ")}) VALUES ${tuples.join(", ")}`;
   }
 
   #literal(text: string): string {
@@ -273,13 +304,19 @@ function assignments(values: Readonly<Record<string, string>>): string {
     .join(", ");
 }
 
+function digestOfName(name: string): string {
+  return digestHex(digestOf(name));
+}
+
+function requireRowId(id: string): string {
+  if (ROW_ID.test(id)) return id;
+  throw new UsageError('A row in holdfast_history has an invalid value in its "id" column.');
+}
+
 function toHistoryRow(row: SqlRow): HistoryRow {
-  const id = row["id"] ?? "";
-  if (!ROW_ID.test(id))
-    throw new UsageError('A row in holdfast_history has an invalid value in its "id" column.');
   const result = row["result"];
   return {
-    id,
+    id: requireRowId(row["id"] ?? ""),
     origin: row["origin"] ?? "",
     invocationId: row["invocation_id"] ?? "",
     timeline: Number(row["timeline"]),

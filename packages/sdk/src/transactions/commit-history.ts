@@ -1,7 +1,7 @@
 /**
  * Records one transaction in the commit history, and decides after a restore whether it has already been committed. A lost commit is
  * reused only if its fingerprint is equal, or if an operator says so. Without such a commit, the transaction is new work only if
- * no other lost commit of its origin, cause or object is unaccounted for, because any of them could be the same work under changed results.
+ * no other lost commit of its origin or links is unaccounted for, because any of them could be the same work under changed results.
  */
 import {
   COMMIT_ANSWER_ALL_NEW,

@@ -3,8 +3,8 @@ import { deleteByIdsSql, ignoreDeleteError } from "./commit-ticket-table.ts";
 import type { DatabaseAdapter } from "./database.ts";
 import { cachedDbDefaults, quoteSqlName } from "./db-session-settings.ts";
 
-/** A sweep deletes more rows than the transactions between two sweeps can insert. */
-const [USES_PER_SWEEP, ROWS_PER_SWEEP] = [100, 500];
+/** A sweep deletes more rows than the transactions between two sweeps can insert, which is one for each of their links. */
+const [USES_PER_SWEEP, ROWS_PER_SWEEP] = [40, 500];
 
 type Db = DatabaseAdapter<unknown>;
 

@@ -37,7 +37,7 @@ import { entryOf, pendingCommands } from "./journal.ts";
 import { completeCommand, cancel, complete } from "./lifecycle.ts";
 import { remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
-import { inheritedOrigin } from "./origins.ts";
+import { inheritedOrigin, link, linksOfResult } from "./origins.ts";
 import { sendRequest } from "./requests.ts";
 import { isStrict, schemaStamp, serviceOf, usesRestateSdk } from "./services.ts";
 import { hasSameFields } from "./struct-inputs.ts";
@@ -263,6 +263,7 @@ export function attach(
       { kind: "lookup", id, workflow, wantsNewest, originals },
     );
   const target = state.invocations.get((workflow && state.object(workflow).runId) ?? id);
+  link(state, caller, linksOfResult(target));
   if (target !== undefined && kind === "attach") waitForKnown(state, caller, completionId, target);
   else completeCommand(state, caller, completionId, outputOf(target));
 }
@@ -292,6 +293,7 @@ export function waitFor(
   target: ModelInvocation,
 ): void {
   caller.targets.set(completionId, target.id);
+  link(state, caller, linksOfResult(target));
   const kind = pendingCommands(caller).get(completionId)?.type === MessageType.Call ? "call" : "attach";
   if (target.result === undefined) target.waiters.push({ kind, id: caller.id, completionId });
   else completeCommand(state, caller, completionId, target.result);

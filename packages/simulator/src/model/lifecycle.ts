@@ -48,6 +48,7 @@ import { handlerBucketFor } from "./limit-rules.ts";
 import { isOverdue, joinInFlightQueue, joinQueue, leaveQueue, nextToStart } from "./limit-scheduling.ts";
 import { remoteOwnerOf, send } from "./links.ts";
 import { clampDueTime, findGroupMember, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { effectiveOrigin, link, linksOfResult, storedOrigin } from "./origins.ts";
 import { updateMembership } from "./replacements.ts";
 import { endRun } from "./schedule-state.ts";
 import {
@@ -276,13 +277,17 @@ function recordOutcome(
   resumeNextHeld(state, invocation);
   if (target.kind === "run") closePromises(state, invocation);
   state.addEffect(id, `completed ${resultText(result)}`);
+  const links = storedOrigin(state, effectiveOrigin(invocation)) && linksOfResult(invocation);
   for (const { kind, id: subject, completionId: number } of invocation.waiters.splice(0)) {
     const to = remoteOwnerOf(state, subject);
     const waiting = state.invocations.get(subject);
     if (to !== undefined)
-      send(state, to, { kind: "task", task: { kind, subject, source: id, number }, result });
+      send(state, to, { kind: "task", task: { kind, subject, source: id, number }, result, links });
     else if (number === HANDLER_WAIT) endHandlerWait(state, subject);
-    else if (waiting?.targets.get(number) === id) completeCommand(state, waiting, number, result, id);
+    else if (waiting?.targets.get(number) === id) {
+      link(state, waiting, links);
+      completeCommand(state, waiting, number, result, id);
+    }
   }
   endRun(state, invocation);
   retain(state, invocation);

@@ -49,8 +49,7 @@ export type ModelEntry = {
 export type ModelOrigin = {
   readonly id: string;
   readonly context: string;
-  readonly cause?: string;
-  readonly stateOf?: string;
+  readonly links?: readonly string[];
 };
 
 export type ModelInvocation = {

@@ -4,11 +4,14 @@
  * - A callee, a failure handler, a restart, and a subscriber of a handler's event without an ID inherit the origin.
  * - A call with an idempotency key and a workflow run are their own origins.
  * - A scheduled occurrence, an event with an ID, and all batches of one handler each have one origin.
- * - Work with its own key or event ID remembers the outermost origin of whatever started it.
- * - An object's handler that reads state remembers that object, and so does all work that it starts afterward.
+ * - Work is linked to its own origin, and has all links of whatever started it.
+ * - An object's handler that reads state is linked to that object. So is whoever receives a result of work with that link.
+ * - Work with more than ten links keeps only the first, and "*". That also passes with a result.
  *
  * Kafka records are not modeled.
  */
+
+import { hashText } from "@holdfast/engine";
 
 import type { ModelInvocation, ModelOrigin, ModelState } from "./model-state.ts";
 
@@ -20,18 +23,31 @@ export function namedOrigin(...parts: ReadonlyArray<string | number>): ModelOrig
   return { id: JSON.stringify(parts), context: "" };
 }
 
+function merged({ id, links = [id] }: ModelOrigin, added: readonly string[]): readonly string[] {
+  const all = [...links, ...added.filter((link) => !links.includes(link))];
+  return all.length > 10 || all.includes("*") ? [...links.slice(0, 1), "*"] : all;
+}
+
 export function withCause(own: ModelOrigin, starter: ModelOrigin | undefined): ModelOrigin {
-  const cause = starter?.cause ?? starter?.id;
-  const caused = cause === undefined || cause === own.id ? own : { ...own, cause };
-  return starter?.stateOf === undefined ? caused : { ...caused, stateOf: starter.stateOf };
+  return starter === undefined ? own : { ...own, links: merged(starter, [own.id]) };
+}
+
+export function link(state: ModelState, invocation: ModelInvocation, added: readonly string[] = []): void {
+  const origin = effectiveOrigin(invocation);
+  const links = merged(origin, added);
+  if (links.join() !== merged(origin, []).join())
+    invocation.origin = storedOrigin(state, { ...origin, links }) ?? invocation.origin;
 }
 
 export function noteStateRead(state: ModelState, invocation: ModelInvocation): void {
   const { kind, scope = "", service, key } = invocation.target;
   if (kind === "run" || kind === "plain") return;
-  const stateOf = namedOrigin("object", scope, service, key).id;
-  if (invocation.origin?.stateOf !== stateOf)
-    invocation.origin = storedOrigin(state, { ...effectiveOrigin(invocation), stateOf }) ?? invocation.origin;
+  link(state, invocation, [`state ${hashText(JSON.stringify([scope, service, key]))}`]);
+}
+
+export function linksOfResult(callee: ModelInvocation | undefined): readonly string[] | undefined {
+  const links = callee?.origin?.links?.filter((each) => /^(?:\*|state )/.test(each)) ?? [];
+  return callee?.result === undefined || links.length === 0 ? undefined : links;
 }
 
 export function effectiveOrigin({ id, target, origin, idempotencyKey }: ModelInvocation): ModelOrigin {

@@ -73,7 +73,7 @@ export function applyMessage(state: ModelState, from: number, message: ModelMess
  */
 function applyTask(state: ModelState, message: MessageOf<"task">): void {
   const { task, result } = message;
-  if (result !== undefined) return applyResult(state, task, result);
+  if (result !== undefined) return applyResult(state, task, result, message.links);
   const waiters = state.invocations.get(task.subject)?.waiters ?? [];
   if (task.kind === "leave") {
     const index = waiters.findIndex(

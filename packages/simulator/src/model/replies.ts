@@ -14,6 +14,7 @@ import { entryOf } from "./journal.ts";
 import { cancel } from "./lifecycle.ts";
 import { send } from "./links.ts";
 import type { ModelState } from "./model-state.ts";
+import { linksOfResult } from "./origins.ts";
 import type { MessageOf } from "./partition-state.ts";
 import { schemaStamp } from "./services.ts";
 import { existing, inputOf, submit } from "./submit.ts";
@@ -48,6 +49,7 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
     id: callee.id,
     alias: callee.id === id ? undefined : id,
     result,
+    links: linksOfResult(callee),
   });
   if (requester.resultId === undefined || result !== undefined) return;
   callee.waiters.push({ kind: "call", id: requester.id, completionId: requester.resultId });
@@ -66,7 +68,7 @@ export function serveLookup(state: ModelState, from: number, message: MessageOf<
   const wanted = workflow === undefined ? addressed : state.object(workflow).runId;
   const target = state.invocations.get(wanted ?? "");
   const id = target?.id ?? message.id;
-  const reply = { kind: "reply", requester, id } as const;
+  const reply = { kind: "reply", requester, id, links: linksOfResult(target) } as const;
   state.affected.add(id);
   if (requester.kind === "reschedule") {
     send(state, from, { ...reply, result: rescheduleResult(state, id, startAt) });

@@ -15,6 +15,7 @@ import { entryOf, pendingCommands } from "./journal.ts";
 import { completeCommand } from "./lifecycle.ts";
 import { requestOf, send } from "./links.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
+import { link } from "./origins.ts";
 import type { MessageOf, Requester } from "./partition-state.ts";
 import { forward, forwardStopsOf, type Task } from "./tasks.ts";
 
@@ -34,7 +35,10 @@ export function sendRequest(
   if (command.resultId !== undefined) setCallDeadline(state, sender, command.resultId);
 }
 
-export function applyReply(state: ModelState, { requester, id, alias, result }: MessageOf<"reply">): void {
+export function applyReply(
+  state: ModelState,
+  { requester, id, alias, result, links }: MessageOf<"reply">,
+): void {
   const { kind, completionId, resultId = completionId } = requester;
   if (completionId === HANDLER_WAIT) {
     if (result !== undefined) endHandlerWait(state, requester.id);
@@ -46,6 +50,7 @@ export function applyReply(state: ModelState, { requester, id, alias, result }: 
     recordCallee(state, sender, completionId, id);
   if (kind === "send") return;
   if (sender !== undefined && sender.status !== "completed") {
+    link(state, sender, links);
     if (result === undefined) sender.targets.set(resultId, id);
     else completeCommand(state, sender, resultId, result);
   } else if (result === undefined) {
@@ -75,10 +80,13 @@ export function applyResult(
   state: ModelState,
   { kind, subject, source, number }: Task,
   result: Result,
+  links: readonly string[] | undefined,
 ): void {
   if (number === HANDLER_WAIT) return endHandlerWait(state, subject);
   const waiter = state.invocations.get(subject);
   if (waiter?.targets.get(number) !== source || requestOf(waiter, number) !== undefined) return;
   const isCall = pendingCommands(waiter).get(number)?.type === MessageType.Call;
-  if (isCall === (kind === "call")) completeCommand(state, waiter, number, result, source);
+  if (isCall !== (kind === "call")) return;
+  link(state, waiter, links);
+  completeCommand(state, waiter, number, result, source);
 }

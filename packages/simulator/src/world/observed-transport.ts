@@ -81,9 +81,9 @@ export class ObservedTransport implements DeploymentLink {
         this.#emit({ kind: "delivered", ...of, entry });
         session.deliver(entry);
       },
-      ackRun: (completionId, entry) => {
+      ackRun: (completionId, entry, links) => {
         this.#emit({ kind: "run-acked", ...of, completionId });
-        session.ackRun(completionId, entry);
+        session.ackRun(completionId, entry, links);
       },
       requestSuspend: (drains) => session.requestSuspend(drains),
       suspendEarly: (kind) => session.suspendEarly?.(kind),

@@ -15,8 +15,14 @@ import (
 	"holdfast/ingress"
 )
 
-func TestMySQLRestore(t *testing.T)    { runScenarios(t, hfsql.MySQL) }
-func TestPostgresRestore(t *testing.T) { runScenarios(t, hfsql.Postgres) }
+func TestMySQLRestore(t *testing.T)    { runScenarios(t, hfsql.MySQL, restoreScenarios) }
+func TestPostgresRestore(t *testing.T) { runScenarios(t, hfsql.Postgres, restoreScenarios) }
+
+// Work with many links would ask about the commits of other scenarios, so it runs alone.
+var manyLinks = map[string]func(*scenario){"many links": restoreReturnedState(12, 1, 12)}
+
+func TestMySQLRestoreWithManyLinks(t *testing.T)    { runScenarios(t, hfsql.MySQL, manyLinks) }
+func TestPostgresRestoreWithManyLinks(t *testing.T) { runScenarios(t, hfsql.Postgres, manyLinks) }
 
 // A job selects a function of a scenario.
 type job struct {
@@ -67,7 +73,7 @@ type scenario struct {
 	payers                 sync.Map // has the ID of each invocation that has called pay
 }
 
-func runScenarios(t *testing.T, dialect hfsql.Dialect) {
+func runScenarios(t *testing.T, dialect hfsql.Dialect, tests map[string]func(*scenario)) {
 	f, outboxURL := newFixture(t, dialect)
 	variables := []string{"HOLDFAST_OUTBOX_URL=" + outboxURL, "HOLDFAST_BACKUP_RESTORE_WINDOW=8d"}
 	stop := f.startServer(t, t.TempDir(), variables...)
@@ -82,9 +88,9 @@ func runScenarios(t *testing.T, dialect hfsql.Dialect) {
 	backedUp := make(chan struct{})
 	variants := map[string]*services{"plain": f.serveJobs(t, "plain", nil), "encrypted": f.serveJobs(t, "encrypted", keys)}
 	for variant, services := range variants {
-		for name, test := range restoreScenarios {
-			if variant == "encrypted" && name == "long journal" {
-				continue // It is slow, and encryption changes nothing in it.
+		for name, test := range tests {
+			if variant == "encrypted" && (name == "long journal" || name == "many links") {
+				continue // The first is slow, the second must run alone, and encryption changes nothing in them.
 			}
 			s := &scenario{
 				fixture: f, services: services, backedUp: backedUp, restores: &restores,

@@ -25,6 +25,7 @@ var restoreScenarios = map[string]func(*scenario){
 	"out of a workflow":         func(s *scenario) { restoreOtherPath(s, true) },
 	"own and linked commits":    restoreOwnAndLinked,
 	"reverted state":            restoreRevertedState,
+	"returned state":            restoreReturnedState(2, 1, 2),
 	"long journal":              restoreLongJournal,
 	"equal call":                restoreEqualCall,
 	"random value":              restoreRandomValue,
@@ -275,6 +276,32 @@ func restoreRevertedState(s *scenario) {
 	s.answer(payer, question.Lost[0].ID)
 	s.wantResult(id, 1)
 	s.wantLedger(100)
+}
+
+// A request pays what its callees have read from the state of several accounts. After each restore, another request
+// reads the given number of accounts, and always the first.
+func restoreReturnedState(lostAccounts int64, newAccounts ...int64) func(*scenario) {
+	return func(s *scenario) {
+		owed := hf.NewState[int64]("owed")
+		read := s.define("read", func(ctx hf.Context, _ int64) ([]int64, error) { return []int64{must(owed.Get(ctx))}, nil })
+		payOut := s.define("pay out", func(ctx hf.Context, accounts int64) ([]int64, error) {
+			for i := range accounts {
+				must(s.account.Call(ctx, fmt.Sprint(s.t.Name(), i), read(0)))
+			}
+			return s.pay(ctx, 100)
+		})
+		s.backUp()
+		s.succeed(s.send(payOut(lostAccounts)))
+		for _, accounts := range newAccounts {
+			s.payers.Clear()
+			s.restore()
+			id := s.send(payOut(accounts))
+			payer, question := s.nextQuestion()
+			s.answer(payer, question.Lost[0].ID)
+			s.wantResult(id, 1)
+		}
+		s.wantLedger(100)
+	}
 }
 
 // readRestores is a step whose result differs after a restore.

@@ -13,12 +13,12 @@ import (
 // A History describes a transaction for its row in the commit history.
 type History struct {
 	*wire.CommitHistoryRules
-	ReceivedAt  time.Time // when the rules arrived
-	Fingerprint string
-	Step        string // "service/handler/step"
-	Evidence    string // the input and the last results, for an operator
-	ReadObject  string // the last object whose state the handler or its callers have read, or ""
-	Known       *KnownCommits
+	ReceivedAt   time.Time // when the rules arrived
+	Fingerprint  string
+	Step         string   // "service/handler/step"
+	Evidence     string   // the input and the last results, for an operator
+	CurrentLinks []string // Links, with the changes since the rules arrived
+	Known        *KnownCommits
 }
 
 // KnownCommits are those in an attempt's journal. They are accounted for, although those of the last minutes before a

@@ -7,13 +7,11 @@ import (
 
 // CommitHistoryRules is the JSON of [Start.CommitHistory]. Times are the server's, in milliseconds since the Unix epoch.
 type CommitHistoryRules struct {
-	Origin   string // the request, row or event that caused the invocation
-	Cause    string // if a handler has started Origin under a key or an event ID, the outermost origin of that handler
-	StateOf  string // the last object whose state the invocation or its callers had read before this attempt
-	Object   string // replaces StateOf once the handler has read state
-	Context  string // the fingerprint of the command that started it
-	Timeline int64  // 0 until the first restore
-	Time     int64  // when the attempt was sent
+	Origin   string   // the request, row or event that caused the invocation
+	Links    []string // the origins and objects through which other work can reach the same commits, outermost origin first
+	Context  string   // the fingerprint of the command that started it
+	Timeline int64    // 0 until the first restore
+	Time     int64    // when the attempt was sent
 	WindowMs int64
 	// Lost lists the earlier timelines, oldest first. One that is neither listed nor current is lost entirely. It is
 	// not nil for one window after an activation, and later if the invocation has asked a question. No row may then expire.
@@ -23,6 +21,9 @@ type CommitHistoryRules struct {
 	// Unanswered is the fingerprint of a transaction whose question is open, although its lost commits may have expired.
 	Unanswered string
 }
+
+// ManyLinks replaces all but the first link of work that has too many. It links that work to all work with several links.
+const ManyLinks = "*"
 
 // A LostPeriod covers the commits on Timeline since From, and those of the invocation itself since OwnFrom.
 type LostPeriod struct{ Timeline, From, OwnFrom int64 }
@@ -36,7 +37,7 @@ const (
 // ParseCommitHistoryRules parses [Start.CommitHistory].
 func ParseCommitHistoryRules(text string) (*CommitHistoryRules, error) {
 	rules := new(CommitHistoryRules)
-	if err := json.Unmarshal([]byte(text), rules); err != nil || rules.Origin == "" || rules.WindowMs <= 0 {
+	if err := json.Unmarshal([]byte(text), rules); err != nil || rules.Origin == "" || len(rules.Links) == 0 || rules.WindowMs <= 0 {
 		return nil, errorf(ReasonValueInvalid, "the commit history rules of the Start message cannot be read")
 	}
 	return rules, nil

@@ -307,9 +307,13 @@ func (m *AtWork) fields(c *codec) {
 	c.uint32(3, &m.MaxSessions)
 }
 
+func (m *RunAck) fields(c *codec) {
+	c.uint32(1, &m.CompletionID)
+	c.strings(180, &m.Links)
+}
+
 func (*End) fields(*codec)              {}
 func (*AwaitingRequest) fields(*codec)  {}
-func (m *RunAck) fields(c *codec)       { c.uint32(1, &m.CompletionID) }
 func (m *StepStopped) fields(c *codec)  { c.uint32(1, &m.CompletionID) }
 func (m *SetTags) fields(c *codec)      { c.pairs(1, &m.Tags) }
 func (m *CloseSession) fields(c *codec) { c.text(1, &m.Reason) }

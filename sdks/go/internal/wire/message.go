@@ -149,7 +149,10 @@ type ProposeRunCompletion struct {
 }
 
 // RunAck confirms that a proposed result is durable. The proposing attempt receives it instead of a completion.
-type RunAck struct{ CompletionID uint32 }
+type RunAck struct {
+	CompletionID uint32
+	Links        []string // replaces [CommitHistoryRules.Links], unless it is empty
+}
 
 // RunAttemptFailed reports a failed execution of a step that the SDK retries within the attempt.
 type RunAttemptFailed struct {

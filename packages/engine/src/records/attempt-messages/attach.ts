@@ -13,6 +13,7 @@ import type { Invocation } from "../../rows.ts";
 import { restartAncestors } from "../../rules/calls/duplicate-call-conflicts.ts";
 import { addCallWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
+import { addLinks, resultLinks } from "../../rules/core/origins.ts";
 import { failureOfCode } from "../../rules/core/rejections.ts";
 import { latestWorkflowRun } from "../../rules/journal/durable-promises.ts";
 import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
@@ -101,6 +102,7 @@ export function applyAttachCommand(
   const target = context.tables.invocations.get(id);
   if (target === undefined || target.result !== undefined) {
     markAttachedSend(context.tables, target, row.id);
+    addLinks(context.tables, row, resultLinks(target));
     completeCommandNow(attempt, command, invocationOutputResult(target));
     return undefined;
   }
@@ -124,7 +126,8 @@ export function applyGetOutputCommand(
   const id = resolveTargetId(attempt, command.target);
   appendCommandToJournal(attempt);
   if (forward(attempt, "output", command, id)) return undefined;
-  const result = invocationOutputResult(context.tables.invocations.get(id));
-  completeCommandNow(attempt, command, result);
+  const target = context.tables.invocations.get(id);
+  addLinks(context.tables, row, resultLinks(target));
+  completeCommandNow(attempt, command, invocationOutputResult(target));
   return undefined;
 }

@@ -21,7 +21,7 @@ import { findCallConflict, restartAncestors } from "../../rules/calls/duplicate-
 import { addCallWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { cachedInputDigest, setInputDigest } from "../../rules/core/input-digest.ts";
-import { childOrigin, withOrigin } from "../../rules/core/origins.ts";
+import { addLinks, childOrigin, resultLinks, withOrigin } from "../../rules/core/origins.ts";
 import { failureOfCode } from "../../rules/core/rejections.ts";
 import { keyTooLongText } from "../../rules/core/versioned-error-texts.ts";
 import { rejectSplitCallGroup } from "../../rules/dispatch/call-partitioning.ts";
@@ -68,6 +68,7 @@ function completeInheritedCall(
   if (stored === undefined && joinCrossPartitionCallee(context, row, completionId, id)) return;
   const callee = stored === undefined ? context.tables.invocations.get(id) : undefined;
   const result = callee === undefined ? toResult(stored ?? { failure: CALLEE_REMOVED }) : callee.result;
+  addLinks(context.tables, row, resultLinks(callee));
   if (result !== undefined)
     return completeCommand(context, row, MessageType.CallCompletion, completionId, result);
   addOpenOperation(row, completionId, { kind: "call", detail: id, since: context.at, timer: "" });
@@ -309,6 +310,7 @@ export function waitForCallee(
   callee: Readonly<Invocation>,
 ): void {
   if (callee.result !== undefined) {
+    addLinks(context.tables, row, resultLinks(callee));
     completeCommand(context, row, MessageType.CallCompletion, completionId, callee.result);
     return;
   }

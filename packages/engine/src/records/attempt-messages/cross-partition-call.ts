@@ -15,6 +15,7 @@ import type {
 import type { Invocation, InvocationExtras } from "../../rows.ts";
 import { removeOpenOperation } from "../../rules/calls/deadlines.ts";
 import type { ApplyContext } from "../../rules/core/apply-context.ts";
+import { addLinks } from "../../rules/core/origins.ts";
 import { appendNotification, completeCommand } from "../../rules/journal/journal.ts";
 import { recordLateRemoteReply } from "../../rules/journal/late-partition-replies.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
@@ -67,7 +68,7 @@ export function joinCrossPartitionCallee(
 
 export function applyPartitionReply(
   context: ApplyContext,
-  { requester, id, alias, result }: PartitionReplyMessage,
+  { requester, id, alias, result, links }: PartitionReplyMessage,
 ): void {
   // A pending stop names the alias, so a removal of the waiter that names the ID would not know that it must wait.
   if (alias !== undefined) forwardRemoteCancelsAndKills(context, alias);
@@ -83,6 +84,7 @@ export function applyPartitionReply(
     if (result === undefined)
       return confirm(context.tables.invocations.edit(requester.id), resultId, kind, id);
     const row = takeOperation(context, requester.id, resultId);
+    addLinks(context.tables, row, links);
     completeCommand(context, row, RESULT_TYPES[kind], resultId, result);
   } else if (result === undefined)
     sendTaskToOwner(context, { kind: "leave", subject: id, source: requester.id, number: resultId }, {});

@@ -6,7 +6,7 @@ import { encodeMessage, MessageType } from "@holdfast/protocol";
 import { sessionMessage } from "../../testing/attempt.ts";
 import { bytesOf, object, service, workflow } from "../../testing/manifest-builders.ts";
 import { Partitions } from "../../testing/partitions.ts";
-import { originOf } from "./origins.ts";
+import { linksOf, originOf } from "./origins.ts";
 
 const WINDOW = { restoreWindowMs: 86_400_000 };
 const SUBSCRIBERS = [
@@ -28,6 +28,7 @@ const SERVICES = [
 ];
 const named = (...parts) => ({ id: JSON.stringify(parts), context: "" });
 const own = (id) => ({ id, context: "" });
+const READ = { type: MessageType.GetEagerStateKeys, keys: [] };
 
 /** `root` runs in partition 0, and `key` belongs to `partition`. */
 function prepare(partition, settings = WINDOW) {
@@ -100,10 +101,11 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
     it("is the callee itself if it has an idempotency key", () => {
       const { key, root, call } = prepare(partition);
       const keyed = call(root, `cart/${key}/add`, { idempotencyKey: "k", meta: { fingerprint: "a" } });
-      assert.deepEqual(originOf(keyed), { ...own(keyed.id), cause: root });
+      assert.deepEqual(originOf(keyed), { ...own(keyed.id), links: [root, keyed.id] });
       const nested = call(keyed.id, "shop/buy", { meta: { fingerprint: "b" } });
-      assert.deepEqual(originOf(nested), { id: keyed.id, context: "b", cause: root });
-      assert.equal(originOf(call(keyed.id, `order/${key}/run`)).cause, root, "the outermost origin");
+      assert.deepEqual(originOf(nested), { id: keyed.id, context: "b", links: [root, keyed.id] });
+      const run = originOf(call(keyed.id, `order/${key}/run`));
+      assert.deepEqual(run.links, [root, keyed.id, run.id]);
     });
 
     it("is a workflow's key, regardless of the caller", () => {
@@ -111,17 +113,69 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       const expected = named("workflow", "", "order", called.key);
       const run = called.call(called.root, `order/${called.key}/run`, { meta: { fingerprint: "a" } });
       const other = requested.created(() => requested.all.invoke(`order/${called.key}/run`));
-      assert.deepEqual([originOf(run), originOf(other)], [{ ...expected, cause: called.root }, expected]);
+      assert.deepEqual(
+        [originOf(run), originOf(other)],
+        [{ ...expected, links: [called.root, expected.id] }, expected],
+      );
       assert.equal(originOf(called.call(run.id, "shop/buy")).id, expected.id);
     });
 
-    it("names the object whose state an invocation or its caller has read", () => {
+    it("is linked to an object whose state an invocation or its caller has read", () => {
       const { all, key, root, call, send } = prepare(partition);
       const { id } = call(root, `cart/${key}/add`);
-      assert.equal(originOf(call(id, "shop/buy")).stateOf, undefined);
-      send(id, { type: MessageType.GetEagerStateKeys, keys: [] }, []);
-      const readers = [all.row(id), call(id, "shop/buy"), call(id, `order/${key}/run`)];
-      for (const row of readers) assert.equal(originOf(row).stateOf, named("object", "", "cart", key).id);
+      assert.deepEqual(linksOf(originOf(call(id, "shop/buy"))), [root]);
+      send(id, READ, []);
+      const { links } = originOf(all.row(id));
+      assert.equal(links.length, 2);
+      assert.deepEqual(originOf(call(id, "shop/buy")).links, links);
+      const run = originOf(call(id, `order/${key}/run`));
+      assert.deepEqual(run.links, [...links, run.id]);
+    });
+
+    it("takes the links to state from a result, at any depth, and whenever it is requested", () => {
+      const { all, key, root, call, send } = prepare(partition);
+      const keyed = [`cart/${key}/add`, { idempotencyKey: "k" }];
+      const outer = call(root, ...keyed);
+      const reader = call(outer.id, `cart/${all.keyIn(0, "reader")}/add`);
+      send(reader.id, READ, []);
+      const state = originOf(all.row(reader.id)).links.at(-1);
+      const requests = [
+        (id) => all.attempt(id).call(...keyed),
+        (id) => all.attempt(id).attach(outer.id),
+        (id) => all.attempt(id).output(outer.id),
+      ];
+      const requestAll = (list) =>
+        list.map((request) => {
+          const id = all.invoke("shop/buy");
+          request(id);
+          all.settle();
+          return id;
+        });
+      const early = [root, ...requestAll(requests.slice(0, 2))];
+      assert.deepEqual(linksOf(originOf(all.row(root))), [root]);
+      for (const { id } of [reader, outer]) {
+        all.attempt(id).return("100");
+        all.settle();
+      }
+      const late = requestAll(requests);
+      all.recover();
+      for (const id of [...early, ...late]) assert.deepEqual(originOf(all.row(id)).links, [id, state]);
+    });
+
+    it("replaces too many links, also in the receiver of its result", () => {
+      const { all, key, root, call, send } = prepare(partition);
+      const run = call(root, `order/${key}/run`);
+      const counts = Array.from({ length: 10 }, (_, index) => {
+        const { id } = call(run.id, `cart/${all.keyIn(partition, `cart ${index}`)}/add`);
+        send(id, READ, []);
+        all.attempt(id).return("1");
+        all.settle();
+        return originOf(all.row(run.id)).links.length;
+      });
+      assert.deepEqual(counts, [3, 4, 5, 6, 7, 8, 9, 10, 2, 2]);
+      all.attempt(run.id).return("10");
+      all.settle();
+      for (const id of [run.id, root]) assert.deepEqual(originOf(all.row(id)).links, [root, "*"]);
     });
 
     it("stays the same in every restart", () => {
@@ -160,7 +214,8 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       assert.deepEqual(originOf(anonymous), own(anonymous.id), "a restore repeats the default IDs");
       const sender = call(root, `cart/${all.keyIn(partition, "sender")}/add`).id;
       const withId = created(() => emit(sender, { id: "e2", fingerprint: "a" }));
-      assert.deepEqual(originOf(withId), { ...named("event", "", "paid", key, "e2"), cause: root });
+      const expected = named("event", "", "paid", key, "e2");
+      assert.deepEqual(originOf(withId), { ...expected, links: [root, expected.id] });
       assert.deepEqual(originOf(created(() => emit(sender, { fingerprint: "b" }))), {
         id: root,
         context: "b",

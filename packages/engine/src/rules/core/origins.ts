@@ -1,11 +1,20 @@
 /**
  * An origin names the cause of an invocation in a way that is the same if the invocation is created again after a restore. The SDKs
  * store it with each commit. A call with an idempotency key, a workflow run and an event with an ID are their own origins, regardless
- * of the caller. A handler can choose another key after a restore, so such an origin also names its cause.
+ * of the caller.
+ *
+ * A restore can also lead work of another origin to a lost commit, because a handler can choose another key, and because state is
+ * reverted. Work therefore has links: to each origin in the chain that started it, and to each object whose state it may have
+ * received. All links pass to the work that it starts. Those to state also pass back with its result.
  */
-import type { HandlerTarget, Invocation, InvocationExtras, InvocationOrigin } from "../../rows.ts";
+import { MANY_LINKS, LINKS_MAX } from "@holdfast/protocol";
+
+import { hashText } from "../../hash.ts";
+import type { Invocation, InvocationExtras, InvocationOrigin } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras } from "./apply-context.ts";
+
+const STATE_LINK = "state ";
 
 /** Returns 0 if restores are not protected. */
 export function activeRestoreWindowMs(tables: Tables): number {
@@ -28,23 +37,45 @@ export function rootOrigin(...parts: ReadonlyArray<string | number>): Invocation
   return { id: JSON.stringify(parts), context: "" };
 }
 
-/** Returns `own`, with the outermost origin and the object of the work that started it. */
+/** The first link is the outermost origin. */
+export function linksOf({ id, links }: InvocationOrigin): readonly string[] {
+  return links ?? [id];
+}
+
+/** Returns `known` itself if nothing is added. */
+function joinLinks(known: readonly string[], added: readonly string[]): readonly string[] {
+  if (known.includes(MANY_LINKS) || added.every((link) => known.includes(link))) return known;
+  const all = [...new Set([...known, ...added])];
+  return all.length > LINKS_MAX || all.includes(MANY_LINKS) ? [...known.slice(0, 1), MANY_LINKS] : all;
+}
+
+/** Returns `own`, with the links of the work that started it. */
 export function causedBy(starter: InvocationOrigin | undefined, own: InvocationOrigin): InvocationOrigin {
-  if (starter === undefined) return own;
-  const { cause = starter.id, stateOf } = starter;
-  return { ...own, ...(cause !== own.id && { cause }), ...(stateOf !== undefined && { stateOf }) };
+  return starter === undefined ? own : { ...own, links: joinLinks(linksOf(starter), [own.id]) };
 }
 
-/** Names the object whose state the invocation can read. A workflow's run reads only what it has written itself. */
-export function stateOwnerOf({ kind, scope = "", service, key }: HandlerTarget): string | undefined {
-  return kind === "exclusive" || kind === "shared" ? rootOrigin("object", scope, service, key).id : undefined;
+export function addLinks(tables: Tables, row: Invocation, added: readonly string[] | undefined): void {
+  if (added === undefined || activeRestoreWindowMs(tables) === 0) return;
+  const origin = originOf(row);
+  const known = linksOf(origin);
+  const links = joinLinks(known, added);
+  if (links !== known) setExtras(row, { origin: { ...origin, links } });
 }
 
-/** A restore reverts state, so work of any origin can find a value that a lost commit has already used. */
+/** A workflow's run reads only what it has written itself. The link is a hash, so that no other row retains an erased key. */
 export function recordStateRead(tables: Tables, row: Invocation): void {
-  const stateOf = activeRestoreWindowMs(tables) === 0 ? undefined : stateOwnerOf(row.target);
-  if (stateOf !== row.extras?.origin?.stateOf && stateOf !== undefined)
-    setExtras(row, { origin: { ...originOf(row), stateOf } });
+  const { kind, scope = "", service, key } = row.target;
+  if (activeRestoreWindowMs(tables) === 0 || (kind !== "exclusive" && kind !== "shared")) return;
+  addLinks(tables, row, [STATE_LINK + hashText(JSON.stringify([scope, service, key]))]);
+}
+
+/** Returns the links that pass to the receiver of an invocation's result, if there are any. */
+export function resultLinks(row: Readonly<Invocation> | undefined): readonly string[] | undefined {
+  if (row?.result === undefined) return undefined;
+  const links = row.extras?.origin?.links?.filter(
+    (link) => link === MANY_LINKS || link.startsWith(STATE_LINK),
+  );
+  return links?.length === 0 ? undefined : links;
 }
 
 /** Returns the origin of work that `parent` starts. `context` is the fingerprint of the command. */

@@ -17,6 +17,7 @@ import type { Tables } from "../../tables/tables.ts";
 import { clearCalleeWaitState, countAwaitedCalleeEnd } from "../calls/callee-wait-state.ts";
 import { removeOpenOperation } from "../calls/deadlines.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
+import { addLinks } from "../core/origins.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
 
 /** Approximate size of an entry without its body, in bytes. */
@@ -119,7 +120,12 @@ export type AwaitedOperation = {
 export function completeAwaitedOperation(
   context: ApplyContext,
   awaited: AwaitedOperation,
-  completion: { readonly type: CompletionType; readonly result: Result; readonly cause: string },
+  completion: {
+    readonly type: CompletionType;
+    readonly result: Result;
+    readonly cause: string;
+    readonly links?: readonly string[] | undefined;
+  },
 ): void {
   const { id, completionId } = awaited;
   const operation = context.tables.invocations.get(id)?.open.get(completionId);
@@ -127,7 +133,8 @@ export function completeAwaitedOperation(
   const source = operation.kind === "sleep" ? operation.timer : operation.detail;
   if (source !== awaited.source) return;
   const row = context.tables.invocations.edit(id);
-  const { type, result, cause } = completion;
+  const { type, result, cause, links } = completion;
+  addLinks(context.tables, row, links);
   removeOpenOperation(context, row, completionId);
   appendNotification(context, row, { type, completionId, result }, cause);
 }

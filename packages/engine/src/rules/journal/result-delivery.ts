@@ -5,6 +5,7 @@ import { assert, must } from "../../assert.ts";
 import type { Task } from "../../deferred-task-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, isResultDeliveryTask } from "../core/deferred-tasks.ts";
+import { activeRestoreWindowMs, resultLinks } from "../core/origins.ts";
 import { spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { endFailureHandlerWait, FAILURE_HANDLER_WAIT_ID } from "../dispatch/held-restarts.ts";
 import { sendTaskToOwner } from "../partitions/remote-tasks.ts";
@@ -34,16 +35,23 @@ export function sendResultToWaiters(
   }
 }
 
-export function deliverResult(context: ApplyContext, task: Task, result: Result): void {
+export function deliverResult(
+  context: ApplyContext,
+  task: Task,
+  result: Result,
+  remoteLinks?: readonly string[],
+): void {
   const { kind, subject, source, number } = task;
   assert(kind === "call" || kind === "attach" || kind === "promise", "the task is not a delivery");
   if (result.kind === "value") chargeCopyCost(context, result.value);
-  if (sendTaskToOwner(context, task, { result })) return;
+  const isLinked = kind !== "promise" && activeRestoreWindowMs(context.tables) > 0;
+  const links = remoteLinks ?? (isLinked ? resultLinks(context.tables.invocations.get(source)) : undefined);
+  if (sendTaskToOwner(context, task, { result, links })) return;
   if (number === FAILURE_HANDLER_WAIT_ID) return endFailureHandlerWait(context, subject);
   completeAwaitedOperation(
     context,
     { id: subject, completionId: number, kind, source },
-    { type: COMPLETION_TYPES[kind], result, cause: kind === "promise" ? `promise ${source}` : source },
+    { type: COMPLETION_TYPES[kind], result, links, cause: kind === "promise" ? `promise ${source}` : source },
   );
 }
 

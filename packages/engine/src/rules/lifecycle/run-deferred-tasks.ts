@@ -49,7 +49,12 @@ export function runDeferredTask(
     case "call":
     case "attach":
     case "promise":
-      return deliverResult(context, task, must(taskContext.result, "result of a delivery"));
+      return deliverResult(
+        context,
+        task,
+        must(taskContext.result, "result of a delivery"),
+        taskContext.links,
+      );
     case "leave":
       return runWaiterRemoval(context.tables, task);
     case "clear-timer":

@@ -17,12 +17,12 @@ import { sendToPartition } from "./partition-outbox.ts";
 export function sendTaskToOwner(
   context: ApplyContext,
   task: Task,
-  { by, reason, result }: ImmediateTaskContext,
+  { by, reason, result, links }: ImmediateTaskContext,
 ): boolean {
   const owner = context.tables.partitions.remoteOwnerOf(task.subject);
   if (owner === undefined) return false;
   if (task.kind !== "leave" || mayLeave(context.tables, task))
-    sendToPartition(context, owner, { kind: "task", task, by, reason, result });
+    sendToPartition(context, owner, { kind: "task", task, by, reason, result, links });
   return true;
 }
 

@@ -52,7 +52,14 @@ const TOPIC = { event: "paid", key: "ada", scope: "eu" };
 const NOTE = { subject: "input", schema: "f1", isAsync: true, isUnstorable: true } as const;
 const NOW = 1_700_000_000_000;
 const FINGERPRINT = "0123456789abcdef".repeat(2);
-const HISTORY_RULES = { origin: INVOCATION_ID, context: "", timeline: 0, time: NOW, windowMs: 86_400_000 };
+const HISTORY_RULES = {
+  origin: INVOCATION_ID,
+  links: [INVOCATION_ID],
+  context: "",
+  timeline: 0,
+  time: NOW,
+  windowMs: 86_400_000,
+};
 
 const FULL_START: StartMessage = startMessage({
   knownEntries: 9,
@@ -209,6 +216,7 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
     result,
   })),
   RunAck: { type: T.RunAck, completionId: 0xffff_ffff },
+  "RunAck: links": { type: T.RunAck, completionId: 1, links: ["inv_1", "state 7"] },
   RunAttemptFailed: {
     type: T.RunAttemptFailed,
     completionId: 1,

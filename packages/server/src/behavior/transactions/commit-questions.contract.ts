@@ -138,6 +138,122 @@ export function commitQuestionsContract(kind) {
         assert.deepEqual(await ledger(), [1, 2, 7, 100]);
       });
 
+    async function openWallets(t, payer) {
+      const bank = await openBank(t, server);
+      const wallet = object("wallet", {
+        credit: async (ctx, cents) => ctx.state.set("owed", cents),
+        async take(ctx) {
+          const owed = await ctx.state.get("owed");
+          ctx.state.set("owed", 0);
+          return owed;
+        },
+      });
+      const books = service("books", {
+        take: (ctx, name) => ctx.call(wallet.take, name),
+        pay: (ctx, cents) => bank.pay(ctx, cents),
+      });
+      const shop = service("shop", {
+        async payOut(ctx, names) {
+          const amounts = await Promise.all(names.map((name) => ctx.call(books.take, name)));
+          const total = amounts.reduce((sum, each) => sum + each);
+          return await (payer === "a callee" ? ctx.call(books.pay, total) : bank.pay(ctx, total));
+        },
+      });
+      const start = (directory) => open(t, directory, [wallet, books, shop], WINDOW);
+      const original = await start(undefined);
+      for (let cents = 1; cents <= 30; cents++) await original.call(wallet.credit, `w${cents}`, cents);
+      const payOut = (engine, ...amounts) =>
+        engine.send(
+          shop.payOut,
+          amounts.map((cents) => `w${cents}`),
+        );
+      const paid = async (...args) => await (await payOut(...args)).attach();
+      return { ...bank, books, original, backup: await backUp(original), start, payOut, paid };
+    }
+
+    for (const payer of ["the handler", "a callee"])
+      it(`asks if other work receives reverted state from a callee, and pays it in ${payer}`, async (t) => {
+        const { original, backup, start, payOut, paid, ledger, run } = await openWallets(t, payer);
+        await paid(original, 1, 2);
+        await original.close();
+        let restored = await start(backup);
+        const later = await backUp(restored);
+        await paid(restored, 4);
+        const request = await payOut(restored, 1);
+        const { id, lost } = await nextQuestion(restored);
+        assert.deepEqual(
+          lost.map(({ result }) => result),
+          ["1"],
+        );
+        await restored.handle(id).act("resolve-commit", { answer: lost[0].id });
+        await request.attach();
+        await paid(restored, 2, 5);
+        const outdated = await run("SELECT id FROM holdfast_history WHERE state = 'link' AND timeline = 0");
+        assert.equal(outdated.length, 1, "the link that the last request has read is deleted");
+        await restored.close();
+        // The reused commit has the links of the request that has taken it.
+        restored = await start(later);
+        await payOut(restored, 1);
+        assert.deepEqual(
+          (await nextQuestion(restored)).lost.map(({ result }) => result),
+          ["1"],
+        );
+        assert.deepEqual(await ledger(), [3, 4, 7]);
+      });
+
+    const MANY = Array.from({ length: 12 }, (_, index) => index + 1);
+    for (const [name, lostAmounts, newAmounts] of [
+      ["the lost work", MANY, [12]],
+      ["the new work", [12], MANY],
+      ["each", MANY, [...MANY.map((cents) => cents + 15), 12]],
+    ])
+      it(`asks about reverted state if ${name} has too many links`, async (t) => {
+        const { original, backup, start, payOut, paid, books, ledger } = await openWallets(t, "the handler");
+        await paid(original, ...lostAmounts);
+        await original.call(books.pay, 1_000);
+        await original.close();
+        const restored = await start(backup);
+        await restored.call(books.pay, 2_000);
+        const request = await payOut(restored, ...newAmounts);
+        const { id, lost } = await nextQuestion(restored);
+        assert.deepEqual([lost.map(({ result }) => result), (await ledger()).length], [["1"], 3]);
+        await restored.handle(id).act("resolve-commit", { answer: "all-new" });
+        await request.attach();
+        await paid(restored, 12);
+        assert.equal((await ledger()).length, 5);
+      });
+
+    it("keeps the other links of a commit after the answer all-new", async (t) => {
+      const { original, backup, start, payOut, paid } = await openWallets(t, "the handler");
+      await paid(original, 1, 2);
+      await paid(original, 1, 3);
+      await original.close();
+      const restored = await start(backup);
+      const request = await payOut(restored, 1);
+      await restored.handle((await nextQuestion(restored)).id).act("resolve-commit", { answer: "all-new" });
+      await request.attach();
+      await payOut(restored, 3);
+      assert.deepEqual(
+        (await nextQuestion(restored)).lost.map(({ result }) => result),
+        ["2"],
+      );
+    });
+
+    it("asks about a random key inside a workflow that another request starts again", async (t) => {
+      const { pay, ledger } = await openBank(t, server);
+      const payment = workflow("payment", (ctx, cents) => pay(ctx, cents));
+      const order = workflow("order", (ctx, cents) => ctx.call(payment, ctx.uuid(), cents));
+      const shop = service("shop", { buy: (ctx, cents) => ctx.call(order, `order ${cents}`, cents) });
+      const original = await open(t, undefined, [shop, order, payment], WINDOW);
+      const backup = await backUp(original);
+      await original.call(shop.buy, 5);
+      await original.close();
+      const restored = await open(t, backup, [shop, order, payment], WINDOW);
+      await restored.call(shop.buy, 6);
+      await restored.send(shop.buy, 5);
+      assert.deepEqual([(await nextQuestion(restored)).lost.length, await ledger()], [1, [5, 6]]);
+    });
+
     for (const isKeyLost of [false, true])
       it(`asks if a payment moves ${isKeyLost ? "out of" : "into"} a workflow that the handler starts`, async (t) => {
         const { pay, pause, lose, ledger } = await openBank(t, server);

@@ -7,7 +7,14 @@
  * A record may end after any message. SDKs already allow for that, because a connection can break after any message.
  */
 
-import { usesRestateSdk, type Invocation, type Tables, type HandlerTarget } from "@holdfast/engine";
+import {
+  linksOf,
+  originOf,
+  usesRestateSdk,
+  type Invocation,
+  type Tables,
+  type HandlerTarget,
+} from "@holdfast/engine";
 import {
   isFinalAttemptMessage,
   MessageType,
@@ -86,6 +93,8 @@ export class AttemptSession {
   isMetered = false;
   /** See `StartMessage.isStrict`. */
   isStrict = false;
+  /** The `CommitHistoryRules.links` that the handler has received. */
+  links: readonly string[] | undefined;
   span: AttemptSpan | undefined;
   readonly timeouts: AttemptTimeouts;
   /** The limits that this attempt counts against. */
@@ -120,6 +129,15 @@ export class AttemptSession {
     this.meter = meter;
     this.timeouts = timeouts;
     this.#lastActivity = now;
+  }
+
+  /** A transaction follows the acknowledgement of its ticket, so that acknowledgement brings it all links. */
+  takeChangedLinks(tables: Tables): readonly string[] | undefined {
+    const row = this.links && this.rowIn(tables);
+    const links = row && linksOf(originOf(row));
+    // Links are only appended, or replaced by `MANY_LINKS`.
+    if (links === undefined || links.at(-1) === this.links?.at(-1)) return undefined;
+    return (this.links = links);
   }
 
   /** Returns the attempt's invocation, or undefined if a record has ended the attempt. */

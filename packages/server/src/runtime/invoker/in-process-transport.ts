@@ -12,7 +12,13 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { failedSession, type SdkSession, type SessionListener, type DeploymentLink } from "./transport.ts";
+import {
+  failedSession,
+  runAck,
+  type SdkSession,
+  type SessionListener,
+  type DeploymentLink,
+} from "./transport.ts";
 
 export class InProcessTransport implements DeploymentLink {
   readonly #endpoint: HandlerEndpoint;
@@ -57,7 +63,7 @@ export class InProcessTransport implements DeploymentLink {
     for (const entry of journal) sdk.receive(decode(entry));
     return {
       deliver: (entry) => sdk.receive(decode(entry)),
-      ackRun: (completionId) => sdk.receive({ type: MessageType.RunAck, completionId }),
+      ackRun: (completionId, _, links) => sdk.receive(runAck(completionId, links)),
       requestSuspend: (drains) =>
         sdk.receive({ type: MessageType.SuspendRequest, ...(drains === true ? { drains } : {}) }),
       suspendEarly: (early) => sdk.receive({ type: MessageType.SuspendRequest, early }),

@@ -252,7 +252,11 @@ export class Invoker implements EffectRunner {
         return;
       case "ack-run":
         if (effect.drains === true) this.#session(effect.id, effect.attempt)?.requestSuspend(true);
-        this.#session(effect.id, effect.attempt)?.ackRun(effect.completionId, effect.entry);
+        this.#session(effect.id, effect.attempt)?.ackRun(
+          effect.completionId,
+          effect.entry,
+          this.#attempts.get(effect.id)?.takeChangedLinks(this.#options.tables),
+        );
         return;
       case "abort-attempt":
         this.#abort(effect.id, effect.attempt, effect.reason);
@@ -325,6 +329,7 @@ export class Invoker implements EffectRunner {
     effect.start.fence = this.#options.position();
     const commitHistory = commitHistoryRules(tables, row, clock.now());
     if (commitHistory !== undefined) effect.start.commitHistory = commitHistory;
+    attempt.links = commitHistory?.links;
     if (clock.testClock !== undefined) effect.start.testTime = clock.now();
     if (this.#options.isDevelopment === true) effect.start.isDevelopment = true;
     attempt.isMetered = row.hasSlot && isRateLimitedOrPaused(tables, row.target);

@@ -85,8 +85,8 @@ export class JournalLoadingSession implements SdkSession {
     this.#inOrder((session) => session.deliver(entry));
   }
 
-  ackRun(completionId: number, entry: JournalEntry): void {
-    this.#inOrder((session) => session.ackRun(completionId, entry));
+  ackRun(completionId: number, entry: JournalEntry, links?: readonly string[]): void {
+    this.#inOrder((session) => session.ackRun(completionId, entry, links));
   }
 
   requestSuspend(drains?: boolean): void {

@@ -23,10 +23,17 @@ import {
   type SdkMessage,
   type StartMessage,
   isFinalAttemptMessage,
+  type RunAckMessage,
 } from "@holdfast/protocol";
 
 import type { ByteSocket, Clock } from "../../base/index.ts";
-import { boundedStartMessage, toSessionLoss, type SdkSession, type SessionListener } from "./transport.ts";
+import {
+  boundedStartMessage,
+  runAck,
+  toSessionLoss,
+  type SdkSession,
+  type SessionListener,
+} from "./transport.ts";
 
 const PING_INTERVAL_MS = 10_000;
 /** The peer is considered dead if no data has arrived since this many pings were sent. */
@@ -166,7 +173,7 @@ export class NativeEndpointLink {
     this.#scheduleWrite();
     return {
       deliver: (entry) => this.#send(session, entry.type, entry.body),
-      ackRun: (completionId) => this.#sendAck(session, completionId),
+      ackRun: (completionId, _, links) => this.#sendAck(session, runAck(completionId, links)),
       requestSuspend: (drains) =>
         this.#send(session, MessageType.SuspendRequest, drains === true ? DRAINS : NO_BODY),
       suspendEarly: (kind) => this.#suspendEarly(session, kind),
@@ -232,13 +239,13 @@ export class NativeEndpointLink {
     queueMicrotask(() => session.listener.onLost(toSessionLoss(error), reason, true));
   }
 
-  #sendAck(session: OpenSession, completionId: number): void {
+  #sendAck(session: OpenSession, ack: RunAckMessage): void {
     if (session.isOver || this.#isClosed) return;
     if (session.credit <= 0 || session.queue.length > 0) {
-      this.#send(session, MessageType.RunAck, encodeMessage({ type: MessageType.RunAck, completionId }));
+      this.#send(session, MessageType.RunAck, encodeMessage(ack));
       return;
     }
-    session.credit -= this.#writer.appendMessage(session.number, { type: MessageType.RunAck, completionId });
+    session.credit -= this.#writer.appendMessage(session.number, ack);
     this.#scheduleWrite();
   }
 

@@ -364,7 +364,7 @@ function deferred(pending: PendingSession, giveUp: () => void): SdkSession {
   };
   return {
     deliver: (entry) => call((session) => session.deliver(entry)),
-    ackRun: (completionId, entry) => call((session) => session.ackRun(completionId, entry)),
+    ackRun: (completionId, entry, links) => call((session) => session.ackRun(completionId, entry, links)),
     requestSuspend: (drains) => call((session) => session.requestSuspend(drains)),
     suspendEarly: (kind) => call((session) => session.suspendEarly?.(kind)),
     requestAwaited: () => pending.session?.requestAwaited() ?? false,

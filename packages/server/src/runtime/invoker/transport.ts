@@ -1,7 +1,14 @@
 /** The interface between the invoker and the transports. It defines how an attempt is driven, regardless of transport. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { type SuspendMode, ProtocolError, type SdkMessage, type StartMessage } from "@holdfast/protocol";
+import {
+  MessageType,
+  type RunAckMessage,
+  type SuspendMode,
+  ProtocolError,
+  type SdkMessage,
+  type StartMessage,
+} from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
 import type { TraceHeaders } from "../tracing/trace-contexts.ts";
@@ -34,7 +41,7 @@ export type LostAttemptRetry = {
 export interface SdkSession {
   deliver(entry: JournalEntry): void;
   /** Reports that a step's result is durable. `entry` is its recorded completion. Must be called in order with `deliver`. */
-  ackRun(completionId: number, entry: JournalEntry): void;
+  ackRun(completionId: number, entry: JournalEntry, links?: readonly string[]): void;
   /** Asks the handler to finish its running steps and then suspend. With `drains`, it starts no new steps in the meantime. */
   requestSuspend(drains?: boolean): void;
   /**
@@ -151,4 +158,9 @@ export function boundedStartMessage(start: StartMessage, messageBytesMax: number
   let bytes = 0;
   for (const [key, value] of start.state) bytes += key.length + value.length;
   return bytes <= messageBytesMax / 2 ? start : { ...start, state: [], partialState: true };
+}
+
+export function runAck(completionId: number, links: readonly string[] | undefined): RunAckMessage {
+  const ack = { type: MessageType.RunAck, completionId };
+  return links === undefined ? ack : { ...ack, links };
 }

@@ -3,8 +3,8 @@
 import {
   activeRestoreWindowMs,
   currentCommitAnswers,
+  linksOf,
   originOf,
-  stateOwnerOf,
   type Invocation,
   type Tables,
 } from "@holdfast/engine";
@@ -26,13 +26,12 @@ export function commitHistoryRules(
   const hasAsked = (commitAnswers ?? commitQuestion) !== undefined;
   const windowMs = Math.max(Math.ceil(activeRestoreWindowMs(tables)), hasAsked ? 1 : 0);
   if (windowMs === 0) return undefined;
-  const { id: origin, ...rest } = originOf(row);
+  const origin = originOf(row);
   const { timeline = 0, earlier = [], activatedAt = now } = readRestoreHistory(tables) ?? {};
-  const object = stateOwnerOf(row.target);
   const rules = {
-    origin,
-    ...rest,
-    ...(object !== undefined && { object }),
+    origin: origin.id,
+    links: linksOf(origin),
+    context: origin.context,
     timeline,
     time: Math.floor(now),
     windowMs,
