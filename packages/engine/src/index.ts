@@ -39,7 +39,7 @@ export {
   type RestoreHistory,
   restoreProtectionOf,
   type RestoreProtection,
-  storedRestoreHistory,
+  readRestoreHistory,
 } from "./restore-history.ts";
 export { activeRestoreWindowMs, linksOf, originOf } from "./rules/core/origins.ts";
 export { hashJson, matchesJsonHash } from "./json-hash.ts";

@@ -21,10 +21,15 @@ export type RestoreHistory = {
   readonly awaitsFirstStart?: true;
 };
 
-/** Returns undefined if the data has never been restored. */
-export function storedRestoreHistory({ documents }: Tables): RestoreHistory | undefined {
-  const text = documents.get(documentRowKey(RESTORE_DOCUMENT))?.text;
-  return text === undefined ? undefined : (JSON.parse(text) as RestoreHistory);
+const parsed = new WeakMap<Tables, { readonly text: string; readonly history: RestoreHistory }>();
+
+/** Returns undefined if the data has never been restored. Every attempt reads it, so it is parsed only once. */
+export function readRestoreHistory(tables: Tables): RestoreHistory | undefined {
+  const text = tables.documents.get(documentRowKey(RESTORE_DOCUMENT))?.text;
+  if (text === undefined) return undefined;
+  if (parsed.get(tables)?.text !== text)
+    parsed.set(tables, { text, history: JSON.parse(text) as RestoreHistory });
+  return parsed.get(tables)?.history;
 }
 
 /** What a backup's manifest says about the protection of its data. */
@@ -37,7 +42,7 @@ export type RestoreProtection = {
 
 export function restoreProtectionOf(tables: Tables): RestoreProtection {
   const { restoreWindowMs = 0 } = tables.settings;
-  const history = storedRestoreHistory(tables);
+  const history = readRestoreHistory(tables);
   const isPassive = history !== undefined && history.activatedAt === undefined;
   return {
     ...(restoreWindowMs > 0 && { restoreWindowMs }),

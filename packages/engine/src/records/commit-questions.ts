@@ -11,7 +11,7 @@ import {
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { OperatorRecords } from "../log-record.ts";
-import { storedRestoreHistory } from "../restore-history.ts";
+import { readRestoreHistory } from "../restore-history.ts";
 import type { Invocation, InvocationExtras } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
@@ -42,7 +42,7 @@ export function currentCommitAnswers(
 }
 
 function currentTimeline(tables: Tables): number | undefined {
-  return storedRestoreHistory(tables)?.timeline;
+  return readRestoreHistory(tables)?.timeline;
 }
 
 /** Returns the question that has paused the invocation, if any. */

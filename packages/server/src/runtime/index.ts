@@ -171,4 +171,4 @@ export type { SpanSink } from "./tracing/invocation-tracer.ts";
 export { SpanExporter, type SpanSender } from "./tracing/span-exporter.ts";
 export { PASSIVE_REASON } from "./restores/activation.ts";
 export { copiedLogChange, isCopiedLog } from "./restores/log-location.ts";
-export { isPassiveData, outdatedDataWarning, readRestoreHistory } from "./restores/restore-history.ts";
+export { isPassiveData, outdatedDataWarning } from "./restores/restore-history.ts";

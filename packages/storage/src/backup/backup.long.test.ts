@@ -17,7 +17,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { storedRestoreHistory } from "@holdfast/engine";
+import { readRestoreHistory } from "@holdfast/engine";
 import { STORE_VERSION_MIN } from "@holdfast/engine/versions";
 import { seededRandom, temporaryDirectory, until } from "@holdfast/testkit";
 
@@ -119,7 +119,7 @@ test("stopped partitions are lost from their newest record on, however late they
   const earlier: unknown[] = [];
   await inspectDirectoryWithTables(
     restored,
-    (tables) => void earlier.push(storedRestoreHistory(tables)?.earlier),
+    (tables) => void earlier.push(readRestoreHistory(tables)?.earlier),
   );
   assert.deepEqual(
     earlier,

@@ -7,7 +7,7 @@ import {
   encodeRecord,
   RESTORE_DOCUMENT,
   StateMachine,
-  storedRestoreHistory,
+  readRestoreHistory,
   Tables,
 } from "@holdfast/engine";
 
@@ -50,7 +50,7 @@ export class RestoreRecordBuilder {
     const { manifest, now, activate, onTables } = this.#restore;
     const { meta, settings } = tables;
     const backupAt = backupDataTime(manifest);
-    const history = afterRestore(storedRestoreHistory(tables), {
+    const history = afterRestore(readRestoreHistory(tables), {
       now,
       backupAt,
       // Work moves between partitions, so they need one limit, which must precede the last record of each busy one.

@@ -6,13 +6,13 @@ import { DatabaseSync } from "node:sqlite";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 
+import { readRestoreHistory } from "@holdfast/engine";
 import { DAY } from "@holdfast/protocol";
 import { object, service } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { restoreBackup } from "../../admin/operations/backup/directory-backup.ts";
 import { backUp } from "../../behavior/transactions/testing/restored-engine.ts";
-import { readRestoreHistory } from "../../runtime/index.ts";
 import { Holdfast } from "./holdfast.ts";
 
 const WINDOW = { settings: { restoreWindowMs: 8 * DAY } };

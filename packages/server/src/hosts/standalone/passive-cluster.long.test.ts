@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
+import { readRestoreHistory } from "@holdfast/engine";
 import {
   BUSY_MACHINE_SETTINGS,
   postgresPrograms,
@@ -18,7 +19,6 @@ import {
   restoreBackup,
   startServer,
 } from "../../index.ts";
-import { readRestoreHistory } from "../../runtime/index.ts";
 import { adminRequests } from "./testing/admin-requests.ts";
 
 const WINDOW = { "backup.restoreWindow": "8d" };

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { readRestoreHistory } from "@holdfast/engine";
 import { object } from "@holdfast/sdk";
 import { restoreBackup } from "@holdfast/storage/backup";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { readRestoreHistory } from "../../runtime/index.ts";
 import { adminRequests } from "./testing/admin-requests.ts";
 import { growData, servePartitions } from "./testing/partitions.ts";
 

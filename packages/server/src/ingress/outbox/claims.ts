@@ -8,9 +8,9 @@
 
 import { randomUUID } from "node:crypto";
 
-import { activeRestoreWindowMs } from "@holdfast/engine";
+import { readRestoreHistory, activeRestoreWindowMs } from "@holdfast/engine";
 
-import { readDocument, readRestoreHistory, type EngineAccess } from "../../runtime/index.ts";
+import { readDocument, type EngineAccess } from "../../runtime/index.ts";
 
 /**
  * Describes which claims belong to this engine: those that start with `engine`, except for a claim whose number is higher

@@ -1,6 +1,7 @@
 /** Tells an attempt how to record its commits, and which recorded ones a restore has lost. */
 
 import {
+  readRestoreHistory,
   activeRestoreWindowMs,
   currentCommitAnswers,
   linksOf,
@@ -9,8 +10,6 @@ import {
   type Tables,
 } from "@holdfast/engine";
 import { MINUTE, type CommitHistoryRules } from "@holdfast/protocol";
-
-import { readRestoreHistory } from "./restore-history.ts";
 
 /** The longest time that a Start message is assumed to take to its handler, by which a commit can appear older than it is. */
 const START_DELAY_MS_MAX = 10 * MINUTE;

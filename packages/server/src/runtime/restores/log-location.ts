@@ -4,14 +4,13 @@
  */
 
 import {
+  readRestoreHistory,
   afterRestore,
   type DocumentChange,
   documentRowKey,
   RESTORE_DOCUMENT,
   type Tables,
 } from "@holdfast/engine";
-
-import { readRestoreHistory } from "./restore-history.ts";
 
 const DOCUMENT = "restore/location";
 

@@ -4,7 +4,7 @@ import {
   activeRestoreWindowMs,
   type ApplySettings,
   type DocumentChange,
-  documentRowKey,
+  readRestoreHistory,
   RESTORE_DOCUMENT,
   type RestoreHistory,
   type Tables,
@@ -12,17 +12,6 @@ import {
 import { formatDuration } from "@holdfast/protocol";
 
 import { toIso } from "../../base/index.ts";
-
-const parsed = new WeakMap<object, { readonly text: string; readonly history: RestoreHistory }>();
-
-/** Returns undefined if the data has never been restored. */
-export function readRestoreHistory(tables: Tables): RestoreHistory | undefined {
-  const text = tables.documents.get(documentRowKey(RESTORE_DOCUMENT))?.text;
-  if (text === undefined) return undefined;
-  if (parsed.get(tables)?.text !== text)
-    parsed.set(tables, { text, history: JSON.parse(text) as RestoreHistory });
-  return parsed.get(tables)?.history;
-}
 
 export function isPassiveData(tables: Tables): boolean {
   const history = readRestoreHistory(tables);

@@ -4,15 +4,10 @@
  * between partitions and need one timeline.
  */
 
-import { COORDINATOR_ID, RESTORE_DOCUMENT, type RestoreHistory } from "@holdfast/engine";
+import { readRestoreHistory, COORDINATOR_ID, RESTORE_DOCUMENT, type RestoreHistory } from "@holdfast/engine";
 import { HoldfastError, SECOND } from "@holdfast/protocol";
 
-import {
-  type EngineAccess,
-  readRestoreHistory,
-  type Rpc,
-  SHORT_RPC_TIMEOUT,
-} from "../../../runtime/index.ts";
+import { type EngineAccess, type Rpc, SHORT_RPC_TIMEOUT } from "../../../runtime/index.ts";
 
 const POLL_MS = SECOND;
 /** Returns the history of partition 0 once its activation is durable. */

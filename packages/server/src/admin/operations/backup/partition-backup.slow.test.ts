@@ -3,7 +3,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from "node:path";
 import { it } from "node:test";
 
-import { storedRestoreHistory } from "@holdfast/engine";
+import { readRestoreHistory } from "@holdfast/engine";
 import { object } from "@holdfast/sdk";
 import { backUpOffline, restoreBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, partitionDirectory, readLayoutFile } from "@holdfast/storage/data-directory";
@@ -38,7 +38,7 @@ it("dates the lost period by the partition whose clock is furthest behind", asyn
   const histories = [];
   await restoreBackup((await fetch(`${adminUrl}/backup`)).body, scratch.file("restored"));
   await inspectDirectoryWithTables(scratch.file("restored"), (tables) =>
-    histories.push(storedRestoreHistory(tables).earlier),
+    histories.push(readRestoreHistory(tables).earlier),
   );
   assert.deepEqual(histories, [[[0, behind]], [[0, behind]]]);
 });

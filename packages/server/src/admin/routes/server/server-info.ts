@@ -1,5 +1,6 @@
 /** The `/health`, `/counts`, `/metrics`, `/whoami`, `/limits`, `/config` and `/activate` routes. */
 
+import { readRestoreHistory } from "@holdfast/engine";
 import {
   HoldfastError,
   type ActivationResult,
@@ -20,7 +21,7 @@ import {
   toIso,
   formatMetrics,
 } from "../../../base/index.ts";
-import { auditEntryWrite, callAllPartitions, readRestoreHistory } from "../../../runtime/index.ts";
+import { auditEntryWrite, callAllPartitions } from "../../../runtime/index.ts";
 import { auditToLogEntry } from "../../operations/access/operator-action-log.ts";
 import { activateOtherPartitions } from "../../operations/backup/activation.ts";
 import { serverProblems, serverProblemMetrics } from "../../operations/health/server-problems.ts";
