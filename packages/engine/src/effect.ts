@@ -48,6 +48,8 @@ export type AckStepResultEffect = {
   readonly entry: JournalEntry;
   /** Set if the journal is full. The attempt should not start any more steps. */
   readonly drains?: true;
+  /** The links at the time of the record, if the invocation stores an origin. A later record may have removed its row. */
+  readonly links?: readonly string[];
 };
 export type AbortAttemptEffect = {
   readonly kind: "abort-attempt";

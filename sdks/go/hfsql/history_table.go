@@ -29,6 +29,8 @@ const (
 	rowLink      = "link"  // a commit's link after the first, with the commit's ID in invocation_id. It is also the fingerprint.
 )
 
+var manyLinksDigest = originDigest(wire.ManyLinks)
+
 var errInvalidHistoryRow = hf.Pause(errors.New(`a row in ` + historyTableName + ` has an invalid value in its "id" or "result" column. ` +
 	`Correct it, and resume the invocation`))
 
@@ -177,13 +179,16 @@ func readCommit(id string, read func(id string) (*historyRow, error)) (*historyR
 }
 
 // dismissLost lets the linked commits keep their origin and their other links, through which they can still cause a question.
+// [wire.ManyLinks] stands for links of which the operator knows nothing, so it neither is removed nor removes others.
 func (h *historyTable) dismissLost(ctx context.Context) error {
 	o := &operands{dialect: h.db.dialect}
 	err := h.exec(ctx, h.db.pool, fmt.Sprintf("UPDATE %s SET state = '%s' WHERE %s AND state = '%s'", h.name, rowDismissed, h.isLostOfOrigin(o), rowCommitted), o)
-	for _, format := range []string{"DELETE FROM %s WHERE %s AND state = '" + rowLink + "'", "UPDATE %s SET link = NULL WHERE %s"} {
-		if err == nil {
-			o = &operands{dialect: h.db.dialect}
-			err = h.exec(ctx, h.db.pool, fmt.Sprintf(format, h.name, h.isLostAndLinked(o)), o)
+	for _, link := range h.links {
+		for _, format := range []string{"DELETE FROM %s WHERE %s AND state = '" + rowLink + "'", "UPDATE %s SET link = NULL WHERE %s"} {
+			if err == nil && link != manyLinksDigest {
+				o = &operands{dialect: h.db.dialect}
+				err = h.exec(ctx, h.db.pool, fmt.Sprintf(format, h.name, h.isLost(o, "link", link)), o)
+			}
 		}
 	}
 	return err
@@ -210,7 +215,11 @@ func (h *historyTable) findLost(ctx context.Context, column, value string) (*his
 	o := &operands{dialect: h.db.dialect}
 	isRelated := "origin = " + o.token(h.origin)
 	if column == "id" {
-		isRelated += fmt.Sprintf(" OR %s OR id IN (SELECT invocation_id FROM %s WHERE %s)", h.isLostAndLinked(o), h.name, h.isLostAndLinked(o))
+		var terms []string
+		for _, m := range h.linkMatches() {
+			terms = append(terms, h.isLost(o, m.column, m.value))
+		}
+		isRelated += fmt.Sprintf(" OR %s OR id IN (SELECT invocation_id FROM %s WHERE %[1]s)", strings.Join(terms, " OR "), h.name)
 	}
 	return firstRow(h.query(ctx, h.db.pool, fmt.Sprintf("(%s) AND %s AND state <> '%s' AND result IS NOT NULL LIMIT 1",
 		isRelated, h.isLost(o, column, value), rowUndone), o))
@@ -226,11 +235,25 @@ func (h *historyTable) listLost(ctx context.Context) ([]historyRow, error) {
 	if err != nil || len(own) > wire.MaxQuestionCommits {
 		return own, err
 	}
-	linked, err := h.listUnknown(ctx, new(sync.Map), func(o *operands) string {
-		return fmt.Sprintf("%s AND origin <> %s AND state IN ('%s', '%s')", h.isLostAndLinked(o), o.token(h.origin), rowCommitted, rowLink)
-	})
-	isOwn := func(row historyRow) bool { return row.origin == h.origin }
-	return append(own, slices.DeleteFunc(linked, isOwn)...), err
+	var lists [][]historyRow
+	for _, m := range h.linkMatches() {
+		list, err := h.listUnknown(ctx, new(sync.Map), func(o *operands) string {
+			return fmt.Sprintf("%s AND origin <> %s AND state IN ('%s', '%s')", h.isLost(o, m.column, m.value), o.token(h.origin), rowCommitted, rowLink)
+		})
+		if err != nil {
+			return nil, err
+		}
+		lists = append(lists, list)
+	}
+	// A link that much work shares must not push the commits of a rare one out of the question.
+	slices.SortStableFunc(lists, func(a, b []historyRow) int { return len(a) - len(b) })
+	rows := own
+	for _, row := range slices.Concat(lists...) {
+		if !slices.ContainsFunc(rows, func(listed historyRow) bool { return listed.id == row.id }) {
+			rows = append(rows, row)
+		}
+	}
+	return rows, nil
 }
 
 // listUnknown continues at the database's position in skipped, and advances it past known commits. It deletes the links
@@ -278,7 +301,7 @@ func (h *historyTable) listCandidates(ctx context.Context, isCandidate func(*ope
 	o := &operands{dialect: h.db.dialect}
 	commitID := fmt.Sprintf("CASE state WHEN '%s' THEN (SELECT target.id FROM %s target WHERE target.id = candidate.invocation_id AND "+
 		"target.timeline = candidate.timeline AND target.state = '%s') ELSE id END", rowLink, h.name, rowCommitted)
-	statement := fmt.Sprintf("SELECT committed_ms, id, %s FROM %s candidate WHERE %s AND committed_ms >= %s AND (committed_ms > %[4]s OR id > %s) "+
+	statement := fmt.Sprintf("SELECT committed_ms, id, %s AS commit_id FROM %s candidate WHERE %s AND committed_ms >= %s AND (committed_ms > %[4]s OR id > %s) "+
 		"ORDER BY committed_ms, id LIMIT %d", commitID, h.name, isCandidate(o), o.number(after.committedMs), o.token(after.id), idsPerStatement)
 	rows, err := h.db.pool.QueryContext(ctx, statement, o.args...)
 	if err != nil {
@@ -300,17 +323,19 @@ func (h *historyTable) listCandidates(ctx context.Context, isCandidate func(*ope
 
 func (h *historyTable) isLostOfOrigin(o *operands) string { return h.isLost(o, "origin", h.origin) }
 
-func (h *historyTable) isLostAndLinked(o *operands) string {
-	var terms []string
+// A match is a value of a column through which a row is linked.
+type match struct{ column, value string }
+
+func (h *historyTable) linkMatches() (matches []match) {
 	for _, link := range h.links {
-		terms = append(terms, h.isLost(o, "link", link))
+		matches = append(matches, match{"link", link})
 	}
-	if slices.Contains(h.CurrentLinks, wire.ManyLinks) {
-		terms = append(terms, h.isLost(o, "fingerprint", rowLink))
+	if slices.Contains(h.links, manyLinksDigest) {
+		return append(matches, match{"fingerprint", rowLink})
 	} else if len(h.links) > 1 {
-		terms = append(terms, h.isLost(o, "link", originDigest(wire.ManyLinks)))
+		return append(matches, match{"link", manyLinksDigest})
 	}
-	return "(" + strings.Join(terms, " OR ") + ")"
+	return matches
 }
 
 // isLost returns a condition in which each term is one range of the index on the column, timeline and time.

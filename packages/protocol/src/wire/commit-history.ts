@@ -76,7 +76,7 @@ export type CommitQuestion = {
   readonly step: string;
   /** A payload, like that of a lost commit. */
   readonly evidence: string;
-  /** Those of the origin precede the linked ones, each oldest first. Empty if they have expired. */
+  /** Those of the origin precede the linked ones, of which those of the rarest link are first. Empty if they have expired. */
   readonly lost: readonly LostCommit[];
   readonly hasMore: boolean;
 };

@@ -36,6 +36,7 @@ const TABLE = new ExpiringTable("holdfast_history", (dialect) => {
 const ROW_ID = /^[0-9a-f-]{36}$/;
 const OLDEST_FIRST = "ORDER BY committed_ms, id";
 const IDS_PER_PAGE = 500;
+const MANY_LINKS_DIGEST = digestOfName(MANY_LINKS);
 
 type SqlRow = Readonly<Record<string, string | null>>;
 
@@ -84,7 +85,6 @@ export class CommitHistoryTable {
   readonly origin: string;
   /** The digests of the links. */
   readonly #links: readonly string[];
-  readonly #hasManyLinks: boolean;
   readonly #db: DatabaseAdapter<unknown>;
   readonly #writer: Writer;
   readonly #received: ReceivedValues;
@@ -93,7 +93,6 @@ export class CommitHistoryTable {
     this.name = name;
     this.origin = digestOfName(received.rules.origin);
     this.#links = received.links.map(digestOfName);
-    this.#hasManyLinks = received.links.includes(MANY_LINKS);
     this.#db = db;
     this.#writer = writer;
     this.#received = received;
@@ -152,13 +151,19 @@ export class CommitHistoryTable {
     if (added.length > 0) await this.#db.query(this.#insertSql(...added), tx);
   }
 
-  /** The linked commits keep their origin and their other links, through which they can still cause a question. */
+  /**
+   * The linked commits keep their origin and their other links, through which they can still cause a question. `MANY_LINKS` stands
+   * for links of which the operator knows nothing, so it neither is removed nor removes others.
+   */
   async dismissLost(): Promise<void> {
     await this.#db.query(
       `UPDATE ${this.name} SET state = 'dismissed' WHERE ${this.#isLost("origin")} AND state = 'committed'`,
     );
-    await this.#db.query(`DELETE FROM ${this.name} WHERE ${this.#isLostAndLinked()} AND state = 'link'`);
-    await this.#db.query(`UPDATE ${this.name} SET link = NULL WHERE ${this.#isLostAndLinked()}`);
+    for (const digest of this.#links.filter((each) => each !== MANY_LINKS_DIGEST)) {
+      const isLinked = this.#isLost("link", digest);
+      await this.#db.query(`DELETE FROM ${this.name} WHERE ${isLinked} AND state = 'link'`);
+      await this.#db.query(`UPDATE ${this.name} SET link = NULL WHERE ${isLinked}`);
+    }
   }
 
   /** In a transaction, also locks the row. */
@@ -178,7 +183,7 @@ export class CommitHistoryTable {
   /** Returns a lost commit that has a result, and this fingerprint or ID. Only an ID, which an operator chooses, finds another origin's. */
   async findLost(column: "fingerprint" | "id", value: string): Promise<HistoryRow | undefined> {
     if (!/^[0-9a-f-]+$/.test(value)) return undefined;
-    const isLinked = this.#isLostAndLinked();
+    const isLinked = this.#linkConditions().join(" OR ");
     const linked = ` OR ${isLinked} OR id IN (SELECT invocation_id FROM ${this.name} WHERE ${isLinked})`;
     const isRelated = `(origin = '${this.origin}'${column === "id" ? linked : ""})`;
     const hasResult = "state <> 'undone' AND result IS NOT NULL";
@@ -194,9 +199,14 @@ export class CommitHistoryTable {
   async listLost(known: KnownCommits): Promise<HistoryRow[]> {
     const own = await this.#listUnknown(`${this.#isLost("origin")} AND state = 'committed'`, known);
     if (own.length > QUESTION_COMMITS_MAX) return own;
-    const isOther = `${this.#isLostAndLinked()} AND origin <> '${this.origin}' AND state IN ('committed', 'link')`;
-    const linked = await this.#listUnknown(isOther, { ids: known.ids, skipped: new Map() });
-    return [...own, ...linked.filter(({ origin }) => origin !== this.origin)];
+    const lists: HistoryRow[][] = [];
+    for (const isLinked of this.#linkConditions()) {
+      const isOther = `${isLinked} AND origin <> '${this.origin}' AND state IN ('committed', 'link')`;
+      lists.push(await this.#listUnknown(isOther, { ids: known.ids, skipped: new Map() }));
+    }
+    // A link that much work shares must not push the commits of a rare one out of the question.
+    const rows = [own, ...lists.toSorted((a, b) => a.length - b.length)].flat();
+    return [...new Map(rows.map((row) => [row.id, row])).values()];
   }
 
   /** Deletes the links of commits that have been reused or undone, so that each is read only once. */
@@ -228,11 +238,11 @@ export class CommitHistoryTable {
     return ids.size === 0 ? [] : await this.#select(`${listed} ${OLDEST_FIRST}`);
   }
 
-  #isLostAndLinked(): string {
-    const terms = this.#links.map((digest) => this.#isLost("link", digest));
-    if (this.#hasManyLinks) terms.push(this.#isLost("fingerprint", "link"));
-    else if (terms.length > 1) terms.push(this.#isLost("link", digestOfName(MANY_LINKS)));
-    return `(${terms.join(" OR ")})`;
+  #linkConditions(): string[] {
+    const conditions = this.#links.map((digest) => this.#isLost("link", digest));
+    if (this.#links.includes(MANY_LINKS_DIGEST)) conditions.push(this.#isLost("fingerprint", "link"));
+    else if (conditions.length > 1) conditions.push(this.#isLost("link", MANY_LINKS_DIGEST));
+    return conditions;
   }
 
   /** Each term is one range of the index on the column, timeline and time. */

@@ -4,7 +4,7 @@
  * - A callee, a failure handler, a restart, and a subscriber of a handler's event without an ID inherit the origin.
  * - A call with an idempotency key and a workflow run are their own origins.
  * - A scheduled occurrence, an event with an ID, and all batches of one handler each have one origin.
- * - Work is linked to its own origin, and has all links of whatever started it.
+ * - Work is linked to its own origin, and has all links of whatever started it. Of the origins, the first and the last three remain.
  * - An object's handler that reads state is linked to that object. So is whoever receives a result of work with that link.
  * - Work with more than ten links keeps only the first, and "*". That also passes with a result.
  *
@@ -14,6 +14,8 @@
 import { hashText } from "@holdfast/engine";
 
 import type { ModelInvocation, ModelOrigin, ModelState } from "./model-state.ts";
+
+const STATE = /^(?:\*|state )/;
 
 export function storedOrigin({ settings }: ModelState, origin: ModelOrigin): ModelOrigin | undefined {
   return settings.edition >= 10 && (settings.restoreWindowMs ?? 0) > 0 ? origin : undefined;
@@ -29,7 +31,11 @@ function merged({ id, links = [id] }: ModelOrigin, added: readonly string[]): re
 }
 
 export function withCause(own: ModelOrigin, starter: ModelOrigin | undefined): ModelOrigin {
-  return starter === undefined ? own : { ...own, links: merged(starter, [own.id]) };
+  if (starter === undefined) return own;
+  const links = merged(starter, []);
+  const chain = [...new Set([...links.filter((each) => !STATE.test(each)), own.id])];
+  const kept = links.filter((each) => !chain.slice(1, -3).includes(each));
+  return { ...own, links: merged({ ...starter, links: kept }, [own.id]) };
 }
 
 export function link(state: ModelState, invocation: ModelInvocation, added: readonly string[] = []): void {
@@ -46,7 +52,7 @@ export function noteStateRead(state: ModelState, invocation: ModelInvocation): v
 }
 
 export function linksOfResult(callee: ModelInvocation | undefined): readonly string[] | undefined {
-  const links = callee?.origin?.links?.filter((each) => /^(?:\*|state )/.test(each)) ?? [];
+  const links = callee?.origin?.links?.filter((each) => STATE.test(each)) ?? [];
   return callee?.result === undefined || links.length === 0 ? undefined : links;
 }
 

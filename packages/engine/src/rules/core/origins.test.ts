@@ -162,6 +162,36 @@ for (const [partition, where] of ["the same partition", "another partition"].ent
       for (const id of [...early, ...late]) assert.deepEqual(originOf(all.row(id)).links, [id, state]);
     });
 
+    it("keeps the outermost and the nearest origins of a chain", () => {
+      const { all, root, call } = prepare(partition);
+      const chain = [all.row(root)];
+      for (let index = 0; index < 12; index++)
+        chain.push(call(chain.at(-1).id, `order/${all.keyIn(partition, `order ${index}`)}/run`));
+      assert.deepEqual(originOf(chain.at(-1)).links, [
+        root,
+        ...chain.slice(-3).map((row) => originOf(row).id),
+      ]);
+    });
+
+    it("has its links in the acknowledgement of a step, because a later record can remove the row", () => {
+      const { all, key, root, call, send } = prepare(partition);
+      const { id } = call(root, `cart/${key}/add`);
+      send(id, READ, []);
+      const completionId = all.attempt(id).run("ticket");
+      const messages = [
+        sessionMessage({
+          type: MessageType.ProposeRunCompletion,
+          completionId,
+          result: { kind: "value", value: bytesOf("1") },
+        }),
+      ];
+      const { effects } = all
+        .ownerOf(id)
+        .apply({ kind: "attempt-messages", id, attempt: all.row(id).attempt, messages, childIds: [] });
+      const ack = effects.find(({ kind }) => kind === "ack-run");
+      assert.deepEqual([ack.links.length, ack.links], [2, originOf(all.row(id)).links]);
+    });
+
     it("replaces too many links, also in the receiver of its result", () => {
       const { all, key, root, call, send } = prepare(partition);
       const run = call(root, `order/${key}/run`);

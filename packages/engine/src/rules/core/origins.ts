@@ -4,7 +4,7 @@
  * of the caller.
  *
  * A restore can also lead work of another origin to a lost commit, because a handler can choose another key, and because state is
- * reverted. Work therefore has links: to each origin in the chain that started it, and to each object whose state it may have
+ * reverted. Work therefore has links: to the origins in the chain that started it, and to each object whose state it may have
  * received. All links pass to the work that it starts. Those to state also pass back with its result.
  */
 import { MANY_LINKS, LINKS_MAX } from "@holdfast/protocol";
@@ -15,6 +15,8 @@ import type { Tables } from "../../tables/tables.ts";
 import { setExtras } from "./apply-context.ts";
 
 const STATE_LINK = "state ";
+/** A chain of keys can be endless, so only its outermost and its nearest origins are links. */
+const ORIGINS_MAX = 4;
 
 /** Returns 0 if restores are not protected. */
 export function activeRestoreWindowMs(tables: Tables): number {
@@ -51,7 +53,21 @@ function joinLinks(known: readonly string[], added: readonly string[]): readonly
 
 /** Returns `own`, with the links of the work that started it. */
 export function causedBy(starter: InvocationOrigin | undefined, own: InvocationOrigin): InvocationOrigin {
-  return starter === undefined ? own : { ...own, links: joinLinks(linksOf(starter), [own.id]) };
+  if (starter === undefined) return own;
+  const known = linksOf(starter);
+  const origins = known.filter((link) => !isStateLink(link));
+  const dropped = origins.length >= ORIGINS_MAX && !known.includes(own.id) ? origins[1] : undefined;
+  return {
+    ...own,
+    links: joinLinks(
+      known.filter((link) => link !== dropped),
+      [own.id],
+    ),
+  };
+}
+
+function isStateLink(link: string): boolean {
+  return link === MANY_LINKS || link.startsWith(STATE_LINK);
 }
 
 export function addLinks(tables: Tables, row: Invocation, added: readonly string[] | undefined): void {
@@ -72,9 +88,7 @@ export function recordStateRead(tables: Tables, row: Invocation): void {
 /** Returns the links that pass to the receiver of an invocation's result, if there are any. */
 export function resultLinks(row: Readonly<Invocation> | undefined): readonly string[] | undefined {
   if (row?.result === undefined) return undefined;
-  const links = row.extras?.origin?.links?.filter(
-    (link) => link === MANY_LINKS || link.startsWith(STATE_LINK),
-  );
+  const links = row.extras?.origin?.links?.filter(isStateLink);
   return links?.length === 0 ? undefined : links;
 }
 

@@ -17,7 +17,7 @@ import type { Tables } from "../../tables/tables.ts";
 import { clearCalleeWaitState, countAwaitedCalleeEnd } from "../calls/callee-wait-state.ts";
 import { removeOpenOperation } from "../calls/deadlines.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { addLinks } from "../core/origins.ts";
+import { addLinks, linksOf, originOf } from "../core/origins.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
 
 /** Approximate size of an entry without its body, in bytes. */
@@ -156,7 +156,8 @@ export function recordStepResult(
   row.open.delete(completionId);
   const entry = record(context, row, { type: MessageType.RunCompletion, completionId, result }, cause);
   const ack = { kind: "ack-run", id: row.id, attempt: row.attempt, completionId, entry } as const;
-  context.effects.push(drains ? { ...ack, drains } : ack);
+  const linked = row.extras?.origin === undefined ? ack : { ...ack, links: linksOf(originOf(row)) };
+  context.effects.push(drains ? { ...linked, drains } : linked);
 }
 
 /**

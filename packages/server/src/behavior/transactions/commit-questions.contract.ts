@@ -179,7 +179,7 @@ export function commitQuestionsContract(kind) {
         let restored = await start(backup);
         const later = await backUp(restored);
         await paid(restored, 4);
-        const request = await payOut(restored, 1);
+        const request = await payOut(restored, 2, 1);
         const { id, lost } = await nextQuestion(restored);
         assert.deepEqual(
           lost.map(({ result }) => result),
@@ -198,15 +198,15 @@ export function commitQuestionsContract(kind) {
           (await nextQuestion(restored)).lost.map(({ result }) => result),
           ["1"],
         );
-        assert.deepEqual(await ledger(), [3, 4, 7]);
+        assert.deepEqual(await ledger(), [3, 4, 5]);
       });
 
     const MANY = Array.from({ length: 12 }, (_, index) => index + 1);
-    for (const [name, lostAmounts, newAmounts] of [
-      ["the lost work", MANY, [12]],
-      ["the new work", [12], MANY],
-      ["each", MANY, [...MANY.map((cents) => cents + 15), 12]],
-    ])
+    for (const [name, [lostAmounts, newAmounts]] of Object.entries({
+      "the lost work": [MANY, [12]],
+      "the new work": [[12], MANY],
+      each: [MANY, [...MANY.map((cents) => cents + 15), 12]],
+    }))
       it(`asks about reverted state if ${name} has too many links`, async (t) => {
         const { original, backup, start, payOut, paid, books, ledger } = await openWallets(t, "the handler");
         await paid(original, ...lostAmounts);
@@ -219,8 +219,12 @@ export function commitQuestionsContract(kind) {
         assert.deepEqual([lost.map(({ result }) => result), (await ledger()).length], [["1"], 3]);
         await restored.handle(id).act("resolve-commit", { answer: "all-new" });
         await request.attach();
-        await paid(restored, 12);
-        assert.equal((await ledger()).length, 5);
+        await payOut(restored, 12);
+        assert.deepEqual(
+          (await nextQuestion(restored)).lost,
+          lost,
+          "the answer has not removed a link that it could not name",
+        );
       });
 
     it("keeps the other links of a commit after the answer all-new", async (t) => {
@@ -237,6 +241,16 @@ export function commitQuestionsContract(kind) {
         (await nextQuestion(restored)).lost.map(({ result }) => result),
         ["2"],
       );
+    });
+
+    it("lists the commits of a rare link before those of a shared one", async (t) => {
+      const { original, backup, start, payOut, paid } = await openWallets(t, "the handler");
+      for (const cents of MANY) await paid(original, 30, cents);
+      await original.close();
+      const restored = await start(backup);
+      await payOut(restored, 30, 12);
+      const { lost, hasMore } = await nextQuestion(restored);
+      assert.deepEqual([lost[0].result, hasMore], ["12", true]);
     });
 
     it("asks about a random key inside a workflow that another request starts again", async (t) => {

@@ -7,14 +7,7 @@
  * A record may end after any message. SDKs already allow for that, because a connection can break after any message.
  */
 
-import {
-  linksOf,
-  originOf,
-  usesRestateSdk,
-  type Invocation,
-  type Tables,
-  type HandlerTarget,
-} from "@holdfast/engine";
+import { usesRestateSdk, type Invocation, type Tables, type HandlerTarget } from "@holdfast/engine";
 import {
   isFinalAttemptMessage,
   MessageType,
@@ -132,11 +125,10 @@ export class AttemptSession {
   }
 
   /** A transaction follows the acknowledgement of its ticket, so that acknowledgement brings it all links. */
-  takeChangedLinks(tables: Tables): readonly string[] | undefined {
-    const row = this.links && this.rowIn(tables);
-    const links = row && linksOf(originOf(row));
+  takeChangedLinks(links: readonly string[] | undefined): readonly string[] | undefined {
     // Links are only appended, or replaced by `MANY_LINKS`.
-    if (links === undefined || links.at(-1) === this.links?.at(-1)) return undefined;
+    if (links === undefined || this.links === undefined || links.at(-1) === this.links.at(-1))
+      return undefined;
     return (this.links = links);
   }
 

@@ -255,7 +255,7 @@ export class Invoker implements EffectRunner {
         this.#session(effect.id, effect.attempt)?.ackRun(
           effect.completionId,
           effect.entry,
-          this.#attempts.get(effect.id)?.takeChangedLinks(this.#options.tables),
+          this.#attempts.get(effect.id)?.takeChangedLinks(effect.links),
         );
         return;
       case "abort-attempt":
