@@ -22,7 +22,7 @@ import {
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { parseFlowControlOptions } from "../handler-calls/call-options.ts";
-import { resolveInvocationArgument } from "../invocations/selection.ts";
+import { resolveInvocationArgument } from "../invocations/single-invocation.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { CliListColumn, CliOutput } from "../output/output.ts";
 import { pagingOptions, printPagedRows } from "../shared/paged-output.ts";
@@ -78,7 +78,10 @@ export const read: CliCommand = defineCommand({
     const invocationId =
       provided === undefined
         ? undefined
-        : await expandId(client, await resolveInvocationArgument(provided, { client, out }));
+        : await expandId(
+            client,
+            await resolveInvocationArgument(provided, { client, out, preferredScope: scope }),
+          );
     const from = options.new === true ? "now" : "start";
     /** The number of printed items of each open execution. */
     const printed = new Map<number, number>();

@@ -2,16 +2,14 @@
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import type { InvocationFilter, ServiceInfo } from "@holdfast/protocol";
 
-import { CliError, usageError } from "../cli-error.ts";
-import { ExitCode } from "../exit-code.ts";
-import type { CliOutput } from "../output/output.ts";
+import { usageError } from "../cli-error.ts";
 import { parseFilterFlags, cliOptionForFilter, type CliFilterValues } from "./filter-options.ts";
 
 export type InvocationSelection =
   | { readonly kind: "ids"; readonly ids: readonly string[] }
   | { readonly kind: "filter"; readonly filter: InvocationFilter };
 
-const ID_PREFIX = "inv_";
+export const ID_PREFIX = "inv_";
 
 export const CALL_SELECTOR_HELP =
   "invocation ID or ID prefix (inv_1…), or service, service/handler, service/key or service/key/handler";
@@ -36,46 +34,24 @@ export async function readCallSelection(
     });
   }
   if (address === undefined) return { kind: "filter", filter };
-  return { kind: "filter", filter: mergeFilters(await addressFilter(address, scope.client), filter) };
-}
-
-export const INVOCATION_ARGUMENT_HELP = `${CALL_SELECTOR_HELP}; if several match, the newest is used`;
-
-/** Returns the given id, or the id of the newest invocation at the given address. */
-export async function resolveInvocationArgument(
-  provided: string,
-  { client, out }: { readonly client: Client; readonly out: CliOutput },
-): Promise<string> {
-  if (provided.startsWith(ID_PREFIX)) return provided;
-  const found: string[] = [];
-  for await (const { id } of client.admin.invocations.each({
-    ...(await addressFilter(provided, client)),
-    limit: 2,
-  }))
-    if (found.push(id) === 2) break;
-  const [newest, other] = found;
-  if (newest === undefined) {
-    throw new CliError("invocation-not-found", `No invocation found for "${provided}"`, {
-      exitCode: ExitCode.notFound,
-      hint: `Specify an ${CALL_SELECTOR_HELP}. Run holdfast invocations list to see the retained invocations.`,
-    });
-  }
-  if (other !== undefined)
-    out.note(
-      `Using ${newest}, the newest of several matches. Run holdfast invocations list to see the others.`,
-    );
-  return newest;
+  return {
+    kind: "filter",
+    filter: mergeFilters((await parseCallAddress(address, scope.client)).filter, filter),
+  };
 }
 
 /**
  * Converts an address to a filter. The meaning of an address depends on the service, because a plain service has no keys and
- * a key can have the same name as a handler.
+ * a key can have the same name as a handler. `info` is absent if the address is only the name of a service.
  */
-async function addressFilter(address: string, client: Client): Promise<InvocationFilter> {
+export async function parseCallAddress(
+  address: string,
+  client: Client,
+): Promise<{ readonly filter: InvocationFilter; readonly info?: ServiceInfo }> {
   const [service = "", ...rest] = address.split("/");
   if (service === "" || rest.at(-1) === "")
     throw usageError(`"${address}" is not a valid address`, { hint: `Specify an ${CALL_SELECTOR_HELP}.` });
-  if (rest.length === 0) return { service };
+  if (rest.length === 0) return { filter: { service } };
   const info = await client.admin.services.get(service).catch((error: unknown) => {
     if (!(error instanceof HoldfastClientError) || error.code !== "service-not-found") throw error;
     throw usageError(
@@ -85,7 +61,7 @@ async function addressFilter(address: string, client: Client): Promise<Invocatio
       },
     );
   });
-  return invocationFilterForTarget(info, rest);
+  return { filter: invocationFilterForTarget(info, rest), info };
 }
 
 /**

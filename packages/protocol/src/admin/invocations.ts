@@ -93,6 +93,8 @@ export type InvocationSummary = {
   readonly service: string;
   readonly handler: string;
   readonly key?: string;
+  /** Set on the run of a workflow and on its restarts, but not on the calls of the workflow's other handlers. */
+  readonly isWorkflowRun?: true;
   /**
    * The scope of the call. Each scope has its own object keys and idempotency keys. Limit rules can restrict how many
    * invocations run in a scope.
@@ -197,10 +199,10 @@ export type JournalEntryInfo = {
   readonly inputHash?: number;
   /** For a step, the idempotency key that its function receives. Absent with Restate's SDKs. */
   readonly idempotencyKey?: string;
-  /** For a step, the number of known executions in this invocation. 0 if a restart kept its result. */
+  /** For a step, the number of known executions in this invocation. 0 if a restart kept its result, or copied its command and is not known to have reached it. */
   readonly executions?: number;
   /**
-   * For a step, the number of attempts that were interrupted while the step may have been running. Each such attempt may add
+   * For a step, the number of attempts that may have executed it without recording a result. Each such attempt may add
    * one execution that `executions` does not count.
    */
   readonly executionsUnknown?: number;

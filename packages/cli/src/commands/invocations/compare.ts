@@ -9,7 +9,11 @@ import {
 
 import { usageError } from "../../cli-error.ts";
 import { connectFlags, defineCommand, type CliCommand } from "../../command.ts";
-import { INVOCATION_ARGUMENT_HELP, resolveInvocationArgument } from "../../invocations/selection.ts";
+import {
+  addressScopeFlag,
+  INVOCATION_ARGUMENT_HELP,
+  resolveInvocationArgument,
+} from "../../invocations/single-invocation.ts";
 import { invocationStatusCell } from "../../invocations/summary-table.ts";
 import { formatValuePreview } from "../../output/print-value.ts";
 import type { CliCell } from "../../output/table.ts";
@@ -25,6 +29,7 @@ export const compare: CliCommand = defineCommand({
   ],
   options: {
     all: { type: "boolean", help: "also show identical steps" },
+    ...addressScopeFlag,
     ...connectFlags,
   },
   examples: [
@@ -40,7 +45,9 @@ export const compare: CliCommand = defineCommand({
   async run({ args: [id = "", provided], options, out, client }) {
     const { invocations } = client.admin;
     const read = async (one: string): Promise<InvocationDetail> =>
-      invocations.withJournal(await invocations.get(await resolveInvocationArgument(one, { client, out })));
+      invocations.withJournal(
+        await invocations.get(await resolveInvocationArgument(one, { client, out, scope: options.scope })),
+      );
     const named = await read(id);
     const before = provided ?? named.restartedFrom;
     if (before === undefined)

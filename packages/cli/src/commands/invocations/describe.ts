@@ -23,7 +23,11 @@ import {
 import { usageError } from "../../cli-error.ts";
 import { type CliCommand, connectFlags, defineCommand, stringFlag } from "../../command.ts";
 import { showCommitQuestion } from "../../invocations/commit-question-view.ts";
-import { INVOCATION_ARGUMENT_HELP, resolveInvocationArgument } from "../../invocations/selection.ts";
+import {
+  addressScopeFlag,
+  INVOCATION_ARGUMENT_HELP,
+  resolveInvocationArgument,
+} from "../../invocations/single-invocation.ts";
 import { invocationStatusCell } from "../../invocations/summary-table.ts";
 import { formatTimeWithRelative, relativeTime, formatRetentionEnd } from "../../output/format-time.ts";
 import type { CliOutput } from "../../output/output.ts";
@@ -45,17 +49,18 @@ export const describe: CliCommand = defineCommand({
   options: {
     "full-journal": { type: "boolean", help: "show every entry of a long journal" },
     entry: stringFlag("N", "print only the full value or failure of this journal entry"),
+    ...addressScopeFlag,
     ...watchOption,
     ...connectFlags,
   },
   examples: [
     { line: "holdfast invocations describe inv_1bcDe", help: "show the status and journal of an invocation" },
-    { line: "holdfast invocations describe deploy/shop@42/run", help: "show the latest run of a workflow" },
+    { line: "holdfast invocations describe deploy/shop@42", help: "show the run of a workflow" },
     { line: "holdfast invocations describe inv_1bcDe --json", help: "for scripts: all details as JSON" },
   ],
   async run({ args: [provided = ""], options, out, client }) {
     const { invocations } = client.admin;
-    const invocation = await resolveInvocationArgument(provided, { client, out });
+    const invocation = await resolveInvocationArgument(provided, { client, out, scope: options.scope });
     if (options.entry !== undefined) {
       if (!/^\d+$/.test(options.entry))
         throw usageError("--entry must be a journal entry number (0 or greater)");

@@ -96,6 +96,7 @@ export function invocationSummary(
     service: target.service,
     handler: target.handler,
     ...(target.kind === "plain" ? {} : { key: truncateForList(target.key) }),
+    ...(target.kind === "run" && { isWorkflowRun: true }),
     ...pickFlowControl(target),
     ...(row.extras?.queueing === undefined ? {} : { queue: fromQueueConfig(row.extras.queueing) }),
     ...(row.extras?.tags === undefined ? {} : { tags: row.extras.tags }),
