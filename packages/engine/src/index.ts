@@ -183,6 +183,7 @@ export {
 export { type EventWaiterFields, findRetainedEvent } from "./rules/journal/event-waits.ts";
 export { isNamedUndoStep, isUndoing, pendingStepNames } from "./rules/journal/journal-limits.ts";
 export { rejectIfRepliesPending } from "./rules/journal/late-partition-replies.ts";
+export { SDK_REPORTED_CODES } from "./rules/dispatch/interrupted-attempts.ts";
 export { failureCountFromCause } from "./rules/journal/journal.ts";
 export { hasWorkflowStarted, promiseExpiryTime } from "./rules/journal/unclaimed-promises.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/lifecycle/attempt-end.ts";

@@ -43,6 +43,15 @@ test("a command without a result ends when the invocation completes", () => {
   ]);
 });
 
+test("a step that no attempt has reached is not shown as running or failing", () => {
+  const detail = { events: [], lastFailure: { relatedEntry: { entryIndex: 1 } } };
+  const copied = { index: 1, type: "Run", at, attempt: 0, completed: false, executions: 0 };
+  const [unstarted] = journalRows(detail, [copied]);
+  assert.deepEqual([unstarted.isUnstarted, unstarted.fill, unstarted.to], [true, "rest", unstarted.from]);
+  const [reached] = journalRows({ events: [] }, [{ ...copied, executionsUnknown: 1 }]);
+  assert.deepEqual([reached.isUnstarted, reached.fill, reached.to], [undefined, "run", undefined]);
+});
+
 test("a step that has failed never has the color of success", () => {
   const fillOf = (step, detail = {}) =>
     journalRows({ events: [], ...detail }, [{ index: 1, type: "Run", at, attempt: 1, ...step }])[0].fill;

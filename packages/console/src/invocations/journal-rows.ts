@@ -20,6 +20,8 @@ export type JournalViewRow = {
   readonly endedBy?: "cancel" | "kill";
   /** True if the invocation completed before this command had a result. */
   readonly wasLeft?: boolean;
+  /** True for a step that a restart copied without its result, and that no attempt has reached. */
+  readonly isUnstarted?: boolean;
   readonly from: number;
   /** The end time. Undefined while the row is still in progress. */
   readonly to: number | undefined;
@@ -102,6 +104,7 @@ export function journalRows(
             to: Date.parse(detail.completedAt),
           }
         : {}),
+      ...(isUnstartedStep(entry) ? { isUnstarted: true, fill: "rest", to: Date.parse(entry.at) } : {}),
       ...(outcome === undefined ? {} : { outcome }),
       ...((outcome?.failure ?? entry.failure) === undefined ? {} : failureFields(entry, detail)),
       ...(isNewAttempt ? { attempt } : {}),
@@ -139,8 +142,12 @@ function entryRow(entry: JournalEntryInfo): JournalViewRow {
 /** Returns true if a step has no result yet and has failed at least once, under its own retry policy or the handler's. */
 export function isFailingStep(entry: JournalEntryInfo, { lastFailure }: InvocationDetail): boolean {
   const { type, index, completed, stepFailures = 0, executions = 0 } = entry;
-  if (type !== "Run" || completed !== false) return false;
+  if (type !== "Run" || completed !== false || isUnstartedStep(entry)) return false;
   return stepFailures > 0 || executions > 1 || lastFailure?.relatedEntry?.entryIndex === index;
+}
+
+function isUnstartedStep({ completed, executions, executionsUnknown }: JournalEntryInfo): boolean {
+  return completed === false && executions === 0 && executionsUnknown === undefined;
 }
 
 /** Only a step that succeeded on its first execution has the color of success. */

@@ -164,7 +164,7 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
         )}
         {hasFailed === true && <em class="stop">failed</em>}
         {row.endedBy !== undefined && <em>{row.endedBy === "kill" ? "killed" : "cancelled"}</em>}
-        {row.wasLeft === true && <em>no result</em>}
+        {row.isUnstarted === true ? <em>not started</em> : row.wasLeft === true && <em>no result</em>}
         {command?.outcome !== undefined && (command.outcome !== "done" || command.isOutcomeRecorded) && (
           <em class={command.outcome === "unknown" ? "retry" : undefined}>
             outcome: {formatStepOutcome(command)}
@@ -240,7 +240,7 @@ export function StepExecutionsNote({ step }: { readonly step: JournalEntryInfo }
         </>
       )}
       {executionsUnknown !== undefined && (
-        <span> An attempt was interrupted while this step may have been running.</span>
+        <span> An attempt may have executed this step without recording its result.</span>
       )}
     </p>
   );

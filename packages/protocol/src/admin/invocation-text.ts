@@ -20,6 +20,6 @@ export function formatExecutionCount(entry: JournalEntryInfo): string | undefine
   if (executions === undefined) return undefined;
   if (executionsUnknown > 0)
     return `${executions} ${executionsUnknown === 1 ? "or" : "to"} ${executions + executionsUnknown} times`;
-  if (executions === 0) return "in an earlier run";
+  if (executions === 0 && entry.completed === true) return "in an earlier run";
   return executions === 1 ? "once" : `${executions} times`;
 }

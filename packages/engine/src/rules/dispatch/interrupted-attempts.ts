@@ -10,7 +10,11 @@ type Interruptions = { readonly failedEntries: number; readonly lostEntries: num
 const NONE: Interruptions = { failedEntries: 0, lostEntries: 0 };
 
 /** The codes of failures that the SDK reported with its last message. The journal has all commands of such an attempt. */
-const REPORTED: ReadonlySet<string> = new Set(["handler-error", "journal-mismatch", "incompatible-code"]);
+export const SDK_REPORTED_CODES: ReadonlySet<string> = new Set([
+  "handler-error",
+  "journal-mismatch",
+  "incompatible-code",
+]);
 
 /** Sets `failedEntries` and `lostEntries`. */
 export function withLostAttempts(start: StartMessage, row: Readonly<Invocation>): StartMessage {
@@ -37,7 +41,7 @@ function interruptionsBefore({ events, extras }: Readonly<Invocation>, attempt: 
   const failures = events.filter(mayEndAttempt);
   return {
     failedEntries: failures.at(-1)?.afterEntry ?? evicted,
-    lostEntries: failures.findLast(({ code }) => !REPORTED.has(code))?.afterEntry ?? evicted,
+    lostEntries: failures.findLast(({ code }) => !SDK_REPORTED_CODES.has(code))?.afterEntry ?? evicted,
   };
 }
 

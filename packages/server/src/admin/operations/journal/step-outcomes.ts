@@ -6,10 +6,12 @@ import {
   UNDO_PREFIX,
   type RunCommand,
   type StepEffectOutcome,
+  stepIdempotencyKey,
 } from "@holdfast/protocol";
 
 import { journalScanCost } from "./cooperative-work.ts";
 import { hasStepSucceeded, type Step } from "./journal-step.ts";
+import { attemptsPastReplay } from "./step-executions.ts";
 
 type RunStep = Step & { readonly command: RunCommand };
 
@@ -21,7 +23,11 @@ export function* annotateStepOutcomes(
 ): PausableWork<void> {
   const runs = steps.filter((step): step is RunStep => step.command.type === MessageType.Run);
   const unknownKeys = new Set(inheritedStepKeys(row)?.unknown);
-  for (const step of runs) step.outcome = outcomeOfResult(step, unknownKeys);
+  const isUnstartedRestart =
+    row.inherited !== undefined && row.status === "completed" && attemptsPastReplay(row) === 0;
+  for (const step of runs)
+    step.outcome =
+      isUnstartedRestart && isUntried(row, step) ? "no-effect" : outcomeOfResult(step, unknownKeys);
   for (const { command, outcome, value } of row.extras?.outcomes ?? []) {
     const step = steps[command];
     if (step === undefined) continue;
@@ -40,6 +46,14 @@ export function* annotateStepOutcomes(
   matchByName(runs, workLength, row.restateVersion > 0);
   yield journalScanCost(steps);
   applyCompensatingCalls(steps);
+}
+
+/**
+ * Returns true for a copied step without a result that the restart gave a new key. A step that an earlier run may have left
+ * half done keeps its old key.
+ */
+function isUntried({ id }: Readonly<Invocation>, { attempt, doneAt, key, command }: RunStep): boolean {
+  return attempt === 0 && doneAt === Infinity && key === stepIdempotencyKey(id, command.completionId);
 }
 
 /** A compensating callee that failed may have done a part of its work, and an operator can restart it. */

@@ -45,6 +45,7 @@ function outcomeOf(step: Step): RestartRowOutcome {
   if (recorded !== undefined) return recorded;
   if (step.isUndoUnknown) return "undo-unknown";
   if (step.undoFailed) return "undo-failed";
+  if (step.outcome === "no-effect" && step.doneAt === Infinity && !step.isRecorded) return "unfinished";
   if (step.outcome !== undefined) return step.outcome === "no-effect" ? "failed" : step.outcome;
   return isStepDone(step) ? "done" : step.failure === undefined ? "unfinished" : "failed";
 }
