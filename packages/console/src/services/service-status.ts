@@ -44,10 +44,13 @@ export function useServiceStatuses(
     { by: "service", kinds: TRAFFIC_SERIES, points: 15, ...(only === undefined ? {} : { service: only }) },
   );
   const series = Map.groupBy(history?.series ?? [], ({ service }) => service);
-  return ({ name, deployment }) => {
+  return (info) => {
+    const { name, deployment } = info;
     if (history === undefined || incidents === undefined || (deployments ?? error) === undefined)
       return undefined;
-    const problems = incidents.filter(({ service }) => service === name).map(problemState);
+    const problems = incidents
+      .filter(({ service }) => service === name)
+      .map((incident) => problemState(incident, info));
     // An incident names only one of an unreachable deployment's services.
     if (deployments?.find(({ id }) => id === deployment)?.reachability.status === "unreachable")
       problems.push(UNAVAILABLE);
@@ -61,8 +64,17 @@ export function useServiceStatuses(
   };
 }
 
-function problemState({ kind, severity }: Incident): BadgeState | undefined {
-  if (kind === "unserved") return UNAVAILABLE;
+function problemState(
+  { kind, severity, handler }: Incident,
+  { deployment, deployments }: ServiceInfo,
+): BadgeState | undefined {
+  if (kind === "unserved") {
+    // An incident without a handler reports an unreachable deployment. New calls are unaffected if that is an older one.
+    const usesOlder = deployments.some(
+      ({ id, activeInvocations }) => id !== deployment && activeInvocations > 0,
+    );
+    return handler === undefined && !usesOlder ? UNAVAILABLE : DEGRADED;
+  }
   if (kind === "pause") return PAUSED;
   if (severity === "note") return undefined;
   return kind === "failing" || kind === "rejected" ? FAILING : DEGRADED;

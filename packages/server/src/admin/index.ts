@@ -59,6 +59,7 @@ export { versionMarkerUsage } from "./operations/versions/version-markers.ts";
 export {
   handlerDeploymentRef,
   lacksCompatibleCode,
+  isMismatchedWithOtherDeployment,
   latestDeploymentToMoveTo,
   CODE_REPLACEMENT_WARNING,
 } from "./operations/versions/unserved-invocations.ts";

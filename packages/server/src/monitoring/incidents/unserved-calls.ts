@@ -15,6 +15,7 @@ import {
   handlerDeploymentRef,
   lacksCompatibleCode,
   isEndpointDown,
+  isMismatchedWithOtherDeployment,
   latestDeploymentToMoveTo,
   CODE_REPLACEMENT_WARNING,
 } from "../../admin/index.ts";
@@ -100,6 +101,7 @@ export class UnservedCallDetector {
         outlook: groupForecast(group, firstStart) + (moves?.advice ?? ""),
         ...hit,
         actions: [...(moves?.actions ?? []), LIST],
+        ...onOtherDeployment(scan, group, seen),
         ...afterRollback(scan, group, seen, firstStart),
       });
     }
@@ -151,6 +153,22 @@ function movesToHandler(
     return undefined;
   const { deployment } = row;
   return suggestMoveCalls(seen, () => ({ service, handler, deployment }), moveCallsWarning(engine, group));
+}
+
+/** Returns the title and outlook for calls whose journals come from another deployment. No code has to be restored for them. */
+function onOtherDeployment(
+  { engine }: InvocationScan,
+  group: IncompatibleGroup,
+  [first]: readonly ScannedCall[],
+): Pick<Finding, "title" | "outlook"> | undefined {
+  const row = engine.tables.invocations.get(first?.id ?? "");
+  if (group.cause !== "replaced" || row === undefined || !isMismatchedWithOtherDeployment(row))
+    return undefined;
+  return {
+    title: `Calls to ${formatHandler(group)} were restarted or resumed on an incompatible deployment`,
+    outlook:
+      "The calls cannot continue on this deployment. A call that runs out of retries is paused or killed, depending on its retry policy",
+  };
 }
 
 /**

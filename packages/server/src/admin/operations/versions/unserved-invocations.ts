@@ -54,7 +54,7 @@ const INCOMPATIBLE_CODES: ReadonlySet<string> = new Set([
 ]);
 
 export const CODE_REPLACEMENT_WARNING =
-  "If you replace the code at this address again, invocations that started on the current code can also become incompatible. Run holdfast check first";
+  "If you replace the code at this address, invocations that started on the current code can also become incompatible. Run holdfast check first";
 
 /**
  * Returns true if the last attempt failed because the code was incompatible or missing, and no operator has paused the
@@ -64,6 +64,14 @@ export function lacksCompatibleCode(row: Readonly<Invocation>): boolean {
   if (isPausedByOperator(row)) return false;
   const { code = "", message = "" } = lastAttemptFailure(row) ?? {};
   return INCOMPATIBLE_CODES.has(code) || LEGACY_INCOMPATIBLE_MESSAGE.test(message);
+}
+
+/** Returns true if a restart or a move has put the invocation on a deployment that cannot replay another one's commands. */
+export function isMismatchedWithOtherDeployment(row: Readonly<Invocation>): boolean {
+  const { recordedOn, deployment } = row;
+  return (
+    lastAttemptFailure(row)?.code === "journal-mismatch" && recordedOn !== "" && recordedOn !== deployment
+  );
 }
 
 /** The server uses the same code for a call that it has held back, which a replay alone must not release. */
@@ -234,6 +242,16 @@ function unservedReason(
       kind: "stops",
       cause: row.status === "paused" ? "schema" : "replaced",
       reason: "the code cannot run the invocation",
+      detail,
+    };
+  if (isMismatchedWithOtherDeployment(row))
+    return {
+      kind: "stops",
+      cause: "replaced",
+      reason: `deployment ${deployment} cannot replay a journal that was recorded on deployment ${row.recordedOn}`,
+      edit: servesHandler(tables, row.recordedOn, row.target)
+        ? `To continue an invocation on its original deployment, run: holdfast invocations resume ID --on ${row.recordedOn}`
+        : "Register compatible code. To continue an invocation on it, run: holdfast invocations resume ID --on latest",
       detail,
     };
   return {
