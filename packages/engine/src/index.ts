@@ -142,7 +142,7 @@ export {
 export { type PausableWork, ROW_READ_COST, runToCompletion } from "./rules/core/pausable-work.ts";
 export { wasTerminated, endingOf, hasFailedCleanup, hasTimedOut } from "./rules/core/endings.ts";
 export { displacedEnding, inferErrorCode, isInputRejection } from "./rules/core/ending-adapter.ts";
-export { hasUnreportedCleanupFailure } from "./rules/restarts/unhandled-failures.ts";
+export { hasUnreportedCleanupFailure, isUnreceivedFailure } from "./rules/restarts/unhandled-failures.ts";
 export { restartBlocker } from "./rules/dispatch/held-restarts.ts";
 export {
   isObsolete,

@@ -492,6 +492,9 @@ export type DropEmptyObjectsRecord = {
   readonly isLast: boolean;
 };
 
+/** Records that the request that started an invocation has received its failure. */
+export type FailureReceiptRecord = { readonly kind: "failure-receipt"; readonly id: string };
+
 /** Starts one subscriber for a retained event. Unless `again` is set, the event must be known not to have reached it. */
 export type RedeliverEventRecord = {
   readonly kind: "redeliver-event";
@@ -550,6 +553,7 @@ type OtherRecord =
   | DeleteEventsRecord
   | DropEventMarkersRecord
   | DropEmptyObjectsRecord
+  | FailureReceiptRecord
   | BreakDeadlockRecord
   | RedeliverEventRecord
   | StoreDocumentsRecord;

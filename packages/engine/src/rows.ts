@@ -261,6 +261,8 @@ export type InvocationExtras = OptionalCallFields & {
   readonly isKeyReleased?: true;
   /** Set while a failure is waiting for an operator. The store searches for this name. See `restarts/unhandled-failures.ts`. */
   readonly isUnhandledFailure?: true;
+  /** Set with that mark since the tenth edition, until the original request receives the failure. The store searches for this name. */
+  readonly isUnreceivedFailure?: true;
   /**
    * Set if a send started the invocation, and a call could join it through its idempotency key or workflow key. Also set on the
    * restart of a detached invocation, which can outlive its original. See `isDetached`.

@@ -33,6 +33,7 @@ import { workBudgetPerRecord } from "./rules/core/work-budget.ts";
 import { drainBacklogAfterRecord } from "./rules/dispatch/backlog-drain.ts";
 import { recountPermitUse, schedulePermitReports } from "./rules/dispatch/partition-permit-exchange.ts";
 import { trackLostSubscriptions } from "./rules/events/events-without-subscribers.ts";
+import { applyFailureReceipt } from "./rules/restarts/unhandled-failures.ts";
 import { syncDeclaredSchedules } from "./rules/schedules/declared-schedules.ts";
 import type { Tables } from "./tables/tables.ts";
 
@@ -135,6 +136,8 @@ function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
       return applyDeleteEvents(context, body);
     case "drop-empty-objects":
       return applyDropEmptyObjects(context, body);
+    case "failure-receipt":
+      return applyFailureReceipt(context, body.id);
     case "forget-events":
       return dropExpiredEventMarkers(context, body);
     case "redeliver-event":

@@ -138,6 +138,8 @@ const BEHAVIORS = {
 
   /** With a restore window, invocations store their origin, and questions about lost commits. See `core/origins.ts`. */
   origins: 10,
+  /** A failure records whether its original request received it. See `restarts/unhandled-failures.ts`. */
+  failureReceipts: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

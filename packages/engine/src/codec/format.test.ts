@@ -497,6 +497,7 @@ const SAMPLES: readonly Sample[] = [
     0,
   ),
   recordSample({ kind: "drop-empty-objects", keys: ["cart\u0000ada"], isLast: true }, 0),
+  recordSample({ kind: "failure-receipt", id: "inv_1" }, 0),
   recordSample({ kind: "forget-events", events: [["topics/ paid k", 7]] }, 0),
   recordSample(
     {

@@ -103,6 +103,7 @@ const OTHER_CODES = {
   "break-deadlock": 38,
   "count-in-flight": 39,
   "retire-service": 41,
+  "failure-receipt": 43,
 } as const satisfies Readonly<Record<Exclude<RecordBody, OperatorRecord>["kind"], number>>;
 
 export const RECORD_KIND_CODES = {
@@ -333,6 +334,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "redeliver-event":
     case "forget-events":
     case "drop-empty-objects":
+    case "failure-receipt":
     case "break-deadlock":
     case "trim-streams":
     case "count-running":
@@ -548,6 +550,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "redeliver-event":
     case "forget-events":
     case "drop-empty-objects":
+    case "failure-receipt":
     case "break-deadlock":
     case "trim-streams":
     case "count-running":

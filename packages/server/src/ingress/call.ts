@@ -23,6 +23,7 @@ import {
   type HttpResponse,
   type MaybePromise,
   type PreparedCallInput,
+  type RawHeaders,
   readBody,
   sendError,
   sendJson,
@@ -30,7 +31,7 @@ import {
   type TaskBody,
   toIso,
 } from "../base/index.ts";
-import { type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
+import { type EngineAccess, rejectIfPaused, submitFailureReceipt } from "../runtime/index.ts";
 import { requirePublicHandler, type ResolvedCall } from "./call-target.ts";
 import { bodyLimit, type IngressSettings } from "./ingress-settings.ts";
 import {
@@ -262,7 +263,7 @@ function call(
   let early: Result | undefined;
   const wait = (): (() => void) =>
     context.waiting.wait(res, id, (result) => {
-      if (isAccepted) respondResult(context, res, id, result, output);
+      if (isAccepted) respondToCall(context, res, id, result, output);
       else early = result;
     });
   const stopWaiting = wait();
@@ -272,7 +273,7 @@ function call(
     const { status = "completed", result = ended } = context.engine.tables.invocations.get(id) ?? {};
     if (status === "completed") {
       context.engine.whenDurable(
-        () => respondResult(context, res, id, result, output),
+        () => respondToCall(context, res, id, result, output),
         errorSender(context, res),
       );
     } else wait();
@@ -291,7 +292,7 @@ function call(
     id = accepted;
     if (stored !== undefined) {
       stopWaiting();
-      respondResult(context, res, id, stored, output, idempotencyExpiryHeader(context.engine, id));
+      respondToCall(context, res, id, stored, output, idempotencyExpiryHeader(context.engine, id));
     } else if (isRestart) {
       stopWaiting();
       const result = context.engine.tables.invocations.get(id)?.result;
@@ -301,6 +302,20 @@ function call(
   };
   // The record is deferrable, because the caller waits for the result and not for the invocation to become durable.
   context.engine.submit(record, onOutcome, "deferrable");
+}
+
+/** Unlike an attach, a call receives its failure, unless its client has disconnected. */
+function respondToCall(
+  context: IngressContext,
+  res: HttpResponse,
+  id: string,
+  result: Result,
+  output: OutputContentType,
+  headers?: RawHeaders,
+): void {
+  const isReceived = result.kind === "failure" && !res.headersSent && !res.destroyed;
+  respondResult(context, res, id, result, output, headers);
+  if (isReceived) submitFailureReceipt(context.engine, id);
 }
 
 function send(context: IngressContext, res: HttpResponse, record: InvokeRecord, isDelivery: boolean): void {
@@ -355,10 +370,10 @@ function join(
     const response = toSendResponse(engine, record, { id, existed: true });
     engine.whenDurable(() => sendJson(res, 202, response, [IngressHeader.invocationId, id]), fail);
   } else if (result === undefined)
-    context.waiting.wait(res, id, (later) => respondResult(context, res, id, later, output));
+    context.waiting.wait(res, id, (later) => respondToCall(context, res, id, later, output));
   else
     engine.whenDurable(
-      () => respondResult(context, res, id, result, output, idempotencyExpiryHeader(engine, id)),
+      () => respondToCall(context, res, id, result, output, idempotencyExpiryHeader(engine, id)),
       fail,
     );
 }

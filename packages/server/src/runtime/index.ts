@@ -133,6 +133,7 @@ export {
   checkpointDefaults,
   LOG_MARK_META_KEY,
 } from "./processor/checkpointer.ts";
+export { needsFailureReceipt, submitFailureReceipt } from "./engine/failure-receipts.ts";
 export { CompletionWaiters } from "./processor/completion-waiters.ts";
 export { purgedUpToTime } from "./processor/early-removal-watermark.ts";
 export { InvocationIdSecret } from "./processor/id-secret.ts";

@@ -100,6 +100,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "schedules-due":
       for (const each of body.ticks) tick(state, each);
       return;
+    case "failure-receipt":
     case "keep-documents":
       return;
     case "emit-event":

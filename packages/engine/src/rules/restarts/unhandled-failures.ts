@@ -2,7 +2,11 @@
  * Marks the permanent failures that no calling handler received, so that the server can list them for operators. Among an
  * invocation and its restarts, only the one that failed last has the mark. A successful restart removes it. Stopped work
  * has the mark if its cleanup failed. `repair-need.ts` adds what happened after the failure.
+ *
+ * Such a failure also starts as unreceived, and the server records a receipt after it has responded to the original request. A
+ * crash in between can therefore cause an unnecessary alert, but cannot hide a failure.
  */
+import type { ApplyOutcome } from "../../effect.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
@@ -20,7 +24,10 @@ export function markUnhandledFailure(
   if (row.extras?.endedAs !== undefined) setExtras(row, { handledBy: caller });
   const hasFailed = hasFailedPermanently(row);
   if ((hasFailed && caller === undefined) || hasUnreportedCleanupFailure(row))
-    setExtras(row, { isUnhandledFailure: true });
+    setExtras(row, {
+      isUnhandledFailure: true,
+      isUnreceivedFailure: (caller === undefined && tables.hasBehavior("failureReceipts")) || undefined,
+    });
   // Stopping a restart stops the original's work only if the restart continues that work.
   if (isFailure && !hasFailed && (row.extras?.isContinuation !== true || row.extras.partial !== undefined))
     return;
@@ -37,6 +44,17 @@ export function markUnhandledFailure(
   }
 }
 
+/** Returns false for a failure from before the tenth edition, because its receipt is unknown. */
+export function isUnreceivedFailure({ extras }: Readonly<Invocation>): boolean {
+  return extras?.isUnreceivedFailure === true && extras.failureHandler === undefined;
+}
+
+export function applyFailureReceipt({ tables: { invocations } }: ApplyContext, id: string): ApplyOutcome {
+  if (invocations.get(id)?.extras?.isUnreceivedFailure === true)
+    setExtras(invocations.edit(id), { isUnreceivedFailure: undefined });
+  return { ok: true };
+}
+
 /** A failure that lists its failed undo steps has an incident of its own. */
 export function hasUnreportedCleanupFailure(row: Readonly<Invocation>): boolean {
   return row.extras?.hasFailedCleanup === true && !listsFailedUndos(row);
@@ -49,7 +67,11 @@ export function markHandledAtCreation(
   caller: string,
 ): void {
   if (callee.extras?.endedAs !== undefined && invocations.get(callee.id) !== undefined)
-    setExtras(invocations.edit(callee.id), { handledBy: caller, isUnhandledFailure: undefined });
+    setExtras(invocations.edit(callee.id), {
+      handledBy: caller,
+      isUnhandledFailure: undefined,
+      isUnreceivedFailure: undefined,
+    });
 }
 
 /** Call when an attach of `reader` receives the outcome of `row`. The reader of a failed send may use a fallback. */

@@ -71,6 +71,7 @@ import {
   liftPauseRule,
   sendEvent,
   proposeEvents,
+  submitFailureReceipt,
 } from "../../runtime/index.ts";
 import { prepareEmbeddedInput, type PortableInput, warnOfServerHeaders } from "./local-input.ts";
 
@@ -106,6 +107,7 @@ type Signatures = {
   findRun(run: ObjectRef, handler: string, mustExist: boolean): string;
   result(id: string): Result;
   output(id: string): Result | undefined;
+  recordFailureReceipt(id: string): void;
   cancel(id: string): void;
   resume(id: string): void;
   act(id: string, request: ReturnType<typeof parseCallAction>): InvocationActionResponse;
@@ -158,6 +160,7 @@ export const OPERATIONS: { readonly [Name in OperationName]: Operation<Name> } =
       return row !== undefined && row.result === undefined ? undefined : awaitResult(context, id);
     },
   },
+  recordFailureReceipt: { recovery: "repeat", run: ({ engine }, id) => submitFailureReceipt(engine, id) },
   cancel: {
     recovery: "replay",
     run: async ({ propose }, id) =>

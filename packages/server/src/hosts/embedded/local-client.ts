@@ -64,6 +64,7 @@ import { type ParsedCall, validateScope } from "../../ingress/index.ts";
 import {
   type Engine,
   type EngineAccess,
+  needsFailureReceipt,
   requireLimitPattern,
   prefixScheduleWarning,
 } from "../../runtime/index.ts";
@@ -198,7 +199,13 @@ export class LocalClient {
     ...args: [...HandlerArgsOf<Ref>, options?: LocalCallOptions]
   ): Promise<HandlerOutputOf<Ref>> {
     const id = await this.#start(ref, args, "call");
-    return this.handle<HandlerOutputOf<Ref>>(id).attach();
+    try {
+      return await this.handle<HandlerOutputOf<Ref>>(id).attach();
+    } catch (error) {
+      // A lost receipt only causes an alert.
+      if (error instanceof InvocationFailedError) this.#recordFailureReceipt(id).catch(() => {});
+      throw error;
+    }
   }
 
   /** Starts an invocation, now or after a delay, without waiting for its result. Resolves once the invocation is durable. */
@@ -458,6 +465,12 @@ export class LocalClient {
       delay: durationOptionToString(options.delay),
       queueing: parseQueueConfig(options),
     });
+  }
+
+  /** The check also keeps the operation from a leader of an earlier release. */
+  async #recordFailureReceipt(id: string): Promise<void> {
+    if (needsFailureReceipt(this.#backend.readable.tables, id))
+      await this.#backend.run("recordFailureReceipt", id);
   }
 
   async #outcome(id: string): Promise<unknown> {

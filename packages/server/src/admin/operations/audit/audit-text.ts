@@ -98,6 +98,7 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
     case "redeliver-event":
     case "forget-events":
     case "drop-empty-objects":
+    case "failure-receipt":
     case "break-deadlock":
     case "keep-documents":
     case "receive":
