@@ -432,6 +432,7 @@ function sampleQueries(): InvocationQuery[] {
       { idPrefix: "inv" },
       { idPrefix: "" },
       { key: "" },
+      { completedAfter: 1010 },
       { reason: ["timer", "retry"] },
       { reason: ["no-process", "retry"], reachable: ["dp_1"] },
       { reason: ["timer"], reachable: ["dp_1"], service: "cart", createdAfter: 1003 },
@@ -472,6 +473,7 @@ function expectedIds(rows: readonly RowWrite[], query: InvocationQuery): string[
       columns.createdAt < (query.createdBefore ?? Infinity) &&
       columns.createdAt > (query.createdAfter ?? -Infinity) &&
       (query.expiredAt === undefined || (nextRemovalAt ?? Infinity) <= query.expiredAt) &&
+      (query.completedAfter === undefined || (completedAt ?? -Infinity) > query.completedAfter) &&
       (query.longerThan === undefined || (duration ?? -Infinity) > query.longerThan) &&
       (query.shorterThan === undefined || (duration ?? Infinity) < query.shorterThan);
     return keep && sortValue !== undefined ? [{ id, sortValue, createdAt }] : [];

@@ -61,12 +61,14 @@ export type InvocationConditions = {
    */
   readonly shorterThan?: number;
   readonly longerThan?: number;
+  /** Only invocations that completed after this time, in epoch milliseconds. No index serves this condition. */
+  readonly completedAfter?: number;
   /** Only rows whose `nextRemovalAt` is at most this. */
   readonly expiredAt?: number;
 };
 
 /** The conditions that can be counted using an index. */
-export type IndexedCallFilter = Omit<InvocationConditions, "idPrefix" | "expiredAt">;
+export type IndexedCallFilter = Omit<InvocationConditions, "idPrefix" | "completedAfter" | "expiredAt">;
 
 /**
  * The text columns by which a list can be sorted. Such a list is built one column value at a time, from the groups that have

@@ -38,6 +38,8 @@ export function invocationMeetsConditions(
   if (createdAfter !== undefined && columns.createdAt <= createdAfter) return false;
   if (shorterThan !== undefined && !((invocationDuration(columns) ?? Infinity) < shorterThan)) return false;
   if (longerThan !== undefined && !((invocationDuration(columns) ?? -Infinity) > longerThan)) return false;
+  const { completedAfter } = conditions;
+  if (completedAfter !== undefined && (columns.completedAt ?? -Infinity) <= completedAfter) return false;
   return expiredAt === undefined || (columns.nextRemovalAt ?? Infinity) <= expiredAt;
 }
 

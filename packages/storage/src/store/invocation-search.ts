@@ -321,6 +321,8 @@ function conditionsOn(query: IndexQuery): readonly Condition[] {
   if (query.createdAfter !== undefined) found.push(condition("created_at > ?", query.createdAfter));
   if (query.shorterThan !== undefined) found.push(condition("duration < ?", query.shorterThan));
   if (query.longerThan !== undefined) found.push(condition("duration > ?", query.longerThan));
+  if (query.completedAfter !== undefined)
+    found.push(condition("created_at + duration > ?", query.completedAfter));
   if (query.expiredAt !== undefined) found.push(condition("expires_at <= ?", query.expiredAt));
   if (query.idPrefix !== undefined && query.idPrefix !== "") {
     found.push(condition("id >= ? AND id < ?", query.idPrefix, prefixUpperBound(query.idPrefix)));
