@@ -203,6 +203,15 @@ const alerts: readonly CliCommandInfo[] = commands(() => import("./commands/aler
   test: "send a test alert to each receiver, and show the responses",
 });
 
+const expectedFailures: readonly CliCommandInfo[] = commands(
+  () => import("./commands/expected-failures.ts"),
+  {
+    list: "list the kinds of failure that are marked as expected",
+    add: "mark a kind of failure as expected",
+    delete: "remove a mark",
+  },
+);
+
 const schedules: readonly CliCommandInfo[] = commands(() => import("./commands/schedules.ts"), {
   list: "list schedules with their next occurrence and last outcome",
   describe: "show a schedule, its next occurrences and its history",
@@ -356,6 +365,11 @@ export const commandGroups: readonly CommandGroup[] = [
         subcommands: incidents,
       },
       { name: "alerts", summary: "notifications about incidents", subcommands: alerts },
+      {
+        name: "expected-failures",
+        summary: "failures that send no first-failure alert",
+        subcommands: expectedFailures,
+      },
       command("health", "show the health and activity of a server", () => import("./commands/health.ts")),
       command("audit", "show the audit log", () => import("./commands/audit.ts")),
       ...commands(() => import("./commands/server-info.ts"), {

@@ -60,6 +60,8 @@ export type {
   QueueOptions,
   ResumeResponse,
   ActivationResult,
+  ExpectedFailure,
+  FailureKind,
   HealthInfo,
   Identity,
   IncidentDetail,

@@ -170,6 +170,7 @@ export {
   type AlertTestResponse,
   type AlertTestResult,
 } from "./admin/alerts.ts";
+export { type ExpectedFailure, type FailureKind, failureKindText } from "./admin/expected-failures.ts";
 export {
   acknowledgementText,
   type AcknowledgeIncidentRequest,

@@ -68,7 +68,10 @@ function showIncident(incident: Incident, out: CliOutput, isComplete = false): v
     if (text !== undefined) out.print(`  ${out.paint("dim", escapeLine(`${name}:`))} ${escapeLine(text)}`);
   if (!isComplete || invocations.length === 0) return;
   out.heading(invocations.length < calls ? `First ${invocations.length} of ${calls} calls` : "Calls");
-  for (const invocation of invocations) out.print(`  ${escapeLine(invocation)}`);
+  for (const invocation of invocations)
+    out.print(
+      `  ${escapeLine([invocation, incident.invocationKeys?.[invocation]].filter(Boolean).join("  "))}`,
+    );
 }
 
 const RESOLVED_SHOWN = 5;

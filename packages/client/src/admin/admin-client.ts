@@ -18,6 +18,8 @@ import {
   type HealthInfo,
   type MetricsFilter,
   type MetricsResponse,
+  type ExpectedFailure,
+  type FailureKind,
   type Identity,
   type Incident,
   type IncidentDetail,
@@ -107,6 +109,7 @@ export class AdminClient {
   readonly schedules: Schedules;
   readonly events: EventAdmin;
   readonly tags: TagAdmin;
+  readonly expectedFailures: ExpectedFailureAdmin;
   readonly subscriptions: SubscriptionAdmin;
   readonly kafkaClusters: KafkaClusterAdmin;
   readonly webhookQueue: WebhookQueueAdmin;
@@ -124,6 +127,7 @@ export class AdminClient {
     this.schedules = scheduleAdmin(transport);
     this.events = new EventAdmin(transport);
     this.tags = new TagAdmin(transport);
+    this.expectedFailures = new ExpectedFailureAdmin(transport);
     this.subscriptions = new SubscriptionAdmin(transport);
     this.kafkaClusters = new KafkaClusterAdmin(transport);
     this.webhookQueue = new WebhookQueueAdmin(transport);
@@ -567,6 +571,27 @@ function scheduleAdmin(transport: ClientTransport): Schedules {
     backfill: (name, request) => transport.exchange("POST", ["schedules", name, "backfill"], request),
     delete: (name) => transport.json(["schedules", name], { method: "DELETE" }),
   };
+}
+
+/** Manages the kinds of failure that send no first-failure alert. A rise in their rate still opens an incident. */
+class ExpectedFailureAdmin extends AdminResource {
+  async list(): Promise<readonly ExpectedFailure[]> {
+    return unwrapListResponse(await this.transport.json(["expected-failures"]));
+  }
+
+  /**
+   * Marks a kind of failure as expected. If it is already marked, returns the existing mark.
+   *
+   * @example await admin.expectedFailures.add({ service: "billing", handler: "charge", step: "charge card", code: "card-declined" });
+   */
+  add(kind: FailureKind): Promise<ExpectedFailure> {
+    return this.transport.exchange("POST", ["expected-failures"], kind);
+  }
+
+  /** Removes a mark, and returns it. Throws a HoldfastClientError with the code `not-found` if there is no such mark. */
+  delete(id: string): Promise<ExpectedFailure> {
+    return this.transport.json(["expected-failures", id], { method: "DELETE" });
+  }
 }
 
 /** A service, or one of its handlers. */

@@ -127,6 +127,8 @@ export type Incident = {
   readonly calls: number;
   /** Up to 200 invocations that need manual repair. Only for steps that were not undone, and for the kind "failed". */
   readonly invocations?: readonly string[];
+  /** The workflow or object key of each of `invocations` that has one, by ID. Only for the kind "failed". */
+  readonly invocationKeys?: Readonly<Record<string, string>>;
   /** The names of up to 20 affected schedules. */
   readonly schedules?: readonly string[];
   readonly tags: readonly IncidentTagValues[];

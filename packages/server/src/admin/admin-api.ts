@@ -73,6 +73,7 @@ import * as actions from "./routes/invocations/action-routes.ts";
 import { operatorSendRoute } from "./routes/invocations/action-routes.ts";
 import * as invocations from "./routes/invocations/invocations.ts";
 import { getChangeFeed } from "./routes/monitoring/change-feed.ts";
+import * as expectedFailures from "./routes/monitoring/expected-failure-routes.ts";
 import * as incidents from "./routes/monitoring/incidents-route.ts";
 import { listAuditLog, getMetricsHistory } from "./routes/monitoring/metrics-history-route.ts";
 import { forwardAdminToPartition } from "./routes/partition-routing.ts";
@@ -129,6 +130,9 @@ const ROUTES: readonly Row[] = [
   ["GET", "/incidents/:id", "viewer", incidents.getIncident],
   ["POST", "/incidents/:id/acknowledge", "operator", incidents.acknowledgeIncident],
   ["POST", "/incidents/:id/unacknowledge", "operator", incidents.unacknowledgeIncident],
+  ["GET", "/expected-failures", "viewer", expectedFailures.getExpectedFailures],
+  ["POST", "/expected-failures", "operator", expectedFailures.addExpectedFailure],
+  ["DELETE", "/expected-failures/:id", "operator", expectedFailures.deleteExpectedFailure],
   ["POST", "/alerts/test", "operator", incidents.sendTestAlerts],
   ["GET", "/history", "viewer", getMetricsHistory],
   ["GET", "/version", "viewer", restateVersionRoute],

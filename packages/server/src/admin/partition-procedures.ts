@@ -28,6 +28,7 @@ import {
   localDeploymentUsage,
 } from "./operations/deployments/deployment-usage.ts";
 import { CALL_COUNTS_RPC, HEALTH_RPC, METRICS_RPC } from "./operations/health/server-status.ts";
+import { EXPECTED_FAILURES_RPC } from "./operations/incidents/expected-failures.ts";
 import { READ_BLOCKER_RPC } from "./operations/invocations/blocking-chain.ts";
 import { DELAYED_CALLS_RPC } from "./operations/invocations/delayed-invocations.ts";
 import { GROUP_FAILURES_RPC } from "./operations/invocations/failure-groups.ts";
@@ -80,6 +81,7 @@ const PROCEDURES: ReadonlyArray<Rpc<never, unknown>> = [
   IGNORES_CANCEL_EVENT_RPC,
   COUNT_BY_TAG_RPC,
   GROUP_FAILURES_RPC,
+  EXPECTED_FAILURES_RPC,
   SEARCH_PARTITION_RPC,
   FIND_OBJECTS_RPC,
   LIST_STATE_KEYS_RPC,

@@ -33,6 +33,9 @@ const node = object("node", {
       throw new Error("the account is closed");
     },
   ),
+  decline: async () => {
+    throw new TerminalError("declined", { code: "card-declined" });
+  },
   refund: async (ctx) => {
     const undo = () => {
       throw new TerminalError("the refund was rejected");
@@ -221,4 +224,25 @@ it("alerts once about failed undo steps in several partitions, and closes all pa
   await ok("POST", `/incidents/${id}/acknowledge`, {});
   await refund(1, "d");
   assert.notEqual((await undos(1)).id, id);
+});
+
+it("merges the unreceived failures of all partitions, and applies a mark to all of them", async (t) => {
+  const { begin, keyIn, openWhen, ok, ingressUrls } = await world(t);
+  const summarize = (all) =>
+    all
+      .filter(({ kind }) => kind === "failed")
+      .map(({ severity, calls }) => `${severity} ${calls}`)
+      .join();
+  // Partition 0 forwards this call, and partition 2 records its receipt.
+  const response = await fetch(`${ingressUrls[0]}/node/${keyIn(2, "called")}/decline`, { method: "POST" });
+  assert.match(await response.text(), /card-declined/);
+  for (const partition of [1, 2]) await begin(partition, "sent", "decline");
+  const [ticket] = await openWhen((all) => summarize(all) === "ticket 2,note 1");
+  assert.deepEqual(
+    new Set(Object.values(ticket.invocationKeys)),
+    new Set([keyIn(1, "sent"), keyIn(2, "sent")]),
+  );
+
+  await ok("POST", "/expected-failures", { service: "node", handler: "decline", code: "card-declined" });
+  await openWhen((all) => summarize(all) === "note 3");
 });

@@ -191,6 +191,7 @@ export async function serveAdminApi(
     history,
     problems: watch.problems,
     unserved: () => versions.known(),
+    alertsOnFirstFailure: values["incidents.firstFailureAlerts"] === "on",
     consoleUrl,
     alerts,
     onInternalError: log.internalError,

@@ -265,6 +265,12 @@ export const settings = {
   "incidents.webhook": secretSetting(
     stringSetting("", "URL and options of an additional alert receiver, which is named webhook"),
   ),
+  "incidents.firstFailureAlerts": choiceSetting(
+    "on",
+    ["on", "off"],
+    "Sends an alert for the first failure that neither its request nor an onFailure handler received. If off, an alert needs " +
+      "five failures and a raised failure rate (docs/operations/alerts.md#first-failure-alerts)",
+  ),
   "incidents.consoleUrl": stringSetting(
     "",
     "Public URL of the console, used for links in alerts and metrics. If empty, the URL of the admin port is used",

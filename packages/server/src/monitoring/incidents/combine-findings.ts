@@ -60,6 +60,9 @@ function combine(identity: string, parts: readonly PartitionFinding[]): Finding 
   const merged = mergeFindings(findings.map((finding) => ({ ...finding, identity })))[0] as Finding;
   const { calls, severity, since, firstFailureAt, graceMs = 0, callIds = [], causes = [] } = merged;
   const invocations = findings.flatMap((finding) => finding.invocations ?? []).slice(0, FAILED_UNDOS_MAX);
+  const keys = findings
+    .flatMap(({ invocationKeys = {} }) => Object.entries(invocationKeys))
+    .filter(([id]) => invocations.includes(id));
   const { impact: _impact, firstFailureAt: _firstFailureAt, state: ownState, ...retained } = worst;
   const isSameState = findings.every((finding) => finding.state?.isFinal === ownState?.isFinal);
   const example = findings.find(({ impact }) => impact !== undefined)?.impact;
@@ -73,6 +76,7 @@ function combine(identity: string, parts: readonly PartitionFinding[]): Finding 
     ...(example && { impact: affected > 1 ? `${total} (in one of them: ${example})` : example }),
     ...(firstFailureAt !== undefined && { firstFailureAt }),
     ...(invocations.length > 0 && { invocations }),
+    ...(keys.length > 0 && { invocationKeys: Object.fromEntries(keys) }),
     calls,
     severity,
     since,

@@ -33,6 +33,7 @@ export type DetectorDeps = {
   readonly history: Pick<MetricsHistory, "read" | "latestDurations">;
   readonly problems: () => readonly ServerProblem[];
   readonly unserved: () => UnservedCheckResult;
+  readonly alertsOnFirstFailure: boolean;
 };
 
 /** Returns the result of a check. The caller must update the ledger and store the changes before it awaits anything. */
@@ -54,7 +55,7 @@ export class IncidentDetectors implements IncidentDetector {
   readonly #startedAt: number;
   readonly #unserved = new UnservedCallDetector();
   readonly #schedules = new StoppedScheduleDetector();
-  readonly #failures = new UnhandledFailureDetector();
+  readonly #failures: UnhandledFailureDetector;
   readonly #slowdowns: SlowdownDetector;
   readonly #rejections: RejectedRequestDetector;
   readonly #undos: FailedUndoWatch;
@@ -67,6 +68,7 @@ export class IncidentDetectors implements IncidentDetector {
     this.#baselines = new MetricBaselines(sources.history);
     this.#slowdowns = new SlowdownDetector(engine.now());
     this.#rejections = new RejectedRequestDetector(engine.now());
+    this.#failures = new UnhandledFailureDetector(sources.alertsOnFirstFailure);
     this.#undos = new FailedUndoWatch(engine);
   }
 

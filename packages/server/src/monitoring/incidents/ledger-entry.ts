@@ -97,6 +97,7 @@ const finding = object<StoredFinding>({
   outlook: text,
   calls: number,
   invocations: optional(array(string)),
+  invocationKeys: optional(shape.record(string)),
   schedules: optional(array(string)),
   tags: array(opaque()),
   page: text,

@@ -111,6 +111,7 @@ const DOCUMENT_LOCATIONS: Readonly<Record<string, Location>> = {
   "early-removals": "system",
   "embedded-definitions": "system",
   "embedded-leader": "system",
+  "expected-failures": "system",
   history: "system",
   "ids-secret": "system",
   "incident-cursors": "system",

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 
 import { Alerts } from "../../../monitoring/alerts/alert-dispatcher.ts";
 import { IncidentWatch } from "../../../monitoring/incidents/incident-watch.ts";
+import { expectedFailureChange, expectedFailureId } from "../../operations/incidents/expected-failures.ts";
 import { billingOf, remindersOf, searchOf, shopOf, type World } from "./company.ts";
 import type { Past } from "./past.ts";
 
@@ -28,6 +29,7 @@ export async function liveThroughWeek(past: Past, world: World, isBusy = false):
   await past.release("billing-1", [billingOf(world, false)]);
   await past.release("search-1", [searchOf(world, 150)]);
   await past.release("reminders", [remindersOf(world)]);
+  await markRejectedOrders(past);
   using watching = new DisposableStack();
   const events: Event[] = [
     ...routine(past, world, shop),
@@ -45,6 +47,13 @@ export async function liveThroughWeek(past: Past, world: World, isBusy = false):
   await past.advanceTo(end);
 }
 
+/** Orders above the limit of their card are part of the business. */
+function markRejectedOrders({ engine }: Past): Promise<unknown> {
+  const kind = { service: "orders", handler: "run", code: "500" };
+  const mark = { id: expectedFailureId(kind), ...kind, markedAt: new Date(engine.now()).toISOString() };
+  return engine.propose({ kind: "keep-documents" }, [expectedFailureChange(mark.id, mark)]);
+}
+
 /**
  * Stores the incidents, as a server running during that week would have. Otherwise the next server would not know how long a
  * step has been hanging.
@@ -57,6 +66,7 @@ function watchIncidents({ engine, history }: Past): IncidentWatch {
     history,
     problems: () => [],
     unserved: () => ({ away: new Set(), report: undefined }),
+    alertsOnFirstFailure: true,
     alerts: new Alerts(engine, { ...common, receivers: [], clock: engine.clock }),
   });
 }

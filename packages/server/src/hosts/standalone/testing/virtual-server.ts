@@ -314,6 +314,7 @@ function watchIncidents(
   const sources = {
     clock: { after: () => () => {} },
     history,
+    alertsOnFirstFailure: true,
     problems: () => [],
     unserved: () => ({ away: new Set<string>(), report: undefined }),
     alerts: new Alerts(engine, { receivers: [], consoleUrl, clock, onInternalError }),

@@ -29,14 +29,18 @@ export class WatchHarness {
   away = new Set<string>();
   unserved: CompatibilityReport | undefined;
   freeBytes = () => 1e12;
+  /** A change takes effect with the next `release`. */
+  alertsOnFirstFailure = false;
   past: Past;
   watch: IncidentWatch;
   alerts: Alerts;
   #url: string;
   #sparse = { from: 0, to: 0 };
 
-  static async start(t: TestContext, services): Promise<WatchHarness> {
+  /** First-failure alerts are off unless requested, so that `taken` has only the alerts of the rule under test. */
+  static async start(t: TestContext, services, { alertsOnFirstFailure = false } = {}): Promise<WatchHarness> {
     const harness = new WatchHarness();
+    harness.alertsOnFirstFailure = alertsOnFirstFailure;
     const take = async (request, response) => {
       const body = JSON.parse(Buffer.concat(await request.toArray()).toString());
       harness.asked += 1;
@@ -74,6 +78,7 @@ export class WatchHarness {
       history,
       problems: () => [...this.problems, ...this.alerts.problems()],
       unserved: () => ({ away: this.away, report: this.unserved }),
+      alertsOnFirstFailure: this.alertsOnFirstFailure,
       consoleUrl,
       alerts: this.alerts,
       onInternalError: (error) => {

@@ -1,0 +1,184 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { handler, service, TerminalError, workflow } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { HttpServer } from "../../base/http/http-server.ts";
+import { createIngress } from "../../ingress/ingress.ts";
+import { listenOptions, settings } from "../../ingress/testing/ingress-harness.ts";
+import { serveAdmin } from "./testing/harness-admin.ts";
+import { postToIngress } from "./testing/harness-ingress.ts";
+import { WatchHarness } from "./testing/watch-harness.ts";
+
+const DECLINED = { service: "billing", handler: "charge", step: "pay", code: "402" };
+
+async function start(t) {
+  const world = { error: "no capacity", started: Promise.withResolvers() };
+  const deploy = workflow("deploy", (ctx) =>
+    ctx.run("start", () => {
+      if (world.error !== undefined) throw new TerminalError(world.error);
+    }),
+  );
+  const pager = service("pager", { report: async () => {} });
+  const pay = (status) => () => Promise.reject(new TerminalError(`the bank returned ${status}`, { status }));
+  const billing = service("billing", {
+    charge: (ctx, status) => ctx.run("pay", pay(status ?? 402)),
+    slowly: async (ctx) => {
+      world.started.resolve();
+      await ctx.sleep("1m");
+      await pay(402)();
+    },
+    reported: handler({ onFailure: pager.report }, pay(402)),
+  });
+  const shop = service("shop", {
+    fallBack: (ctx) => ctx.call(billing.charge, 402).catch(() => "invoice"),
+  });
+  const services = [deploy, pager, billing, shop];
+  const harness = await WatchHarness.start(t, services, { alertsOnFirstFailure: true });
+  const send = async (...call) => (await harness.past.client.send(...call)).invocationId;
+  const failed = async (minutes = 1) =>
+    (await harness.after(minutes)).failed
+      .map((each) => `${each.severity} ${each.handler} ${each.calls}`)
+      .toSorted();
+  const admin = async (method, path, body) => {
+    const { url, token } = await serveAdmin(t, harness);
+    const headers = {
+      authorization: `Bearer ${token}`,
+      "content-type": "application/json",
+      connection: "close",
+    };
+    const response = await fetch(url + path, { method, headers, body: JSON.stringify(body) });
+    return { status: response.status, body: await response.json() };
+  };
+  return { harness, world, deploy, billing, shop, services, send, failed, admin };
+}
+
+test("one failed workflow sends an alert with its key, although a client attached, and a restart resolves it", async (t) => {
+  const { harness, world, deploy, send } = await start(t);
+  const id = await send(deploy, "web-13");
+  await assert.rejects(harness.past.client.handle(id).attach());
+  const [incident, ...others] = (await harness.after(1)).failed;
+  assert.deepEqual([incident.invocationKeys, others], [{ [id]: "web-13" }, []]);
+  assert.deepEqual(await harness.sent(1), ["began failed ticket"]);
+  assert.match(harness.taken[0].text, /\(key web-13\)\nno capacity/);
+  assert.match(incident.actions[0].command, /^holdfast invocations restart .* --from failed --dry-run$/);
+
+  world.error = undefined;
+  const { engine } = harness.past;
+  await runCallAction(engine, engine.tables.invocations.get(id), {
+    action: "restart",
+    fromCommand: "failed",
+  });
+  await harness.after(7);
+  assert.deepEqual(await harness.sent(2), ["began failed ticket", "healed failed ticket"]);
+});
+
+test("a group sends one alert, also across a restart; another group and a failure after an acknowledgement send their own", async (t) => {
+  const { harness, world, deploy, services, send, failed } = await start(t);
+  await send(deploy, "web-1");
+  await harness.after(1);
+  await harness.sent(1);
+  await harness.release("first", services);
+  await send(deploy, "web-2");
+  assert.deepEqual(await failed(10), ["ticket run 2"]);
+  world.error = "the image is missing";
+  await send(deploy, "web-3");
+  const [{ id }] = (await harness.after(2)).failed;
+  await harness.sent(2);
+  await harness.acknowledge(id);
+  await harness.sent(3);
+  assert.deepEqual(await failed(), []);
+  await send(deploy, "web-4");
+  assert.deepEqual(await failed(), ["ticket run 1"]);
+  await harness.sent(4);
+  assert.deepEqual(
+    harness.taken.map(({ event }) => event),
+    ["began", "worsened", "healed", "began"],
+  );
+  assert.match(harness.taken[1].text, /New failure \(key web-3\): the image is missing/);
+  assert.match(harness.taken[3].text, /\(key web-4\)/);
+});
+
+test("a failure that a call, a calling handler or onFailure received sends no alert, also after a restart", async (t) => {
+  const { harness, billing, shop, services, send, failed } = await start(t);
+  await assert.rejects(harness.past.client.call(billing.charge, 402));
+  assert.equal(await postToIngress(harness, "/billing/charge", {}), 402);
+  await send(shop.fallBack);
+  await send(billing.reported);
+  assert.deepEqual(await failed(), ["note charge 2", "note reported 1"]);
+  await harness.release("first", services);
+  assert.deepEqual(await failed(), ["note charge 2", "note reported 1"]);
+  assert.deepEqual(harness.taken, []);
+});
+
+test("a call whose client has disconnected sends an alert", async (t) => {
+  const { harness, world, failed } = await start(t);
+  const ingress = createIngress(harness.past.engine, settings, assert.ifError);
+  const client = new AbortController();
+  let served;
+  const server = await HttpServer.listen(
+    listenOptions((req, res) => {
+      served = res;
+      ingress(req, res);
+    }),
+  );
+  t.after(() => server.close());
+  const response = fetch(`${server.url}/billing/slowly`, { method: "POST", signal: client.signal });
+  await world.started.promise;
+  client.abort();
+  await assert.rejects(response);
+  await until(() => served.destroyed, "the server to notice the disconnection");
+  assert.deepEqual(await failed(2), ["ticket slowly 1"]);
+});
+
+test("with first-failure alerts off, a failure is a note", async (t) => {
+  const { harness, deploy, services, send, failed } = await start(t);
+  harness.alertsOnFirstFailure = false;
+  await harness.release("first", services);
+  await send(deploy, "web-13");
+  assert.deepEqual(await failed(), ["note run 1"]);
+});
+
+test("a mark silences only its own step and code, survives a restart, and is audited and removable", async (t) => {
+  const { harness, billing, services, send, failed, admin } = await start(t);
+  await send(billing.charge, 402);
+  const [{ actions }] = (await harness.after(1)).failed;
+  assert.equal(actions.at(-1).command, "holdfast expected-failures add billing/charge --step pay --code 402");
+  await admin("POST", "/expected-failures", { ...DECLINED, step: undefined });
+  assert.deepEqual(await failed(), ["ticket charge 1"]);
+
+  const { body: mark } = await admin("POST", "/expected-failures", DECLINED);
+  assert.deepEqual((await admin("POST", "/expected-failures", DECLINED)).body, mark);
+  await harness.release("first", services);
+  assert.deepEqual((await admin("GET", "/expected-failures")).body.items[1], {
+    ...mark,
+    ...DECLINED,
+    markedBy: "ada",
+  });
+  assert.deepEqual(await failed(), ["note charge 1"]);
+  // This message is in the same group.
+  await send(billing.charge, 401);
+  assert.deepEqual(await failed(), ["note charge 1", "ticket charge 1"]);
+
+  await admin("DELETE", `/expected-failures/${mark.id}`);
+  assert.deepEqual(await failed(), ["ticket charge 2"]);
+  const { items } = (await admin("GET", "/audit")).body;
+  assert.deepEqual(
+    items.map(({ action, detail }) => `${action}: ${detail}`),
+    [
+      "unmark expected failure: code 402 in pay",
+      "mark expected failure: code 402 in pay",
+      "mark expected failure: code 402 outside any step",
+    ],
+  );
+});
+
+test("invalid marks are rejected", async (t) => {
+  const { admin } = await start(t);
+  const statuses = [(await admin("DELETE", "/expected-failures/exp_none")).status];
+  for (const change of [{ handler: "refund" }, { code: undefined }, { step: "" }, { message: "declined" }])
+    statuses.push((await admin("POST", "/expected-failures", { ...DECLINED, ...change })).status);
+  assert.deepEqual(statuses, [404, 404, 400, 400, 400]);
+});
