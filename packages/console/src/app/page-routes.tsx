@@ -41,7 +41,8 @@ export const CONSOLE_PAGES: readonly PageRoute[] = [
     group: "Monitor",
     section: "incidents",
     depth: 1,
-    show: (query, id) => (id === undefined ? <IncidentsPage /> : <IncidentPage id={id} query={query} />),
+    show: (query, id) =>
+      id === undefined ? <IncidentsPage query={query} /> : <IncidentPage id={id} query={query} />,
   },
   {
     name: "Invocations",

@@ -4,7 +4,13 @@ import { CopyableCommand, Icon, SafeText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { BULK_CANCEL, BULK_RESUME, BULK_MOVE, BULK_RETRY } from "../components/bulk-actions.ts";
+import {
+  BULK_CANCEL,
+  BULK_RESUME,
+  BULK_MOVE,
+  BULK_RESTART_ACTION_SPEC,
+  BULK_RETRY,
+} from "../components/bulk-actions.ts";
 import { useBulkAction, type BulkActionState } from "../jobs/use-bulk-action.tsx";
 import { PauseServiceButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
 
@@ -12,7 +18,8 @@ const OFFERS = { retry: BULK_RETRY, resume: BULK_RESUME, move: BULK_MOVE, cancel
 
 type IncidentActionsProps = { readonly incident: Incident; readonly onChange: () => void };
 
-export function IncidentActions({ incident: { actions }, onChange }: IncidentActionsProps): JSX.Element {
+export function IncidentActions({ incident, onChange }: IncidentActionsProps): JSX.Element {
+  const { kind, actions, invocations: ids } = incident;
   // The progress of a bulk action stays visible after the action has resolved the incident.
   const bulk = useBulkAction(onChange);
   return (
@@ -20,6 +27,16 @@ export function IncidentActions({ incident: { actions }, onChange }: IncidentAct
       {actions.length > 0 && (
         <Section title="Suggested actions" note="most likely fix first">
           <ul class="lines incident-actions">
+            {kind === "failed" && ids !== undefined && bulk.isAllowed && (
+              <li>
+                <button
+                  disabled={bulk.isBusy}
+                  onClick={() => bulk.begin(BULK_RESTART_ACTION_SPEC, { ids }, true)}
+                >
+                  Restart the listed calls from the failed step…
+                </button>
+              </li>
+            )}
             {actions.map((action) => (
               <Action key={action.label} action={action} bulk={bulk} />
             ))}

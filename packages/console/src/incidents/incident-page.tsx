@@ -127,13 +127,19 @@ function Diagnosis({
 
 /** Lists what an incident affects: the values of each tag, such as customers, and single invocations or schedules. */
 function IncidentImpact({ incident }: { readonly incident: Incident }): JSX.Element {
-  const { tags, invocations = [], schedules = [] } = incident;
+  const { tags, invocations = [], invocationKeys = {}, schedules = [] } = incident;
   return (
     <>
       {tags.map((tag) => (
         <TagValues key={tag.name} {...tag} />
       ))}
-      <Names title="Affected invocations" section="invocations" names={invocations} listedMax={200} />
+      <Names
+        title="Affected invocations"
+        section="invocations"
+        names={invocations}
+        keys={invocationKeys}
+        listedMax={200}
+      />
       <Names title="Affected schedules" section="schedules" names={schedules} listedMax={20} />
     </>
   );
@@ -160,18 +166,23 @@ type NamesProps = {
   readonly title: string;
   readonly section: string;
   readonly names: readonly string[];
+  /** The workflow or object key to show with a name. */
+  readonly keys?: Readonly<Record<string, string>>;
   /** The most names that the server lists. */
   readonly listedMax: number;
 };
 
-function Names({ title, section, names, listedMax }: NamesProps): JSX.Element | null {
+function Names({ title, section, names, keys, listedMax }: NamesProps): JSX.Element | null {
   if (names.length === 0) return null;
   return (
     <Section title={title} note={names.length < listedMax ? names.length : `first ${names.length}`}>
       <ul class="card affected">
         {names.map((name) => (
           <li key={name}>
-            <LabelLink href={hrefTo([section, name])} text={name} />
+            <LabelLink
+              href={hrefTo([section, name])}
+              text={[keys?.[name], name].filter(Boolean).join(" · ")}
+            />
           </li>
         ))}
       </ul>

@@ -1,14 +1,15 @@
 /** Lists the open incidents, most severe first, and the resolved ones. */
-import { EmptyState, errorText, Section } from "@holdfast/ui";
+import { EmptyState, errorText, Section, type UiRoute } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
+import { ExpectedFailures } from "./expected-failures.tsx";
 import { MessageWithLocalTimes } from "./incident-labels.tsx";
 import { IncidentRows } from "./incident-rows.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
-export function IncidentsPage(): JSX.Element {
+export function IncidentsPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
   const response = useIncidents();
   const { value, error } = response;
   if (value === undefined)
@@ -29,6 +30,7 @@ export function IncidentsPage(): JSX.Element {
           alert receiver.
         </EmptyState>
       )}
+      <ExpectedFailures query={query} />
       {healed.length > 0 && (
         <Section title="Resolved" note={healed.length}>
           <IncidentRows label="Resolved incidents" incidents={healed} />

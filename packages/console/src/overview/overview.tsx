@@ -79,7 +79,7 @@ function Incidents({ report: { open, healed } }: { readonly report: IncidentRepo
   return (
     <Section
       title="Incidents"
-      note={`${open.length - minor} open${minor === 0 ? "" : `, ${minor} low priority`}`}
+      note={`${open.length} open${minor === 0 ? "" : ` (${minor} low priority)`}`}
       actions={<a href={hrefTo(["incidents"])}>View all incidents</a>}
     >
       {visible.length > 0 ? (
