@@ -12,6 +12,8 @@ settings:
   admin.tls.keyFile: /etc/holdfast/holdfast-tls/tls.key
   # Must contain the addresses of the cluster's Services.
   deployments.allowedNetworks: private
+  # Alerts link to this address. Their receiver is in the Secret holdfast-env.
+  incidents.consoleUrl: https://localhost:9070
   retention.workflow: 7d
   retention.journal: 7d
 

@@ -1,4 +1,4 @@
-/** What the example's page expects to exist: an empty cluster of two nodes, a MySQL pair, two buckets, a registry and Docker. */
+/** What the example's page expects to exist: an empty cluster of two nodes, a MySQL pair, two buckets, a registry, Docker and a webhook. */
 
 import { mkdirSync, writeFileSync } from "node:fs";
 
@@ -14,6 +14,7 @@ import { HOST_ADDRESS } from "../../servers/network-namespace.ts";
 import { RegistryServer } from "../../servers/registry-server.ts";
 import { relay } from "../../servers/relay.ts";
 import { S3Server } from "../../servers/s3-server.ts";
+import { startAlertReceiver } from "./alert-receiver.ts";
 
 export type Services = Awaited<ReturnType<typeof startServices>>;
 
@@ -40,6 +41,7 @@ export async function startServices(resources: AsyncDisposableStack) {
   await store.start();
   const registry = resources.use(await RegistryServer.start(folder.file("registry"), {}));
   const docker = resources.adopt(await startDocker(), ({ stop }) => stop());
+  const receiver = resources.use(await startAlertReceiver());
 
   const addresses = {
     REGISTRY: `${registry.host}/team`,
@@ -56,8 +58,9 @@ export async function startServices(resources: AsyncDisposableStack) {
     UPLOAD_BUCKET: "uploads",
     UPLOAD_KEY_ID: store.keys.AWS_ACCESS_KEY_ID,
     UPLOAD_SECRET: store.keys.AWS_SECRET_ACCESS_KEY,
+    ALERT_URL: receiver.url,
   };
-  return { folder, cluster, nodes, startNode, mysql, primary, store, docker, addresses };
+  return { folder, cluster, nodes, startNode, mysql, primary, store, docker, receiver, addresses };
 }
 
 /** Returns the command that connects to the current primary. */

@@ -21,7 +21,7 @@ import { ADD_STEP, releaseWith } from "./releases.ts";
 import { assertVersion, ROLLING_UPDATE_EXITS, ServerExits } from "./rolling-update.ts";
 import { addVolumes } from "./services.ts";
 import { SERVERS, type Stack } from "./stack.ts";
-import type { Deployment, Traffic } from "./traffic.ts";
+import { type Deployment, Traffic } from "./traffic.ts";
 
 export interface Situation {
   /** For the page's table. */
@@ -35,10 +35,14 @@ export interface Situation {
 
 interface Incident {
   readonly id: string;
+  readonly kind: string;
   readonly cause?: string;
+  readonly invocations?: readonly string[];
 }
 
 const OUTAGE_MS = 30_000;
+/** The time within which a failure must reach the alert receiver. */
+const ALERT_MS_MAX = 120_000;
 /** Enough for every app's caller to end a deployment. */
 const ROUND = 40;
 
@@ -80,6 +84,39 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
 
   "no-fault": { description: "Nothing fails.", cause: (_stack, traffic) => traffic.progress(ROUND) },
+
+  "failed-deployment": {
+    description: "Before the traffic starts, one deployment fails, and an alert names it within two minutes.",
+    async prepare(stack) {
+      await using traffic = new Traffic(stack, 0);
+      const fail = async (app: string): Promise<Deployment> => {
+        const deployment = await traffic.start(`${traffic.prefix}${app}`, 13, "crashing");
+        await traffic.finish(deployment);
+        assert.equal(deployment.report, "invocation-failed");
+        return deployment;
+      };
+      // Earlier situations leave failures of the same group. An incident that lists a newer failure covers them all.
+      const { invocationId } = await fail("earlier");
+      const findIncident = async () =>
+        (await openIncidents(stack)).find(
+          ({ kind, invocations }) => kind === "failed" && invocations?.includes(invocationId),
+        );
+      const { id } = await until(findIncident, "an incident", { pauseMs: 2_000, msMax: 600_000 });
+      await stack.holdfast(`incidents acknowledge ${id}`);
+
+      const { image } = await fail("alerted");
+      const { alerts } = stack.services.receiver;
+      await until(
+        () =>
+          alerts.some(
+            ({ event, kind, text }) => event === "began" && kind === "failed" && text.includes(image),
+          ),
+        () => `an alert that names ${image}: ${JSON.stringify(alerts)}`,
+        { pauseMs: 500, msMax: ALERT_MS_MAX },
+      );
+    },
+    cause: (_stack, traffic) => traffic.progress(ROUND),
+  },
 
   "killed-leader": {
     description: "The leader's process is killed.",
@@ -169,8 +206,7 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
   "unreachable-region": {
     description: "A region drops all packets until an incident names it.",
     async cause(stack, traffic) {
-      const openIncidents = async () => (await stack.holdfast<{ open: Incident[] }>("incidents list")).open;
-      const earlier = (await openIncidents()).map(({ id }) => id);
+      const earlier = (await openIncidents(stack)).map(({ id }) => id);
       const [region] = await stack.pods("app=region-us");
       // This deployment is certain to be cancelled during its rollout.
       const deployment = await traffic.start(`${traffic.prefix}stuck`, 1, "cancelled");
@@ -179,7 +215,7 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
         using _isolation = isolate(region ?? assert.fail("The region has no pod."));
         finished = traffic.finish(deployment);
         const isNamed = async () =>
-          (await openIncidents()).some(
+          (await openIncidents(stack)).some(
             ({ id, cause }) => !earlier.includes(id) && cause?.includes("region-us"),
           );
         await until(isNamed, "an incident that names the region", { pauseMs: 2_000, msMax: 600_000 });
@@ -219,6 +255,15 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
     readBooks: readBooksAfterRestore,
   },
 };
+
+/** The command exits with 1 if an incident needs attention, as the traffic's failed deployments do. */
+async function openIncidents(stack: Stack): Promise<Incident[]> {
+  const list = async () => {
+    const output = await stack.shell("timeout 60 holdfast incidents list --json || true");
+    return output.trim() === "" ? undefined : (JSON.parse(output) as { open?: Incident[] }).open;
+  };
+  return await until(list, "the list of incidents", { pauseMs: 1_000 });
+}
 
 /** Returns a deployment whose workflow has recorded all steps before its wait for the upload. */
 async function startWaiting(stack: Stack, traffic: Traffic, name: string): Promise<Deployment> {
