@@ -41,3 +41,32 @@ test("dev uses an inherited outbox, and names the setting without its value", ()
   assert.equal(values["outbox.url"], url);
   assert.match(notice, /^Connecting to other systems [^:]*: outbox\.url\.$/);
 });
+
+const CONNECTIONS = {
+  HOLDFAST_OUTBOX_URL: "postgres://db.invalid/shop",
+  HOLDFAST_KAFKA_CLUSTERS: '[{"name": "main", "brokers": ["broker.invalid:9092"]}]',
+  HOLDFAST_INCIDENTS_RECEIVERS: "ops=https://alerts.invalid/ops",
+};
+
+for (const [variable, value] of [
+  ["HOLDFAST_LOG_URL", LOG],
+  ["HOLDFAST_BACKUP_TO", "backups"],
+]) {
+  test(`dev ignores inherited connections if ${variable} is inherited too, even if an argument overrides it`, () => {
+    for (const options of [{}, { log: "postgres://mine.invalid/log", set: ["backup.to=copies"] }]) {
+      const { values, notice } = load({ ...CONNECTIONS, [variable]: value }, options);
+      assert.deepEqual(
+        [values["outbox.url"], values["kafka.clusters"], values["incidents.receivers"]],
+        ["", "", []],
+      );
+      assert.match(notice, /^Ignoring .*outbox\.url, kafka\.clusters, incidents\.receivers\. .*--set\.$/);
+    }
+  });
+}
+
+test("dev uses an outbox from --set in production's shell, and an inherited one next to its own storage", () => {
+  const outboxOf = (variables, options) =>
+    load({ ...CONNECTIONS, ...variables }, options).values["outbox.url"];
+  assert.equal(outboxOf(PRODUCTION, { set: ["outbox.url=sqlite:mine"] }), "sqlite:mine");
+  assert.equal(outboxOf({ HOLDFAST_DATA: "data" }, { log: LOG }), CONNECTIONS.HOLDFAST_OUTBOX_URL);
+});

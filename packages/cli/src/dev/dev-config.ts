@@ -8,7 +8,9 @@ import { DEV_DIRECTORY } from "./dev-directory.ts";
 
 /** An inherited value of these settings would mix development data with that of another server. */
 const STORAGE_SETTINGS = ["data", "log.url", "backup.to"] as const;
-/** These settings connect to other systems. Developers also set them deliberately, so they always apply. */
+/** An inherited value of these settings shows that the shell has the variables of a real server. */
+const PRODUCTION_SETTINGS = ["log.url", "backup.to"] as const;
+/** These settings connect to other systems. Developers also set them deliberately, so they apply in any other shell. */
 const CONNECTION_SETTINGS = [
   "outbox.url",
   "kafka.clusters",
@@ -28,12 +30,21 @@ export function loadDevConfig(
   options: OptionValues<typeof serverOptionSpecs>,
   environment: CliEnv,
 ): DevConfig {
-  const { values, sources } = loadServerConfig(options, environment);
-  const isInherited = (key: (typeof STORAGE_SETTINGS | typeof CONNECTION_SETTINGS)[number]): boolean =>
-    values[key].length > 0 &&
-    (sources[key] === "environment" || (sources[key] === "file" && options.config === undefined));
-  const ignored = STORAGE_SETTINGS.filter(isInherited);
-  const used = CONNECTION_SETTINGS.filter(isInherited);
+  const inheritedIn =
+    ({ values, sources }: LoadedConfig) =>
+    (key: (typeof STORAGE_SETTINGS | typeof CONNECTION_SETTINGS)[number]): boolean =>
+      values[key].length > 0 &&
+      (sources[key] === "environment" || (sources[key] === "file" && options.config === undefined));
+  const isInherited = inheritedIn(loadServerConfig(options, environment));
+  // An argument that overrides production's log or backup location does not change whose outbox the shell names.
+  const set = (options.set ?? []).filter(
+    (each) => !PRODUCTION_SETTINGS.some((key) => each.startsWith(`${key}=`)),
+  );
+  const shell = loadServerConfig({ ...options, log: undefined, set }, environment);
+  const isProduction = PRODUCTION_SETTINGS.some(inheritedIn(shell));
+  const connections = CONNECTION_SETTINGS.filter(isInherited);
+  const ignored = [...STORAGE_SETTINGS.filter(isInherited), ...(isProduction ? connections : [])];
+  const used = isProduction ? [] : connections;
   const disabled = Object.fromEntries(ignored.map((key) => [key, ""]));
   const sentences = [
     ...(ignored.length > 0

@@ -28,16 +28,16 @@ export const serverOptionSpecs = {
 export function loadServerConfig(
   options: Partial<OptionValues<typeof serverOptionSpecs>> & { readonly partitions?: string | undefined },
   environment: CliEnv,
-  defaults: { readonly data?: string; readonly "log.url"?: string; readonly "backup.to"?: string } = {},
+  defaults: Readonly<Partial<Record<keyof LoadedConfig["values"], string>>> = {},
 ): LoadedConfig {
   const file = options.config ?? environment.variables["HOLDFAST_CONFIG"];
   return loadConfig({
     ...(file === undefined || file === "" ? {} : { file }),
     environment: environment.variables,
     arguments: {
+      ...defaults,
       data: options.data ?? defaults.data,
       "log.url": options.log ?? defaults["log.url"],
-      "backup.to": defaults["backup.to"],
       "partitions.count": options.partitions,
       "ingress.port": readPort(options["ingress-port"], "--ingress-port"),
       "admin.port": readPort(options["admin-port"], "--admin-port"),
