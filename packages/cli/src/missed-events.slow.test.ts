@@ -42,7 +42,8 @@ async function afterReleases(t: TestContext, ...releases: string[][]) {
 
 test("an undeclared rename does not repeat the events that another subscriber missed", async (t) => {
   const redeliver = await afterReleases(t, ["bill", "ship"], ["bill"], [], ["charge"]);
-  assert.deepEqual(await redeliver("charge"), { runs: [2], incidents: ["note"] });
+  // Both "ship" and "bill" are still removed.
+  assert.deepEqual(await redeliver("charge"), { runs: [2], incidents: ["note", "note"] });
 });
 
 test("a new subscriber neither receives the events that another one missed, nor keeps their incident open", async (t) => {

@@ -73,6 +73,8 @@ export type OrphanedEventName = {
   since: number;
   /** Set if other subscribers remained. Each removed subscriber then has its own entry. */
   readonly isPartial?: true;
+  /** Some of the subscribers that were added before the first event was missed. They may do the removed subscriber's work. */
+  addedSubscribers?: readonly string[];
   /** True if further events count as missed. */
   isCounting: boolean;
 };

@@ -1,6 +1,6 @@
 /**
  * Counts the events that a handler misses because a release removed its subscription. An event name that never had a subscriber is
- * not counted, because it may be meant only for waits. Counting stops when the name gains a new subscriber, which may be a replacement.
+ * not counted, because it may be meant only for waits. Only a declared rename makes a new subscriber a replacement.
  *
  * An event that started no handler is safe to deliver to any subscriber. Other events are missed only by the removed subscriber,
  * because any other handler may have received them under an undeclared former name.
@@ -21,6 +21,7 @@ import type { ApplyContext } from "../core/apply-context.ts";
 
 /** The number of event names that are remembered although no event was missed. */
 const IDLE_NAMES_MAX = 1_000;
+const ADDED_SUBSCRIBERS_MAX = 3;
 
 /** Returns the name under which an event records a recipient. */
 export function eventRecipientName({ service, handler }: { service: string; handler: string }): string {
@@ -32,9 +33,11 @@ export function trackLostSubscriptions(tables: Tables, before: Tables["subscribe
   if (!tables.hasBehavior("missedEventTracking") || !tables.partitions.isCoordinator) return;
   const gained = (name: string): string[] =>
     difference(tables, tables.subscribers, before, name).map(eventRecipientName);
+  const countsDespiteGain = tables.hasBehavior("missedDespiteNewSubscriber");
   const lost = [...before.keys()]
     .map((name) => {
-      const removed = gained(name).length === 0 ? removedSubscribers(tables, before, name) : [];
+      const removed =
+        countsDespiteGain || gained(name).length === 0 ? removedSubscribers(tables, before, name) : [];
       // A stopped subscriber may be independent of the restored one.
       const stopped = difference(tables, before, tables.subscribers, name).filter(
         (each) => findSubscriberStop(tables, name, eventRecipientName(each)) !== undefined,
@@ -45,27 +48,69 @@ export function trackLostSubscriptions(tables: Tables, before: Tables["subscribe
   if (lost.length === 0 && tables.events.log.lostSubscriptions === undefined) return;
   const log = tables.events.editLog();
   const all = (log.lostSubscriptions ??= []);
-  for (const [name, entries] of Map.groupBy(all, (each) => each.name))
-    for (const added of gained(name)) {
-      const own = entries.filter(({ subscribers }) => subscribers.includes(added));
-      // The return of one subscriber does not replace another.
-      for (const each of entries)
-        if (each.isPartial !== true || own.length === 0 || own.includes(each)) each.isCounting = false;
-    }
   const startCounting = (name: string, subscribers: string[], isPartial?: true): void => {
     const known = find(log, name, isPartial && subscribers[0]);
     const fields = { subscribers, isCounting: true, ...(isPartial && { isPartial }) };
     if (known === undefined) all.push({ name, missed: 0, since: 0, ...fields });
-    else Object.assign(known, fields);
+    else {
+      if (!known.isCounting) delete known.addedSubscribers;
+      Object.assign(known, fields);
+    }
   };
+  const earlier = Map.groupBy(all, (each) => each.name);
+  for (const [name, entries] of earlier)
+    if (!countsDespiteGain) stopAtAnyGain(entries, gained(name));
+    else if (tables.subscribers.has(name))
+      for (const each of entries.filter(({ isCounting }) => isCounting)) {
+        const absent = each.subscribers.filter((subscriber) => !isSubscribed(tables, name, subscriber));
+        each.isCounting = each.isPartial === true && absent.length > 0;
+        if (each.isPartial !== true) for (const subscriber of absent) startCounting(name, [subscriber], true);
+      }
   for (const [name, handlers] of lost) {
     const removed = handlers.map(eventRecipientName);
     if (tables.subscribers.has(name)) for (const each of removed) startCounting(name, [each], true);
     else startCounting(name, removed);
   }
+  if (countsDespiteGain)
+    for (const each of all.filter(
+      ({ isPartial, isCounting, missed }) => isPartial && isCounting && missed === 0,
+    )) {
+      // The return of one subscriber does not replace another.
+      const returned = new Set(earlier.get(each.name)?.flatMap(({ subscribers }) => subscribers));
+      const added = gained(each.name).filter((subscriber) => !returned.has(subscriber));
+      if (added.length > 0) each.addedSubscribers = added.slice(0, ADDED_SUBSCRIBERS_MAX);
+    }
   for (const each of all.filter(({ missed }) => missed === 0).slice(0, -IDLE_NAMES_MAX))
     each.isCounting = false;
   prune(log);
+}
+
+/** The rule before `missedDespiteNewSubscriber`, under which any new subscriber counts as a replacement. */
+function stopAtAnyGain(entries: readonly OrphanedEventName[], gained: readonly string[]): void {
+  for (const added of gained) {
+    const own = entries.filter(({ subscribers }) => subscribers.includes(added));
+    for (const each of entries)
+      if (each.isPartial !== true || own.length === 0 || own.includes(each)) each.isCounting = false;
+  }
+}
+
+/** Returns true if the handler subscribes to the event under any of its names. */
+function isSubscribed(tables: Tables, name: string, subscriber: string): boolean {
+  const [service = "", handler = ""] = subscriber.split("/");
+  const isSame = (each: EventSubscriber): boolean =>
+    isSameHandler(tables.routingFacts.renames, subscriber, eventRecipientName(each));
+  return (
+    tables.subscribers.get(name)?.some(isSame) === true || isAbsorbed(tables, { service, handler }, name)
+  );
+}
+
+function isAbsorbed(
+  tables: Tables,
+  subscriber: Pick<EventSubscriber, "service" | "handler">,
+  name: string,
+): boolean {
+  const manifests = Array.from(tables.services.values(), ({ manifest }) => manifest);
+  return hasRenamedSubscriber(manifests, subscriber, name);
 }
 
 /** Returns the stop of a subscription, unless it ended before the event position `since`. */
@@ -93,8 +138,7 @@ function removedSubscribers(tables: Tables, before: Tables["subscribers"], name:
   if (!tables.hasBehavior("partlyMissedEvents")) return tables.subscribers.has(name) ? [] : removed;
   return removed.filter((each) => {
     if (tables.service(each.service)?.handlers.get(each.handler)?.on?.includes(name) === true) return false;
-    const manifests = Array.from(tables.services.values(), ({ manifest }) => manifest);
-    return !hasRenamedSubscriber(manifests, each, name);
+    return !isAbsorbed(tables, each, name);
   });
 }
 

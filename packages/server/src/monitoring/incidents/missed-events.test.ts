@@ -93,14 +93,13 @@ test("the removal of one of two subscribers is a note, and a ticket once that su
   assert.deepEqual(await harness.kindsAfter(1), []);
 });
 
-test("a replaced subscriber misses nothing, and an earlier removal does not end the count of a later one", async (t) => {
-  const harness = await WatchHarness.start(t, shop("bill", "ship"));
+test("an earlier removal does not end the count of a later one", async (t) => {
+  const harness = await WatchHarness.start(t, shop("bill", "mail"));
   const emitTo = async (...subscribers: string[]) => {
     await harness.release(`release-${subscribers.length}`, shop(...subscribers));
     await harness.past.client.emit(paid, 1);
     return (await harness.after(1)).open;
   };
-  assert.deepEqual(await emitTo("bill", "mail"), []);
   await emitTo("bill");
   await harness.after(6 * DAY_MINUTES);
   await emitTo();
@@ -133,4 +132,58 @@ test("a retired subscriber is not reported, even if it was the last one or had a
     await harness.past.client.emit(paid, 2);
     assert.deepEqual(await harness.kindsAfter(1), []);
   }
+});
+
+/** Each call releases these subscribers, emits one event, and returns the open incidents. */
+async function releasesFrom(t, services) {
+  const harness = await WatchHarness.start(t, services);
+  let count = 0;
+  return async (next) => {
+    await harness.release(`release-${++count}`, next);
+    await harness.past.client.emit(paid, count);
+    return (await harness.after(1)).open;
+  };
+}
+
+const summary = (open) =>
+  open.map(({ severity, calls, cause }) => `${severity} ${calls}: ${cause}`).toSorted();
+const REPLACED = "A release removed the subscription of shop/ship, and shop/mail subscribed";
+
+test("a subscriber that is removed while another is added misses events, and is a ticket once both subscribe", async (t) => {
+  const release = await releasesFrom(t, shop("ship"));
+  assert.deepEqual(summary(await release(shop("mail"))), [`note 1: ${REPLACED}`]);
+  const open = await release(shop("mail", "ship"));
+  assert.deepEqual(summary(open), [`ticket 1: ${REPLACED}`]);
+  assert.equal(open[0].actions[0].command, "holdfast events redeliver paid shop/ship --missed");
+});
+
+test("the rollback of an undeclared rename sends no alert, and warns against repeating the work", async (t) => {
+  const release = await releasesFrom(t, shop("ship"));
+  await release(shop("mail"));
+  const open = await release(shop("ship"));
+  assert.deepEqual(new Set(open.map(({ severity }) => severity)), new Set(["note"]));
+  assert.match(open.find(({ cause }) => cause === REPLACED).actions[0].caution, /If shop\/mail did its work/);
+});
+
+test("a subscriber that a later release adds does not end the count", async (t) => {
+  const release = await releasesFrom(t, shop("bill", "ship"));
+  await release(shop("bill"));
+  assert.equal((await release(shop("bill", "mail")))[0].calls, 2);
+});
+
+test("after the last subscribers were removed, those that do not return keep missing events", async (t) => {
+  const release = await releasesFrom(t, shop("bill", "ship"));
+  await release(shop());
+  assert.deepEqual(summary(await release(shop("bill"))), [
+    "note 1: A release removed the subscription of shop/ship",
+    "ticket 1: A release removed the subscriptions of shop/bill, shop/ship",
+  ]);
+});
+
+test("a declared rename misses nothing, and resolves the incident if it is declared later", async (t) => {
+  const renamed = [service("shop", { mail: handler({ on: paid, renamedFrom: "ship" }, () => {}) })];
+  assert.deepEqual(await (await releasesFrom(t, shop("ship")))(renamed), []);
+  const release = await releasesFrom(t, shop("ship"));
+  await release(shop("mail"));
+  assert.deepEqual(await release(renamed), []);
 });

@@ -22,7 +22,16 @@ export function findUnsubscribedEvents(tables: Tables): Finding[] {
     tables.retirement(subscriber.split("/")[0] ?? "") !== undefined;
   return (lost ?? [])
     .filter(({ missed, subscribers }) => missed > 0 && !subscribers.every(isRetired))
+    .filter((each) => !wasRenamed(tables, each))
     .map((each) => findingOf(tables, each));
+}
+
+/** Returns true if a later release has declared that a subscriber which received the events is the removed one. */
+function wasRenamed(
+  tables: Tables,
+  { subscribers: [removed = ""], addedSubscribers = [] }: OrphanedEventName,
+): boolean {
+  return addedSubscribers.some((added) => isSameHandler(tables.routingFacts.renames, removed, added));
 }
 
 /** A single stopped subscriber has probably replaced the restored one. Of several, some probably do other work. */
@@ -36,18 +45,24 @@ function isOnlyStop(tables: Tables, stop: TriggerStop): boolean {
 }
 
 function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
-  const { name, subscribers, missed, since, isPartial } = lost;
+  const { name, subscribers, missed, since, isPartial, addedSubscribers = [] } = lost;
   const removed = isPartial && subscribers[0];
-  const recipients = (tables.subscribers.get(name) ?? [])
-    .map(formatHandler)
-    .filter((each) => removed === undefined || isSameHandler(tables.routingFacts.renames, removed, each));
+  const current = (tables.subscribers.get(name) ?? []).map(formatHandler);
+  const recipients = current.filter(
+    (each) => removed === undefined || isSameHandler(tables.routingFacts.renames, removed, each),
+  );
   const stop =
     removed === undefined
       ? undefined
       : findSubscriberStop(tables, name, removed, since * EVENT_POSITIONS_PER_MS);
-  // The removal of one of several subscribers is presumed to be intended until it returns.
+  // The removal of one of several subscribers is presumed to be intended until it returns. If the added subscribers have
+  // left by then, the rollback of an undeclared rename looks the same, so the events may have been handled.
+  const mayBeRename = addedSubscribers.length > 0 && !addedSubscribers.some((each) => current.includes(each));
   const isIntended =
-    (isPartial === true && recipients.length === 0) || (stop !== undefined && isOnlyStop(tables, stop));
+    (isPartial === true && recipients.length === 0) ||
+    mayBeRename ||
+    (stop !== undefined && isOnlyStop(tables, stop));
+  const added = shortenText(addedSubscribers.join(", "));
   const substitute = stop && formatHandler(stop.duplicateOf);
   const absent = isPartial ? `the subscriber ${removed}` : "a subscriber";
   const page = consoleHref(["events"], { name, missed: "true" });
@@ -63,9 +78,11 @@ function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
       ...(stop === undefined ? [] : ["--again"]),
     ),
     caution:
-      substitute === undefined
-        ? "The handler runs for each event. Check that the work was not done in another way."
-        : `${substitute} received these events. If ${subscriber} replaces it, acknowledge this incident instead.`,
+      substitute !== undefined
+        ? `${substitute} received these events. If ${subscriber} replaces it, acknowledge this incident instead.`
+        : added !== ""
+          ? `The handler runs for each event. If ${added} did its work in the meantime, acknowledge this incident instead.`
+          : "The handler runs for each event. Check that the work was not done in another way.",
   }));
   return {
     identity: isPartial ? `missed-subscriber ${removed} ${name}` : `missed-events ${name}`,
@@ -80,14 +97,16 @@ function findingOf(tables: Tables, lost: OrphanedEventName): Finding {
     cause: shortenText(
       substitute !== undefined
         ? `${removed} was stopped, because it may duplicate ${substitute}`
-        : `A release removed the ${subscribers.length === 1 ? "subscription" : "subscriptions"} of ${subscribers.join(", ")}`,
+        : `A release removed the ${subscribers.length === 1 ? "subscription" : "subscriptions"} of ${subscribers.join(", ")}${added && `, and ${added} subscribed`}`,
     ),
     outlook:
       substitute !== undefined
         ? `If both handlers do the same work, acknowledge this incident. Otherwise, redeliver the events when ${removed} runs again`
-        : recipients.length === 0
-          ? "The senders received no error. Register a subscriber, and redeliver the events before they expire. If the removal was intended, acknowledge this incident"
-          : "New events are delivered again. Redeliver the missed events before they expire",
+        : added !== ""
+          ? `If ${added} did the same work, acknowledge this incident. Otherwise, redeliver the events to ${removed} before they expire`
+          : recipients.length === 0
+            ? "The senders received no error. Register a subscriber, and redeliver the events before they expire. If the removal was intended, acknowledge this incident"
+            : "New events are delivered again. Redeliver the missed events before they expire",
     calls: missed,
     tags: [],
     page,
