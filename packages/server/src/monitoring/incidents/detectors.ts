@@ -25,6 +25,7 @@ import { findFillingDisk, serverProblemsToFindings } from "./server-findings.ts"
 import { findSlowSteps } from "./slow-steps.ts";
 import { SlowdownDetector } from "./slowdowns.ts";
 import { StoppedScheduleDetector } from "./stopped-schedules.ts";
+import { findStuckHandlers } from "./stuck-handlers.ts";
 import { UnhandledFailureDetector } from "./unhandled-failures.ts";
 import { UnservedCallDetector, type UnservedCheckResult } from "./unserved-calls.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
@@ -98,6 +99,7 @@ export class IncidentDetectors implements IncidentDetector {
     const findings = await this.#unserved.find(scan, unserved);
     findings.push(...(await findFailingOrPausedCalls(scan, unserved.away)));
     findings.push(...(await findCancelledCalleeWaits(scan)));
+    findings.push(...(await findStuckHandlers(scan, findings)));
     findings.push(...(await findSlowSteps(scan, baselines, this.#startedAt)));
     findings.push(...(await findPermanentFailures(scan, baselines)));
     await this.#undos.prepare(scan, ledger.openFindings());

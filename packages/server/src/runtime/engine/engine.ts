@@ -40,6 +40,7 @@ import { InProcessTransport } from "../invoker/in-process-transport.ts";
 import { Invoker } from "../invoker/invoker.ts";
 import { dialOverHttp } from "../invoker/native-dial.ts";
 import { NativeTransport } from "../invoker/native-transport.ts";
+import type { OutsideWait } from "../invoker/outside-waits.ts";
 import { ReplayChecker } from "../invoker/replay-checker.ts";
 import { hostHeaderFor, RequestSigner } from "../invoker/request-signer.ts";
 import type { BufferedEndpointResponse } from "../invoker/restate/buffered-request.ts";
@@ -509,6 +510,11 @@ export class Engine implements EngineAccess {
 
   queryWaits(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitedIds>> {
     return this.#invoker.awaited(ids);
+  }
+
+  /** Returns the attempts that have been idle for `idleMsMin` because their handler waits outside `ctx`, oldest first. */
+  findOutsideWaits(idleMsMin: number): Promise<OutsideWait[]> {
+    return this.#invoker.findOutsideWaits(idleMsMin);
   }
 
   /** @deprecated Use `queryWaits`. */

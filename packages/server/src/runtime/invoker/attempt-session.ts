@@ -9,6 +9,7 @@
 
 import { usesRestateSdk, type Invocation, type Tables, type HandlerTarget } from "@holdfast/engine";
 import {
+  type AwaitedIds,
   isFinalAttemptMessage,
   MessageType,
   type SuspendMode,
@@ -94,6 +95,10 @@ export class AttemptSession {
   capacities: readonly AttemptCapacity[] = [];
   /** The latest early suspension request since the last message. It has no effect on the timeouts. */
   earlyRequest: SuspendMode | undefined;
+  /** The handler's latest response to `requestAwaited` since the last message. */
+  reportedWaits: AwaitedIds | undefined;
+  /** True once the attempt has added a step to the journal. */
+  hasStartedStep = false;
   /** Proposes the loss of the attempt. It must run after the pending messages have been proposed. */
   proposeLoss: (() => void) | undefined;
   /** Set if there are several partitions. */
@@ -179,7 +184,10 @@ export class AttemptSession {
     if (message.type === MessageType.Error || message.type === MessageType.RunAttemptFailed)
       (record.failures ??= []).push(message);
     this.recordActivity(now);
-    if (message.type === MessageType.Run) this.#openSteps?.add(message.completionId);
+    if (message.type === MessageType.Run) {
+      this.hasStartedStep = true;
+      this.#openSteps?.add(message.completionId);
+    }
     if (message.type === MessageType.ProposeRunCompletion) this.#openSteps?.delete(message.completionId);
     if (isFinalAttemptMessage(message)) this.#isOver = true;
     return last === undefined;
@@ -220,7 +228,13 @@ export class AttemptSession {
     return now - this.#lastActivity;
   }
 
+  /** Returns the time since the inactivity timeout asked the handler to suspend, or 0 if it has not. */
+  suspendRequestedMs(now: number): number {
+    return now - (this.#suspendRequestedAt ?? now);
+  }
+
   recordActivity(now: number): void {
+    this.reportedWaits = undefined;
     this.earlyRequest = undefined;
     this.#lastActivity = now;
   }

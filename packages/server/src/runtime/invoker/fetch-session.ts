@@ -124,6 +124,10 @@ export class FetchSession implements SdkSession, HttpExchangeEvents {
 
   requestSuspend(): void {}
 
+  get mayHideSteps(): boolean {
+    return !this.#hasPings;
+  }
+
   requestAwaited(): boolean {
     return false;
   }

@@ -66,6 +66,7 @@ import {
   attemptLossFromTimeout,
   type AttemptLoss,
 } from "./lost-attempts.ts";
+import { isWaitingOutside, mayWaitOutside, type OutsideWait } from "./outside-waits.ts";
 import { SessionOpener } from "./session-opener.ts";
 import { InvokerShutdown } from "./shutdown.ts";
 import { FairTickQueue } from "./tick-queue.ts";
@@ -202,13 +203,25 @@ export class Invoker implements EffectRunner {
   awaited(
     ids = idleAttemptIds(this.#attempts.values(), this.#options.clock.elapsed()),
   ): Promise<ReadonlyMap<string, AwaitedIds>> {
-    const { tables } = this.#options;
-    const reportsWaits = (id: string): boolean => {
-      const row = tables.invocations.get(id);
-      const deployment = tables.deployments.get(row?.deployment ?? "");
-      return row !== undefined && (usesRestateSdk(row) || deployment?.manifest.tellsAwaited === true);
+    const asked = ids.filter((id) => reportsWaits(this.#options.tables, id));
+    return this.#awaited.query(asked.flatMap((id) => this.#attempts.get(id) ?? []));
+  }
+
+  /** See `Engine.findOutsideWaits`. It does not wait for the handlers' reports, so it uses those that an earlier call requested. */
+  findOutsideWaits(idleMsMin: number): Promise<OutsideWait[]> {
+    const { tables, clock } = this.#options;
+    const found: OutsideWait[] = [];
+    const visit = (attempt: AttemptSession): void => {
+      const { id, target, session } = attempt;
+      const now = clock.elapsed();
+      const idleMs = attempt.silentMs(now);
+      const row = idleMs < idleMsMin / 2 ? undefined : attempt.rowIn(tables);
+      if (row === undefined || !mayWaitOutside(attempt, row)) return;
+      if (idleMs >= idleMsMin && isWaitingOutside(attempt, row, now, idleMsMin / 4))
+        found.push({ id, target, idleMs });
+      if (reportsWaits(tables, id)) session?.requestAwaited();
     };
-    return this.#awaited.query(ids.filter(reportsWaits).flatMap((id) => this.#attempts.get(id) ?? []));
+    return new Promise((resolve) => this.#watch.scan(visit, () => resolve(found)));
   }
 
   askToSuspend(id: string, drains = false): void {
@@ -386,6 +399,7 @@ export class Invoker implements EffectRunner {
     const { message } = received;
     if (attempt.isOver || this.#closed) return;
     if (message.type === MessageType.Awaiting) {
+      attempt.reportedWaits = message;
       this.#awaited.resolve(attempt, message);
       attempt.session?.consumed(bytes);
       return;
@@ -659,6 +673,12 @@ function mustRequeueRetry(tables: Tables, id: string, failures: readonly Retryab
   if (failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;
   const row = tables.invocations.get(id);
   return row?.status === "running" && isRateLimitedOrPaused(tables, row.target);
+}
+
+function reportsWaits(tables: Tables, id: string): boolean {
+  const row = tables.invocations.get(id);
+  const deployment = tables.deployments.get(row?.deployment ?? "");
+  return row !== undefined && (usesRestateSdk(row) || deployment?.manifest.tellsAwaited === true);
 }
 
 function isHeldByPause(tables: Tables, id: string): boolean {

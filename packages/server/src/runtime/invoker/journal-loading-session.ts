@@ -112,6 +112,10 @@ export class JournalLoadingSession implements SdkSession {
     return this.#session?.missesCancel === true;
   }
 
+  get mayHideSteps(): boolean {
+    return this.isLoading || this.#session?.mayHideSteps === true;
+  }
+
   requestAwaited(): boolean {
     return !this.isLoading && this.#session?.requestAwaited() === true;
   }

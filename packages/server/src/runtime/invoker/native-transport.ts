@@ -367,6 +367,9 @@ function deferred(pending: PendingSession, giveUp: () => void): SdkSession {
     ackRun: (completionId, entry, links) => call((session) => session.ackRun(completionId, entry, links)),
     requestSuspend: (drains) => call((session) => session.requestSuspend(drains)),
     suspendEarly: (kind) => call((session) => session.suspendEarly?.(kind)),
+    get mayHideSteps() {
+      return pending.session === undefined;
+    },
     requestAwaited: () => pending.session?.requestAwaited() ?? false,
     consumed: (bytes) => call((session) => session.consumed(bytes)),
     abort: (reason) => {

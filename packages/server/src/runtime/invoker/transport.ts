@@ -55,6 +55,8 @@ export interface SdkSession {
   mustStayOpen?(openSteps: ReadonlySet<number>): boolean;
   /** True if a cancel has arrived that cannot be delivered to this attempt. */
   readonly missesCancel?: boolean;
+  /** True if silence does not show that the handler is idle, because it has not started or its response may be buffered. */
+  readonly mayHideSteps?: boolean;
   /**
    * Stops running steps after a cancel has been delivered. Implemented by transports that cannot notify the handler
    * otherwise.

@@ -145,6 +145,10 @@ export class RestateSession implements SdkSession, HttpExchangeEvents {
     this.#schedulePump();
   }
 
+  get mayHideSteps(): boolean {
+    return !this.#hasHead;
+  }
+
   mustStayOpen(openSteps: ReadonlySet<number>): boolean {
     return !this.#isHalfClosed && this.#steps.awaitsAny(openSteps);
   }
