@@ -36,6 +36,10 @@ const node = object("node", {
   decline: async () => {
     throw new TerminalError("declined", { code: "card-declined" });
   },
+  settle: async (ctx, { keys, fails }: { keys: string[]; fails?: boolean }) => {
+    await Promise.allSettled(keys.map((key) => ctx.call(node.decline, key)));
+    if (fails) throw new TerminalError("nothing was charged");
+  },
   refund: async (ctx) => {
     const undo = () => {
       throw new TerminalError("the refund was rejected");
@@ -245,4 +249,17 @@ it("merges the unreceived failures of all partitions, and applies a mark to all 
 
   await ok("POST", "/expected-failures", { service: "node", handler: "decline", code: "card-declined" });
   await openWhen((all) => summarize(all) === "note 3");
+});
+
+it("lists the failures that a caller in another partition survived", async (t) => {
+  const { begin, keyIn, openWhen, rowOf } = await world(t);
+  await begin(1, "failing", "settle", { keys: [keyIn(2, "other")], fails: true });
+  await openWhen((all) => all.some(({ handler }) => handler === "settle"));
+  const caller = await begin(1, "surviving", "settle", { keys: [keyIn(0, "card"), keyIn(2, "card")] });
+  const isComplete = ({ handler, calls }) => handler === "decline" && calls >= 2;
+  const { severity, invocations } = (await openWhen((all) => all.some(isComplete))).find(isComplete);
+  assert.deepEqual(
+    [severity, ...invocations.map((id) => rowOf(id).extras.handledBy)],
+    ["note", caller, caller],
+  );
 });

@@ -26,6 +26,7 @@ import { findSlowSteps } from "./slow-steps.ts";
 import { SlowdownDetector } from "./slowdowns.ts";
 import { StoppedScheduleDetector } from "./stopped-schedules.ts";
 import { findStuckHandlers } from "./stuck-handlers.ts";
+import { SurvivedFailureDetector } from "./survived-failures.ts";
 import { UnhandledFailureDetector } from "./unhandled-failures.ts";
 import { UnservedCallDetector, type UnservedCheckResult } from "./unserved-calls.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
@@ -57,6 +58,7 @@ export class IncidentDetectors implements IncidentDetector {
   readonly #unserved = new UnservedCallDetector();
   readonly #schedules = new StoppedScheduleDetector();
   readonly #failures: UnhandledFailureDetector;
+  readonly #survived = new SurvivedFailureDetector();
   readonly #slowdowns: SlowdownDetector;
   readonly #rejections: RejectedRequestDetector;
   readonly #undos: FailedUndoWatch;
@@ -124,6 +126,7 @@ export class IncidentDetectors implements IncidentDetector {
       ...(await findFillingDisk(scan, baselines)),
       ...(await findPauseIncidents(scan, waiting)),
       ...(await this.#failures.find(scan, ledger, findings)),
+      ...(await this.#survived.find(scan, ledger, findings)),
     ];
   }
 }

@@ -32,6 +32,7 @@ import { mergeFindings, type Finding, type KnownIncident } from "./finding.ts";
 import { InvocationScan, type FailingCallSample, type SharedScanData } from "./invocation-scan.ts";
 import { IncidentLedger } from "./ledger.ts";
 import { problemIncidentKey, partitionDownFinding } from "./server-findings.ts";
+import { CALLER_OUTCOMES_JOB, readCallerOutcomes } from "./survived-failures.ts";
 import { waitCycleFinding, findWaitCycles, toWaitNode, WAIT_GRAPH_JOB } from "./wait-cycles.ts";
 
 export type IncidentFindingsRequest = {
@@ -74,6 +75,7 @@ export class PartitionDetectors {
     serveRemoteJob(engine, signal, ACK_INCIDENT_JOB, (request) =>
       this.#enqueue(() => this.#acknowledge(request)),
     );
+    serveRemoteJob(engine, signal, CALLER_OUTCOMES_JOB, (ids) => readCallerOutcomes(engine, ids));
     serveRemoteJob(engine, signal, WAIT_GRAPH_JOB, (request) => readWaitGraph(engine, request, toWaitNode));
   }
 

@@ -93,7 +93,8 @@ test("a failed send is listed, but not a callee whose caller received the failur
   await harness.after(0);
   await act(waiting, { action: "cancel" });
   const { failed } = await harness.after(0);
-  assert.deepEqual(failed.map(({ handler, calls }) => `${handler} ${calls}`).toSorted(), [
+  const unrepaired = failed.filter(({ title }) => !title.endsWith("their callers succeeded"));
+  assert.deepEqual(unrepaired.map(({ handler, calls }) => `${handler} ${calls}`).toSorted(), [
     "charge 1",
     "order 1",
   ]);

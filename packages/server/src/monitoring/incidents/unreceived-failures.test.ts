@@ -107,9 +107,9 @@ test("a failure that a call, a calling handler or onFailure received sends no al
   assert.equal(await postToIngress(harness, "/billing/charge", {}), 402);
   await send(shop.fallBack);
   await send(billing.reported);
-  assert.deepEqual(await failed(), ["note charge 2", "note reported 1"]);
+  assert.deepEqual(await failed(), ["note charge 1", "note charge 2", "note reported 1"]);
   await harness.release("first", services);
-  assert.deepEqual(await failed(), ["note charge 2", "note reported 1"]);
+  assert.deepEqual(await failed(), ["note charge 1", "note charge 2", "note reported 1"]);
   assert.deepEqual(harness.taken, []);
 });
 
