@@ -1,3 +1,5 @@
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
 import { test } from "node:test";
 
 import { TerminalError, workflow } from "@holdfast/sdk";
@@ -11,6 +13,11 @@ test(
   "the incident of one failed workflow names its key, and offers a mark and a restart",
   IN_BROWSER,
   async () => {
+    // The server serves the most recent build of the console.
+    execFileSync(process.execPath, [
+      join(import.meta.dirname, "../../../../tools/package/library.mjs"),
+      "console",
+    ]);
     await using opened = new AsyncDisposableStack();
     let isDown = true;
     const deploy = workflow("deploy", (ctx) =>
