@@ -153,7 +153,8 @@ func (h *handler) decodeBatch(in handlerInput, events []EventInfo, lengths []int
 	}
 	batch := reflect.MakeSlice(h.inputType, 0, len(payloads))
 	var invalid []wire.InvalidEvent
-	var causes []string
+	var first error
+	count := 0
 	for i, stored := range payloads {
 		data, err := in.decryptEvent(events, i, stored)
 		if needsKey(err) {
@@ -169,15 +170,18 @@ func (h *handler) decodeBatch(in handlerInput, events []EventInfo, lengths []int
 			err = explainDecoding(in.keys(), h.inputType.Elem(), err, data)
 		}
 		cause := fmt.Sprintf("invalid input for %s: %.400v", h.target, err)
-		if causes = append(causes, cause); mode.IsInvalid(err) {
+		if count++; count == 1 {
+			first = fmt.Errorf("invalid input for %s: %w", h.target, err)
+		}
+		if mode.IsInvalid(err) {
 			invalid = append(invalid, wire.InvalidEvent{Index: uint64(i), Message: cause})
 		}
 	}
-	if len(causes) == 0 {
+	if count == 0 {
 		return batch.Interface(), nil
 	}
 	err = fmt.Errorf("cannot decode %d of the %d events in the batch. If the invocation pauses, correct the type and resume it, "+
-		"or kill it and restart it with only the valid events. Cause: %s", len(causes), len(payloads), causes[0])
+		"or kill it and restart it with only the valid events. Cause: %w", count, len(payloads), first)
 	return nil, &pauseError{err: err, incompatible: true, invalidEvents: invalid}
 }
 

@@ -198,7 +198,8 @@ func decodeExternal[T any](c *handlerContext, op *operation, data []byte) (value
 	switch {
 	case isInvalid:
 		if cause != nil && !s.isReplaying() {
-			s.warn(fmt.Sprintf("rejecting the value of %s: %v", op, cause))
+			redacted, _ := redactError(cause)
+			s.warn(fmt.Sprintf("rejecting the value of %s: %s", op, s.loggedText(cause.Error(), redacted)))
 		}
 		code := codeInputInvalid
 		if op.event != nil {

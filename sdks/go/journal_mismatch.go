@@ -167,6 +167,11 @@ func (s *session) failMismatch(command *wire.Command, waitsFor, difference strin
 	id, recordedOn := start.InvocationID, cmp.Or(start.RecordedOn, start.Deployment)
 	line("The code of %s/%s no longer matches the journal of %s, at command %d.", start.Service, start.Handler, id, index)
 	line("  recorded: %s%s\n  now:      %s", was, formatCallSite(recorded.CallSite), now)
+	var details wire.Opt[string]
+	// The message is logged and shown to viewers, so it names a payload's field without its values.
+	if field, values, _ := strings.Cut(difference, ": "); field == "value" || field == "headers" || field == "failure" {
+		difference, details = field, wire.Some(values)
+	}
 	if difference != "" {
 		line("  difference in %s", difference)
 	}
@@ -186,6 +191,7 @@ func (s *session) failMismatch(command *wire.Command, waitsFor, difference strin
 	s.endWithError(&wire.Error{
 		Code:                wire.CodeJournalMismatch,
 		Message:             text.String(),
+		Details:             details,
 		RelatedCommandIndex: wire.Some(index),
 		RelatedCommandName:  wire.Opt[string]{Value: recorded.Name, Set: recorded.Name != ""},
 		RelatedCommandType:  wire.Some(uint32(recorded.Type)),

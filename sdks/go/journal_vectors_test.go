@@ -232,7 +232,7 @@ func normalize(message wire.Message) wire.Message {
 	case *wire.RunAttemptFailed:
 		failure(&m.Failure)
 	case *wire.Error:
-		m.Message, m.Stacktrace = "", ""
+		m.Message, m.Stacktrace, m.Details = "", "", wire.Opt[string]{}
 		awaited(m.Awaiting)
 	case *wire.Suspension:
 		awaited(&m.Awaited)

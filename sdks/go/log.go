@@ -68,6 +68,14 @@ func (s *session) logAttrs() []slog.Attr {
 	return attrs
 }
 
+// loggedText returns the text that can quote payloads only under "holdfast dev" and a test server.
+func (s *session) loggedText(full, redacted string) string {
+	if s.start.IsDevelopment || s.start.TestTime != 0 {
+		return full
+	}
+	return redacted
+}
+
 func (s *session) warn(message string) { s.log(slog.LevelWarn, message, "", "") }
 
 // log may be called with or without the lock. It uses a goroutine, because the application's logger can block.

@@ -155,5 +155,5 @@ func explainDecoding(keys *encryption.Keyring, t reflect.Type, err error, data [
 	if encryption.IsEncrypted(data) {
 		return encryption.ErrNoKeys
 	}
-	return err
+	return &payloadError{err: err, redacted: value.DescribeWithoutValue(t, err)}
 }

@@ -16,6 +16,8 @@ import (
 type fault struct {
 	err        error
 	message    string
+	redacted   string           // the message without any part of a payload
+	details    wire.Opt[string] // what redacted omits
 	stack      string
 	terminal   *Error
 	failure    wire.Failure // set with terminal
@@ -31,6 +33,7 @@ func describeError(err error) (f *fault) {
 		}
 	}()
 	f = &fault{err: err, message: err.Error(), isCanceled: errors.Is(err, context.Canceled)}
+	f.redacted, f.details = redactError(err)
 	var retry *retryAfterError
 	if f.terminal, retry, f.pause = classify(err); f.terminal != nil {
 		f.failure = toFailure(err)
@@ -45,7 +48,7 @@ func describeError(err error) (f *fault) {
 
 // attemptError returns the message that ends the attempt, but not the invocation.
 func (f *fault) attemptError() *wire.Error {
-	message := &wire.Error{Code: wire.CodeHandlerError, Message: f.message, Stacktrace: f.stack}
+	message := &wire.Error{Code: wire.CodeHandlerError, Message: f.redacted, Details: f.details, Stacktrace: f.stack}
 	if f.pause != nil {
 		message.Behavior, message.InvalidEvents = wire.BehaviorPause, f.pause.invalidEvents
 		message.CommitQuestion = f.pause.commitQuestion
@@ -114,6 +117,6 @@ func (s *session) endWithError(message *wire.Error, disposal stepDisposal) {
 	if replays := s.runner.replays; replays != nil && s.check == nil {
 		replays.onError(s.start, message)
 	}
-	s.log(slog.LevelError, "attempt failed", message.Message, message.Stacktrace)
+	s.log(slog.LevelError, "attempt failed", s.loggedText(message.FullMessage(), message.Message), message.Stacktrace)
 	s.end(AttemptOutcome{Status: AttemptErrored, Err: errors.New(message.Message)}, disposal, message)
 }

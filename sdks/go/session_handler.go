@@ -144,7 +144,7 @@ func (s *session) finish(output []byte, fault *fault) {
 		s.failAttempt(fault)
 	case s.stopErr != nil:
 		if isRetried && !fault.isCanceled {
-			s.warn("not retrying, because the invocation was cancelled: " + fault.message)
+			s.warn("not retrying, because the invocation was cancelled: " + s.loggedText(fault.message, fault.redacted))
 		}
 		cancelled := *s.stopErr
 		if fault != nil {
@@ -213,7 +213,12 @@ func (s *session) failInvocation(failure wire.Failure, cause error) {
 		failure.Metadata = append(failure.Metadata, unknownOutcome)
 	}
 	if len(s.notUndone) > 0 {
-		s.warn("these steps were not undone: " + strings.Join(s.notUndone, "; "))
+		// A reason can be a callee's rejection of its input. The failure retains the reasons.
+		names := make([]string, len(s.notUndone))
+		for i, entry := range s.notUndone {
+			names[i], _, _ = strings.Cut(entry, ": ")
+		}
+		s.warn("these steps were not undone: " + s.loggedText(strings.Join(s.notUndone, "; "), strings.Join(names, "; ")))
 		failure.Metadata = append(failure.Metadata, wire.Pair{Key: metadataFailedUndos, Value: strings.Join(s.notUndone, "\n")})
 	}
 	s.addUnknownSteps(&failure)

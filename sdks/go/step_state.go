@@ -374,7 +374,7 @@ func (st *step) retryAfter(f *fault, isTimeout bool) {
 		failure.Metadata = []wire.Pair{{Key: metadataStack, Value: f.stack}}
 	}
 	s.send(&wire.RunAttemptFailed{CompletionID: st.op.key.id, Failure: failure, Failures: uint32(st.failures), NextDelayMs: ceilMs(delay)})
-	s.log(slog.LevelError, fmt.Sprintf("%s failed (execution %d)", st.label(), st.failures), f.message, f.stack)
+	s.log(slog.LevelError, fmt.Sprintf("%s failed (execution %d)", st.label(), st.failures), s.loggedText(f.message, f.redacted), f.stack)
 	st.backOff(delay, f)
 }
 

@@ -141,5 +141,6 @@ it("warns once if a TypeScript handler rounds an integer in the value of an awak
     await post(`/restate/awakeables/${await until(() => ids[call])}/resolve`, ID);
     assert.equal(await result, Number(ID));
   }
-  assert.equal(warnings.filter((message) => message.includes(ID)).length, 1);
+  assert.equal(warnings.filter((message) => message.includes("an integer that JavaScript rounds")).length, 1);
+  assert.ok(!warnings.join().includes(ID), "the integer is a payload");
 });

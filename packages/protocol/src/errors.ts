@@ -38,6 +38,7 @@ export class HoldfastError extends Error {
   readonly hint: string;
   readonly details: ErrorDetailFields;
   readonly source: ErrorSource;
+  readonly #redactedMessage: string | undefined;
 
   constructor(
     code: ErrorCode,
@@ -46,6 +47,8 @@ export class HoldfastError extends Error {
       readonly cause?: unknown;
       /** Overrides the catalog's message, for callers that can be more specific. */
       readonly message?: string;
+      /** Required if the message can quote a payload. */
+      readonly redactedMessage?: string;
       readonly hint?: string;
       readonly source?: ErrorSource;
     },
@@ -60,6 +63,12 @@ export class HoldfastError extends Error {
     this.hint = withIds(options?.hint ?? entry.hint, details);
     this.details = details;
     this.source = options?.source ?? entry.source;
+    this.#redactedMessage = options?.redactedMessage;
+  }
+
+  /** The message without any part of a payload. Use it for everyone but the sender of the request. */
+  get redactedMessage(): string {
+    return this.#redactedMessage ?? this.message;
   }
 }
 

@@ -317,6 +317,12 @@ export { QUERY_EXAMPLES } from "./query-examples.ts";
 export { toCsv, formatQueryValue, rowsAsObjects } from "./admin/query-result-format.ts";
 export { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "./change-feed.ts";
 export { formatCauses, errorMessage, describeError, appendCauses } from "./text/error-causes.ts";
+export {
+  messageWithDetails,
+  redactAttemptError,
+  redactFailureMessage,
+  redactMessage,
+} from "./redact-message.ts";
 export { bareFailureMessage, stripStepPrefix, maskMessageValues } from "./text/failure-text.ts";
 export {
   attemptPeriods,

@@ -76,10 +76,13 @@ func (m *monitor) attemptFailed(start *wire.Start, e *wire.Error) {
 			}
 			difference += line + "\n"
 		}
+		if e.Details.Set {
+			difference += "    " + e.Details.Value + "\n"
+		}
 		m.fail(fmt.Errorf("%s/%s has a journal mismatch at command %d:\n%s%s",
 			start.Service, start.Handler, e.RelatedCommandIndex.Value, difference, replayAdvice))
 	case e.Stacktrace != "" && !e.RelatedCommandIndex.Set && e.Behavior != wire.BehaviorPause:
-		m.fail(fmt.Errorf("%s/%s failed outside a step: %s\n%s\n%s", start.Service, start.Handler, e.Message, replayAdvice, e.Stacktrace))
+		m.fail(fmt.Errorf("%s/%s failed outside a step: %s\n%s\n%s", start.Service, start.Handler, e.FullMessage(), replayAdvice, e.Stacktrace))
 	}
 }
 

@@ -321,6 +321,7 @@ const error = fc.record(
       minLength: 1,
     }),
     commitQuestion,
+    details: fc.string(),
     sawCancel: fc.constant(true as const),
     behavior: fc.constantFrom(...Object.values(ErrorBehavior)),
   },

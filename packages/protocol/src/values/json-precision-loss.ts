@@ -45,7 +45,9 @@ export function findRoundedInteger(value: Uint8Array): string | undefined {
 }
 
 /** Returns the error message for a rounded integer. `subject` names the JSON value, such as "The input". */
-export function precisionLossMessage(subject: string, integer: string): string {
+export function precisionLossMessage(subject: string, integer: string | undefined): string {
+  if (integer === undefined)
+    return `${subject} contains an integer that JavaScript rounds. Pass it as a string, or as {"$bigint":"DIGITS"}.`;
   const formatted = integer.length > 40 ? `${integer.slice(0, 40)}...` : integer;
   return `${subject} contains the integer ${formatted}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${formatted}"}.`;
 }

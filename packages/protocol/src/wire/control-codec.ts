@@ -418,6 +418,7 @@ function writeError(writer: ProtobufWriter, error: ErrorMessage): void {
   if (error.sawCancel === true) writer.bool(101, true);
   for (const event of error.invalidEvents ?? []) writeNested(writer, 102, INVALID_EVENT, event);
   if (error.commitQuestion !== undefined) writer.string(103, JSON.stringify(error.commitQuestion));
+  if (error.details !== undefined) writer.presentString(104, error.details);
   if (error.awaiting !== undefined) writeInnerAwaiting(writer, 100, error.awaiting);
 }
 
@@ -442,6 +443,7 @@ function readError(reader: ProtobufReader): ErrorMessage {
     else if (field === 100) error.awaiting = readInnerAwaiting(reader, "Error");
     else if (field === 102) invalidEvents.push(readNested(reader, INVALID_EVENT));
     else if (field === 103) error.commitQuestion = parseCommitQuestion(reader.string());
+    else if (field === 104) error.details = reader.string();
     else if (field !== 101) reader.skip();
     else if (reader.bool()) error.sawCancel = true;
   }

@@ -320,6 +320,11 @@ export type ErrorMessage = {
   readonly invalidEvents?: readonly BatchEventIssue[];
   /** Holdfast extension: the question that an operator must answer. Sent only if Start has `commitHistory`. */
   readonly commitQuestion?: CommitQuestion;
+  /**
+   * Holdfast extension: the part of the explanation that can quote payloads. It is never logged or shown to a viewer. If it is
+   * present, even if empty, `message` quotes no payload.
+   */
+  readonly details?: string;
 };
 
 /** Ends an attempt and the invocation, with the last Output as the outcome (empty success when there was none). */

@@ -72,7 +72,8 @@ async function warnOfInvalidPayload(
       isFirstWarning(session.environment.log, `${service}/${handler} emits ${name}`)
     )
       session.warn(
-        `ctx.emit: the payload of "${name}" does not match its schema, so its recipients will fail: ${schemaIssuesText(issues)}`,
+        `ctx.emit: the payload of "${name}" does not match its schema, so its recipients will fail`,
+        schemaIssuesText(issues),
       );
   } catch {
     // A schema that throws has not rejected the payload. The recipients run it again.

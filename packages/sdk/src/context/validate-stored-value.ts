@@ -284,7 +284,8 @@ class Validation {
 
   #keep(recorded: unknown, problem: string): unknown {
     this.#session.warn(
-      `${this.#stored.what} keeps its recorded value, although its schema now reports: ${problem}`,
+      `${this.#stored.what} keeps its recorded value, although its schema now reports`,
+      problem,
     );
     return this.#accept(recorded);
   }
@@ -318,7 +319,8 @@ class Validation {
     if (mismatches.length > 0) return pauseOnSchemaMismatch(session, what, mismatches);
     if (omitted.length > 0)
       session.warn(
-        `${what} keeps its recorded value, without the undeclared fields that its schema now adds: ${schemaIssuesText(omitted)}`,
+        `${what} keeps its recorded value, without the undeclared fields that its schema now adds`,
+        schemaIssuesText(omitted),
       );
     if (added.length > 0) {
       const detail = schemaIssuesText(added);

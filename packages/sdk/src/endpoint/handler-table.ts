@@ -60,6 +60,7 @@ import {
   failureToError,
   AttemptOver,
   InvalidBatchError,
+  mayLogPayloads,
 } from "../replay/error-conversion.ts";
 import {
   decodeEvents,
@@ -87,7 +88,7 @@ import { openWebhookVerification, requireVerifiedWebhook } from "./webhook-verif
 const warnedHandlers = new WeakSet<object>();
 
 function warnOfRoundedInput(
-  { environment, isReplaying }: HandlerSession,
+  { start, environment, isReplaying }: HandlerSession,
   handler: object,
   input: Uint8Array,
   context: { readonly log: Log },
@@ -97,7 +98,8 @@ function warnOfRoundedInput(
   const rounded = findRoundedInteger(input);
   if (rounded === undefined) return;
   warnedHandlers.add(handler);
-  context.log.warn(`${precisionLossMessage("The input", rounded)} This is logged once for each handler.`);
+  const quoted = mayLogPayloads({ start, environment }) ? rounded : undefined;
+  context.log.warn(`${precisionLossMessage("The input", quoted)} This is logged once for each handler.`);
 }
 
 const handlersWithEncryptedResponse = new WeakSet<RuntimeHandler>();

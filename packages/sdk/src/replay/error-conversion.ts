@@ -34,6 +34,9 @@ import {
   UNSTORED_RESULT_CODE,
   withInstancesRejected,
   appendCauses,
+  messageWithDetails,
+  redactAttemptError,
+  redactMessage,
 } from "@holdfast/protocol";
 
 import { CancelledError, isError, isPauseError, PauseError, TerminalError, safeString } from "../errors.ts";
@@ -331,12 +334,18 @@ const EXCERPT_LENGTH_MAX = 1_000;
 
 export type LogContext = { readonly start: StartMessage; readonly environment: Environment };
 
-export function logFailedAttempt(logged: LogContext, { message, stacktrace }: ErrorMessage, hint = ""): void {
-  log(logged, `attempt ${logged.start.attempt} failed: ${formatError(message, stacktrace)}${hint}`);
+/** Only the logs of `holdfast dev` and of tests may quote payloads. */
+export function mayLogPayloads({ start, environment }: LogContext): boolean {
+  return environment.isDevelopment === true || start.testTime !== undefined;
+}
+
+export function logFailedAttempt(logged: LogContext, error: ErrorMessage, hint = ""): void {
+  log(logged, `attempt ${logged.start.attempt} failed: ${formatAttemptError(logged, error)}${hint}`);
 }
 
 export function logError(logged: LogContext, what: string, error: unknown, hint = ""): void {
-  log(logged, `${what}: ${formatError(errorString(error), errorStack(error))}${hint}`, "error", error);
+  const text = mayLogPayloads(logged) ? errorString(error) : redactMessage(errorString(error));
+  log(logged, `${what}: ${formatError(text, errorStack(error))}${hint}`, "error", error);
 }
 
 /**
@@ -348,10 +357,10 @@ export function logUnhandledRejection(logged: LogContext, reason: unknown): void
 }
 
 /** Logs a failure that ends a cancelled invocation instead of being retried. */
-export function logFailureAfterCancel(logged: LogContext, { message, stacktrace }: ErrorMessage): void {
+export function logFailureAfterCancel(logged: LogContext, error: ErrorMessage): void {
   log(
     logged,
-    `not retrying, because the invocation was cancelled: ${formatError(message, stacktrace)}`,
+    `not retrying, because the invocation was cancelled: ${formatAttemptError(logged, error)}`,
     "warn",
   );
 }
@@ -362,8 +371,18 @@ export function logCallAfterReturn(logged: LogContext, what: string): void {
   log(logged, formatError(message, errorStack(new Error(message))), "warn");
 }
 
-export function logWarning(logged: LogContext, message: string): void {
-  log(logged, message, "warn");
+/** `details` is the part of the warning that can quote payloads. */
+export function logWarning(logged: LogContext, message: string, details?: string): void {
+  const text = details === undefined ? message : `${message}: ${details}`;
+  if (mayLogPayloads(logged)) log(logged, text, "warn");
+  else log(logged, redactMessage(messageWithDetails({ message, details })), "warn");
+}
+
+function formatAttemptError(logged: LogContext, error: ErrorMessage): string {
+  if (!mayLogPayloads(logged)) return formatError(redactAttemptError(error), error.stacktrace);
+  // The details are added afterward, because a long message is truncated.
+  const message = formatError(error.message, error.stacktrace);
+  return messageWithDetails({ message, details: error.details }).replace(/\s+/g, " ");
 }
 
 /** Formats the message on one line, followed by the first user frame of the stack. */

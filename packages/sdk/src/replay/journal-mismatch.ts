@@ -41,14 +41,23 @@ export interface JournalMismatch {
   readonly callSite: string | undefined;
 }
 
+/** The values of these fields go into `details`, because the message is logged and shown to viewers. */
+const PAYLOAD_FIELDS: ReadonlySet<string> = new Set(["value", "parameter", "headers", "failure"]);
+
 export function journalMismatchError(mismatch: JournalMismatch): ErrorMessage {
-  const { recorded, commandIndex } = mismatch;
+  const { recorded, commandIndex, now } = mismatch;
+  const difference = "command" in now ? now.difference : undefined;
   return {
     ...toProtocolError(JOURNAL_MISMATCH_CODE, describeMismatch(mismatch)),
+    ...(difference && PAYLOAD_FIELDS.has(difference.field) && { details: describeValues(difference) }),
     relatedCommandIndex: commandIndex,
     ...(recorded.name === undefined ? {} : { relatedCommandName: recorded.name }),
     relatedCommandType: recorded.type,
   };
+}
+
+function describeValues({ recorded, now }: CommandDifference): string {
+  return `recorded ${recorded}, now ${now}`;
 }
 
 /** Describes a command, e.g. `run "migrate" (deploy.ts:14:9)`. */
@@ -74,7 +83,8 @@ function describeMismatch(mismatch: JournalMismatch): string {
   ];
   const difference = "command" in now ? now.difference : undefined;
   if (difference !== undefined && difference.field !== "type" && difference.field !== "name") {
-    lines.push(`  difference in ${difference.field}: recorded ${difference.recorded}, now ${difference.now}`);
+    const values = PAYLOAD_FIELDS.has(difference.field) ? "" : `: ${describeValues(difference)}`;
+    lines.push(`  difference in ${difference.field}${values}`);
   }
   lines.push(
     `Recorded on deployment ${start.recordedOn === "" ? start.deployment : start.recordedOn}, running on ${start.deployment}.`,

@@ -14,7 +14,7 @@ import {
 import { MessageTooLargeError, PauseError, TerminalError } from "../errors.ts";
 import type { ResultDecoder } from "./durable-operations.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
-import { AttemptOver, failureToError, logWarning } from "./error-conversion.ts";
+import { AttemptOver, failureToError, logWarning, mayLogPayloads } from "./error-conversion.ts";
 
 /**
  * The kinds of values that come from other parties. A decoding error is permanent for these values, because they are never
@@ -107,7 +107,8 @@ export class SessionSerde {
     const subject = `${start.service}/${start.handler}/${kind}`;
     if (warnedSubjects.has(subject)) return;
     warnedSubjects.add(subject);
-    const message = precisionLossMessage(`The value of the ${kind}`, rounded);
+    const quoted = mayLogPayloads({ start, environment }) ? rounded : undefined;
+    const message = precisionLossMessage(`The value of the ${kind}`, quoted);
     logWarning({ start, environment }, `${message} This is logged once for each handler.`);
   }
 

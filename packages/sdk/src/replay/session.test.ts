@@ -123,8 +123,9 @@ describe("a journal that the code does not match", () => {
     const { engine } = drive((ctx) => ctx.call(echo.back, "new"), {
       engine: { journal: [INPUT, call], deployments },
     });
-    const { message } = errorIn(await engine.attempt());
-    assert.match(message, /difference in parameter: recorded "old", now "new"/);
+    const { message, details } = errorIn(await engine.attempt());
+    assert.match(message, /difference in parameter\n/);
+    assert.equal(details, 'recorded "old", now "new"');
     assert.match(message, /Likely cause: the command's arguments are now computed differently/);
   });
 

@@ -204,8 +204,8 @@ export class HandlerSession implements SdkSessionPort {
     return this.isV1 && this.program.isV1 === true;
   }
 
-  warn(message: string): void {
-    logWarning(this, message);
+  warn(message: string, details?: string): void {
+    logWarning(this, message, details);
   }
 
   setTags(tags: Tags): void {

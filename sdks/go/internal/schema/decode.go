@@ -148,5 +148,5 @@ func asMismatch(err error) *Mismatch {
 	if m, ok := err.(*Mismatch); ok || err == nil {
 		return m
 	}
-	return mismatchf("%v", err)
+	return &Mismatch{Path: []string{}, Message: err.Error(), QuotesValue: true}
 }

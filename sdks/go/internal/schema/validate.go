@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,6 +15,8 @@ type Mismatch struct {
 	Message string   `json:"message"`
 	// IsUnknownField is set if the type has no place for a field, which another version of the type may have.
 	IsUnknownField bool `json:"-"`
+	// QuotesValue is set if the message comes from a decoder, which may quote the value.
+	QuotesValue bool `json:"-"`
 }
 
 func (m *Mismatch) Error() string {
@@ -133,7 +136,25 @@ func (s *Schema) Redact(m *Mismatch) *Mismatch {
 	if redacted.IsUnknownField = m.IsUnknownField; m.IsUnknownField {
 		redacted.Message = "the value has a field that the type lacks (its name is omitted, because it is encrypted)"
 	}
-	for _, name := range m.Path {
+	redacted.Path = s.declaredPath(m.Path)
+	return redacted
+}
+
+// DescribeWithoutValue describes an error of decoding without the keys of maps and the messages of decoders.
+func (s *Schema) DescribeWithoutValue(err error) string {
+	m := &Mismatch{QuotesValue: true}
+	errors.As(err, &m)
+	redacted := &Mismatch{Path: s.declaredPath(m.Path), Message: m.Message}
+	if m.QuotesValue {
+		redacted.Message = "the value does not match the type"
+	}
+	return redacted.Error()
+}
+
+// declaredPath returns the start of the path that consists of the type's own field names and of array indexes.
+func (s *Schema) declaredPath(path []string) []string {
+	declared := []string{}
+	for _, name := range path {
 		for s.ref != nil {
 			s = s.ref
 		}
@@ -144,7 +165,7 @@ func (s *Schema) Redact(m *Mismatch) *Mismatch {
 		} else {
 			break
 		}
-		redacted.Path = append(redacted.Path, name)
+		declared = append(declared, name)
 	}
-	return redacted
+	return declared
 }

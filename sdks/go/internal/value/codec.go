@@ -32,7 +32,7 @@ func (c *Codec) Decode(data []byte, target any, isLenient bool) error {
 	}
 	err := c.Unmarshal(data, target)
 	if err != nil && c.UnmarshalLenient != nil && c.UnmarshalLenient(data, reflect.New(reflect.TypeOf(target).Elem()).Interface()) == nil {
-		return &schema.Mismatch{Path: []string{}, Message: err.Error(), IsUnknownField: true}
+		return &schema.Mismatch{Path: []string{}, Message: err.Error(), IsUnknownField: true, QuotesValue: true}
 	}
 	return err
 }

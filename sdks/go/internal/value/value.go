@@ -177,6 +177,15 @@ func Redact(t reflect.Type, err error) error {
 	return info.schema.Redact(mismatch)
 }
 
+// DescribeWithoutValue describes an error of decoding a value as t. It keeps the names of fields, but no other part of the value.
+func DescribeWithoutValue(t reflect.Type, err error) string {
+	info := infoOf(t)
+	if info.err != nil || err == errValueRequired {
+		return err.Error()
+	}
+	return info.schema.DescribeWithoutValue(err)
+}
+
 // FindLoss returns the first part of data that the mode [Lenient] has dropped. That mode must have accepted data for t.
 // Types that hold no data or have a codec are not examined.
 func FindLoss(t reflect.Type, data []byte) *schema.Mismatch {

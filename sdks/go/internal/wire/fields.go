@@ -266,6 +266,7 @@ func (m *Error) fields(c *codec) {
 		c.text(2, &e.Message)
 	})
 	c.string(103, &m.CommitQuestion)
+	c.optString(104, &m.Details)
 	optional(c, 100, &m.Awaiting, (*Awaited).fields)
 }
 

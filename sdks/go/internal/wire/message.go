@@ -130,7 +130,16 @@ type Error struct {
 	Awaiting            *Awaited // starts the next attempt early
 	SawCancel           bool
 	InvalidEvents       []InvalidEvent
-	CommitQuestion      string // see [CommitQuestion.Encode]
+	CommitQuestion      string      // see [CommitQuestion.Encode]
+	Details             Opt[string] // can quote payloads; if it is set, Message quotes none
+}
+
+// FullMessage returns the message with its details for a developer.
+func (m *Error) FullMessage() string {
+	if m.Details.Value == "" {
+		return m.Message
+	}
+	return m.Message + "\nPayload details: " + m.Details.Value
 }
 
 // InvalidEvent identifies an event of the input batch that caused an [Error].

@@ -14,7 +14,11 @@ const TICKET = /^"[0-9a-f-]{36}(?:@.+)?"$/;
 const NIL_TICKET = Buffer.from('"00000000-0000-0000-0000-000000000000"');
 
 export function toPortableMessage(sent: SdkMessage): SdkMessage {
-  const { callSite: _, ...rest } = sent as SdkMessage & { readonly callSite?: string };
+  const {
+    callSite: _site,
+    details: _details,
+    ...rest
+  } = sent as SdkMessage & { readonly callSite?: string; readonly details?: string };
   const message = rest as SdkMessage;
   return {
     ...message,

@@ -186,6 +186,14 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
     sawCancel: true,
     invalidEvents: [{ index: 1, message: "not a number" }],
   },
+  "Error: details": {
+    type: T.Error,
+    code: 570,
+    message: "mismatch",
+    stacktrace: "",
+    behavior: 0,
+    details: "recorded 1, now 2",
+  },
   "Error: commit question": {
     type: T.Error,
     code: 500,

@@ -1,0 +1,31 @@
+package holdfast
+
+import (
+	"errors"
+	"strings"
+
+	"holdfast/internal/wire"
+)
+
+// A payloadError has a message that can quote a payload. Callers and handlers receive that message. Logs and the
+// message of a failed attempt use the redacted text.
+type payloadError struct {
+	err      error
+	redacted string
+}
+
+func (e *payloadError) Error() string { return e.err.Error() }
+func (e *payloadError) Unwrap() error { return e.err }
+
+// redactError returns the message of err without any part of a payload. If err wraps a payloadError, details is set, to
+// the text that was replaced.
+func redactError(err error) (message string, details wire.Opt[string]) {
+	var quoting *payloadError
+	switch {
+	case !errors.As(err, &quoting):
+		return err.Error(), details
+	case quoting.Error() == quoting.redacted:
+		return err.Error(), wire.Some("")
+	}
+	return strings.ReplaceAll(err.Error(), quoting.Error(), quoting.redacted), wire.Some(validText(quoting.Error()))
+}
