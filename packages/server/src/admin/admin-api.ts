@@ -39,6 +39,7 @@ import {
   restrictIdentity,
   type OperatorInfo,
 } from "./operations/access/operator-auth.ts";
+import { redactErrors } from "./operations/access/payload-redaction.ts";
 import { invalidTokenError } from "./operations/access/token-header.ts";
 import { AuditLog, type AuditRetention } from "./operations/audit/audit-log.ts";
 import { auditedEngine } from "./operations/audit/audited-engine.ts";
@@ -389,7 +390,8 @@ async function respond(
   // The route has written the response itself.
   if (response === undefined) return;
   const { status = 200, body, headers = [] } = response;
-  sendJsonText(exchange.res, status, stringifyExactJson(body), ["cache-control", "no-store", ...headers]);
+  const text = stringifyExactJson(redactErrors(exchange.operator, body));
+  sendJsonText(exchange.res, status, text, ["cache-control", "no-store", ...headers]);
 }
 
 function addressOf({ socket, forwarded }: HttpRequest): Pick<OperatorInfo, "from"> {

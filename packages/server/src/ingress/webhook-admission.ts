@@ -88,7 +88,7 @@ async function retainRejected(
   engine: EngineAccess,
   queue: WebhookQueue,
   request: QueuedWebhook,
-  { message }: HoldfastError,
+  { redactedMessage: message }: HoldfastError,
 ): Promise<void> {
   try {
     await queue.add(request, { at: engine.now(), message: truncateText(message, WEBHOOK_ERROR_CHARS) });

@@ -225,6 +225,6 @@ function isUnreachable(error: unknown): boolean {
 
 function messageOf(error: unknown): string {
   return error instanceof HoldfastError
-    ? truncateText(error.message, WEBHOOK_ERROR_CHARS)
+    ? truncateText(error.redactedMessage, WEBHOOK_ERROR_CHARS)
     : "Internal error. See the server log";
 }

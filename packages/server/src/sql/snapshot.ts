@@ -66,6 +66,7 @@ export type SqlSnapshotOptions = {
 
 export class SqlSnapshot implements SnapshotRows {
   readonly tables: Tables;
+  readonly hidesPayloads: boolean;
   readonly #database: DatabaseSync;
   readonly store: Pick<StoreRowReader, "get" | "scan" | "invocationByNumber">;
   readonly #invocations = new Map<number, Invocation>();
@@ -87,6 +88,7 @@ export class SqlSnapshot implements SnapshotRows {
 
   private constructor(database: DatabaseSync, path: string, options: SqlSnapshotOptions) {
     this.#database = database;
+    this.hidesPayloads = options.hidesPayloads;
     // Keep temporary data in memory, where the process's limit applies. The disk is reserved for the engine.
     database.exec("PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16000");
     const prefix = this.#prefix;

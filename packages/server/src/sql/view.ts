@@ -9,6 +9,8 @@ import type { ColumnType, SqlCellInput } from "./sqlite-cell.ts";
 /** The engine's rows as of one commit. View columns are computed from them. */
 export interface SnapshotRows {
   readonly tables: Tables;
+  /** If true, error messages must be redacted. */
+  readonly hidesPayloads: boolean;
   /** The encoded rows. */
   readonly store: StoreReader;
   /** Returns an invocation by its row number in the store. */

@@ -11,6 +11,8 @@ import {
   stripStepPrefix,
   truncateText,
   tryDecodeJournalEntry,
+  redactFailureMessage,
+  redactMessage,
 } from "@holdfast/protocol";
 
 import { hashText } from "../../hash.ts";
@@ -21,6 +23,7 @@ import { hasUnreportedCleanupFailure } from "../restarts/unhandled-failures.ts";
 import { ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
 
 export type CurrentFailure = {
+  /** The redacted message. Failure groups and incidents are shown to every role. */
   readonly message: string;
   /** The command that failed, such as "step charge" or "call bank/charge". "" if the failure was not in a command. */
   readonly where: string;
@@ -111,9 +114,10 @@ function fullFailure(
   if (result !== undefined) {
     if (result.kind !== "failure") return undefined;
     const { message } = result.failure;
+    const redacted = { ...result.failure, message: redactFailureMessage(result.failure) };
     return {
       // A timeout has the message of a requested cancellation, but must not share its group.
-      message: (hasTimedOut(row) ? "Timed out: " : "") + bareFailureMessage(result.failure),
+      message: (hasTimedOut(row) ? "Timed out: " : "") + bareFailureMessage(redacted),
       where: failureLocation(row, message, newestFirst),
       at,
       ...(wasTerminated(row) && !hasUnreportedCleanupFailure(row) ? { byRequest: true } : {}),
@@ -121,11 +125,17 @@ function fullFailure(
   }
   if (!TRIED.has(row.status)) return undefined;
   const failure = persistentFailure(row);
-  if (failure !== undefined)
-    return { message: stripStepPrefix(failure.message), where: failedStep(failure), at: failure.at };
+  if (failure !== undefined) {
+    const message = stripStepPrefix(redactMessage(failure.message, failure.code));
+    return { message, where: failedStep(failure), at: failure.at };
+  }
   for (const { failures, lastFailure, detail } of row.open.values())
     if (failures > 0)
-      return { message: stripStepPrefix(lastFailure), where: step(detail), at: row.modifiedAt };
+      return {
+        message: stripStepPrefix(redactMessage(lastFailure)),
+        where: step(detail),
+        at: row.modifiedAt,
+      };
   return undefined;
 }
 

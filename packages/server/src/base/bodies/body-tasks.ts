@@ -51,7 +51,10 @@ export type BodyTaskRequest<Name extends BodyTaskName = BodyTaskName> = {
 export type BodyTaskReply =
   | { readonly result: unknown }
   | {
-      readonly rejection: { readonly code: ErrorCode } & Pick<HoldfastError, "message" | "hint" | "details">;
+      readonly rejection: { readonly code: ErrorCode } & Pick<
+        HoldfastError,
+        "message" | "redactedMessage" | "hint" | "details"
+      >;
     };
 
 export function runPayloadParseTask<Name extends BodyTaskName>({

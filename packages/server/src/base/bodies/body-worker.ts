@@ -15,8 +15,9 @@ parentPort?.on("message", (request: BodyTaskRequest) => {
     parentPort?.postMessage({ result } satisfies BodyTaskReply, largeBuffersOf(result));
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    const { code, message, hint, details } = error;
-    parentPort?.postMessage({ rejection: { code, message, hint, details } } satisfies BodyTaskReply, []);
+    const { code, message, redactedMessage, hint, details } = error;
+    const rejection = { code, message, redactedMessage, hint, details };
+    parentPort?.postMessage({ rejection } satisfies BodyTaskReply, []);
   }
 });
 

@@ -49,3 +49,16 @@ it("checks every item of a body with very many objects", () => {
   assert.deepEqual(problemsOf(`[${"{},".repeat(260_000)}1]`, list), ["/260000"]);
   assert.deepEqual(problemsOf(`[${"{},".repeat(260_000)}{}]`, list), []);
 });
+
+it("has a redacted message without values and without the keys of maps", () => {
+  const limits = { type: "object", additionalProperties: { type: "number", maximum: 10 } };
+  const certain = { schema: closed({ limits }), isRequired: false };
+  const input = { what: { service: "shop", handler: "deploy" }, certain };
+  const cases = [
+    ['{"limits":{"ada":77}}', /at \/limits\/ada: 77/, /at \/limits\/\*: The value violates "maximum"\.$/],
+    ['{"limits":{"ada":"x"}}', /at \/limits\/ada: /, /at \/limits\/\*: .*Expected "number"\.$/],
+    ['{"limit":1}', /at \/limit: Unknown/, /at \/limit: Unknown/],
+  ] as const;
+  for (const [text, message, redactedMessage] of cases)
+    assert.throws(() => checkInput(Buffer.from(text), undefined, input, 10), { message, redactedMessage });
+});

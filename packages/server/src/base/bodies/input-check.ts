@@ -26,6 +26,9 @@ export type InputCheckSpec = {
 /** `at` is a JSON pointer. It is "" for the whole value. */
 export type SchemaProblem = { readonly at: string; readonly message: string };
 
+/** `redacted` is the same problem without any part of the value. */
+type FoundProblem = SchemaProblem & { readonly redacted?: SchemaProblem };
+
 const PROBLEMS_MAX = 20;
 /** Validation of a longer text stops at the first mismatch, because a list of millions of mismatches would exhaust memory. */
 const FULL_REPORT_LENGTH_MAX = 128 * 1024;
@@ -39,13 +42,20 @@ const FULL_REPORT_VALUES_MAX = 5_000;
 const INCONCLUSIVE_TEXT = /"\$|[\ud800-\udfff]|\\u[dD][89a-fA-F]/;
 /** Keywords whose errors only report that a nested value does not match. */
 const SUMMARIES = new Set(["properties", "items", "prefixItems", "$ref", "allOf", "additionalProperties"]);
+/** Keywords whose errors quote only the schema. Others can quote the value, or one of its keys. */
+const QUOTE_ONLY_SCHEMA = new Set("type required enum const anyOf oneOf pattern format false".split(" "));
 const DRAFTS: ReadonlyArray<readonly [RegExp, SchemaDraft]> = [
   [/draft-0?4/, "4"],
   [/draft-0?7/, "7"],
   [/2019-09/, "2019-09"],
 ];
 
-type Validators = { readonly stopsEarly: Validator; readonly reportsAll: Validator };
+type Validators = {
+  readonly stopsEarly: Validator;
+  readonly reportsAll: Validator;
+  /** The schema as JSON. */
+  readonly schemaText: string;
+};
 
 /** The cached validators of each schema. They are undefined if the library cannot use the schema. */
 const validators = new WeakMap<object, Validators | undefined>();
@@ -109,16 +119,16 @@ function checkJsonLimits(text: string, depthMax: number): void {
   }
 }
 
-function schemaProblems(schema: unknown, value: unknown, text: string): readonly SchemaProblem[] {
+function schemaProblems(schema: unknown, value: unknown, text: string): readonly FoundProblem[] {
   if (typeof schema !== "object" || schema === null) return [];
   if (!validators.has(schema)) validators.set(schema, createValidators(schema));
-  const { stopsEarly, reportsAll } = validators.get(schema) ?? {};
+  const { stopsEarly, reportsAll, schemaText = "" } = validators.get(schema) ?? {};
   const first = errorsOf(stopsEarly, value);
   if (first.length === 0) return [];
   const isSmall =
     text.length <= FULL_REPORT_LENGTH_MAX && countJsonValues(text, "").values <= FULL_REPORT_VALUES_MAX;
   const all = isSmall ? errorsOf(reportsAll, value) : [];
-  return describe(all.length > 0 ? all : first);
+  return describe(all.length > 0 ? all : first, schemaText);
 }
 
 function errorsOf(validator: Validator | undefined, value: unknown): readonly OutputUnit[] {
@@ -137,6 +147,7 @@ function createValidators(schema: object): Validators | undefined {
     return {
       stopsEarly: new Validator(schema as Schema, draft, true),
       reportsAll: new Validator(schema as Schema, draft, false),
+      schemaText: JSON.stringify(schema),
     };
   } catch {
     return undefined;
@@ -144,12 +155,26 @@ function createValidators(schema: object): Validators | undefined {
 }
 
 /** Returns the innermost locations that do not match. */
-function describe(errors: readonly OutputUnit[]): readonly SchemaProblem[] {
+function describe(errors: readonly OutputUnit[], schemaText: string): readonly FoundProblem[] {
   const innermost = errors.filter(({ keyword }) => !SUMMARIES.has(keyword) && keyword !== "false");
   const specific = [...innermost, ...unknownFields(errors)];
-  return (specific.length > 0 ? specific : errors)
-    .slice(0, PROBLEMS_MAX)
-    .map(({ instanceLocation, error }) => ({ at: instanceLocation.replace(/^#/, ""), message: error }));
+  return (specific.length > 0 ? specific : errors).slice(0, PROBLEMS_MAX).map((unit, index) => {
+    const problem = { at: unit.instanceLocation.replace(/^#/, ""), message: unit.error };
+    // Only the first problem appears in the error's message.
+    return index === 0 ? { ...problem, redacted: redactProblem(problem, unit.keyword, schemaText) } : problem;
+  });
+}
+
+/** Keeps the names that the schema declares, and the name of an unknown field. Any other segment can be the key of a map. */
+function redactProblem({ at, message }: SchemaProblem, keyword: string, schemaText: string): SchemaProblem {
+  const segments = at.split("/").map((segment, index, { length }) => {
+    const isName = (keyword === "false" && index === length - 1) || schemaText.includes(`"${segment}":`);
+    return index === 0 || isName ? segment : "*";
+  });
+  return {
+    at: segments.join("/"),
+    message: QUOTE_ONLY_SCHEMA.has(keyword) ? message : `The value violates "${keyword}".`,
+  };
 }
 
 /** The library also reports a declared field as additional if its value is invalid. That field then has an error of its own. */
@@ -178,22 +203,24 @@ function contentTypeMismatch({ what }: InputCheckSpec, contentType: string): Hol
   });
 }
 
-function inputInvalid(input: InputCheckSpec, problems: readonly SchemaProblem[]): HoldfastError {
-  const [first] = problems;
-  const location = first === undefined || first.at === "" ? "" : `at ${first.at}: `;
-  const more = problems.length > 1 ? ` (and ${problems.length - 1} more)` : "";
-  const reason = `${location}${first?.message ?? "the value is invalid"}${more}`;
-  const { service, promise, awakeable } = input.what;
+function inputInvalid({ what }: InputCheckSpec, found: readonly FoundProblem[]): HoldfastError {
+  const more = found.length > 1 ? ` (and ${found.length - 1} more)` : "";
+  const reasonOf = ({ at, message }: SchemaProblem): string =>
+    `${at === "" ? "" : `at ${at}: `}${message}${more}`;
+  const [first = { at: "", message: "the value is invalid" }] = found;
+  const { service, handler, promise, awakeable } = what;
+  const isInput = promise === undefined && awakeable === undefined;
   const [kind, name] =
     awakeable === undefined ? ["promise", `"${promise}" of "${service}"`] : ["awakeable", awakeable];
+  const subject = isInput ? `The input of "${service}/${handler}"` : `The value for ${kind} ${name}`;
+  const problems = found.map(({ at, message }) => ({ at, message }));
   return new HoldfastError(
     "input-invalid",
-    { ...input.what, reason, problems },
-    promise === undefined && awakeable === undefined
-      ? {}
-      : {
-          message: `The value for ${kind} ${name} does not match its schema: ${reason}`,
-          hint: `The error details list every mismatch. The ${kind} was not changed.`,
-        },
+    { ...what, reason: reasonOf(first), problems },
+    {
+      message: `${subject} does not match its schema: ${reasonOf(first)}`,
+      redactedMessage: `${subject} does not match its schema: ${reasonOf(first.redacted ?? first)}`,
+      ...(!isInput && { hint: `The error details list every mismatch. The ${kind} was not changed.` }),
+    },
   );
 }

@@ -4,7 +4,14 @@
  */
 
 import { isNamedUndoStep, lastAttemptFailure, type Invocation } from "@holdfast/engine";
-import { truncateText, readSkippedUndos, UNDO_PREFIX, type Tags, FAILED_UNDOS_KEY } from "@holdfast/protocol";
+import {
+  truncateText,
+  readSkippedUndos,
+  UNDO_PREFIX,
+  type Tags,
+  FAILED_UNDOS_KEY,
+  redactMessage,
+} from "@holdfast/protocol";
 
 /** The maximum number of entries per handler between two calls to `take`. Additional ones are only counted. */
 export const FAILED_UNDOS_MAX = 200;
@@ -79,8 +86,10 @@ export function skippedUndoCause(row: Readonly<Invocation>): string | undefined 
 function causeOf(row: Readonly<Invocation>): string | undefined {
   if (row.result?.kind !== "failure") return undefined;
   const listed = row.result.failure.metadata?.findLast(([key]) => key === FAILED_UNDOS_KEY)?.[1];
-  if (listed !== undefined) return listed;
+  if (listed !== undefined) return redactMessage(listed);
   // An operator or `whenExhausted: "kill"` ended the invocation while an undo step was failing.
-  const { relatedCommandName: step = "", message = "" } = lastAttemptFailure(row) ?? {};
-  return isNamedUndoStep(row, step) ? `${step.slice(UNDO_PREFIX.length)}: ${message}` : undefined;
+  const { relatedCommandName: step = "", message = "", code } = lastAttemptFailure(row) ?? {};
+  return isNamedUndoStep(row, step)
+    ? `${step.slice(UNDO_PREFIX.length)}: ${redactMessage(message, code)}`
+    : undefined;
 }

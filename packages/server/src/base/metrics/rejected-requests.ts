@@ -45,7 +45,7 @@ export class RejectedRequests {
       UNKNOWN_NAME.has(error.code) ? !this.#wasCalled({ service, handler }) : !MISMATCH_CODES.has(error.code)
     )
       return;
-    this.add({ service, handler }, error.message, request);
+    this.add({ service, handler }, error.redactedMessage, request);
   }
 
   /** Counts a rejection that the caller has already attributed to a registered handler. */

@@ -40,7 +40,8 @@ export class WebhookRejections {
     const webhook = this.#webhookOf(handler);
     const isOversized = error.code === "body-too-large";
     const message =
-      truncateText(error.message, MESSAGE_LENGTH_MAX) + (isOversized ? " (ingress.bodyBytesMax)" : "");
+      truncateText(error.redactedMessage, MESSAGE_LENGTH_MAX) +
+      (isOversized ? " (ingress.bodyBytesMax)" : "");
     const added = { count: 1, firstAt: now, lastAt: now, message };
     webhook.series = addRejectionCounts(currentSeries(webhook, now), added);
     if (headerNames !== undefined) webhook.missed.recordRejected({ headerNames, isOversized }, added);

@@ -165,7 +165,7 @@ export class AlwaysReplayTestMode {
     }
   }
 
-  #onError(start: StartMessage, { code, message, relatedCommandIndex = 0 }: ErrorMessage): void {
+  #onError(start: StartMessage, { code, message, details, relatedCommandIndex = 0 }: ErrorMessage): void {
     const known = this.#invocations.get(start.invocationId);
     // Ignore mismatches in commands that an earlier engine recorded. A test may deliberately restart with different code.
     if (code !== JOURNAL_MISMATCH_CODE || known === undefined || relatedCommandIndex < known.commandsBefore)
@@ -179,6 +179,7 @@ export class AlwaysReplayTestMode {
       [
         `differs between two replays, starting at ctx call ${relatedCommandIndex}:`,
         ...differenceOf(message),
+        ...(details === undefined ? [] : [`    ${details}`]),
         cause,
       ].join("\n"),
     );

@@ -155,7 +155,7 @@ export async function toKafkaCall(
       : prepareCall(context, { headers: {} }, address, request));
   } catch (error) {
     if (!isInvalidValue(error)) throw error;
-    invalidReason = error.message;
+    invalidReason = error.redactedMessage;
     prepared = await unchecked();
   }
   const create = (): InvokeRecord => {

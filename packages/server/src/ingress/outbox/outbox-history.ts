@@ -138,7 +138,11 @@ export class OutboxRowArchive {
       const rejection = rejections[at] ?? remote?.get(keyOf(RECOVERED, historyId));
       if (rejection === undefined) continue;
       ids.delete(historyId);
-      rejected ??= { count: 0, firstId: historyId, reason: outboxErrorText(rejection.message) };
+      rejected ??= {
+        count: 0,
+        firstId: historyId,
+        reason: outboxErrorText(rejection.redactedMessage ?? rejection.message),
+      };
       rejected = { ...rejected, count: rejected.count + 1 };
     }
     const keys = [...ids].flatMap((id) => [keyOf(MISSING, id), keyOf(RECOVERED, id)]);

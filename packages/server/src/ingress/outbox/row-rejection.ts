@@ -22,7 +22,13 @@ export type OutboxTarget = {
 
 export type KeyOwnerCall = Pick<Invocation, "id" | "target">;
 
-export type OutboxRejection = { readonly code?: ErrorCode; readonly message: string };
+export type OutboxRejection = {
+  readonly code?: ErrorCode;
+  /** For the `error` column, whose readers can also read the input. */
+  readonly message: string;
+  /** For the log and for health problems. Set if the message can quote the input. */
+  readonly redactedMessage?: string;
+};
 
 /**
  * A row is final if its `error` column starts with one of these codes and a colon. This is a stored format, because users'

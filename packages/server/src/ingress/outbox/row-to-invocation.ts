@@ -74,9 +74,7 @@ export async function startOutboxRow(
       ? sdkTakesLargeNumbers(engine.tables, service)
       : recipientsTakeLargeNumbers(engine.tables, name))
   )
-    return {
-      message: `${precisionLossMessage("input", rounded)} To start the row as it is, set outbox.largeIntegers to accept.`,
-    };
+    return { message: roundingMessage(rounded), redactedMessage: roundingMessage(undefined) };
   const contentType = body.length === 0 ? undefined : "application/json";
   const send = {
     service,
@@ -101,8 +99,12 @@ export async function startOutboxRow(
     return undefined;
   } catch (error) {
     if (!(error instanceof HoldfastError) || affectsEngine(engine, error)) throw error;
-    return { code: error.code, message: error.message };
+    return { code: error.code, message: error.message, redactedMessage: error.redactedMessage };
   }
+}
+
+function roundingMessage(integer: string | undefined): string {
+  return `${precisionLossMessage("input", integer)} To start the row as it is, set outbox.largeIntegers to accept.`;
 }
 
 /** With a restore window, returns a text that identifies the row, also when it is started again from the history. */

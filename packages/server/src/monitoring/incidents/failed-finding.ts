@@ -1,7 +1,7 @@
 /** Describes the permanent failures of one handler as a finding of the kind "failed". */
 
 import { hasUnreportedCleanupFailure, isInputRejection, needsAttention, type Tables } from "@holdfast/engine";
-import { countNoun, type IncidentAction, truncateText } from "@holdfast/protocol";
+import { countNoun, type IncidentAction, truncateText, redactFailureMessage } from "@holdfast/protocol";
 
 import { formatHandler, consoleHref, shortenText, type Finding, type HandlerName } from "./finding.ts";
 import { affectedTags, tenantPhrase, type IncidentCall, type ScannedCall } from "./invocation-scan.ts";
@@ -37,7 +37,7 @@ export function toListedFailure(tables: Tables, row: IncidentCall): ListedFailur
     tags: extras.tags,
     message:
       (hasUnreportedCleanupFailure(row) ? "Cleanup after a cancellation failed: " : "") +
-      shortenText(result.failure.message),
+      shortenText(redactFailureMessage(result.failure)),
     isOutdated,
     // A handler that rethrows the rejection of a callee has more commands than Input and Output.
     isInputRejected: row.commandCount <= 2 && isInputRejection(result, row.restateVersion !== 0),

@@ -15,6 +15,7 @@ import {
   formatIncidentTime,
   type IncidentAction,
   type IncidentSeverity,
+  redactFailureMessage,
 } from "@holdfast/protocol";
 
 import { formatHandler, consoleHref } from "./finding.ts";
@@ -263,7 +264,7 @@ function failed({ tables, row, history }: ScheduleFacts): ScheduleProblem | unde
     since: failures.at(-1)?.at ?? last.at,
     occurrences: failures.length,
     isLowerBound,
-    cause: `${which} failed${result?.kind === "failure" ? `: ${result.failure.message}` : ""}`,
+    cause: `${which} failed${result?.kind === "failure" ? `: ${redactFailureMessage(result.failure)}` : ""}`,
     outlook: `A failed run is not retried. ${next}`,
     actions: result === undefined ? [] : [inspectCallLink("Inspect the failed run", last.id)],
   };

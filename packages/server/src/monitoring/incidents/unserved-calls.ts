@@ -1,6 +1,6 @@
 /** Finds calls whose code no deployment serves: those that the version watch reports, and delayed sends to unreachable handlers. */
 
-import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
+import { IN_PROCESS_SCHEME, type DeploymentRow, lastAttemptFailure } from "@holdfast/engine";
 import {
   MINUTE,
   OPEN_STATUSES,
@@ -9,6 +9,7 @@ import {
   type IncompatibleGroup,
   type CompatibilityReport,
   type IncidentAction,
+  redactMessage,
 } from "@holdfast/protocol";
 
 import {
@@ -74,7 +75,7 @@ export class UnservedCallDetector {
       if (found !== undefined) findings.push(found);
     }
     for (const group of report?.groups.slice(0, FINDINGS_MAX) ?? []) {
-      const { service, handler, count, invocations, reason, detail, edit } = group;
+      const { service, handler, count, invocations, reason, edit } = group;
       const { seen, due, firstStart } = await read(
         scan,
         scan.rowsOf(invocations.slice(0, ROWS).map(({ id }) => id)),
@@ -88,6 +89,10 @@ export class UnservedCallDetector {
         ...hit
       } = await scan.impactOf(seen, list, Math.max(0, count - ROWS));
       const moves = movesToHandler(scan, group, seen);
+      // The group's detail can quote payloads, and has no error code by which it could be redacted.
+      const row = group.detail === undefined ? undefined : tables.invocations.get(invocations[0]?.id ?? "");
+      const failure = row && lastAttemptFailure(row);
+      const detail = failure && redactMessage(failure.message, failure.code);
       findings.push({
         identity: `unserved ${formatHandler(group)} ${group.cause}`,
         kind: "unserved",

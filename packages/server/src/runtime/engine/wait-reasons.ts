@@ -28,6 +28,7 @@ import {
   formatDuration,
   type WaitReasonInfo,
   type CallWaitInfo,
+  redactMessage,
 } from "@holdfast/protocol";
 
 import { toIso } from "../../base/clock.ts";
@@ -144,7 +145,8 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
       sentence,
     };
   }
-  const detail = failure?.message ?? "the attempt was lost";
+  const detail =
+    failure === undefined ? "the attempt was lost" : redactMessage(failure.message, failure.code);
   const step = failure?.relatedCommandName ?? "";
   // The SDK prefixes the error message with the step name.
   const prefix = `step "${step}": `;
@@ -360,7 +362,10 @@ function calleeName(tables: Tables, id: string): string {
 
 function stepWait(operation: OpenCommand, now: number): Wait {
   const { failures, nextTryAt, since } = operation;
-  const [detail, lastFailure] = [truncateForList(operation.detail), truncateForList(operation.lastFailure)];
+  const [detail, lastFailure] = [
+    truncateForList(operation.detail),
+    truncateForList(redactMessage(operation.lastFailure)),
+  ];
   if (failures === 0) {
     return {
       info: { kind: "step", detail: `the step "${detail}"`, since: toIso(since) },
@@ -408,7 +413,8 @@ function continuationText(row: Readonly<Invocation>): string {
 }
 
 function pauseWait(row: Readonly<Invocation>, now: number): Wait {
-  const why = row.events.findLast(({ kind }) => kind === "paused")?.message;
+  const pause = row.events.findLast(({ kind }) => kind === "paused");
+  const why = pause && redactMessage(pause.message, pause.code);
   return {
     info: {
       kind: "operator",

@@ -7,7 +7,7 @@ import {
   openCommitQuestion,
   type Tables,
 } from "@holdfast/engine";
-import { ErrorBehavior, type LogEntry, type LogSink, MessageType } from "@holdfast/protocol";
+import { ErrorBehavior, type LogEntry, type LogSink, MessageType, redactMessage } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession, RetryableFailure } from "./attempt-session.ts";
@@ -123,7 +123,13 @@ type Options = {
   readonly clock: EngineClock;
   readonly tables: Tables;
   readonly failureLog: AttemptFailureSink | undefined;
+  readonly isDevelopment?: boolean | undefined;
 };
+
+/** Only the log of `holdfast dev` may quote payloads. */
+function loggedMessage({ isDevelopment }: Options, message: string, code: string): string {
+  return isDevelopment === true ? message : redactMessage(message, code);
+}
 
 /** Call this after the failure has been applied, because the invocation's status then determines what happens next. */
 export function logAttemptFailure(
@@ -143,7 +149,8 @@ export function logAttemptFailure(
       ? Math.max(0, nextRetryTime(tables, invocation) - clock.now())
       : 0;
   const pauseAdvice = status === "paused" ? choosePauseAdvice(invocation, isPauseRequested) : undefined;
-  failureLog?.write({ ...failure, invocation, nextTryMs, pauseAdvice });
+  const message = loggedMessage(options, failure.message, failure.code);
+  failureLog?.write({ ...failure, message, invocation, nextTryMs, pauseAdvice });
 }
 
 function choosePauseAdvice(invocation: Readonly<Invocation>, isPauseRequested: boolean): PauseAdvice {
@@ -172,5 +179,5 @@ export function logHandlerFailure(
   const step = invocation?.open.get(completionId)?.detail ?? "";
   if (invocation === undefined) return;
   const failed = { invocation, attempt, by, code: "handler-error", step, executions, nextTryMs } as const;
-  options.failureLog?.write({ ...failed, message: failure.message });
+  options.failureLog?.write({ ...failed, message: loggedMessage(options, failure.message, failed.code) });
 }

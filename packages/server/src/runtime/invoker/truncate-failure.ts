@@ -5,7 +5,13 @@
  * receive it unchanged.
  */
 
-import { encodeMessage, MessageType, truncateText, type SdkMessage } from "@holdfast/protocol";
+import {
+  encodeMessage,
+  MessageType,
+  truncateText,
+  type SdkMessage,
+  messageWithDetails,
+} from "@holdfast/protocol";
 
 const TEXT_LENGTH_MAX = 16_384;
 
@@ -19,6 +25,12 @@ export type EncodedSdkMessage = { readonly message: SdkMessage; readonly body: U
 
 /** Returns the message in the bounded form in which it is recorded. */
 export function boundSdkFailureMessage(message: SdkMessage, body: Uint8Array): EncodedSdkMessage {
+  if (message.type === MessageType.Error && message.details !== undefined) {
+    // The details are stored as the labeled end of the message, which every storage format can hold.
+    const { details: _details, ...error } = message;
+    const joined = { ...error, message: messageWithDetails(message) };
+    return boundSdkFailureMessage(joined, encodeMessage(joined));
+  }
   const retriesTooSoon =
     message.type === MessageType.Error && (message.nextRetryDelayMs ?? RETRY_MS_MIN) < RETRY_MS_MIN;
   if (!retriesTooSoon && body.length <= TEXT_LENGTH_MAX) return { message, body };

@@ -11,7 +11,14 @@
  */
 
 import type { Invocation, JournalEntry, ApplyOutcome, RecordBody, Tables } from "@holdfast/engine";
-import { MessageType, truncateText, type Result, type SdkMessage } from "@holdfast/protocol";
+import {
+  MessageType,
+  truncateText,
+  type Result,
+  type SdkMessage,
+  redactAttemptError,
+  redactFailureMessage,
+} from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
 import type { EngineClock } from "../processor/engine-clock.ts";
@@ -144,7 +151,7 @@ export class InvocationTracer {
         traceparent: withParentSpan(context.traceparent, spanIdOf(row, number)),
       }),
       ended: (by) => {
-        if (by.type === MessageType.Error) end("failed", `${by.code}: ${by.message}`);
+        if (by.type === MessageType.Error) end("failed", `${by.code}: ${redactAttemptError(by)}`);
         else end(by.type === MessageType.Suspension ? "suspended" : "completed");
       },
       failed: (reason) => end("failed", reason),
@@ -178,7 +185,7 @@ export class InvocationTracer {
         ["restate.invocation.result", failure === undefined ? "success" : "failure"],
         ...(failure === undefined ? [] : [["restate.invocation.error.code", failure.code] as const]),
       ],
-      failure: failure?.message,
+      failure: failure && redactFailureMessage(failure),
     });
   }
 

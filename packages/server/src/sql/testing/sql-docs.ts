@@ -85,6 +85,7 @@ result is ready. The \`accept\` header selects the format:
 | Any other value | An Arrow IPC stream (\`application/vnd.apache.arrow.stream\`) |
 
 For a token with the role [viewer](../operations/security.md#roles), the columns marked "payload" are NULL, including in conditions.
+Error messages are [redacted](../operations/security.md#payloads-in-error-messages).
 
 ## Views
 

@@ -1,7 +1,15 @@
 /** Columns for failed attempts, using the error codes of Restate's tables. */
 
 import type { CallHistoryEvent } from "@holdfast/engine";
-import { errorCatalogue, isErrorCode, type Failure } from "@holdfast/protocol";
+import {
+  errorCatalogue,
+  isErrorCode,
+  type Failure,
+  redactFailureMessage,
+  redactMessage,
+} from "@holdfast/protocol";
+
+import type { SnapshotRows } from "../view.ts";
 
 type Named = { readonly status: number; readonly restate: string };
 
@@ -33,6 +41,10 @@ export function eventHttpStatus({ code }: CallHistoryEvent): number {
 }
 
 /** Formats a failure, for example as "[409] killed". */
-export function formatFailure({ code, message }: Failure): string {
-  return `[${code}] ${message}`;
+export function formatFailure(failure: Failure, { hidesPayloads }: SnapshotRows): string {
+  return `[${failure.code}] ${hidesPayloads ? redactFailureMessage(failure) : failure.message}`;
+}
+
+export function eventMessage({ message, code }: CallHistoryEvent, { hidesPayloads }: SnapshotRows): string {
+  return hidesPayloads ? redactMessage(message, code) : message;
 }

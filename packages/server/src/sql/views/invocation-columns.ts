@@ -21,7 +21,7 @@ import {
   type SqlCellInput,
 } from "../sqlite-cell.ts";
 import { type SnapshotRows, sqlColumn, type ViewColumn, type ViewDefinition } from "../view.ts";
-import { restateDocErrorCode, formatFailure } from "./failure-columns.ts";
+import { restateDocErrorCode, eventMessage, formatFailure } from "./failure-columns.ts";
 import { partitionKeyColumnFromId } from "./partition-key.ts";
 
 /** An invocation and the row number that is used to look up its journal. */
@@ -252,7 +252,10 @@ export const attemptSqlColumns: readonly Column[] = [
     "last_failure",
     "text",
     "Error message of the last failed attempt, unless the invocation has made progress since then",
-    (row) => lastAttemptFailure(row)?.message,
+    (row, snapshot) => {
+      const failure = lastAttemptFailure(row);
+      return failure && eventMessage(failure, snapshot);
+    },
   ),
   read(
     "last_failure_error_code",
@@ -313,8 +316,12 @@ export const outcomeColumns: readonly Column[] = [
   read("completion_result", "text", "Result of a completed invocation: success or failure", ({ result }) =>
     result === undefined ? undefined : result.kind === "failure" ? "failure" : "success",
   ),
-  read("completion_failure", "text", "Failure of a completed invocation, as [code] message", ({ result }) =>
-    result?.kind === "failure" ? formatFailure(result.failure) : undefined,
+  read(
+    "completion_failure",
+    "text",
+    "Failure of a completed invocation, as [code] message",
+    ({ result }, snapshot) =>
+      result?.kind === "failure" ? formatFailure(result.failure, snapshot) : undefined,
   ),
 ];
 

@@ -6,8 +6,8 @@ import { isCommandType, MessageType } from "@holdfast/protocol";
 import { journalEntryJson, journalEntryKind } from "../journal-entry-json.ts";
 import type { DecodedEntry, LazyJournal } from "../journal-reader.ts";
 import { toSqlTime, truncatedJson } from "../sqlite-cell.ts";
-import { column, defineView, sqlColumn } from "../view.ts";
-import { restateDocErrorCode, eventHttpStatus } from "./failure-columns.ts";
+import { column, defineView, sqlColumn, type SnapshotRows } from "../view.ts";
+import { restateDocErrorCode, eventHttpStatus, eventMessage } from "./failure-columns.ts";
 import { partitionKeyColumnFromId } from "./partition-key.ts";
 
 type EntryRow = DecodedEntry & { readonly journal: LazyJournal; readonly index: number };
@@ -112,7 +112,9 @@ export const sysJournalEventsSqlView = defineView<EventRow>({
       ({ event }) => eventType(event),
     ),
     column("event_json", "text", "Details of the event as JSON", ({ event, invocation, number }, snapshot) =>
-      eventJson(event, invocation, (commandIndex) => snapshot.journal(number).command(commandIndex)),
+      eventJson(event, invocation, snapshot, (commandIndex) =>
+        snapshot.journal(number).command(commandIndex),
+      ),
     ),
   ],
   branches: { whole: { from: "main.invocations AS i, json_each(holdfast_events(i.number)) AS e" } },
@@ -168,18 +170,19 @@ function eventType({ kind }: CallHistoryEvent): string {
 function eventJson(
   event: CallHistoryEvent,
   { events, lastFailure }: Readonly<Invocation>,
+  snapshot: SnapshotRows,
   findCommand: FindCommand,
 ): string {
   const ty = eventType(event);
   switch (event.kind) {
     case "attempt-failed":
-      return truncatedJson({ ty, ...failureFields(event, findCommand) });
+      return truncatedJson({ ty, ...failureFields(event, snapshot, findCommand) });
     case "paused": {
       const last = events.slice(0, events.indexOf(event)).findLast(({ kind }) => kind === "attempt-failed");
       const failure = last ?? lastFailure;
       return truncatedJson({
         ty,
-        ...(failure === undefined ? {} : { last_failure: failureFields(failure, findCommand) }),
+        ...(failure === undefined ? {} : { last_failure: failureFields(failure, snapshot, findCommand) }),
       });
     }
     case "suspended":
@@ -190,15 +193,15 @@ function eventJson(
   }
 }
 
-function failureFields(event: CallHistoryEvent, findCommand: FindCommand): Fields {
-  const { message, stacktrace, relatedCommandIndex, relatedCommandName } = event;
+function failureFields(event: CallHistoryEvent, snapshot: SnapshotRows, findCommand: FindCommand): Fields {
+  const { stacktrace, relatedCommandIndex, relatedCommandName } = event;
   const code = restateDocErrorCode(event);
   const isRelated = relatedCommandIndex >= 0;
   const command = isRelated ? findCommand(relatedCommandIndex) : undefined;
   return {
     error_code: eventHttpStatus(event),
-    error_message: message,
-    ...(stacktrace === "" ? {} : { error_stacktrace: stacktrace }),
+    error_message: eventMessage(event, snapshot),
+    ...(stacktrace === "" || snapshot.hidesPayloads ? {} : { error_stacktrace: stacktrace }),
     ...(code === undefined ? {} : { restate_doc_error_code: code }),
     ...(isRelated ? { related_command_index: relatedCommandIndex } : {}),
     ...(isRelated && relatedCommandName !== "" ? { related_command_name: relatedCommandName } : {}),

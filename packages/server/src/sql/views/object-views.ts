@@ -112,7 +112,8 @@ export const promiseSqlView = defineView<NamedPromise>({
       "completion_failure",
       "text",
       "Failure of a rejected promise, as [code] message",
-      ({ promise: { result } }) => (result?.kind === "failure" ? formatFailure(result.failure) : undefined),
+      ({ promise: { result } }, snapshot) =>
+        result?.kind === "failure" ? formatFailure(result.failure, snapshot) : undefined,
     ),
   ],
   branches: {

@@ -1,6 +1,6 @@
 /**
  * Removes payloads from responses to viewers: inputs, results, state, headers, and data attached to failures. Names, keys,
- * sizes and error messages are kept.
+ * sizes and redacted error messages are kept.
  */
 
 import {
@@ -10,6 +10,8 @@ import {
   type Identity,
   type InvocationDetail,
   type ValuePreview,
+  redactMessage,
+  JOURNAL_MISMATCH_CODE,
 } from "@holdfast/protocol";
 
 type WithPayload = {
@@ -30,7 +32,7 @@ export function redactPayloads<Info extends WithPayload>(operator: Identity, inf
   return {
     ...rest,
     ...(value === undefined ? {} : { value: { bytes: value.bytes, hidden: true } }),
-    ...(failure === undefined ? {} : { failure: withoutMetadata(failure) }),
+    ...(failure === undefined ? {} : { failure: redactFailure(failure) }),
   } as Info;
 }
 
@@ -48,6 +50,40 @@ function withoutEvidence({ step, lost, hasMore }: CommitQuestionInfo): CommitQue
   return { step, lost: lost.map(({ evidence: _evidence, result: _result, ...commit }) => commit), hasMore };
 }
 
-function withoutMetadata({ metadata: _metadata, ...failure }: FailureInfo): FailureInfo {
-  return failure;
+/** The fields of responses that hold a `FailureInfo`. */
+const FAILURE_FIELDS: ReadonlySet<string> = new Set(["failure", "lastFailure", "lastStepFailure"]);
+
+/**
+ * Redacts the failures and error messages anywhere in a response, so that no route can omit this step. Every string is
+ * examined, because incidents, schedules, subscriptions and jobs store copies of messages.
+ */
+export function redactErrors(operator: Identity, body: unknown): unknown {
+  return maySeePayloads(operator) ? body : withRedactedErrors(body, "");
+}
+
+/** Copies only the objects that change, because a raw JSON number cannot be copied. */
+function withRedactedErrors(value: unknown, field: string): unknown {
+  if (typeof value === "string") return redactMessage(value);
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map((item) => withRedactedErrors(item, ""));
+  if (FAILURE_FIELDS.has(field) && "code" in value && "message" in value)
+    return redactFailure(value as FailureInfo);
+  const entries = Object.entries(value).map(
+    ([name, item]) => [name, withRedactedErrors(item, name)] as const,
+  );
+  const isChanged = entries.some(([name, item]) => item !== Reflect.get(value, name));
+  return isChanged ? Object.fromEntries(entries) : value;
+}
+
+/**
+ * A stack trace repeats the message. The hint of a failed attempt comes from the error catalog, but the hint of a terminal
+ * failure, which has no `at`, comes from its metadata.
+ */
+function redactFailure({ metadata: _data, stacktrace: _stack, hint, ...failure }: FailureInfo): FailureInfo {
+  const code = failure.code === JOURNAL_MISMATCH_CODE ? "journal-mismatch" : failure.errorCode;
+  return {
+    ...failure,
+    message: redactMessage(failure.message, code),
+    ...(hint === undefined || failure.at === undefined ? {} : { hint }),
+  };
 }

@@ -32,6 +32,8 @@ import {
   truncateText,
   TAG_NAME_PATTERN,
   TAG_NAME_HELP,
+  redactFailureMessage,
+  redactMessage,
 } from "@holdfast/protocol";
 import {
   compareSortCursors,
@@ -65,6 +67,9 @@ import { isStartedByEvent } from "./starting-events.ts";
 /** A filter with times and durations in milliseconds. */
 export type ParsedFilter = Omit<InvocationFilter, ReadAsNumber> & {
   readonly [Name in ReadAsNumber]?: number;
+} & {
+  /** Makes `failureContains` search the redacted message. A viewer could otherwise guess a payload piece by piece. */
+  readonly searchesRedacted?: true;
 };
 type ReadAsNumber = "createdAfter" | "createdBefore" | "longerThan" | "shorterThan";
 
@@ -113,12 +118,16 @@ const FILTER_FIELDS = Object.fromEntries(
 /** Reads a filter from query parameters, where lists are separated by commas. */
 export function filterFromQueryParams(
   query: Readonly<Partial<Record<CallFilterName, string>>>,
+  maySeePayloads: boolean,
 ): ParsedFilter {
   const { ids, status, reason, tags, ...rest } = query;
   const lists = Object.entries({ ids, status, reason }).flatMap(([name, input]) =>
     input === undefined ? [] : [[name, input.split(",")]],
   );
-  return parseCallFilter({ ...rest, ...Object.fromEntries(lists), ...tagsFromQueryParam(tags) }, "");
+  const filter = parseCallFilter({ ...rest, ...Object.fromEntries(lists), ...tagsFromQueryParam(tags) }, "");
+  return maySeePayloads || filter.failureContains === undefined
+    ? filter
+    : { ...filter, searchesRedacted: true };
 }
 
 export function tagsFromQueryParam(input: string | undefined): { readonly tags?: Tags } {
@@ -442,6 +451,7 @@ type Condition<Name extends CallFilterName> = (
   requested: NonNullable<ParsedFilter[Name]>,
   row: Readonly<Invocation>,
   tables: Tables,
+  filter: ParsedFilter,
 ) => boolean;
 
 /**
@@ -454,8 +464,8 @@ const ON_ROW: {
   scope: (scope, { target }) => scope === target.scope,
   tags: (tags, { extras }) => hasTags(extras?.tags, tags),
   idempotencyKey: (key, { idempotencyKey }) => key === idempotencyKey,
-  failureContains: (requested, row) =>
-    toIndexedColumns(row).result !== "success" && failureText(row).includes(requested),
+  failureContains: (requested, row, _tables, { searchesRedacted = false }) =>
+    toIndexedColumns(row).result !== "success" && failureText(row, searchesRedacted).includes(requested),
   failureGroup: (id, row, tables) => {
     const seen = findCurrentFailure(row, () => tables.journalFromEnd(row));
     return seen !== undefined && failureGroupId(row, seen) === id;
@@ -469,7 +479,9 @@ function matches(tables: Tables, filter: SearchFilter, row: Readonly<Invocation>
   if (!matchesColumns(filter, row.id, liveIndexedColumns(filter, row))) return false;
   return Object.entries(ON_ROW).every(([name, holds]) => {
     const requested = filter[name as CallFilterName];
-    return requested === undefined || (holds as Condition<CallFilterName>)(requested as never, row, tables);
+    return (
+      requested === undefined || (holds as Condition<CallFilterName>)(requested as never, row, tables, filter)
+    );
   });
 }
 
@@ -483,9 +495,12 @@ export function filterNeedsRow(filter: ParsedFilter): boolean {
   return Object.keys(ON_ROW).some((name) => filter[name as CallFilterName] !== undefined);
 }
 
-function failureText(row: Readonly<Invocation>): string {
+function failureText(row: Readonly<Invocation>, isRedacted: boolean): string {
   const { result } = row;
-  return result?.kind === "failure" ? result.failure.message : (lastAttemptFailure(row)?.message ?? "");
+  if (result?.kind === "failure")
+    return isRedacted ? redactFailureMessage(result.failure) : result.failure.message;
+  const { message = "", code } = lastAttemptFailure(row) ?? {};
+  return isRedacted ? redactMessage(message, code) : message;
 }
 
 function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor {

@@ -33,6 +33,7 @@ import {
   type InvocationSummary,
   type InvokedBy,
   type JournalEntryInfo,
+  redactMessage,
 } from "@holdfast/protocol";
 
 import {
@@ -236,7 +237,7 @@ function eventInfo(event: EngineEvent): InvocationEventInfo {
   return {
     at: toIso(event.at),
     kind: event.kind,
-    detail: truncateForDetail(event.message),
+    detail: truncateForDetail(redactMessage(event.message, event.code)),
     afterEntry: event.afterEntry,
     ...(event.count > 1 ? { count: event.count } : {}),
     ...(event.kind === "attempt-failed" ? { failure: attemptFailureInfo(event) } : {}),

@@ -23,7 +23,11 @@ import type { InvocationOrder, InvocationCursor } from "@holdfast/storage";
 import { asTimestamp, invalidRequest, oneOf, pathNotFound, sendBytes } from "../../../base/index.ts";
 import { handleCompleteAwakeable, validateAwakeableId } from "../../../ingress/index.ts";
 import { callAllPartitions, callPartition, type Rpc } from "../../../runtime/index.ts";
-import { redactInvocationDetail, redactPayloads } from "../../operations/access/payload-redaction.ts";
+import {
+  redactInvocationDetail,
+  redactPayloads,
+  maySeePayloads,
+} from "../../operations/access/payload-redaction.ts";
 import { buildCallTree } from "../../operations/call-tree/call-tree.ts";
 import { findBlockingChain, limitSlotHolders } from "../../operations/invocations/blocking-chain.ts";
 import { DELAYED_CALLS_RPC } from "../../operations/invocations/delayed-invocations.ts";
@@ -86,7 +90,10 @@ export async function listInvocations(exchange: AdminRequest): Promise<AdminResp
     "order",
     ...CALL_FILTER_NAMES,
   );
-  const filter = await expandFilterIds(engine, filterFromQueryParams(query));
+  const filter = await expandFilterIds(
+    engine,
+    filterFromQueryParams(query, maySeePayloads(exchange.operator)),
+  );
   const pageSize = parsePageSize(limit, PAGE_DEFAULT);
   const by = oneOf(...INVOCATION_SORTS)(sort ?? "created", "sort");
   if (by === "start") {
@@ -191,11 +198,17 @@ export async function getInvocationCounts(exchange: AdminRequest): Promise<Admin
   const { by: input, ...query } = readQuery(exchange, "by", ...CALL_FILTER_NAMES);
   if (input?.startsWith(GROUP_BY_TAG_PREFIX) === true) {
     const name = requireTagName(input.slice(GROUP_BY_TAG_PREFIX.length), "by");
-    const filter = await expandFilterIds(engine, filterFromQueryParams(query));
+    const filter = await expandFilterIds(
+      engine,
+      filterFromQueryParams(query, maySeePayloads(exchange.operator)),
+    );
     return { body: toApiTagCounts(name, await countInvocationsByTag(engine, filter, name)) };
   }
   const by = oneOf(...COUNT_GROUP_BY_FIELDS)(input ?? "status", "by");
-  const filter = await expandFilterIds(engine, filterFromQueryParams(query));
+  const filter = await expandFilterIds(
+    engine,
+    filterFromQueryParams(query, maySeePayloads(exchange.operator)),
+  );
   return { body: await countAllByField(engine, filter, by) };
 }
 
