@@ -1,0 +1,7 @@
+module holdfast/payloadleaks
+
+go 1.24
+
+require holdfast v0.0.0
+
+replace holdfast => ../../../../../../sdks/go
