@@ -126,6 +126,17 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
     await second.close();
   });
 
+  it("a follower's call receives its failure, but an attach does not", async (t) => {
+    const { leader, follower } = await openPair(t);
+    const sent = await follower.send(tools.fail);
+    await assert.rejects(sent.attach());
+    const called = await follower.call(tools.fail).catch((error) => error);
+    const isUnreceived = ({ invocationId }) =>
+      leader.engine.tables.invocations.get(invocationId).extras.isUnreceivedFailure;
+    await until(() => isUnreceived(called) === undefined, "the receipt");
+    assert.equal(isUnreceived(sent), true);
+  });
+
   for (const role of ["leader", "follower"])
     it(`the client works on a ${role}`, async (t) => {
       const warnings = [];
