@@ -10,7 +10,7 @@ import {
   overtakingStop,
   wasTerminated,
 } from "@holdfast/engine";
-import { countNoun } from "@holdfast/protocol";
+import { countNoun, redactFailureMessage } from "@holdfast/protocol";
 
 import { type EngineAccess, type PartitionJob, tryPartitionJob } from "../../runtime/index.ts";
 import {
@@ -111,7 +111,7 @@ export class SurvivedFailureDetector {
           overtakingStop(tables, row) === undefined &&
           !needsAttention(tables, row)
         )
-          failures.push({ id, at, tags, caller, message: shortenText(result.failure.message) });
+          failures.push({ id, at, tags, caller, message: shortenText(redactFailureMessage(result.failure)) });
       }
     return { handler, failures, isPart: hits.length === HITS_MAX || others.length > limit };
   }
