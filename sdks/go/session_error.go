@@ -46,6 +46,10 @@ func describeError(err error) (f *fault) {
 	return f
 }
 
+func (f *fault) surround(prefix, suffix string) {
+	f.message, f.redacted = prefix+f.message+suffix, prefix+f.redacted+suffix
+}
+
 // attemptError returns the message that ends the attempt, but not the invocation.
 func (f *fault) attemptError() *wire.Error {
 	message := &wire.Error{Code: wire.CodeHandlerError, Message: f.redacted, Details: f.details, Stacktrace: f.stack}

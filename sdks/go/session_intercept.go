@@ -49,10 +49,10 @@ func (s *session) interceptAttempt(intercept func(func(context.Context) AttemptO
 		}
 		fault := describeError(err)
 		if !isPrevented {
-			s.log(slog.LevelError, "an interceptor failed after the attempt", fault.message, fault.stack)
+			s.log(slog.LevelError, "an interceptor failed after the attempt", s.loggedText(fault.message, fault.redacted), fault.stack)
 			return
 		}
-		fault.message = "interceptor: " + fault.message
+		fault.surround("interceptor: ", "")
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.failAttempt(fault)
@@ -118,7 +118,7 @@ func (s *session) interceptStep(ctx context.Context, info *StepInfo, interceptor
 	}
 	if inner == nil {
 		fault := describeError(outer)
-		s.log(slog.LevelError, "an interceptor failed after the step had succeeded", fault.message, fault.stack)
+		s.log(slog.LevelError, "an interceptor failed after the step had succeeded", s.loggedText(fault.message, fault.redacted), fault.stack)
 		return nil
 	}
 	return outer

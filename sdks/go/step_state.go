@@ -176,7 +176,7 @@ func (s *session) startHeldSteps() {
 		}
 		// A test server can start an attempt long before a backoff ends.
 		if ms := operationValue(s.start.StepDelays, st.op.key.id); ms > 0 && s.start.TestTime != 0 && !st.op.isCancelled {
-			st.backOff(time.Duration(ms)*time.Millisecond, &fault{message: "it failed in an earlier attempt"})
+			st.backOff(time.Duration(ms)*time.Millisecond, describeError(errors.New("it failed in an earlier attempt")))
 		} else {
 			st.start()
 		}
@@ -326,7 +326,7 @@ func (st *step) fail(f *fault, isTimeout bool) {
 	}
 	st.prior = max(st.prior, effectUnknown)
 	if f.isCanceled && stopped != nil {
-		f.message += " (the handler's Context is done, so use the context that the function receives)"
+		f.surround("", " (the handler's Context is done, so use the context that the function receives)")
 	}
 	switch {
 	case f.pause == nil && st.role == wire.RoleAtMostOnce:
