@@ -20,6 +20,7 @@ type IncidentActionsProps = { readonly incident: Incident; readonly onChange: ()
 
 export function IncidentActions({ incident, onChange }: IncidentActionsProps): JSX.Element {
   const { kind, actions, invocations: ids } = incident;
+  const suggestsRestart = actions.some(({ command }) => command?.startsWith("holdfast invocations restart "));
   // The progress of a bulk action stays visible after the action has resolved the incident.
   const bulk = useBulkAction(onChange);
   return (
@@ -27,7 +28,7 @@ export function IncidentActions({ incident, onChange }: IncidentActionsProps): J
       {actions.length > 0 && (
         <Section title="Suggested actions" note="most likely fix first">
           <ul class="lines incident-actions">
-            {kind === "failed" && ids !== undefined && bulk.isAllowed && (
+            {kind === "failed" && suggestsRestart && ids !== undefined && bulk.isAllowed && (
               <li>
                 <button
                   disabled={bulk.isBusy}

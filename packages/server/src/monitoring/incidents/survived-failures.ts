@@ -76,7 +76,7 @@ export class SurvivedFailureDetector {
         else if (listed.has(failure.id) || (succeededAt ?? 0) > seenUntil) {
           survived.push(failure);
           newest = Math.max(newest, succeededAt ?? 0);
-        }
+        } else if (succeededAt !== undefined) excluded.add(failure.id);
       }
       if (survived.length > 0) findings.push(findingOf({ ...sample, failures: survived }, newest));
     }

@@ -175,6 +175,44 @@ test("a mark silences only its own step and code, survives a restart, and is aud
   );
 });
 
+test("another code in the same group sends its own alert, and an acknowledgement leaves marked failures in their note", async (t) => {
+  const { harness, billing, send, failed, admin } = await start(t);
+  await send(billing.charge, 402);
+  await harness.after(1);
+  await send(billing.charge, 401);
+  await harness.after(10);
+  assert.deepEqual(await harness.sent(2), ["began failed ticket", "worsened failed ticket"]);
+  await admin("POST", "/expected-failures", DECLINED);
+  const ticket = (await harness.after(1)).failed.find(({ severity }) => severity === "ticket");
+  await harness.acknowledge(ticket.id);
+  assert.deepEqual(await failed(), ["note charge 1"]);
+});
+
+test("no mark is suggested for an error without a code or a status", async (t) => {
+  const { harness, deploy, send } = await start(t);
+  await send(deploy, "web-13");
+  const [{ actions }] = (await harness.after(1)).failed;
+  assert.deepEqual(
+    actions.filter(({ command }) => command?.includes("expected-failures")),
+    [],
+  );
+});
+
+test("the handlers beyond ten share one incident, whose acknowledgement covers only them", async (t) => {
+  const names = Array.from({ length: 14 }, (_, index) => `job${index}`);
+  const fail = () => Promise.reject(new TerminalError("the database is gone"));
+  const jobs = service("jobs", Object.fromEntries(names.map((name) => [name, fail])));
+  const harness = await WatchHarness.start(t, [jobs], { alertsOnFirstFailure: true });
+  for (const name of names) await harness.past.client.send(jobs[name]);
+  const { failed } = await harness.after(1);
+  const shared = failed.find((each) => each.handler === undefined);
+  assert.deepEqual([failed.length, shared.severity, shared.calls], [11, "ticket", 4]);
+  assert.match(shared.impact, /^4 calls failed permanently in jobs\/job/);
+  await harness.acknowledge(shared.id);
+  await harness.acknowledge(failed.find((each) => each !== shared).id);
+  assert.equal((await harness.after(1)).failed.length, 9);
+});
+
 test("invalid marks are rejected", async (t) => {
   const { admin } = await start(t);
   const statuses = [(await admin("DELETE", "/expected-failures/exp_none")).status];

@@ -33,12 +33,18 @@ import { consoleHref, type Finding, formatHandler, type HandlerName, shortenText
 import type { InvocationScan } from "./invocation-scan.ts";
 import type { IncidentLedger } from "./ledger.ts";
 import { type ReusedSearch, reuseOrSearch } from "./reused-search.ts";
-import { suggestPage, toCliArguments } from "./suggested-actions.ts";
+import { callListLink, suggestPage, toCliArguments } from "./suggested-actions.ts";
 
 const IDENTITY_PREFIX = "unreceived ";
 /** The time that a receipt has to arrive. It applies to all failures, so that an acknowledgement never hides an unlisted one. */
 const RECEIPT_MS = 5 * SECOND;
-const FINDINGS_MAX = 50;
+/** Further handlers share one incident, so that an outage neither floods the receivers nor leaves a handler unreported. */
+const HANDLERS_MAX = 10;
+const OTHER_HANDLERS = `${IDENTITY_PREFIX}other handlers`;
+/** The time after which a search is assumed to find a failure. */
+const SEARCH_LAG_MS = MINUTE;
+/** The code of an error that has neither a code nor a status. Unrelated failures share it. */
+const DEFAULT_CODE = "500";
 /** The size of one search over all handlers. */
 const HITS_MAX = 2_000;
 /**
@@ -53,6 +59,7 @@ const KINDS_SHOWN = 3;
 type Candidate = {
   readonly id: string;
   readonly at: number;
+  /** The failure group and the code, because one group can contain both "status 402" and "status 401". */
   readonly group: string;
   readonly kind: FailureKind;
 };
@@ -65,6 +72,7 @@ export type UnreceivedFailures = {
 
 export class UnreceivedFailureDetector {
   #search: ReusedSearch | undefined;
+  #searchedAt = 0;
   /** By ID and completion time. The value is undefined if the failure sends no alert. Each journal is thus read once. */
   #candidates = new Map<string, Candidate | undefined>();
 
@@ -80,19 +88,32 @@ export class UnreceivedFailureDetector {
     const byIdentity = Map.groupBy(candidates, ({ kind }) => IDENTITY_PREFIX + formatHandler(kind));
     // Open incidents come first, so that they are not reported as resolved.
     const isNew = (identity: string): number => Number(!scan.known.has(identity));
+    const seenUntil = (identity: string): number =>
+      ledger.acknowledgedFinding(identity)?.state?.newestFailureAt ?? 0;
+    const isPart = (this.#search?.hits.length ?? 0) >= HITS_MAX;
+    const others: Candidate[] = [];
     for (const [identity, all] of [...byIdentity].toSorted(([a], [b]) => isNew(a) - isNew(b))) {
-      const seenUntil = ledger.acknowledgedFinding(identity)?.state?.newestFailureAt ?? 0;
-      for (const { id, at } of all) if (at <= seenUntil) covered.add(id);
-      if (findings.length === FINDINGS_MAX) continue;
-      const open = all.filter(({ at, kind }) => at > seenUntil && isExpected?.(kind) !== true);
-      for (const { id } of open) covered.add(id);
-      const finding = await findingOf(scan, identity, open, (this.#search?.hits.length ?? 0) >= HITS_MAX);
-      if (finding !== undefined) findings.push(finding);
+      const unmarked = all.filter(({ kind }) => isExpected?.(kind) !== true);
+      for (const { id } of unmarked) covered.add(id);
+      // An acknowledgement of the shared incident does not cover the failures that the handler's own incident has listed.
+      const listedFrom = scan.known.get(identity)?.finding.since ?? Infinity;
+      const open = unmarked.filter(
+        ({ at }) => at > seenUntil(identity) && (at >= listedFrom || at > seenUntil(OTHER_HANDLERS)),
+      );
+      if (findings.length === HANDLERS_MAX) others.push(...open);
+      else findings.push(...[(await findingOf(scan, identity, open, isPart)) ?? []].flat());
     }
+    const shared = await findingOf(
+      scan,
+      OTHER_HANDLERS,
+      others.toSorted((a, b) => b.at - a.at),
+      isPart,
+    );
+    if (shared !== undefined) findings.push(shared);
     // A failure that is too new for this check, or for its reused search, is left for a later check.
     const newestAt = (this.#search?.hits ?? []).reduce(
       (max, { columns }) => Math.max(max, columns.completedAt ?? 0),
-      0,
+      this.#searchedAt - SEARCH_LAG_MS,
     );
     const covers = ({ id, columns: { completedAt = 0 } }: CallSearchHit): boolean => {
       if (covered.has(id)) return true;
@@ -105,7 +126,10 @@ export class UnreceivedFailureDetector {
   /** Returns the newest failures first. */
   async #readCandidates(scan: InvocationScan, settledAt: number): Promise<Candidate[]> {
     const { engine } = scan;
-    this.#search = await reuseOrSearch(engine.clock, this.#search, () => searchFailures(scan));
+    this.#search = await reuseOrSearch(engine.clock, this.#search, () => {
+      this.#searchedAt = scan.now;
+      return searchFailures(scan);
+    });
     const times = new Map(this.#search.hits.map(({ id, columns }) => [id, columns.completedAt ?? 0]));
     // A listed failure must not leave its incident because newer ones have filled the search.
     for (const [identity, { finding }] of scan.known) {
@@ -152,10 +176,10 @@ function readCandidate(tables: Tables, id: string, at: number): Candidate | unde
     findCurrentFailure(row, () => tables.journalFromEnd(row)),
     failureKindOf(tables, row),
   ];
-  return failure && kind && { id, at, kind, group: failureGroupId(row, failure) };
+  return failure && kind && { id, at, kind, group: `${failureGroupId(row, failure)} ${kind.code}` };
 }
 
-/** `candidates` are of one handler, newest first. Returns undefined if none of them needs repair. */
+/** `candidates` are ordered newest first. Returns undefined if none of them needs repair. */
 async function findingOf(
   { engine }: InvocationScan,
   identity: string,
@@ -180,18 +204,37 @@ async function findingOf(
   const [newest] = failed;
   if (newest === undefined) return undefined;
   const handler: HandlerName = { service: newest.kind.service, handler: newest.kind.handler };
-  const finding = failedFinding(handler, failed.toReversed(), unread, isPart);
-  const kinds = new Map(failed.map(({ kind }) => [failureKindText(kind), kind]));
-  return {
-    ...finding,
+  const finding = {
+    ...failedFinding(handler, failed.toReversed(), unread, isPart),
     identity,
     severity: "ticket",
-    title: `${formatHandler(handler)} has permanent failures that no caller received`,
     causes: Array.from(
       Map.groupBy(failed, ({ group }) => group),
       ([id, same]) => ({ id, text: `New failure${keysPhrase(same.toReversed())}: ${same[0]?.message}` }),
     ),
-    actions: [...finding.actions, ...[...kinds.values()].slice(0, KINDS_SHOWN).map(suggestMark)],
+  } as const;
+  if (identity === OTHER_HANDLERS) return forSeveralHandlers(finding, failed);
+  const kinds = new Map(failed.map(({ kind }) => [failureKindText(kind), kind]));
+  const specific = [...kinds.values()].filter(({ code }) => code !== DEFAULT_CODE);
+  return {
+    ...finding,
+    title: `${formatHandler(handler)} has permanent failures that no caller received`,
+    actions: [...finding.actions, ...specific.slice(0, KINDS_SHOWN).map(suggestMark)],
+  };
+}
+
+function forSeveralHandlers(
+  { service: _service, handler: _handler, ...finding }: Finding,
+  failed: readonly Candidate[],
+): Finding {
+  const list = { result: "failure" };
+  const handlers = [...new Set(failed.map(({ kind }) => formatHandler(kind)))];
+  return {
+    ...finding,
+    title: "Further handlers have permanent failures that no caller received",
+    impact: `${finding.impact} in ${shortenText(handlers.join(", "))}`,
+    page: consoleHref(["invocations"], list),
+    actions: [callListLink("List all failures", list)],
   };
 }
 

@@ -57,7 +57,7 @@ export function failureKindOf(tables: Tables, row: Readonly<Invocation>): Failur
     service: row.target.service,
     handler: row.target.handler,
     ...(where !== "" && { step: where.replace(/^step /, "") }),
-    code: metadata?.find(([name]) => name === "holdfast.code")?.[1] ?? String(status),
+    code: metadata?.findLast(([name]) => name === "holdfast.code")?.[1] ?? String(status),
   };
 }
 
