@@ -11,6 +11,7 @@ import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks } from "../core/deferred-tasks.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
+import { reportExpiringFailure } from "../restarts/unhandled-failures.ts";
 import { dropInvocationListRefs } from "../streams/state-lists.ts";
 import { toKillTasks } from "./call-tree.ts";
 
@@ -76,10 +77,11 @@ export function runKillJournalScanTask(tables: Tables, { source, number }: Task)
 
 /** Removes a journal. If a kill still needs parts of the journal, reads them first. */
 export function removeJournal(context: ApplyContext, id: string): void {
+  const row = context.tables.invocations.edit(id);
+  reportExpiringFailure(context, row);
   finishKillJournalScan(context, id);
   dropInvocationListRefs(context, id);
   context.tables.removeJournal(id);
-  const row = context.tables.invocations.edit(id);
   if (row.extras !== undefined)
     setExtras(row, { outcomes: undefined, restartableUntil: undefined, isUnhandledFailure: undefined });
 }

@@ -18,6 +18,10 @@ export interface StateMachineObserver {
   stepSucceeded(row: Readonly<Invocation>, name: string, ms: number): void;
   /** Called when a completed invocation is removed. */
   removed(row: Readonly<Invocation>): void;
+  /** Called before the journal of an unreceived failure is removed, with or without its invocation. */
+  failureExpiring?(tables: Tables, id: string): void;
+  /** Called for the receipt of a failure, even if its invocation has been removed. */
+  failureReceived?(id: string): void;
   /** Called when the coordinator accepts an event. */
   eventAccepted?(event: EventInput): void;
   /** Called when an invocation begins a wait for an event. */

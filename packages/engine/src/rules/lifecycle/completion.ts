@@ -30,7 +30,11 @@ import { deleteWorkflowState } from "../journal/unclaimed-promises.ts";
 import { isUnackedRemoteCall, removeInvocationAliases } from "../partitions/remote-tasks.ts";
 import { journalRetention, extendInheritedKey, holdsIdempotencyKey } from "../restarts/failure-retention.ts";
 import { isAbortedRestart } from "../restarts/restart-keys-and-lineage.ts";
-import { markUnhandledFailure, markAttachedSend } from "../restarts/unhandled-failures.ts";
+import {
+  markUnhandledFailure,
+  markAttachedSend,
+  reportExpiringFailure,
+} from "../restarts/unhandled-failures.ts";
 import { endScheduledRun } from "../schedules/schedules.ts";
 import { dropInvocationListRefs } from "../streams/state-lists.ts";
 import { endStreams } from "../streams/streams.ts";
@@ -240,6 +244,7 @@ export function removeCompletedInvocation(context: ApplyContext, row: Readonly<I
   for (let next: Readonly<Invocation> | undefined = row; next !== undefined;) {
     const { id, status, source }: Readonly<Invocation> = next;
     assert(status === "completed", `forgetting ${id}, which is ${status}`);
+    reportExpiringFailure(context, next);
     if (isRun) deleteWorkflowState(context, next);
     unwatchReplacements(context.tables, next);
     context.watcher?.removed(next);

@@ -49,10 +49,24 @@ export function isUnreceivedFailure({ extras }: Readonly<Invocation>): boolean {
   return extras?.isUnreceivedFailure === true && extras.failureHandler === undefined;
 }
 
-export function applyFailureReceipt({ tables: { invocations } }: ApplyContext, id: string): ApplyOutcome {
+export function applyFailureReceipt(
+  { tables: { invocations }, watcher }: ApplyContext,
+  id: string,
+): ApplyOutcome {
+  watcher?.failureReceived?.(id);
   if (invocations.get(id)?.extras?.isUnreceivedFailure === true)
     setExtras(invocations.edit(id), { isUnreceivedFailure: undefined });
   return { ok: true };
+}
+
+/** Call before a journal is removed. `row` can be an outline. */
+export function reportExpiringFailure(
+  { tables, watcher, newCall }: ApplyContext,
+  row: Readonly<Invocation>,
+): void {
+  // The caller of a new call is about to receive the failure. See `markHandledAtCreation`.
+  if (row.extras?.isUnhandledFailure === true && isUnreceivedFailure(row) && newCall?.callee !== row.id)
+    watcher?.failureExpiring?.(tables, row.id);
 }
 
 /** A failure that lists its failed undo steps has an incident of its own. */
