@@ -19,7 +19,7 @@ export {
   serverProblems,
   webhookQueueProblems,
 } from "./operations/health/server-problems.ts";
-export { failureKindOf, readExpectedFailures } from "./operations/incidents/expected-failures.ts";
+export { readExpectedFailures } from "./operations/incidents/expected-failures.ts";
 export { METRICS_RPC } from "./operations/health/server-status.ts";
 export { findBreakingChange, handlerInRelease } from "./operations/history/breaking-changes.ts";
 export { MetricsHistory, stepMetricName } from "./operations/history/metrics-history.ts";

@@ -129,6 +129,11 @@ export {
   type UndoProblem,
 } from "./metrics/failed-undos.ts";
 export {
+  describeFailure,
+  type FailureSummary,
+  summarizeUnreceivedFailure,
+} from "./metrics/failure-summary.ts";
+export {
   type AttemptOutcomeLabel,
   type HandlerMeter,
   HandlerMeters,

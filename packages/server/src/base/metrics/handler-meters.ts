@@ -11,11 +11,13 @@ import {
   type InvocationStatus,
   type EventInput,
   endingOf,
+  type Tables,
 } from "@holdfast/engine";
 import { MessageType, type SdkMessage, type InvocationEnding } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
 import { DurationBuckets } from "./duration-buckets.ts";
+import { ExpiredFailureTracker } from "./expired-failures.ts";
 import { FailedUndoTracker } from "./failed-undos.ts";
 import { Histogram, WAIT_BUCKETS_MS } from "./histogram.ts";
 import { addLatestDuration } from "./latest-durations.ts";
@@ -176,6 +178,7 @@ function addCounts<Name extends string>(
 
 export class HandlerMeters implements StateMachineObserver {
   readonly failedUndos: FailedUndoTracker = new FailedUndoTracker();
+  readonly expiredFailures: ExpiredFailureTracker = new ExpiredFailureTracker();
   readonly dropped: DroppedCalls = new DroppedCalls();
   readonly unusedEvents: UnusedEvents = new UnusedEvents();
   readonly rejected: RejectedRequests = new RejectedRequests(({ service, handler }) => {
@@ -257,6 +260,14 @@ export class HandlerMeters implements StateMachineObserver {
 
   awaited(target: Readonly<Invocation>): void {
     this.onAwaited?.(target);
+  }
+
+  failureExpiring(tables: Tables, id: string): void {
+    this.expiredFailures.record(tables, id);
+  }
+
+  failureReceived(id: string): void {
+    this.expiredFailures.recordReceipt(id);
   }
 
   eventAccepted(event: EventInput): void {

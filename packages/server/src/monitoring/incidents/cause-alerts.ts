@@ -5,7 +5,7 @@
 
 import { DAY, MINUTE } from "@holdfast/protocol";
 
-import type { IncidentCause } from "./finding.ts";
+import type { Finding, IncidentCause } from "./finding.ts";
 import type { StoredIncident } from "./ledger-entry.ts";
 
 const PERSISTENT_MS = MINUTE;
@@ -51,4 +51,21 @@ export function takeNewAlertCauses(
   };
   markCausesAlerted(entry, causes);
   return added;
+}
+
+/**
+ * A cause of a `failed` incident ends with its last failure, so a later failure is a new cause. Call this in every check, before
+ * the entry is updated. `found` is undefined if the incident is resolved.
+ */
+export function forgetEndedCauses(entry: StoredIncident, found: Finding | undefined, now: number): void {
+  const { worst, announcedCauses: announced, causeAlerts: sent } = entry;
+  if (worst.kind !== "failed" || announced === undefined) return;
+  // A repair and the next failure can both happen between two checks.
+  if (found === undefined || found.since > (worst.state?.newestFailureAt ?? Infinity))
+    entry.announcedCauses = [];
+  else
+    entry.announcedCauses = announced.filter((id) => found.causes?.some((cause) => cause.id === id) ?? true);
+  // The next failure must not wait longer than it would if the incident had already been closed.
+  if (found === undefined && sent !== undefined)
+    entry.causeAlerts = { count: 0, nextAt: Math.min(sent.nextAt, now + INTERVAL_MS_MIN) };
 }

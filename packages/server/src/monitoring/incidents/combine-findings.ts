@@ -65,13 +65,15 @@ function combine(identity: string, parts: readonly PartitionFinding[]): Finding 
     .filter(([id]) => invocations.includes(id));
   const { impact: _impact, firstFailureAt: _firstFailureAt, state: ownState, ...retained } = worst;
   const isSameState = findings.every((finding) => finding.state?.isFinal === ownState?.isFinal);
+  const newestFailureAt = Math.max(...findings.map(({ state }) => state?.newestFailureAt ?? 0));
   const example = findings.find(({ impact }) => impact !== undefined)?.impact;
   const affected = findings.filter((finding) => finding.calls > 0).length;
   const verb = findings.every(isPastTenseIncident) ? "were" : "are";
   const total = `${countNoun(calls, "call")} ${verb} affected in ${countNoun(partitions.length, "partition")}`;
   return {
     ...retained,
-    ...(isSameState && ownState && { state: ownState }),
+    ...(isSameState &&
+      ownState && { state: { ...ownState, ...(newestFailureAt > 0 && { newestFailureAt }) } }),
     ...(ownState?.stopped && { title: stoppedTitle(worst, findings, since) }),
     ...(example && { impact: affected > 1 ? `${total} (in one of them: ${example})` : example }),
     ...(firstFailureAt !== undefined && { firstFailureAt }),

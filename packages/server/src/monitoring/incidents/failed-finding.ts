@@ -1,16 +1,16 @@
 /** Describes the permanent failures of one handler as a finding of the kind "failed". */
 
-import { hasUnreportedCleanupFailure, isInputRejection, needsAttention, type Tables } from "@holdfast/engine";
-import { countNoun, type IncidentAction, truncateText, redactFailureMessage } from "@holdfast/protocol";
+import { isInputRejection, needsAttention, repairExclusions, type Tables } from "@holdfast/engine";
+import { countNoun, type IncidentAction } from "@holdfast/protocol";
 
-import { formatHandler, consoleHref, shortenText, type Finding, type HandlerName } from "./finding.ts";
+import { describeFailure, type FailureSummary } from "../../base/index.ts";
+import { formatHandler, consoleHref, type Finding, type HandlerName } from "./finding.ts";
 import { affectedTags, tenantPhrase, type IncidentCall, type ScannedCall } from "./invocation-scan.ts";
 import { inspectCallLink, callListLink, suggestPage, toCliArguments } from "./suggested-actions.ts";
 
 /** The number of failures of a handler that a finding lists. */
 export const LISTED_FAILURES_MAX = 100;
 const KEYS_SHOWN = 5;
-const KEY_LENGTH_MAX = 100;
 
 export type ListedFailure = Pick<ScannedCall, "id" | "tags"> & {
   readonly at: number;
@@ -21,28 +21,33 @@ export type ListedFailure = Pick<ScannedCall, "id" | "tags"> & {
   /** True if the schema rejected the input, so that the handler never ran. */
   readonly isInputRejected: boolean;
   readonly isEvent: boolean;
+  /** "by-id": a bulk restart skips the failure, because a handler may have used a fallback. "expired": its journal is gone. */
+  readonly restart: "bulk" | "by-id" | "expired";
 };
 
 /** Returns undefined if the invocation does not need an operator. */
 export function toListedFailure(tables: Tables, row: IncidentCall): ListedFailure | undefined {
-  const { id, completedAt, extras = {}, result, source, target } = row;
+  const { extras = {}, result, source } = row;
   if (result?.kind !== "failure" || !needsAttention(tables, row)) return undefined;
   const isOutdated = extras.isOutdated === true;
   // An outdated restart can be repeated only from the journal of its original.
   if (isOutdated && !tables.invocations.get(source.id)?.journalLength) return undefined;
   return {
-    id,
-    at: completedAt,
-    key: truncateText(target.key, KEY_LENGTH_MAX),
+    ...describeFailure(row, result.failure),
     tags: extras.tags,
-    message:
-      (hasUnreportedCleanupFailure(row) ? "Cleanup after a cancellation failed: " : "") +
-      shortenText(redactFailureMessage(result.failure)),
     isOutdated,
     // A handler that rethrows the rejection of a callee has more commands than Input and Output.
     isInputRejected: row.commandCount <= 2 && isInputRejection(result, row.restateVersion !== 0),
     isEvent: source.kind === "event",
+    restart: repairExclusions(tables, row).some(({ kind }) => kind === "abandoned" || kind === "attached")
+      ? "by-id"
+      : "bulk",
   };
+}
+
+export function toExpiredFailure({ id, at, key, message }: FailureSummary): ListedFailure {
+  const flags = { isOutdated: false, isInputRejected: false, isEvent: false };
+  return { id, at, key, message, tags: undefined, ...flags, restart: "expired" };
 }
 
 /** Returns a phrase such as " (keys web-2, web-1)", or "". `failed` is ordered oldest first. */
@@ -65,6 +70,15 @@ function suggestRestartPreview(
   };
 }
 
+function suggestSkippedRestartPreview({ id }: ListedFailure): IncidentAction {
+  const args = ["invocations", "restart", id, "--from", "failed", "--dry-run"];
+  return {
+    ...suggestPage("Preview a restart of a skipped call", consoleHref(["invocations", id]), ...args),
+    caution:
+      "First check whether a handler has used a fallback, because a restart would then do the work twice.",
+  };
+}
+
 /** `failed` is ordered oldest first, and is not empty. `unread` has the completion times of further failures. */
 export function failedFinding(
   handler: HandlerName,
@@ -78,12 +92,22 @@ export function failedFinding(
   const tags = affectedTags(failed, list);
   const outdated = failed.filter(({ isOutdated }) => isOutdated);
   const rejected = failed.filter(({ isInputRejected }) => isInputRejected);
-  const { id, message } = outdated.at(-1) ?? rejected.at(-1) ?? (failed.at(-1) as ListedFailure);
-  const remedy =
-    outdated.length === 0
-      ? ""
-      : `. ${countNoun(outdated.length, "restart")} did not run because state had changed. If the kept results do not depend on that state, restart with --from failed --reread-state`;
-  const keys = failed.filter(({ key }) => key !== "").map((each) => [each.id, each.key] as const);
+  const { bulk = [], "by-id": skipped = [], expired = [] } = Object.groupBy(failed, ({ restart }) => restart);
+  const retained = failed.filter(({ restart }) => restart !== "expired");
+  const example = outdated.at(-1) ?? rejected.at(-1);
+  const { message } = example ?? (failed.at(-1) as ListedFailure);
+  const id = (example ?? retained.at(-1))?.id;
+  const outlook = [
+    retained.length > 0 &&
+      "Failed calls are not retried, and can be restarted only while their journals are retained",
+    outdated.length > 0 &&
+      `${countNoun(outdated.length, "restart")} did not run because state had changed. If the kept results do not depend on that state, restart with --from failed --reread-state`,
+    skipped.length > 0 &&
+      `A bulk restart skips ${countNoun(skipped.length, "call")}, because a handler stopped waiting or caught the failure, and may have used a fallback. Restart such a call by ID, or acknowledge this incident`,
+    expired.length > 0 &&
+      `${countNoun(expired.length, "call")}${keysPhrase(expired)} can no longer be restarted, because the journal was removed. Repair the work manually, and then acknowledge this incident`,
+  ];
+  const keys = retained.filter(({ key }) => key !== "").map((each) => [each.id, each.key] as const);
   return {
     kind: "failed",
     requiresAcknowledgement: true,
@@ -92,16 +116,20 @@ export function failedFinding(
     title: `${formatHandler(handler)} has permanent failures that have not been repaired`,
     impact: `${isPart ? "At least " : ""}${countNoun(calls, "call")}${tenantPhrase(tags, unread.length > 0)} failed permanently${keysPhrase(failed)}`,
     cause: message,
-    outlook: `Failed calls are not retried, and can be restarted only while their journals are retained${remedy}`,
+    outlook: outlook.filter(Boolean).join(". "),
     calls,
-    invocations: failed.map((each) => each.id),
+    invocations: retained.map((each) => each.id),
     ...(keys.length > 0 && { invocationKeys: Object.fromEntries(keys) }),
     tags,
-    page: calls === 1 ? consoleHref(["invocations", id]) : consoleHref(["invocations"], list),
+    page:
+      calls === 1 && id !== undefined ? consoleHref(["invocations", id]) : consoleHref(["invocations"], list),
     actions: [
-      suggestRestartPreview(list, rejected.length > 0),
-      inspectCallLink(calls === 1 ? "Inspect the call" : "Inspect a recent call", id),
-      ...(calls === 1 ? [] : [callListLink("List all failures of the handler", list)]),
+      ...(bulk.length > 0 ? [suggestRestartPreview(list, rejected.length > 0)] : []),
+      ...skipped.slice(-1).map(suggestSkippedRestartPreview),
+      ...(id === undefined
+        ? []
+        : [inspectCallLink(calls === 1 ? "Inspect the call" : "Inspect a recent call", id)]),
+      ...(calls === 1 || id === undefined ? [] : [callListLink("List all failures of the handler", list)]),
     ],
     state: { newestFailureAt: Math.max(...times) },
   };

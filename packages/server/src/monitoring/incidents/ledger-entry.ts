@@ -2,6 +2,7 @@
 
 import type { DocumentChange } from "@holdfast/engine";
 import {
+  type FailureKind,
   INCIDENT_EVENT_KINDS,
   INCIDENT_KINDS,
   INCIDENT_SEVERITIES,
@@ -9,7 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import { FINE_TIER_STEP_MS, type TimelineEvent } from "../../admin/index.ts";
-import { shape, DocumentCodec } from "../../base/index.ts";
+import { shape, DocumentCodec, type FailureSummary } from "../../base/index.ts";
 import type { IncidentDetectorState, Finding, MissedRuns } from "./finding.ts";
 
 export const INCIDENT_KEY_PREFIX = "incidents/";
@@ -76,6 +77,19 @@ const state = object<IncidentDetectorState>({
     ),
   ),
   newestFailureAt: optional(number),
+  expired: optional(
+    array(
+      object<FailureSummary>({
+        id: string,
+        at: number,
+        key: string,
+        message: string,
+        group: string,
+        kind: object<FailureKind>({ service: string, handler: string, step: text, code: string }),
+        isRestart: boolean,
+      }),
+    ),
+  ),
   isFinal: flag,
   stopped: optional(
     object<{ count: number; pausedAt?: number }>({ count: number, pausedAt: optional(number) }),

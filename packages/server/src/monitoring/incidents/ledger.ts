@@ -26,7 +26,7 @@ import {
 import type { TimelineEvent } from "../../admin/index.ts";
 import { toIso } from "../../base/index.ts";
 import { listDocuments } from "../../runtime/index.ts";
-import { markCausesAlerted, takeNewAlertCauses } from "./cause-alerts.ts";
+import { forgetEndedCauses, markCausesAlerted, takeNewAlertCauses } from "./cause-alerts.ts";
 import {
   exactFailureStart,
   type Finding,
@@ -158,6 +158,7 @@ export class IncidentLedger {
     const findings = mergeFindings(all);
     this.#found = new Map(findings.map((finding) => [finding.identity, finding]));
     this.#incidentOfCall.clear();
+    for (const [identity, entry] of this.#ongoing) forgetEndedCauses(entry, this.#found.get(identity), now);
     for (const finding of findings.toSorted(compareBySeverity)) this.#observe(finding, now);
     for (const [identity, entry] of this.#ongoing) {
       const before = { ...entry };

@@ -213,6 +213,155 @@ test("the handlers beyond ten share one incident, whose acknowledgement covers o
   assert.equal((await harness.after(1)).failed.length, 9);
 });
 
+async function restart({ past: { engine } }, id) {
+  await runCallAction(engine, engine.tables.invocations.get(id), {
+    action: "restart",
+    fromCommand: "failed",
+  });
+}
+
+const eventsOf = ({ taken }) => taken.map(({ event }) => event);
+
+for (const minutes of [0, 2])
+  test(`a failure ${minutes} minutes after a repair sends an alert`, async (t) => {
+    const { harness, world, deploy, send } = await start(t);
+    const id = await send(deploy, "web-1");
+    await harness.after(1);
+    world.error = undefined;
+    await restart(harness, id);
+    await until(
+      () => harness.past.engine.tables.invocations.get(id).extras.isUnhandledFailure !== true,
+      "the repair",
+    );
+    if (minutes > 0) await harness.after(minutes);
+    world.error = "no capacity";
+    await send(deploy, "web-2");
+    await harness.after(2);
+    await harness.sent(2);
+    assert.match(harness.taken[1].text, /New failure \(key web-2\): no capacity/);
+  });
+
+test("a mark that is deleted after three minutes sends an alert", async (t) => {
+  const { harness, billing, send, admin } = await start(t);
+  await send(billing.charge, 402);
+  await harness.after(1);
+  const { body: mark } = await admin("POST", "/expected-failures", DECLINED);
+  await harness.after(3);
+  await admin("DELETE", `/expected-failures/${mark.id}`);
+  await harness.after(2);
+  assert.deepEqual(await harness.sent(2), ["began failed ticket", "worsened failed ticket"]);
+});
+
+test("a restart that fails again sends one alert", async (t) => {
+  const { harness, deploy, send } = await start(t);
+  const id = await send(deploy, "web-1");
+  await send(deploy, "web-2");
+  await harness.after(1);
+  await restart(harness, id);
+  await harness.after(20);
+  await harness.sent(2);
+  assert.deepEqual(eventsOf(harness), ["began", "worsened"]);
+  assert.match(harness.taken[1].text, /A restart failed \(key web-1\): no capacity/);
+});
+
+test("a burst of expected failures does not hide the failure of another handler", async (t) => {
+  const { harness, deploy, billing, send, admin } = await start(t);
+  await admin("POST", "/expected-failures", DECLINED);
+  await send(billing.slowly);
+  await harness.acknowledge((await harness.after(2)).failed[0].id);
+  await send(deploy, "web-1");
+  await harness.past.advanceTo(harness.past.clock.now() + 1);
+  await Promise.all(Array.from({ length: 2_000 }, () => send(billing.charge, 402)));
+  const { failed } = await harness.after(1);
+  assert.deepEqual(
+    failed.filter((each) => each.handler !== "charge").map((each) => `${each.severity} ${each.handler}`),
+    ["ticket run"],
+  );
+});
+
+for (const retention of [
+  { journalRetention: "0s" },
+  { journalRetention: "5s" },
+  { workflowRetention: "5s" },
+  { journalRetention: "3m" },
+])
+  test(`with ${JSON.stringify(retention)}, a failure sends an alert, and stays open until it is acknowledged`, async (t) => {
+    const fail = (ctx) =>
+      ctx.run("start", () => Promise.reject(new TerminalError("no capacity", { status: 503 })));
+    const isWorkflow = "workflowRetention" in retention;
+    const deploy = isWorkflow
+      ? workflow("deploy", retention, fail)
+      : service("deploy", retention, { run: fail });
+    const harness = await WatchHarness.start(t, [deploy], { alertsOnFirstFailure: true });
+    const { client } = harness.past;
+    const { invocationId } = await (isWorkflow ? client.send(deploy, "web-1") : client.send(deploy.run));
+    await assert.rejects(client.handle(invocationId).attach());
+    // The first check runs after 15 seconds.
+    await harness.past.advanceTo(
+      harness.past.clock.now() + (retention.journalRetention === "3m" ? 200_000 : 6_000),
+    );
+    await harness.past.engine.checkpoint();
+    await harness.past.engine.removeExpired();
+    await harness.after(1);
+    assert.equal(harness.past.engine.tables.invocations.get(invocationId), undefined);
+    await harness.release("first", [deploy]);
+    const [incident] = (await harness.after(10)).failed;
+    assert.deepEqual([incident.calls, incident.cause], [1, "no capacity"]);
+    assert.match(incident.outlook, /^1 call.* can no longer be restarted/);
+    assert.deepEqual(
+      incident.actions.map(({ command }) => command),
+      ["holdfast expected-failures add deploy/run --step start --code 503"],
+    );
+    await harness.acknowledge(incident.id);
+    assert.deepEqual((await harness.after(1)).failed, []);
+    await harness.sent(2);
+    assert.deepEqual(eventsOf(harness), ["began", "healed"]);
+    assert.match(harness.taken[1].text, /Closed: /);
+  });
+
+test("without retention, a received or expected failure sends no alert, and a burst stores a bounded list", async (t) => {
+  const charge = (ctx, status) =>
+    ctx.run("pay", () => Promise.reject(new TerminalError("no", { status: status ?? 400 })));
+  const billing = service("billing", { journalRetention: "0s" }, { charge });
+  const { harness, send, failed, admin } = await start(t);
+  await harness.release("second", [billing]);
+  await admin("POST", "/expected-failures", DECLINED);
+  await send(billing.charge, 402);
+  await assert.rejects(harness.past.client.call(billing.charge, 401));
+  assert.equal(await postToIngress(harness, "/billing/charge", {}), 400);
+  assert.deepEqual(await failed(), []);
+  await Promise.all(Array.from({ length: 30 }, () => send(billing.charge, 401)));
+  assert.match((await harness.after(1)).failed[0].impact, /^At least 21 calls/);
+});
+
+test("the alert for a failure that a bulk restart skips suggests a restart by ID", async (t) => {
+  const jobs = service("jobs", { fail: () => Promise.reject(new TerminalError("no capacity")) });
+  const parent = service("parent", {
+    run: async (ctx) => {
+      await ctx.attach((await ctx.send(jobs.fail)).invocationId).catch(() => {});
+    },
+  });
+  const harness = await WatchHarness.start(t, [jobs, parent], { alertsOnFirstFailure: true });
+  await harness.past.client.send(parent.run);
+  const { actions, invocations, outlook } = (await harness.after(1)).failed.find(
+    ({ severity }) => severity === "ticket",
+  );
+  assert.deepEqual(
+    actions.map(({ command }) => command).filter((command) => command?.includes(" restart ")),
+    [`holdfast invocations restart ${invocations[0]} --from failed --dry-run`],
+  );
+  assert.match(outlook, /A bulk restart skips 1 call/);
+});
+
+test("the alert for a deadline names the timeout, and its mark does not match a conflict", async (t) => {
+  const jobs = service("jobs", { wait: handler({ timeout: "10s" }, (ctx) => ctx.sleep("1h")) });
+  const harness = await WatchHarness.start(t, [jobs], { alertsOnFirstFailure: true });
+  await harness.past.client.send(jobs.wait);
+  const [{ cause, actions }] = (await harness.after(1)).failed;
+  assert.match(cause, /^Timed out/);
+  assert.match(actions.at(-1).command, / --code timed-out$/);
+});
+
 test("invalid marks are rejected", async (t) => {
   const { admin } = await start(t);
   const statuses = [(await admin("DELETE", "/expected-failures/exp_none")).status];

@@ -2,15 +2,11 @@
  * Finds the failures that send a first-failure alert: they need repair, neither their original request nor an `onFailure` handler
  * received them, and they are not marked as expected. A handler has one such incident. Each failure group is one of its causes, so
  * `cause-alerts.ts` announces a group once, and bounds the number of alerts.
+ *
+ * A failure that expires unrepaired moves from the `ExpiredFailureTracker` into the incident, and stays until it is acknowledged.
  */
 
-import {
-  failureGroupId,
-  findCurrentFailure,
-  hasUnreportedCleanupFailure,
-  isUnreceivedFailure,
-  type Tables,
-} from "@holdfast/engine";
+import { isUnreceivedFailure } from "@holdfast/engine";
 import {
   type FailureKind,
   failureKindText,
@@ -21,12 +17,14 @@ import {
 } from "@holdfast/protocol";
 import type { CallSearchHit } from "@holdfast/storage";
 
-import { failureKindOf, readExpectedFailures } from "../../admin/index.ts";
+import { readExpectedFailures } from "../../admin/index.ts";
+import { type FailureSummary, summarizeUnreceivedFailure } from "../../base/index.ts";
 import {
   failedFinding,
   keysPhrase,
   LISTED_FAILURES_MAX,
   type ListedFailure,
+  toExpiredFailure,
   toListedFailure,
 } from "./failed-finding.ts";
 import { consoleHref, type Finding, formatHandler, type HandlerName, shortenText } from "./finding.ts";
@@ -45,7 +43,7 @@ const OTHER_HANDLERS = `${IDENTITY_PREFIX}other handlers`;
 const SEARCH_LAG_MS = MINUTE;
 /** The code of an error that has neither a code nor a status. Unrelated failures share it. */
 const DEFAULT_CODE = "500";
-/** The size of one search over all handlers. */
+/** The size of one search. */
 const HITS_MAX = 2_000;
 /**
  * The store orders by creation, so a full result can omit a long workflow that has just failed. The search is then repeated for
@@ -54,15 +52,11 @@ const HITS_MAX = 2_000;
 const SEARCH_PERIODS_MS = [Infinity, HOUR, 5 * MINUTE];
 /** The number of failures beyond `LISTED_FAILURES_MAX` that are listed because each is the only one of its group. */
 const RARE_GROUPS_MAX = 20;
+/** The number of expired failures that an incident stores, apart from rare groups and the newest failure. */
+const EXPIRED_MAX = 20;
 const KINDS_SHOWN = 3;
 
-type Candidate = {
-  readonly id: string;
-  readonly at: number;
-  /** The failure group and the code, because one group can contain both "status 402" and "status 401". */
-  readonly group: string;
-  readonly kind: FailureKind;
-};
+type Candidate = FailureSummary & { readonly isExpired?: true };
 
 export type UnreceivedFailures = {
   readonly findings: readonly Finding[];
@@ -81,7 +75,12 @@ export class UnreceivedFailureDetector {
     // While the cluster writes an earlier format, partition 0 may also lack the procedure that reads the marks.
     if (!engine.tables.hasBehavior("failureReceipts")) return { findings: [], covers: () => false };
     const settledAt = scan.now - RECEIPT_MS;
-    const candidates = await this.#readCandidates(scan, settledAt);
+    const retained = await this.#readCandidates(scan, settledAt);
+    const stored = storedExpiredFailures(scan);
+    const tracked = engine.meters.expiredFailures.all().filter(({ at }) => at <= settledAt);
+    const expired = [...stored.values(), ...tracked].map((each): Candidate => ({ ...each, isExpired: true }));
+    const byId = new Map([...retained, ...expired].map((each) => [each.id, each]));
+    const candidates = [...byId.values()].toSorted((a, b) => b.at - a.at);
     const isExpected = candidates.length === 0 ? undefined : await readExpectedFailures(engine);
     const covered = new Set<string>();
     const findings: Finding[] = [];
@@ -90,7 +89,6 @@ export class UnreceivedFailureDetector {
     const isNew = (identity: string): number => Number(!scan.known.has(identity));
     const seenUntil = (identity: string): number =>
       ledger.acknowledgedFinding(identity)?.state?.newestFailureAt ?? 0;
-    const isPart = (this.#search?.hits.length ?? 0) >= HITS_MAX;
     const others: Candidate[] = [];
     for (const [identity, all] of [...byIdentity].toSorted(([a], [b]) => isNew(a) - isNew(b))) {
       const unmarked = all.filter(({ kind }) => isExpected?.(kind) !== true);
@@ -101,15 +99,18 @@ export class UnreceivedFailureDetector {
         ({ at }) => at > seenUntil(identity) && (at >= listedFrom || at > seenUntil(OTHER_HANDLERS)),
       );
       if (findings.length === HANDLERS_MAX) others.push(...open);
-      else findings.push(...[(await findingOf(scan, identity, open, isPart)) ?? []].flat());
+      else findings.push(...[(await findingOf(scan, identity, open)) ?? []].flat());
     }
     const shared = await findingOf(
       scan,
       OTHER_HANDLERS,
       others.toSorted((a, b) => b.at - a.at),
-      isPart,
     );
     if (shared !== undefined) findings.push(shared);
+    // This check can still fail, so a listed failure stays in the tracker until the ledger has it.
+    const listed = new Set(findings.flatMap(({ state }) => state?.expired ?? []).map(({ id }) => id));
+    for (const failure of tracked)
+      if (stored.has(failure.id) || !listed.has(failure.id)) engine.meters.expiredFailures.delete(failure);
     // A failure that is too new for this check, or for its reused search, is left for a later check.
     const newestAt = (this.#search?.hits ?? []).reduce(
       (max, { columns }) => Math.max(max, columns.completedAt ?? 0),
@@ -123,7 +124,6 @@ export class UnreceivedFailureDetector {
     return { findings, covers };
   }
 
-  /** Returns the newest failures first. */
   async #readCandidates(scan: InvocationScan, settledAt: number): Promise<Candidate[]> {
     const { engine } = scan;
     this.#search = await reuseOrSearch(engine.clock, this.#search, () => {
@@ -143,40 +143,68 @@ export class UnreceivedFailureDetector {
       const key = `${id} ${at}`;
       const isKnown = this.#candidates.has(key);
       if (!isKnown) await engine.pause();
-      candidates.set(key, isKnown ? this.#candidates.get(key) : readCandidate(engine.tables, id, at));
+      candidates.set(key, isKnown ? this.#candidates.get(key) : readCandidate(scan, id, at));
     }
     this.#candidates = candidates;
-    return [...candidates.values()].filter((each) => each !== undefined).toSorted((a, b) => b.at - a.at);
+    return [...candidates.values()].filter((each) => each !== undefined);
   }
 }
 
-async function searchFailures({ engine, now }: InvocationScan): Promise<CallSearchHit[]> {
-  const all: CallSearchHit[] = [];
-  for (const periodMs of SEARCH_PERIODS_MS) {
-    const hits = await engine.store.searchInvocations({
+/** If the search over all handlers is full, each handler gets its own, so that one handler cannot hide the failures of another. */
+async function searchFailures(scan: InvocationScan): Promise<readonly CallSearchHit[]> {
+  const search = (conditions: Partial<HandlerName> & { readonly completedAfter?: number }) =>
+    scan.engine.store.searchInvocations({
+      ...conditions,
       status: ["completed"],
       result: "failure",
       containing: ["isUnreceivedFailure", "isUnhandledFailure"],
-      ...(periodMs !== Infinity && { completedAfter: now - periodMs }),
       order: "newest",
       limit: HITS_MAX,
     });
-    all.push(...hits);
-    if (hits.length < HITS_MAX) break;
-  }
-  return all;
+  const newest = await search({});
+  if (newest.length < HITS_MAX) return newest;
+  const all = new Map<string, CallSearchHit>();
+  const failing = scan.groups.filter(({ result }) => result === "failure");
+  for (const { service, handler } of new Map(failing.map((group) => [formatHandler(group), group])).values())
+    for (const periodMs of SEARCH_PERIODS_MS) {
+      const hits = await search({
+        service,
+        handler,
+        ...(periodMs !== Infinity && { completedAfter: scan.now - periodMs }),
+      });
+      for (const hit of hits) all.set(hit.id, hit);
+      if (hits.length < HITS_MAX) break;
+    }
+  return [...all.values()];
 }
 
-function readCandidate(tables: Tables, id: string, at: number): Candidate | undefined {
+function readCandidate(
+  { engine: { tables } }: InvocationScan,
+  id: string,
+  at: number,
+): Candidate | undefined {
   const row = tables.invocations.get(id);
-  if (row?.completedAt !== at || !isUnreceivedFailure(row)) return undefined;
-  // The incident about its failed undo steps sends the alert.
-  if (row.extras?.hasFailedCleanup === true && !hasUnreportedCleanupFailure(row)) return undefined;
-  const [failure, kind] = [
-    findCurrentFailure(row, () => tables.journalFromEnd(row)),
-    failureKindOf(tables, row),
-  ];
-  return failure && kind && { id, at, kind, group: `${failureGroupId(row, failure)} ${kind.code}` };
+  return row?.completedAt === at ? summarizeUnreceivedFailure(tables, row) : undefined;
+}
+
+/** Returns the expired failures that the incidents have stored, by ID. */
+function storedExpiredFailures({ known }: InvocationScan): Map<string, FailureSummary> {
+  const stored = [...known.values()].flatMap(({ finding }) => finding.state?.expired ?? []);
+  return new Map(stored.map((failure) => [failure.id, failure]));
+}
+
+/**
+ * Selects the expired failures to store: the oldest ones, one of each further group, and the newest, which limits what an
+ * acknowledgement covers. `expired` is ordered oldest first.
+ */
+function selectExpired(expired: readonly FailureSummary[]): FailureSummary[] {
+  const selected: FailureSummary[] = [];
+  for (const failure of expired) {
+    const isNewGroup = !selected.some(({ group }) => group === failure.group);
+    if (selected.length < EXPIRED_MAX + (isNewGroup ? RARE_GROUPS_MAX : 0) || failure === expired.at(-1))
+      selected.push(failure);
+  }
+  return selected;
 }
 
 /** `candidates` are ordered newest first. Returns undefined if none of them needs repair. */
@@ -184,33 +212,47 @@ async function findingOf(
   { engine }: InvocationScan,
   identity: string,
   candidates: readonly Candidate[],
-  isPart: boolean,
 ): Promise<Finding | undefined> {
-  const failed: Array<Candidate & ListedFailure> = [];
+  const failed: Array<FailureSummary & ListedFailure> = [];
   const groups = new Set<string>();
   const unread: number[] = [];
-  for (const candidate of candidates) {
-    if (failed.length >= LISTED_FAILURES_MAX + (groups.has(candidate.group) ? 0 : RARE_GROUPS_MAX)) {
+  const allExpired: FailureSummary[] = [];
+  for (const { isExpired, ...candidate } of candidates) {
+    if (isExpired === true) allExpired.push(candidate);
+    else if (failed.length >= LISTED_FAILURES_MAX + (groups.has(candidate.group) ? 0 : RARE_GROUPS_MAX))
       unread.push(candidate.at);
-      continue;
+    else {
+      await engine.pause();
+      const row = engine.tables.invocations.get(candidate.id);
+      const failure = row && isUnreceivedFailure(row) ? toListedFailure(engine.tables, row) : undefined;
+      if (failure !== undefined) {
+        failed.push({ ...candidate, ...failure });
+        groups.add(candidate.group);
+      }
+      // The journal may have been removed during this check.
+      else if (engine.meters.expiredFailures.get(candidate.id) !== undefined) allExpired.push(candidate);
     }
-    await engine.pause();
-    const row = engine.tables.invocations.get(candidate.id);
-    const failure = row && isUnreceivedFailure(row) ? toListedFailure(engine.tables, row) : undefined;
-    if (failure === undefined) continue;
-    failed.push({ ...candidate, ...failure });
-    groups.add(candidate.group);
   }
+  const expired = selectExpired(allExpired.toReversed());
+  failed.push(...expired.map((each) => ({ ...each, ...toExpiredFailure(each) })));
+  failed.sort((a, b) => b.at - a.at);
   const [newest] = failed;
   if (newest === undefined) return undefined;
   const handler: HandlerName = { service: newest.kind.service, handler: newest.kind.handler };
+  const isPart = expired.length > EXPIRED_MAX || candidates.length >= HITS_MAX;
+  const { state, ...fields } = failedFinding(handler, failed.toReversed(), unread, isPart);
   const finding = {
-    ...failedFinding(handler, failed.toReversed(), unread, isPart),
+    ...fields,
     identity,
     severity: "ticket",
+    state: { ...state, ...(expired.length > 0 && { expired }) },
+    // Each failed restart is a cause of its own, because its operator would otherwise assume that the repair has worked.
     causes: Array.from(
-      Map.groupBy(failed, ({ group }) => group),
-      ([id, same]) => ({ id, text: `New failure${keysPhrase(same.toReversed())}: ${same[0]?.message}` }),
+      Map.groupBy(failed, ({ id, group, isRestart }) => (isRestart ? id : group)),
+      ([id, same]) => ({
+        id,
+        text: `${same[0]?.isRestart === true ? "A restart failed" : "New failure"}${keysPhrase(same.toReversed())}: ${same[0]?.message}`,
+      }),
     ),
   } as const;
   if (identity === OTHER_HANDLERS) return forSeveralHandlers(finding, failed);

@@ -8,7 +8,9 @@ import type { EngineAccess } from "./engine-access.ts";
 /** Returns false while the cluster writes a format without receipts. A webhook's provider does not count as a caller. */
 export function needsFailureReceipt(tables: Tables, id: string): boolean {
   const row = tables.invocations.get(id);
-  if (row?.source.kind !== "ingress" || !isUnreceivedFailure(row)) return false;
+  // Without retention, the invocation is removed before its response is sent. See `ExpiredFailureTracker`.
+  if (row === undefined) return tables.hasBehavior("failureReceipts");
+  if (row.source.kind !== "ingress" || !isUnreceivedFailure(row)) return false;
   return tables.invocationSettings(row).manifest?.verifies !== true;
 }
 

@@ -1,12 +1,6 @@
 /** Stores the marks of expected failures, and matches failures against them. Each mark is a document of partition 0. */
 
-import {
-  type DocumentChange,
-  findCurrentFailure,
-  hashText,
-  type Invocation,
-  type Tables,
-} from "@holdfast/engine";
+import { type DocumentChange, hashText, type Tables } from "@holdfast/engine";
 import { type ExpectedFailure, type FailureKind, HoldfastError } from "@holdfast/protocol";
 
 import { DocumentCodec, shape } from "../../../base/index.ts";
@@ -42,23 +36,10 @@ export const EXPECTED_FAILURES_RPC: Rpc<undefined, readonly ExpectedFailure[]> =
   run: ({ tables }) => listExpectedFailures(tables),
 };
 
-/** Reads the current marks from any partition, and returns a function that tests a failure against them. See `failureKindOf`. */
+/** Reads the current marks from any partition, and returns a function that tests a failure against them. See `FailureSummary`. */
 export async function readExpectedFailures(engine: EngineAccess): Promise<(kind: FailureKind) => boolean> {
   const marked = new Set((await callPartition(engine, 0, EXPECTED_FAILURES_RPC, undefined)).map(identityOf));
   return (kind) => marked.has(identityOf(kind));
-}
-
-/** Returns undefined unless the invocation has failed permanently. The step is known only while the journal is retained. */
-export function failureKindOf(tables: Tables, row: Readonly<Invocation>): FailureKind | undefined {
-  if (row.result?.kind !== "failure") return undefined;
-  const { code: status, metadata } = row.result.failure;
-  const where = findCurrentFailure(row, () => tables.journalFromEnd(row))?.where ?? "";
-  return {
-    service: row.target.service,
-    handler: row.target.handler,
-    ...(where !== "" && { step: where.replace(/^step /, "") }),
-    code: metadata?.findLast(([name]) => name === "holdfast.code")?.[1] ?? String(status),
-  };
 }
 
 export function expectedFailureId(kind: FailureKind): string {

@@ -1,0 +1,59 @@
+/**
+ * Collects the unreceived failures that still need repair when their journals are removed, because no search can find them
+ * afterward. It also observes recovery, because the process may have died before it stored their incident.
+ */
+
+import { findSuccessorRestartId, needsAttention, type Tables } from "@holdfast/engine";
+
+import { type FailureSummary, summarizeUnreceivedFailure } from "./failure-summary.ts";
+
+/** Limits for each handler. The second one applies to the first failure of a group. */
+const FAILURES_MAX = 200;
+const FAILURES_WITH_NEW_GROUPS_MAX = 300;
+
+export class ExpiredFailureTracker {
+  readonly #byHandler = new Map<string, Map<string, FailureSummary>>();
+  /** A webhook's provider does not count as a caller, so a receipt does not apply to these failures. */
+  readonly #ofWebhooks = new WeakSet<FailureSummary>();
+
+  /** Call before the journal is removed. */
+  record(tables: Tables, id: string): void {
+    const row = tables.invocations.get(id);
+    // A restart that is in flight reports its own failure.
+    if (
+      row === undefined ||
+      !needsAttention(tables, row) ||
+      findSuccessorRestartId(tables, row) !== undefined
+    )
+      return;
+    const name = `${row.target.service}/${row.target.handler}`;
+    const failures = this.#byHandler.get(name) ?? new Map<string, FailureSummary>();
+    if (failures.size >= FAILURES_WITH_NEW_GROUPS_MAX) return;
+    const failure = summarizeUnreceivedFailure(tables, row);
+    if (failure === undefined) return;
+    if (failures.size >= FAILURES_MAX && [...failures.values()].some(({ group }) => group === failure.group))
+      return;
+    if (tables.invocationSettings(row).manifest?.verifies === true) this.#ofWebhooks.add(failure);
+    this.#byHandler.set(name, failures.set(id, failure));
+  }
+
+  recordReceipt(id: string): void {
+    const failure = this.get(id);
+    if (failure !== undefined && !this.#ofWebhooks.has(failure)) this.delete(failure);
+  }
+
+  get(id: string): FailureSummary | undefined {
+    for (const failures of this.#byHandler.values()) if (failures.has(id)) return failures.get(id);
+    return undefined;
+  }
+
+  all(): FailureSummary[] {
+    return [...this.#byHandler.values()].flatMap((failures) => [...failures.values()]);
+  }
+
+  delete({ id, kind }: FailureSummary): void {
+    const name = `${kind.service}/${kind.handler}`;
+    const failures = this.#byHandler.get(name);
+    if (failures?.delete(id) === true && failures.size === 0) this.#byHandler.delete(name);
+  }
+}

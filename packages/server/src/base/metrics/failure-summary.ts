@@ -1,0 +1,76 @@
+/** Extracts the facts about a permanent failure that incidents show and that marks match. */
+
+import {
+  failureGroupId,
+  findCurrentFailure,
+  hasTimedOut,
+  hasUnreportedCleanupFailure,
+  type Invocation,
+  isUnreceivedFailure,
+  type Tables,
+} from "@holdfast/engine";
+import { type Failure, type FailureKind, redactFailureMessage, truncateText } from "@holdfast/protocol";
+
+const KEY_LENGTH_MAX = 100;
+const MESSAGE_LENGTH_MAX = 400;
+/** The status of a cancellation. A timeout has it too, as do the conflicts that handlers report. */
+const CANCELLED_STATUS = 409;
+
+/** It contains no payload, so it may outlive its invocation. */
+export type FailureSummary = {
+  readonly id: string;
+  readonly at: number;
+  /** The key of the workflow or object, or "". */
+  readonly key: string;
+  readonly message: string;
+  /** The failure group and the code, because one group can contain both "status 402" and "status 401". */
+  readonly group: string;
+  readonly kind: FailureKind;
+  readonly isRestart: boolean;
+};
+
+/** Returns undefined unless the failure may send a first-failure alert. The step is known only while the journal is retained. */
+export function summarizeUnreceivedFailure(
+  tables: Tables,
+  row: Readonly<Invocation>,
+): FailureSummary | undefined {
+  if (row.result?.kind !== "failure" || !isUnreceivedFailure(row)) return undefined;
+  // The incident about its failed undo steps sends the alert.
+  if (row.extras?.hasFailedCleanup === true && !hasUnreportedCleanupFailure(row)) return undefined;
+  const current = findCurrentFailure(row, () => tables.journalFromEnd(row));
+  if (current === undefined) return undefined;
+  const { service, handler } = row.target;
+  const code = codeOf(row, row.result.failure);
+  return {
+    ...describeFailure(row, row.result.failure),
+    group: `${failureGroupId(row, current)} ${code}`,
+    kind: {
+      service,
+      handler,
+      ...(current.where !== "" && { step: current.where.replace(/^step /, "") }),
+      code,
+    },
+    isRestart: row.source.kind === "restart",
+  };
+}
+
+export function describeFailure(
+  row: Readonly<Invocation>,
+  failure: Failure,
+): Pick<FailureSummary, "id" | "at" | "key" | "message"> {
+  const message = redactFailureMessage(failure).trim().replaceAll(/\s+/g, " ");
+  const timeout = hasTimedOut(row) ? "Timed out: " : "";
+  return {
+    id: row.id,
+    at: row.completedAt,
+    key: truncateText(row.target.key, KEY_LENGTH_MAX),
+    message:
+      (hasUnreportedCleanupFailure(row) ? "Cleanup after a cancellation failed: " : timeout) +
+      truncateText(message, MESSAGE_LENGTH_MAX),
+  };
+}
+
+function codeOf(row: Readonly<Invocation>, { code: status, metadata }: Failure): string {
+  const own = metadata?.findLast(([name]) => name === "holdfast.code")?.[1];
+  return own ?? (status === CANCELLED_STATUS && hasTimedOut(row) ? "timed-out" : String(status));
+}
