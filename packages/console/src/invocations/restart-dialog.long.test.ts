@@ -84,7 +84,11 @@ describe("restarts in the console", IN_BROWSER, () => {
 
     await page.getByRole("link", { name: "Compare…" }).click();
     await page.getByRole("link", { name: /^Original run/ }).click();
-    await summary(page, /^First difference: step migrate \(failed in the first run\)/);
+    // The label also compares the durations, which depend on the machine.
+    await summary(
+      page,
+      /^First difference: step migrate \(failed in the first run(, (faster|slower) in the second run)?\)/,
+    );
     assert.equal(await page.locator(".compared li").count(), 3);
     await page.getByRole("link", { name: "Show all steps" }).click();
     await page.getByText("step build").waitFor();
