@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { event, service, TerminalError } from "@holdfast/sdk";
+import { event, object, service, TerminalError } from "@holdfast/sdk";
 import pLimit from "p-limit";
 
 import { WatchHarness } from "./testing/watch-harness.ts";
@@ -42,6 +42,39 @@ for (const calls of [1, 10]) {
     assert.deepEqual([incident.calls, incident.severity], [calls, calls === 1 ? "ticket" : "page"]);
   });
 }
+
+const SHORT_TIMEOUTS = { inactivityTimeout: "10s", abortTimeout: "20s" } as const;
+
+test("a wait accumulates across attempts that short timeouts abort, and the alert names the key", async (t) => {
+  let wait = never;
+  const cart = object("cart", SHORT_TIMEOUTS, { sync: () => wait() });
+  const harness = await WatchHarness.start(t, [cart]);
+  await harness.past.client.send(cart.sync, "ada");
+  assert.deepEqual(outsideWaits(await harness.after(1)), []);
+  const [incident] = outsideWaits(await harness.after(2));
+  assert.equal(incident?.impact, "1 call (key ada)");
+  assert.deepEqual(await harness.sent(1), ["began slow-step ticket"]);
+  for (let minute = 0; minute < 5; minute++)
+    assert.equal(outsideWaits(await harness.after(1))[0]?.id, incident.id);
+  wait = async () => {};
+  assert.deepEqual(await harness.kindsAfter(15), []);
+});
+
+test("aborted attempts are not reported if they make progress or run a step", async (t) => {
+  let attempts = 0;
+  const crm = service("crm", SHORT_TIMEOUTS, {
+    async progress(ctx) {
+      attempts++;
+      for (let count = 0; count < attempts; count++) await ctx.run("tick", () => count);
+      await never();
+    },
+    step: (ctx) => ctx.run("long", never),
+  });
+  const harness = await WatchHarness.start(t, [crm]);
+  for (const handler of [crm.progress, crm.step]) await harness.past.client.send(handler);
+  for (let minute = 0; minute < 4; minute++) assert.deepEqual(outsideWaits(await harness.after(1)), []);
+  assert.ok(attempts > 3);
+});
 
 test("aborted calls move to the incident about failing calls", async (t) => {
   const crm = service("crm", { sync: never });

@@ -3,7 +3,7 @@
 import { lastAttemptFailure } from "@holdfast/engine";
 import { MINUTE, formatDuration } from "@holdfast/protocol";
 
-import { formatHandler, consoleHref, type Finding, type HandlerName } from "./finding.ts";
+import { formatHandler, consoleHref, shortenText, type Finding, type HandlerName } from "./finding.ts";
 import type { IncidentCall, InvocationScan, ScannedCall } from "./invocation-scan.ts";
 import { URGENT_HUNG_CALLS } from "./slow-steps.ts";
 import { callListLink, inspectCallLink } from "./suggested-actions.ts";
@@ -11,7 +11,7 @@ import { callListLink, inspectCallLink } from "./suggested-actions.ts";
 const STUCK_MS = 2 * MINUTE;
 const IDENTITY_PREFIX = "outside-ctx ";
 
-type Stuck = ScannedCall & { readonly since: number };
+type Stuck = ScannedCall & { readonly since: number; readonly key: string };
 
 /**
  * `earlier` has the findings about failing calls. A call that failed before it got stuck belongs to both findings, because its error
@@ -44,7 +44,7 @@ export async function findStuckHandlers(
         scan.now - (idleMs ?? 0),
         (wasAborted(row) ? known?.since : undefined) ?? Infinity,
       );
-      stuck.push({ ...scan.summarize(row), since });
+      stuck.push({ ...scan.summarize(row), since, key: shortenText(row.target.key) });
     }
     const [longest] = stuck.toSorted((a, b) => a.since - b.since);
     const unread = Math.max(0, idle.size - limit);
@@ -67,13 +67,14 @@ function identityOf(handler: HandlerName): string {
 async function findingOf(
   scan: InvocationScan,
   of: HandlerName,
-  { id, since }: Stuck,
+  { id, since, key }: Stuck,
   stuck: readonly Stuck[],
   unread: number,
 ): Promise<Finding> {
   const list = { ...of, status: "running" };
   const { who, behind, queued: _queued, ...impact } = await scan.impactOf(stuck, list, unread);
   const count = stuck.length + unread;
+  const keyPhrase = key === "" ? "" : ` (${count === 1 ? "" : "including "}key ${key})`;
   return {
     identity: identityOf(of),
     kind: "slow-step",
@@ -81,7 +82,7 @@ async function findingOf(
     ...of,
     since,
     title: `${formatHandler(of)} has been waiting outside ctx for ${formatDuration(scan.now - since, 2)}`,
-    impact: who + behind,
+    impact: who + keyPhrase + behind,
     cause:
       "The handler is not waiting for a step or another ctx operation. It may be blocked by a lock, a limiter or a request outside a step",
     outlook:

@@ -66,7 +66,7 @@ import {
   attemptLossFromTimeout,
   type AttemptLoss,
 } from "./lost-attempts.ts";
-import { isWaitingOutside, mayWaitOutside, type OutsideWait } from "./outside-waits.ts";
+import { AbortedWaits, isWaitingOutside, mayWaitOutside, type OutsideWait } from "./outside-waits.ts";
 import { SessionOpener } from "./session-opener.ts";
 import { InvokerShutdown } from "./shutdown.ts";
 import { FairTickQueue } from "./tick-queue.ts";
@@ -139,6 +139,7 @@ export class Invoker implements EffectRunner {
   #limits: Tables["limits"] | undefined;
   #closed = false;
   readonly #awaited: HandlerWaitQueries;
+  readonly #abortedWaits = new AbortedWaits();
   readonly #cooldowns: ObjectKeyCooldowns;
   /** Lost sessions enter `#dirty` gradually, so that they do not delay the messages of other attempts. */
   readonly #losses: FairTickQueue<() => void>;
@@ -210,14 +211,15 @@ export class Invoker implements EffectRunner {
   /** See `Engine.findOutsideWaits`. It does not wait for the handlers' reports, so it uses those that an earlier call requested. */
   findOutsideWaits(idleMsMin: number): Promise<OutsideWait[]> {
     const { tables, clock } = this.#options;
-    const found: OutsideWait[] = [];
+    const found = this.#abortedWaits.find(tables, clock.elapsed(), idleMsMin);
+    const aborted = new Set(found.map(({ id }) => id));
     const visit = (attempt: AttemptSession): void => {
       const { id, target, session } = attempt;
       const now = clock.elapsed();
       const idleMs = attempt.silentMs(now);
       const row = idleMs < idleMsMin / 2 ? undefined : attempt.rowIn(tables);
       if (row === undefined || !mayWaitOutside(attempt, row)) return;
-      if (idleMs >= idleMsMin && isWaitingOutside(attempt, row, now, idleMsMin / 4))
+      if (idleMs >= idleMsMin && !aborted.has(id) && isWaitingOutside(attempt, row, now, idleMsMin / 4))
         found.push({ id, target, idleMs });
       if (reportsWaits(tables, id)) session?.requestAwaited();
     };
@@ -639,8 +641,9 @@ export class Invoker implements EffectRunner {
   }
 
   #abortOverdue(attempt: AttemptSession): void {
-    this.#abort(attempt.id, attempt.attempt, ABORT_REASON_TIMEOUT);
     const row = this.#options.tables.invocations.get(attempt.id);
+    if (row !== undefined) this.#abortedWaits.add(attempt, row, this.#options.clock.elapsed());
+    this.#abort(attempt.id, attempt.attempt, ABORT_REASON_TIMEOUT);
     const [step] = row === undefined ? [] : pendingStepNames(row);
     this.#loseAfterMessages(attempt, attemptLossFromTimeout(step, attempt.timeouts.abortTimeoutMs));
   }
