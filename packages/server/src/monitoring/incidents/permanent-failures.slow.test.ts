@@ -142,3 +142,19 @@ test("a merged finding has an exact start only if its earliest part has one", ()
   assert.equal(mergeFindings([exact, rounded])[0].firstFailureAt, undefined);
   assert.equal(mergeFindings([rounded, exact])[0].firstFailureAt, undefined);
 });
+
+for (const [sends, calls, recipients] of [
+  [20, 0, "No caller received the error"],
+  [0, 20, "Their callers have received the error"],
+  [10, 10, "Some of the errors reached no caller"],
+] as const) {
+  test(`the incident says who received the errors of ${sends} sends and ${calls} calls`, async (t) => {
+    const site = service("site", { publish: (ctx) => ctx.call(dns.update, true).catch(() => {}) });
+    const harness = await WatchHarness.start(t, [dns, site]);
+    await runInterval(harness, 60, 0);
+    for (let count = 0; count < calls; count++) await harness.past.client.send(site.publish);
+    await runInterval(harness, 0, sends);
+    const failing = (await harness.after(0)).open.find(({ kind }) => kind === "failing");
+    assert.equal(failing?.outlook, `The failed calls are not retried. ${recipients}`);
+  });
+}

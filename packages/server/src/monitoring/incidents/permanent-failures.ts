@@ -3,7 +3,13 @@
  * an incident.
  */
 
-import { failureGroupId, findCurrentFailure, isNamedUndoStep, type Tables } from "@holdfast/engine";
+import {
+  failureGroupId,
+  findCurrentFailure,
+  isNamedUndoStep,
+  isUnreceivedFailure,
+  type Tables,
+} from "@holdfast/engine";
 import {
   HOUR,
   MINUTE,
@@ -197,6 +203,8 @@ async function readFailures(scan: InvocationScan, of: HandlerName, surge: Failur
       createdAt,
       isExpired: hasExpiredInQueue(row),
       isSubscriber: row.source.kind === "event",
+      isHandled: extras?.handledBy !== undefined,
+      isUnreceived: isUnreceivedFailure(row),
       // If the handler were paused, a calling invocation would wait instead of failing. That could be worse: the caller may
       // have a fallback, or may hold a key or a slot that other calls need.
       forbidsPause: wouldPauseDropCall(row) || row.source.kind === "invocation",
@@ -209,12 +217,15 @@ async function readFailures(scan: InvocationScan, of: HandlerName, surge: Failur
   return cancelled > read.length && read.length < SURGE_FAILURES_MIN ? undefined : read;
 }
 
-function errorRecipientsText(failures: ReadonlyArray<{ readonly isSubscriber: boolean }>): string {
-  const subscribers = failures.filter(({ isSubscriber }) => isSubscriber).length;
-  if (subscribers === 0) return "Their callers have received the error";
-  return subscribers === failures.length
-    ? "The senders of their events received no error"
-    : "Direct callers have received the error, but the senders of events have not";
+/** Returns a sentence to append, or "" if the recorded facts do not show who received the errors. */
+function errorRecipientsText(
+  failures: ReadonlyArray<Readonly<Record<"isSubscriber" | "isHandled" | "isUnreceived", boolean>>>,
+): string {
+  if (failures.length === 0) return "";
+  if (failures.every((one) => one.isSubscriber)) return ". The senders of their events received no error";
+  if (failures.every((one) => one.isHandled)) return ". Their callers have received the error";
+  if (failures.every((one) => one.isUnreceived)) return ". No caller received the error";
+  return failures.some((one) => one.isUnreceived) ? ". Some of the errors reached no caller" : "";
 }
 
 function wasKilledByPolicy(tables: Tables, row: IncidentCall): boolean {
@@ -286,7 +297,7 @@ async function causeOf(
     impact: `${countNoun(failed, "call")}${tenantPhrase(tags, read.length < failed)} failed permanently (recent failure rate ${formatSurgeRate({ ...surge, usualShare })})${isAfterUndo ? DELAYED_ADVICE : ""}`,
     ...(cause && { cause }),
     causes: [change ?? [], error ?? []].flat(),
-    outlook: `The failed calls are not retried. ${errorRecipientsText(read)}${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
+    outlook: `The failed calls are not retried${errorRecipientsText(read)}${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
     calls: failed,
     tags,
     page: consoleHref(["invocations"], list),
