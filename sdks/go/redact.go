@@ -17,15 +17,12 @@ type payloadError struct {
 func (e *payloadError) Error() string { return e.err.Error() }
 func (e *payloadError) Unwrap() error { return e.err }
 
-// redactError returns the message of err without any part of a payload. If err wraps a payloadError, details is set, to
-// the text that was replaced.
+// redactError returns the message of err without any part of a payload. If it has replaced text, details is set to
+// that text.
 func redactError(err error) (message string, details wire.Opt[string]) {
 	var quoting *payloadError
-	switch {
-	case !errors.As(err, &quoting):
+	if !errors.As(err, &quoting) || quoting.Error() == quoting.redacted {
 		return err.Error(), details
-	case quoting.Error() == quoting.redacted:
-		return err.Error(), wire.Some("")
 	}
 	return strings.ReplaceAll(err.Error(), quoting.Error(), quoting.redacted), wire.Some(validText(quoting.Error()))
 }

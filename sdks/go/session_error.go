@@ -69,12 +69,23 @@ func (f *fault) attemptError() *wire.Error {
 }
 
 // A panicError is retried like any other error. It does not wrap the value, so a panic is never terminal.
-type panicError struct{ message, stack, site string }
+type panicError struct {
+	message, stack, site string
+	quoting              error // a payloadError, if the message quotes a payload
+}
 
 func (e *panicError) Error() string { return e.message }
+func (e *panicError) Unwrap() error { return e.quoting }
 
+// newPanicError treats a string or an error as the application's own message, and any other value as a payload.
 func newPanicError(value any) error {
-	return &panicError{fmt.Sprint("panic: ", value), currentStack(), panicSite()}
+	switch value.(type) {
+	case string, error:
+		return &panicError{fmt.Sprint("panic: ", value), currentStack(), panicSite(), nil}
+	}
+	redacted := fmt.Sprintf("panic: a value of type %T", value)
+	quoting := &payloadError{fmt.Errorf("%s: %v", redacted, value), redacted}
+	return &panicError{quoting.Error(), currentStack(), panicSite(), quoting}
 }
 
 func currentStack() string { return fmt.Sprintf("%.4000s", debug.Stack()) }

@@ -175,6 +175,31 @@ func TestPanicsFailOnlyTheAttempt(t *testing.T) {
 	}
 }
 
+func TestAnAttemptInterceptorsErrorHasAPrefix(t *testing.T) {
+	e := newFakeEngine(t, func(Context) (string, error) { return "", nil }, Intercept(Interceptor{
+		Attempt: func(context.Context, AttemptInfo, func(context.Context) AttemptOutcome) error {
+			return errors.New("no tenant")
+		},
+	}))
+	if m := e.open().attemptError(); m.Message != "interceptor: no tenant" {
+		t.Errorf("%+v", m)
+	}
+}
+
+func TestAPanicValueIsAPayloadUnlessItIsAMessage(t *testing.T) {
+	type order struct{ Card string }
+	for value, want := range map[any][2]string{
+		"no stock":             {"panic: no stock", ""},
+		errors.New("no stock"): {"panic: no stock", ""},
+		order{"4242"}:          {"panic: a value of type holdfast.order", "panic: a value of type holdfast.order: {4242}"},
+	} {
+		m := newFakeEngine(t, func(Context) (string, error) { panic(value) }).open().attemptError()
+		if m.Message != want[0] || m.Details.Value != want[1] || m.Stacktrace == "" {
+			t.Errorf("%v: %+v", value, m)
+		}
+	}
+}
+
 func TestInterceptorsSurviveSuspensionAndPassValues(t *testing.T) {
 	type key string
 	outcomes := make(chan AttemptStatus, 1)

@@ -316,7 +316,13 @@ export { VALUE_TYPE_TAGS } from "./values/value-type-tags.ts";
 export { QUERY_EXAMPLES } from "./query-examples.ts";
 export { toCsv, formatQueryValue, rowsAsObjects } from "./admin/query-result-format.ts";
 export { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "./change-feed.ts";
-export { formatCauses, errorMessage, describeError, appendCauses } from "./text/error-causes.ts";
+export {
+  formatCauses,
+  errorMessage,
+  describeError,
+  appendCauses,
+  labelThrownObject,
+} from "./text/error-causes.ts";
 export {
   messageWithDetails,
   redactAttemptError,

@@ -13,7 +13,7 @@ const HEADER = "The code of a/b no longer matches the journal of inv_1, at comma
 test("the details of an error are hidden, and the rest of its message is kept", () => {
   const error = { code: 690, message: "cannot decode the recorded value as T: at /due: wrong" };
   assert.equal(redactAttemptError({ ...error, details: "secret" }), `${error.message} (details hidden)`);
-  assert.equal(redactAttemptError({ ...error, details: "" }), error.message);
+  assert.equal(messageWithDetails({ ...error, details: "" }), error.message);
   assert.match(messageWithDetails({ ...error, details: "secret" }), /secret$/);
 });
 
@@ -47,6 +47,13 @@ test("a message of an earlier release is redacted without a code, also if it was
     'ValueDecodeError: The stored value is not JSON in UTF-8 (cause: "secret" is not valid JSON)',
     'cannot decode the recorded input of a/b as main.T; deploy a matching type: parsing time "secret"',
     'result["secret@example.com"].f: a function cannot be stored in the journal',
+    'result of ctx.run("a").secret[1].get("secret: (").f: a function cannot be stored in the journal',
+    'step "a": UnstorableValueError: result["secret…. The step has already run',
+    'Error: failed (cause: {"card":"secret"})',
+    "panic: a value of type main.order: {secret}",
+    'UsageError: ctx.sleep: "a \\"secret" is not a duration. Use a number',
+    'UsageError: The options of ctx.run must be an object, but got "secret".',
+    '"secret" is not an awakeable id',
     "Found a mismatch between the code paths taken during the previous execution. secret",
     "[400] request could not be decoded into handler input type: secret",
     "Unable to parse an input argument. input_value='secret'",
@@ -60,6 +67,10 @@ test("a message of an earlier release is redacted without a code, also if it was
 test("a handler's own message, and a difference that is not in a payload, are not changed", () => {
   for (const [message, code] of [
     ["Error: card declined: insufficient funds", "handler-error"],
+    ["TypeError: fetch failed (cause: connect ECONNREFUSED 127.0.0.1:1)", "handler-error"],
+    ['Error: expected a card, but got "cash"', "handler-error"],
+    ["panic: no stock", "handler-error"],
+    ["UnstorableValueError: error.data: a function cannot be stored in the journal", "handler-error"],
     [`${HEADER}\n  difference in key: recorded ada, now bob`, "journal-mismatch"],
   ] as const)
     assert.equal(redactMessage(message, code), message);

@@ -10,7 +10,6 @@ import { type ErrorMessage, INPUT_INVALID_CODE } from "./wire/message.ts";
 
 /** Precedes the `details` of an Error in a stored message. This is a stored format. */
 const DETAILS_LABEL = "Payload details: ";
-const NO_DETAILS = "none";
 const HIDDEN = " (details hidden)";
 
 /** With these codes, the first clause of a message names the value, and the rest comes from a schema or a parser. */
@@ -43,29 +42,45 @@ const PHRASES: readonly RegExp[] = [
   /\bcannot decode the (?:recorded|result of) [^:]{1,500}(?=: )/,
   / events in the batch[^:]{1,200}\.(?= Cause: )/,
   /The stored value is not JSON in UTF-8(?= \(cause: )/,
+  /\b(?:the schema threw [^:]{0,200}|non-Error object|panic: a value of type [^:]{1,200})(?=: )/,
+  /(?= \(cause: \{")/,
   // Restate's SDKs
   /Found a mismatch between the code paths/,
   /Failed to deserialize input|Standard schema validation failed|Unable to parse an input argument/,
   /request could not be decoded into handler input type|Cannot decode input payload/,
 ];
 
-/** Matches a key in the path of a value that cannot be stored. A key that is not an identifier is data. */
-const PATH_KEY = /\["(?:[^"\\]|\\.){0,1000}"\]/g;
+const UNSTORABLE = " cannot be stored in the journal";
+/** Matches the path inside a value that cannot be stored, without its root. Any key can be data, even an identifier. */
+const UNSTORABLE_PATH =
+  /(?<!\b(?:ctx|error))(?:\.(?:key|get|value)\((?:"(?:[^"\\]|\\.){0,1000}"|[^")]{0,100})\)|\.[\p{ID_Continue}$]+|\[(?:\d+|"(?:[^"\\]|\\.){0,1000}")\]){1,100}(?=: [^:]{1,200} cannot be stored in the journal)/gu;
+
+/** Each matches a string or a number that the SDK has rejected as an argument. The advice after it is kept. */
+const ARGUMENT_BEFORE_REASON =
+  /(?:"(?:[^"\\]|\\.){0,1000}"|-?\d{1,100}(?:\.\d{1,100})?)(?= is not (?:a valid time\. |a duration\. |a number\. Specify |an awakeable id))/g;
+const ARGUMENT_AFTER_REASON =
+  /(?<=UsageError: .{0,300}(?:, but (?:got|is) |at index \d+ \()|retryAfter of a RetryableError: )(?:"(?:[^"\\]|\\.){0,1000}"|-?\d{1,100}(?:\.\d{1,100})?)/g;
 
 type DetailedMessage = { readonly message: string; readonly details?: string | undefined };
 
 /** Returns the message in the form in which it is stored. */
 export function messageWithDetails({ message, details }: DetailedMessage): string {
-  return details === undefined ? message : `${message}\n${DETAILS_LABEL}${details || NO_DETAILS}`;
+  return details ? `${message}\n${DETAILS_LABEL}${details}` : message;
 }
 
 /** `code` is the error code that was recorded with the message, if there is one. */
 export function redactMessage(message: string, code = ""): string {
+  const kept = hideEnd(message, code)
+    .replace(ARGUMENT_BEFORE_REASON, '"…"')
+    .replace(ARGUMENT_AFTER_REASON, '"…"');
+  if (kept.includes(UNSTORABLE)) return kept.replace(UNSTORABLE_PATH, "[…]");
+  // A message that was truncated inside a long path has lost the phrase that ends the path.
+  return kept.replace(/(?<=\bUnstorableValueError): .*/s, HIDDEN);
+}
+
+function hideEnd(message: string, code: string): string {
   const label = message.indexOf(DETAILS_LABEL);
-  if (label >= 0) {
-    const hasDetails = message.slice(label + DETAILS_LABEL.length) !== NO_DETAILS;
-    return hasDetails ? hideFrom(message, label) : message.slice(0, label).trimEnd();
-  }
+  if (label >= 0) return hideFrom(message, label);
   const start = PREFIX.exec(message)?.[0].length ?? 0;
   if (code === "journal-mismatch" && !OWN_MISMATCH.test(message.slice(start)))
     return `${message.slice(0, start)}The code no longer matches the journal${HIDDEN}`;
@@ -75,8 +90,7 @@ export function redactMessage(message: string, code = ""): string {
     const match = phrase.exec(message);
     if (match !== null) end = Math.min(end, match.index + match[0].length);
   }
-  if (end < message.length) return hideFrom(message, end);
-  return message.includes(" cannot be stored in the journal") ? message.replace(PATH_KEY, "[…]") : message;
+  return end < message.length ? hideFrom(message, end) : message;
 }
 
 /** Returns the redacted message of a terminal failure. */

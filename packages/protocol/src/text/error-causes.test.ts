@@ -20,7 +20,7 @@ test("the causes of an error are listed outermost first, each once", () => {
     ],
     [caused("fetch failed", expired), "fetch failed (cause: certificate has expired [CERT_HAS_EXPIRED])"],
     [caused("no order: too late", new Error("too late")), "no order: too late"],
-    [caused("no order", { left: 0 }), 'no order (cause: {"left":0})'],
+    [caused("no order", { left: 0 }), 'no order (cause: non-Error object: {"left":0})'],
     [caused("no order", new Response(null, { status: 503 })), "no order (cause: status 503)"],
     [new AggregateError(["busy", "busy", 7], "none"), "none (cause: busy; 7)"],
   ])

@@ -18,6 +18,11 @@ export function describeError(error: unknown): string {
   return error instanceof Error ? appendCauses(error.message, error) : String(error);
 }
 
+/** Labels the JSON of an object that was used as an error. `redactMessage` hides what follows the label. */
+export function labelThrownObject(json: string): string {
+  return `non-Error object: ${json}`;
+}
+
 /** Returns `message`, followed by any causes of the error that it does not already mention. */
 export function appendCauses(message: string, error: object): string {
   const causes = formatCauses(message, error);
@@ -65,7 +70,7 @@ function formatCause(cause: unknown): string {
   if (typeof message !== "string") {
     const json = JSON.stringify(cause);
     // A `Response` serializes as "{}" because it has no own properties, so show its status instead.
-    return json === "{}" && typeof status === "number" ? `status ${status}` : json;
+    return json === "{}" && typeof status === "number" ? `status ${status}` : labelThrownObject(json);
   }
   const isCodeNew = typeof code === "string" && message !== "" && !message.includes(code);
   return isCodeNew ? `${message} [${code}]` : message;

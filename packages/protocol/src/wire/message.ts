@@ -322,7 +322,7 @@ export type ErrorMessage = {
   readonly commitQuestion?: CommitQuestion;
   /**
    * Holdfast extension: the part of the explanation that can quote payloads. It is never logged or shown to a viewer. If it is
-   * present, even if empty, `message` quotes no payload.
+   * not empty, `message` quotes no payload.
    */
   readonly details?: string;
 };

@@ -22,6 +22,7 @@ import {
   failureToError,
   toFailure,
   markCodeIncompatible,
+  markThrownBySchema,
   errorString,
 } from "../replay/error-conversion.ts";
 import { ValidationTimeout, type SchemaMismatch, type RecordedValidation } from "../replay/schema-notes.ts";
@@ -126,7 +127,7 @@ class Validation {
     if (noted === undefined)
       return this.#run(
         (checked) => this.#evaluate(checked),
-        (error) => this.#onError(error),
+        (error) => this.#onError(error instanceof ValidationTimeout ? error : markThrownBySchema(error)),
         // Let a cancellation interrupt the schema only if a note can record the interruption, and only if no recorded
         // command could depend on the schema's result.
         start.takesSchemaNotes === true && !notes.isReplaying && !notes.isOutputNext,

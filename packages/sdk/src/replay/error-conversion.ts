@@ -34,12 +34,21 @@ import {
   UNSTORED_RESULT_CODE,
   withInstancesRejected,
   appendCauses,
+  labelThrownObject,
   messageWithDetails,
   redactAttemptError,
   redactMessage,
 } from "@holdfast/protocol";
 
-import { CancelledError, isError, isPauseError, PauseError, TerminalError, safeString } from "../errors.ts";
+import {
+  CancelledError,
+  isError,
+  isPauseError,
+  PauseError,
+  TerminalError,
+  safeInstanceOf,
+  safeString,
+} from "../errors.ts";
 import type { Environment } from "./environment.ts";
 
 // -- failures in the journal -------------------------------------------------------------------------------------------
@@ -118,11 +127,23 @@ function pushField(metadata: Array<readonly [string, string]>, key: string, valu
   }
 }
 
+const schemaErrors = new WeakSet<object>();
+
+/** Marks an error that a schema threw, so that its message is redacted like the schema's issues. Returns the error. */
+export function markThrownBySchema(error: unknown): unknown {
+  if (isError(error)) schemaErrors.add(error);
+  return error;
+}
+
 /** Returns the name, message and causes of an error, or the string form of any other thrown value. */
 export function errorString(error: unknown): string {
-  if (isError(error)) return `${errorName(error)}: ${appendCauses(wellFormedMessage(error), error)}`;
+  if (isError(error)) {
+    const origin = schemaErrors.has(error) ? "the schema threw " : "";
+    return `${origin}${errorName(error)}: ${appendCauses(wellFormedMessage(error), error)}`;
+  }
   const text = safeString(error);
-  return (text === "[object Object]" ? (toJson(error) ?? text) : text).toWellFormed();
+  const json = text === "[object Object]" || safeInstanceOf(error, Array) ? toJson(error) : undefined;
+  return (json === undefined ? text : labelThrownObject(json)).toWellFormed();
 }
 
 /** Returns a thrown value as JSON. Some client libraries throw plain objects, whose string form is uninformative. */

@@ -33,7 +33,7 @@ const WAYS: ReadonlyArray<readonly [what: string, run: (ctx: Context) => unknown
       const answer: unknown = { code: 5, reason: "busy" };
       throw answer;
     },
-    /^attempt 1 failed: \{"code":5,"reason":"busy"\}$/,
+    /^attempt 1 failed: non-Error object \(details hidden\)$/,
   ],
   [
     "what has neither text nor JSON",

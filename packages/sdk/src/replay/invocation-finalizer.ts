@@ -12,7 +12,7 @@ import {
   type TerminalError,
   toSafelyReadableError,
 } from "../errors.ts";
-import { schemaIssuesText, type StandardSchema } from "../standard-schema.ts";
+import { schemaIssuesText, type StandardResult, type StandardSchema } from "../standard-schema.ts";
 import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
 import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import { cancelledOutcome, cancellationToFailure, type AttemptCancellationState } from "./cancellations.ts";
@@ -29,11 +29,12 @@ import {
   logWarning,
   errorString,
   withFailedUndos,
+  markThrownBySchema,
 } from "./error-conversion.ts";
 import { FailedBranchTracker } from "./failed-branches.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
 import type { PendingSteps } from "./pending-steps.ts";
-import type { ValidationNoteTracker } from "./schema-notes.ts";
+import { type ValidationNoteTracker, ValidationTimeout } from "./schema-notes.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
 import { findUnawaited, unawaitedOperationError } from "./unawaited-operations.ts";
 import type { UndoStack } from "./undo-stack.ts";
@@ -352,8 +353,13 @@ async function validateOutput(
   schema: StandardSchema,
   value: unknown,
 ): Promise<{ readonly value: unknown }> {
-  const result = notes.validate(schema, value);
-  const checked = await (result instanceof Promise ? notes.withTimeout(result, "the result") : result);
+  let checked: StandardResult<unknown>;
+  try {
+    const result = notes.validate(schema, value);
+    checked = await (result instanceof Promise ? notes.withTimeout(result, "the result") : result);
+  } catch (error) {
+    throw error instanceof ValidationTimeout ? error : markThrownBySchema(error);
+  }
   if (checked.issues === undefined) return checked;
   throw new PauseError(
     `the result does not match the handler's output schema: ${schemaIssuesText(checked.issues)}`,

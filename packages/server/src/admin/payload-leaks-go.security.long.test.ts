@@ -22,7 +22,7 @@ test(
     const search = await LeakSearch.start(t);
     await search.admin("POST /deployments", { url });
 
-    for (const handler of ["result", "mapKey", "awaited", "mismatch", "input"])
+    for (const handler of ["result", "mapKey", "awaited", "mismatch", "input", "panic", "stepPanic"])
       await search.provoke(`/go/${handler}`);
     for (const due of [MARKER, `${MARKER}-2`])
       await search.ingress("/restate/events/placed", JSON.stringify({ due }));

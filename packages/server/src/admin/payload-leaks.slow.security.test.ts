@@ -24,6 +24,9 @@ function schemaOf(validate) {
 }
 const rejecting = schemaOf((value) => ({ issues: [{ message: `received ${JSON.stringify(value)}` }] }));
 
+const parsing = z.string().transform((text) => JSON.parse(text));
+const throwing = (value: unknown) => Promise.reject(value);
+
 let attempts = 0;
 /** Issues a command with another value in each attempt. */
 function mismatching(issue, options = {}) {
@@ -65,6 +68,20 @@ const shop = service("shop", {
   output: handler({ output: rejecting }, async (_ctx, marker) => marker),
   stepOutput: async (ctx, marker) => ctx.run("load", () => marker, { output: rejecting }),
   unstorable: async (ctx, marker) => ctx.run("load", () => ({ [marker]: () => {} })),
+  unstorableField: async (ctx) => ctx.run("load", () => ({ [`id${NUMBER_MARKER}`]: () => {} })),
+  unstorableEntry: async (ctx, marker) => ctx.run("load", () => new Map([[marker, { [marker]: () => {} }]])),
+  unstorableLong: async (ctx, marker) => ctx.run("load", () => ({ [marker.repeat(100)]: () => {} })),
+  parsedInput: handler({ input: parsing }, async () => {}),
+  parsedOutput: handler({ output: parsing }, async (_ctx, marker) => marker),
+  parsedStep: async (ctx, marker) => ctx.run("load", () => marker, { output: parsing }),
+  thrownObject: async (ctx, card) => ctx.run("load", () => throwing({ card })),
+  thrownArray: async (_ctx, card) => throwing([card]),
+  exhausted: async (ctx, card) => ctx.run("load", () => throwing({ card }), { retry: { attempts: 2 } }),
+  objectCause: async (ctx, card) => ctx.run("load", () => throwing(new Error("failed", { cause: { card } }))),
+  sleepUntil: async (ctx, marker) => ctx.sleepUntil(marker),
+  sleep: async (ctx, marker) => ctx.sleep(marker),
+  options: async (ctx, marker) => ctx.run("load", () => 1, marker),
+  awakeableId: async (ctx, marker) => ctx.resolveAwakeable(marker, 1),
   awakeable: async (ctx, marker) => {
     const { id, promise } = ctx.awakeable(rejecting);
     ctx.resolveAwakeable(id, marker);
@@ -126,7 +143,9 @@ test("no error takes a payload to a log, an alert, a trace or a viewer", async (
 
   // The errors of handlers
   const handlers =
-    "parameter callStrict strict header callKilled wrapped output stepOutput unstorable awakeable old oldKilled";
+    "parameter callStrict strict header callKilled wrapped output stepOutput unstorable awakeable old oldKilled " +
+    "unstorableField unstorableEntry unstorableLong parsedInput parsedOutput parsedStep thrownObject thrownArray exhausted " +
+    "objectCause sleepUntil sleep options awakeableId";
   for (const name of handlers.split(" ")) await search.provoke(`/shop/${name}`);
   for (const path of [
     "/cart/ada/state",

@@ -62,6 +62,12 @@ func main() {
 		mapKey.Handle(func(ctx hf.Context, marker string) (hf.Void, error) {
 			return callStrict(ctx, map[string]any{"counts": map[string]string{marker: "many"}})
 		}),
+		hf.NewHandler[string, hf.Void]("go", "panic").Handle(func(_ hf.Context, marker string) (hf.Void, error) {
+			panic(map[string]string{"card": marker})
+		}),
+		hf.NewHandler[string, hf.Void]("go", "stepPanic").Handle(func(ctx hf.Context, marker string) (hf.Void, error) {
+			return hf.Void{}, hf.Do(ctx, "load", func(context.Context) error { panic([]string{marker}) })
+		}),
 		awaited.Handle(func(ctx hf.Context, marker string) (hf.Void, error) {
 			id, future := hf.NewAwakeable[order](ctx)
 			if err := hf.ResolveAwakeable(ctx, id, map[string]string{"due": marker}); err != nil {
