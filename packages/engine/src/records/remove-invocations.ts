@@ -9,6 +9,7 @@ import { recordTimePlus } from "../rules/core/timers.ts";
 import { removeCompletedInvocation } from "../rules/lifecycle/completion.ts";
 import { holdsIdempotencyKey } from "../rules/restarts/failure-retention.ts";
 import { inFlightContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { withFailureReceived } from "../rules/restarts/unhandled-failures.ts";
 import { FORWARDING_CALL_RETENTION_MS } from "../settings.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -69,8 +70,11 @@ export function purgeInvocation(context: ApplyContext, record: OperatorRecords["
   const outcome = previewPurge(context.tables, record);
   const known = context.tables.invocations.getOutline(record.id);
   if (!outcome.ok || known === undefined) return outcome;
+  // An operator knows of the failure, and an erasure must not move its key into an incident.
+  const row =
+    known.extras?.isUnreceivedFailure === true ? withFailureReceived(context.tables, record.id) : known;
   if (record.journalOnly) removeJournal(context, record.id);
-  else removeCompletedInvocation(context, known);
+  else removeCompletedInvocation(context, row);
   return outcome;
 }
 

@@ -49,14 +49,16 @@ export function isUnreceivedFailure({ extras }: Readonly<Invocation>): boolean {
   return extras?.isUnreceivedFailure === true && extras.failureHandler === undefined;
 }
 
-export function applyFailureReceipt(
-  { tables: { invocations }, watcher }: ApplyContext,
-  id: string,
-): ApplyOutcome {
+export function applyFailureReceipt({ tables, watcher }: ApplyContext, id: string): ApplyOutcome {
   watcher?.failureReceived?.(id);
-  if (invocations.get(id)?.extras?.isUnreceivedFailure === true)
-    setExtras(invocations.edit(id), { isUnreceivedFailure: undefined });
+  if (tables.invocations.get(id)?.extras?.isUnreceivedFailure === true) withFailureReceived(tables, id);
   return { ok: true };
+}
+
+export function withFailureReceived({ invocations }: Tables, id: string): Readonly<Invocation> {
+  const row = invocations.edit(id);
+  setExtras(row, { isUnreceivedFailure: undefined });
+  return row;
 }
 
 /** Call before a journal is removed. `row` can be an outline. */

@@ -28,11 +28,16 @@ export class ExpiredFailureTracker {
       return;
     const name = `${row.target.service}/${row.target.handler}`;
     const failures = this.#byHandler.get(name) ?? new Map<string, FailureSummary>();
-    if (failures.size >= FAILURES_WITH_NEW_GROUPS_MAX) return;
     const failure = summarizeUnreceivedFailure(tables, row);
     if (failure === undefined) return;
-    if (failures.size >= FAILURES_MAX && [...failures.values()].some(({ group }) => group === failure.group))
-      return;
+    // No check empties the tracker of a follower, which needs the newest failures if it takes over.
+    if (failures.size >= FAILURES_MAX) {
+      const all = [...failures.values()];
+      const isFull = failures.size >= FAILURES_WITH_NEW_GROUPS_MAX;
+      failures.delete(
+        (all.find(({ group }) => group === failure.group) ?? (isFull ? all[0] : undefined))?.id ?? "",
+      );
+    }
     if (tables.invocationSettings(row).manifest?.verifies === true) this.#ofWebhooks.add(failure);
     this.#byHandler.set(name, failures.set(id, failure));
   }

@@ -61,7 +61,7 @@ const CALL_IDS_MAX = 20;
 /** The kinds of incident whose cause is not fixed by cancelling the affected calls. */
 const CAUSE_OUTSIDE_CALLS: ReadonlySet<IncidentKind> = new Set(["failing", "poisoned", "unserved"]);
 const CLOSED_MAX = 100;
-const CLOSED_RETENTION_MS = 30 * DAY;
+export const CLOSED_RETENTION_MS = 30 * DAY;
 /** An acknowledged incident counts as worse once its call count has grown by this factor, and by at least this number. */
 const WORSE_FACTOR = 5;
 const WORSE_CALLS_MIN = 10;
@@ -322,7 +322,9 @@ export class IncidentLedger {
     entry.callIds = callIds.slice(0, CALL_IDS_MAX);
     for (const id of callIds) if (!this.#incidentOfCall.has(id)) this.#incidentOfCall.set(id, entry.id);
     // The list of invocations to repair can also shrink, and an acknowledgement applies to the current list.
-    const hasNewList = finding.invocations?.join() !== entry.worst.invocations?.join();
+    const hasNewList =
+      finding.invocations?.join() !== entry.worst.invocations?.join() ||
+      listedIds(finding).join() !== listedIds(entry.worst).join();
     if (hasNewList || extentOf(finding) > extentOf(entry.worst)) this.#grown.add(entry);
     if (hasNewList || extentOf(finding) >= extentOf(entry.worst)) entry.worst = finding;
     if (now - entry.seenAt >= graceMs && severityRank(finding.severity) < severityRank(entry.severity)) {
@@ -505,4 +507,9 @@ function isWorseThanAcknowledged(
 
 function lastResolvedFirst(a: StoredIncident, b: StoredIncident): number {
   return (b.healedAt ?? 0) - (a.healedAt ?? 0);
+}
+
+/** Returns the IDs of the invocations that a finding lists, including the expired ones. */
+export function listedIds({ invocations = [], state }: Pick<Finding, "invocations" | "state">): string[] {
+  return [...invocations, ...(state?.expired ?? []).map(({ id }) => id)];
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { DAY } from "@holdfast/protocol";
 import { handler, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -208,9 +209,13 @@ test("the handlers beyond ten share one incident, whose acknowledgement covers o
   const shared = failed.find((each) => each.handler === undefined);
   assert.deepEqual([failed.length, shared.severity, shared.calls], [11, "ticket", 4]);
   assert.match(shared.impact, /^4 calls failed permanently in jobs\/job/);
+  const [first, second] = failed.filter((each) => each !== shared);
+  await harness.acknowledge(first.id);
+  const { failed: rest } = await harness.after(1);
+  assert.deepEqual([rest.length, rest.find(({ id }) => id === shared.id).calls], [10, 4]);
   await harness.acknowledge(shared.id);
-  await harness.acknowledge(failed.find((each) => each !== shared).id);
-  assert.equal((await harness.after(1)).failed.length, 9);
+  await harness.acknowledge(second.id);
+  assert.equal((await harness.after(1)).failed.length, 8);
 });
 
 async function restart({ past: { engine } }, id) {
@@ -360,6 +365,64 @@ test("the alert for a deadline names the timeout, and its mark does not match a 
   const [{ cause, actions }] = (await harness.after(1)).failed;
   assert.match(cause, /^Timed out/);
   assert.match(actions.at(-1).command, / --code timed-out$/);
+});
+
+test("a group whose incident has stayed open sends an alert again after two quiet days", async (t) => {
+  const { harness, deploy, services, send } = await start(t);
+  await send(deploy, "web-1");
+  await harness.after(1);
+  await harness.sent(1);
+  await harness.outage(2 * DAY, "first", services);
+  await harness.after(1);
+  await send(deploy, "web-2");
+  await harness.after(0);
+  await harness.after(3);
+  assert.deepEqual(await harness.sent(2), ["began failed ticket", "worsened failed ticket"]);
+  assert.match(harness.taken[1].text, /New failure \(key web-2\)/);
+});
+
+test("a purge resolves the incident, which therefore does not keep the key", async (t) => {
+  const { harness, deploy, send, failed } = await start(t);
+  const id = await send(deploy, "ada");
+  assert.deepEqual(await failed(), ["ticket run 1"]);
+  await harness.past.engine.propose({ kind: "purge", id, journalOnly: false });
+  assert.deepEqual(await failed(), []);
+});
+
+test("a retained failure stays acknowledged after its incident has been forgotten", async (t) => {
+  const deploy = workflow("deploy", { workflowRetention: "90d", journalRetention: "90d" }, () =>
+    Promise.reject(new TerminalError("no capacity")),
+  );
+  const harness = await WatchHarness.start(t, [deploy], { alertsOnFirstFailure: true });
+  await harness.past.client.send(deploy, "web-1");
+  await harness.acknowledge((await harness.after(1)).failed[0].id);
+  await harness.outage(31 * DAY, "first", [deploy]);
+  assert.deepEqual((await harness.after(2)).failed, []);
+});
+
+test("an expired failure that follows marked ones survives a restart of the server", async (t) => {
+  const pay = (ctx, status) =>
+    ctx.run("pay", () => Promise.reject(new TerminalError("rejected", { status })));
+  const billing = service("billing", { charge: handler({ journalRetention: "0s" }, pay) });
+  const harness = await WatchHarness.start(t, [billing], { alertsOnFirstFailure: true });
+  for (const status of [402, 402, 402]) await harness.past.client.send(billing.charge, status);
+  await harness.after(1);
+  const { url, token } = await serveAdmin(t, harness);
+  const headers = {
+    authorization: `Bearer ${token}`,
+    "content-type": "application/json",
+    connection: "close",
+  };
+  await fetch(`${url}/expected-failures`, { method: "POST", headers, body: JSON.stringify(DECLINED) });
+  await harness.after(1);
+  await harness.past.client.send(billing.charge, 401);
+  await harness.after(2);
+  await harness.past.engine.checkpoint();
+  await harness.release("first", [billing]);
+  assert.deepEqual(
+    (await harness.after(7)).failed.map(({ calls }) => calls),
+    [1],
+  );
 });
 
 test("invalid marks are rejected", async (t) => {

@@ -29,7 +29,7 @@ import {
 } from "./failed-finding.ts";
 import { consoleHref, type Finding, formatHandler, type HandlerName, shortenText } from "./finding.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
-import type { IncidentLedger } from "./ledger.ts";
+import { CLOSED_RETENTION_MS, type IncidentLedger, listedIds } from "./ledger.ts";
 import { type ReusedSearch, reuseOrSearch } from "./reused-search.ts";
 import { callListLink, suggestPage, toCliArguments } from "./suggested-actions.ts";
 
@@ -54,6 +54,8 @@ const SEARCH_PERIODS_MS = [Infinity, HOUR, 5 * MINUTE];
 const RARE_GROUPS_MAX = 20;
 /** The number of expired failures that an incident stores, apart from rare groups and the newest failure. */
 const EXPIRED_MAX = 20;
+/** After this time without a failure, a group is announced again. It exceeds the longest time that a new cause waits for its alert. */
+const CAUSE_MS = 25 * HOUR;
 const KINDS_SHOWN = 3;
 
 type Candidate = FailureSummary & { readonly isExpired?: true };
@@ -89,16 +91,21 @@ export class UnreceivedFailureDetector {
     const isNew = (identity: string): number => Number(!scan.known.has(identity));
     const seenUntil = (identity: string): number =>
       ledger.acknowledgedFinding(identity)?.state?.newestFailureAt ?? 0;
+    const knownShared = scan.known.get(OTHER_HANDLERS)?.finding;
+    const sharedIds = new Set(knownShared && listedIds(knownShared));
+    // The acknowledgement of an older failure may have been forgotten.
+    const hiddenUntil = Math.max(seenUntil(OTHER_HANDLERS), scan.now - CLOSED_RETENTION_MS);
     const others: Candidate[] = [];
     for (const [identity, all] of [...byIdentity].toSorted(([a], [b]) => isNew(a) - isNew(b))) {
       const unmarked = all.filter(({ kind }) => isExpected?.(kind) !== true);
       for (const { id } of unmarked) covered.add(id);
-      // An acknowledgement of the shared incident does not cover the failures that the handler's own incident has listed.
-      const listedFrom = scan.known.get(identity)?.finding.since ?? Infinity;
+      // A handler stays in the shared incident, because its own would announce the same failures again.
+      const isShared = unmarked.some(({ id }) => sharedIds.has(id));
+      const listedFrom = (isShared ? knownShared : scan.known.get(identity)?.finding)?.since ?? Infinity;
       const open = unmarked.filter(
-        ({ at }) => at > seenUntil(identity) && (at >= listedFrom || at > seenUntil(OTHER_HANDLERS)),
+        ({ at }) => at > seenUntil(identity) && (at >= listedFrom || at > hiddenUntil),
       );
-      if (findings.length === HANDLERS_MAX) others.push(...open);
+      if (isShared || findings.length === HANDLERS_MAX) others.push(...open);
       else findings.push(...[(await findingOf(scan, identity, open)) ?? []].flat());
     }
     const shared = await findingOf(
@@ -209,7 +216,7 @@ function selectExpired(expired: readonly FailureSummary[]): FailureSummary[] {
 
 /** `candidates` are ordered newest first. Returns undefined if none of them needs repair. */
 async function findingOf(
-  { engine }: InvocationScan,
+  { engine, now }: InvocationScan,
   identity: string,
   candidates: readonly Candidate[],
 ): Promise<Finding | undefined> {
@@ -248,7 +255,10 @@ async function findingOf(
     state: { ...state, ...(expired.length > 0 && { expired }) },
     // Each failed restart is a cause of its own, because its operator would otherwise assume that the repair has worked.
     causes: Array.from(
-      Map.groupBy(failed, ({ id, group, isRestart }) => (isRestart ? id : group)),
+      Map.groupBy(
+        failed.filter(({ at }) => now - at < CAUSE_MS),
+        ({ id, group, isRestart }) => (isRestart ? id : group),
+      ),
       ([id, same]) => ({
         id,
         text: `${same[0]?.isRestart === true ? "A restart failed" : "New failure"}${keysPhrase(same.toReversed())}: ${same[0]?.message}`,
