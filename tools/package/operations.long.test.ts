@@ -200,6 +200,7 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
     await machine.run(START_HANDLERS);
     assert.match(await install(), /retention\.journal +7d +environment/);
     await machine.run(page.single("holdfast incidents"));
+    await machine.run(page.single("holdfast expected-failures list"));
     await machine.run("systemd-analyze verify holdfast.service");
     const exposure = await machine.run("systemd-analyze security --no-pager holdfast.service | tail -n 1");
     assert.ok(Number(/: ([\d.]+)/.exec(exposure)?.[1]) < 2, exposure);
