@@ -44,7 +44,7 @@ export function takeNewAlertCauses(
     return [];
   }
   if (now - pending.since < PERSISTENT_MS || now < (sent?.nextAt ?? 0)) return [];
-  const count = sent?.count ?? 0;
+  const count = sent === undefined || now - sent.nextAt > INTERVAL_MS_MAX ? 0 : sent.count;
   entry.causeAlerts = {
     count: count + 1,
     nextAt: now + Math.min(INTERVAL_MS_MAX, INTERVAL_MS_MIN * 2 ** count),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { DAY } from "@holdfast/protocol";
+import { DAY, HOUR } from "@holdfast/protocol";
 import { handler, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -423,6 +423,48 @@ test("an expired failure that follows marked ones survives a restart of the serv
     (await harness.after(7)).failed.map(({ calls }) => calls),
     [1],
   );
+});
+
+async function startWithoutRetention(t) {
+  const deploy = workflow("deploy", { journalRetention: "0s" }, (ctx, error) =>
+    Promise.reject(new TerminalError(error)),
+  );
+  const harness = await WatchHarness.start(t, [deploy], { alertsOnFirstFailure: true });
+  const fail = (key, error) => harness.past.client.send(deploy, key, error);
+  const wait = async (hours) => {
+    await harness.after(2);
+    await harness.outage(hours * HOUR, "first", [deploy]);
+    await harness.after(1);
+  };
+  const alertAbout = (key) =>
+    until(() => harness.taken.some(({ text }) => text.includes(`(key ${key})`)), `an alert about ${key}`);
+  return { harness, fail, wait, alertAbout };
+}
+
+test("without retention, a group that returns sends an alert while another one continues", async (t) => {
+  const { harness, fail, wait, alertAbout } = await startWithoutRetention(t);
+  await fail("old", "bad credentials");
+  for (let index = 0; index < 23; index++) {
+    if (index > 20) await wait(20);
+    await fail(`web-${index}`, "no capacity");
+  }
+  await fail("important", "bad credentials");
+  await harness.after(0.1);
+  await fail("web-next", "no capacity");
+  await harness.after(15);
+  await alertAbout("important");
+});
+
+test("rare causes do not lengthen the interval between alerts", async (t) => {
+  const { harness, fail, wait, alertAbout } = await startWithoutRetention(t);
+  for (let index = 0; index < 6; index++) {
+    await wait(72);
+    await fail(`web-${index}`, "no capacity");
+  }
+  await harness.after(2);
+  await fail("important", "the image is missing");
+  await harness.after(10);
+  await alertAbout("important");
 });
 
 test("invalid marks are rejected", async (t) => {

@@ -52,7 +52,7 @@ const HITS_MAX = 2_000;
 const SEARCH_PERIODS_MS = [Infinity, HOUR, 5 * MINUTE];
 /** The number of failures beyond `LISTED_FAILURES_MAX` that are listed because each is the only one of its group. */
 const RARE_GROUPS_MAX = 20;
-/** The number of expired failures that an incident stores, apart from rare groups and the newest failure. */
+/** The number of expired failures that an incident stores, apart from the newest of each group. */
 const EXPIRED_MAX = 20;
 /** After this time without a failure, a group is announced again. It exceeds the longest time that a new cause waits for its alert. */
 const CAUSE_MS = 25 * HOUR;
@@ -82,7 +82,8 @@ export class UnreceivedFailureDetector {
     const tracked = engine.meters.expiredFailures.all().filter(({ at }) => at <= settledAt);
     const expired = [...stored.values(), ...tracked].map((each): Candidate => ({ ...each, isExpired: true }));
     const byId = new Map([...retained, ...expired].map((each) => [each.id, each]));
-    const candidates = [...byId.values()].toSorted((a, b) => b.at - a.at);
+    // An unstable order would store the incident in every check.
+    const candidates = [...byId.values()].toSorted((a, b) => b.at - a.at || (a.id < b.id ? 1 : -1));
     const isExpected = candidates.length === 0 ? undefined : await readExpectedFailures(engine);
     const covered = new Set<string>();
     const findings: Finding[] = [];
@@ -201,17 +202,13 @@ function storedExpiredFailures({ known }: InvocationScan): Map<string, FailureSu
 }
 
 /**
- * Selects the expired failures to store: the oldest ones, one of each further group, and the newest, which limits what an
- * acknowledgement covers. `expired` is ordered oldest first.
+ * Selects the expired failures to store: the oldest ones, and the newest of each recent group, which decides when that group
+ * counts as new, and what an acknowledgement covers. `expired` is ordered oldest first.
  */
 function selectExpired(expired: readonly FailureSummary[]): FailureSummary[] {
-  const selected: FailureSummary[] = [];
-  for (const failure of expired) {
-    const isNewGroup = !selected.some(({ group }) => group === failure.group);
-    if (selected.length < EXPIRED_MAX + (isNewGroup ? RARE_GROUPS_MAX : 0) || failure === expired.at(-1))
-      selected.push(failure);
-  }
-  return selected;
+  const groups = [...Map.groupBy(expired.toReversed(), ({ group }) => group).values()];
+  const newest = new Set(groups.slice(0, RARE_GROUPS_MAX).map(([first]) => first));
+  return expired.filter((failure, index) => index < EXPIRED_MAX || newest.has(failure));
 }
 
 /** `candidates` are ordered newest first. Returns undefined if none of them needs repair. */
