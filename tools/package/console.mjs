@@ -107,7 +107,8 @@ export async function bundlePage(
     .replace("<!-- without JavaScript -->", withoutScript)
     .replace("<style></style>", () => `<style>${styles}</style>`)
     .replace("<script></script>", () => `<script>${program}</script>`);
-  const compressed = gzipSync(page, { level: 9 });
+  // A lower `memLevel` makes shorter blocks, whose codes fit the font, the styles and the script separately.
+  const compressed = gzipSync(page, { level: 9, memLevel: 6 });
   return JSON.stringify({ policy: policyOf(program, styles), gzip: compressed.toString("base64") });
 }
 
