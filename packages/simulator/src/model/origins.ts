@@ -5,7 +5,7 @@
  * - A call with an idempotency key and a workflow run are their own origins.
  * - A scheduled occurrence, an event with an ID, and all batches of one handler each have one origin.
  * - Work is linked to its own origin, and has all links of whatever started it. Of the origins, the first and the last three remain.
- * - An object's handler that reads state is linked to that object. So is whoever receives a result of work with that link.
+ * - An object's handler that reads state is linked to that object. The link passes with its result to each waiting invocation.
  * - Work with more than ten links keeps only the first, and "*". That also passes with a result.
  *
  * Kafka records are not modeled.
