@@ -215,3 +215,30 @@ test("no error takes a payload to a log, an alert, a trace or a viewer", async (
   assert.match(log.join("\n"), /difference in parameter.*\(details hidden\)/);
   assert.ok((await search.admin(`GET /invocations?failureContains=${MARKER}`)).items.length > 0);
 });
+
+test("a viewer receives the stack trace of a failure that quotes no payload", async (t) => {
+  const search = await LeakSearch.start(t);
+  const bank = service("bank", {
+    decline: async () => {
+      throw new TerminalError("declined");
+    },
+    crash: async () => {
+      throw new Error("the bank is down");
+    },
+  });
+  const endpoint = await serve({ services: [bank], port: 0, log: () => {} });
+  t.after(() => endpoint.close());
+  await search.admin("POST /deployments", { url: endpoint.url });
+  const view = async (operation, body?) => (await search.request("viewer", operation, body)).json();
+  const send = async (name) => JSON.parse(await search.ingress(`/bank/${name}/send`, "null")).invocationId;
+  const [declined, crashed] = [await send("decline"), await send("crash")];
+  await search.untilFailed("decline", 1);
+  await until(() => search.server.engine.tables.invocations.get(crashed)?.status === "paused", "the pause");
+  await search.server.engine.checkpoint();
+
+  const { failure } = await view(`GET /invocations/${declined}`);
+  assert.match(failure.stacktrace, /payload-leaks/);
+  assert.match((await view(`GET /invocations/${crashed}`)).lastFailure.stacktrace, /payload-leaks/);
+  const events = await view("POST /query", { query: "SELECT * FROM sys_journal_events" });
+  assert.match(JSON.stringify(events), /error_stacktrace.*payload-leaks/);
+});

@@ -48,3 +48,9 @@ export function formatFailure(failure: Failure, { hidesPayloads }: SnapshotRows)
 export function eventMessage({ message, code }: CallHistoryEvent, { hidesPayloads }: SnapshotRows): string {
   return hidesPayloads ? redactMessage(message, code) : message;
 }
+
+/** Returns "" if part of the message is hidden, because the stack trace can repeat that part. */
+export function eventStackTrace(event: CallHistoryEvent, snapshot: SnapshotRows): string {
+  if (!snapshot.hidesPayloads) return event.stacktrace;
+  return eventMessage(event, snapshot) === event.message ? redactMessage(event.stacktrace) : "";
+}

@@ -7,7 +7,7 @@ import { journalEntryJson, journalEntryKind } from "../journal-entry-json.ts";
 import type { DecodedEntry, LazyJournal } from "../journal-reader.ts";
 import { toSqlTime, truncatedJson } from "../sqlite-cell.ts";
 import { column, defineView, sqlColumn, type SnapshotRows } from "../view.ts";
-import { restateDocErrorCode, eventHttpStatus, eventMessage } from "./failure-columns.ts";
+import { restateDocErrorCode, eventHttpStatus, eventMessage, eventStackTrace } from "./failure-columns.ts";
 import { partitionKeyColumnFromId } from "./partition-key.ts";
 
 type EntryRow = DecodedEntry & { readonly journal: LazyJournal; readonly index: number };
@@ -194,14 +194,15 @@ function eventJson(
 }
 
 function failureFields(event: CallHistoryEvent, snapshot: SnapshotRows, findCommand: FindCommand): Fields {
-  const { stacktrace, relatedCommandIndex, relatedCommandName } = event;
+  const { relatedCommandIndex, relatedCommandName } = event;
+  const stacktrace = eventStackTrace(event, snapshot);
   const code = restateDocErrorCode(event);
   const isRelated = relatedCommandIndex >= 0;
   const command = isRelated ? findCommand(relatedCommandIndex) : undefined;
   return {
     error_code: eventHttpStatus(event),
     error_message: eventMessage(event, snapshot),
-    ...(stacktrace === "" || snapshot.hidesPayloads ? {} : { error_stacktrace: stacktrace }),
+    ...(stacktrace === "" ? {} : { error_stacktrace: stacktrace }),
     ...(code === undefined ? {} : { restate_doc_error_code: code }),
     ...(isRelated ? { related_command_index: relatedCommandIndex } : {}),
     ...(isRelated && relatedCommandName !== "" ? { related_command_name: relatedCommandName } : {}),

@@ -76,14 +76,17 @@ function withRedactedErrors(value: unknown, field: string): unknown {
 }
 
 /**
- * A stack trace repeats the message. The hint of a failed attempt comes from the error catalog, but the hint of a terminal
- * failure, which has no `at`, comes from its metadata.
+ * A stack trace repeats the message in another form, so it is omitted if part of the message is hidden. The hint of a failed
+ * attempt comes from the error catalog. That of a terminal failure, which has no `at`, comes from its metadata, and can quote a
+ * payload in any form.
  */
-function redactFailure({ metadata: _data, stacktrace: _stack, hint, ...failure }: FailureInfo): FailureInfo {
+function redactFailure({ metadata: _data, stacktrace, hint, ...failure }: FailureInfo): FailureInfo {
   const code = failure.code === JOURNAL_MISMATCH_CODE ? "journal-mismatch" : failure.errorCode;
+  const message = redactMessage(failure.message, code);
   return {
     ...failure,
-    message: redactMessage(failure.message, code),
+    message,
     ...(hint === undefined || failure.at === undefined ? {} : { hint }),
+    ...(stacktrace !== undefined && message === failure.message && { stacktrace: redactMessage(stacktrace) }),
   };
 }
