@@ -95,13 +95,13 @@ for (const partitions of [1, 2])
       assert.equal((await json("invocations", "compare", "deploy/restarted")).first, id);
     });
 
-    await t.test("a run in another scope is never reported instead", async () => {
+    await t.test("a scope selects its run, and the run without a scope takes precedence", async () => {
       await finish("scoped", "fail", "--scope", "acme");
       assert.equal((await attach("deploy/scoped")).code, 1);
       await finish("scoped", "live", "--scope", "zenith");
       const { code, stderr } = await attach("deploy/scoped");
-      assert.equal(code, 2);
-      assert.match(stderr, /several scopes[^]*--scope/);
+      assert.equal(code, 0);
+      assert.match(stderr, /"zenith"[^]*several scopes[^]*--scope/);
       assert.equal((await attach("deploy/scoped", "--scope", "acme")).code, 1);
       assert.equal((await attach("deploy/scoped", "--scope", "other")).code, 3);
       assert.equal((await attach("deploy/scoped/run", "--scope", "acme")).code, 1);
@@ -115,7 +115,7 @@ for (const partitions of [1, 2])
       assert.equal((await attach("deploy/web/status")).code, 1);
       await poll("web");
       const { code, stderr } = await attach("deploy/web/status");
-      assert.equal(code, 2);
+      assert.equal(code, 0);
       assert.match(stderr, /deploy\/web\/status\/run/);
       assert.equal((await attach("deploy/web/status/run")).code, 1);
     });

@@ -2,7 +2,7 @@
 import type { Client } from "@holdfast/client";
 import { escapeLine, type InvocationFilter, type InvocationSummary } from "@holdfast/protocol";
 
-import { CliError, usageError } from "../cli-error.ts";
+import { CliError } from "../cli-error.ts";
 import { stringFlag } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { CliOutput } from "../output/output.ts";
@@ -42,11 +42,12 @@ export async function resolveInvocationArgument(provided: string, lookup: Lookup
   }
   // The address ends with the name of a handler, but so can a key.
   const calls = await newestTwo(filter, lookup);
-  if (run === undefined) return useNewest(provided, calls, lookup);
-  if (calls.every((id) => id === run)) return run;
-  throw usageError(`"${provided}" names both a workflow's key and calls of the handler "${filter.handler}"`, {
-    hint: `Use ${provided}/${handler} for the run, or ${calls[0]} for the newest call.`,
-  });
+  if (run !== undefined && calls.every((id) => id === run)) return run;
+  if (run !== undefined)
+    lookup.out.note(
+      escapeLine(`"${key}" is also a workflow's key. To select its run, use ${provided}/${handler}.`),
+    );
+  return useNewest(provided, calls, lookup);
 }
 
 async function newestTwo(filter: InvocationFilter, { client, scope }: Lookup): Promise<readonly string[]> {
@@ -80,15 +81,12 @@ async function findWorkflowRun(workflow: WorkflowKey, lookup: Lookup): Promise<s
   }
   const [first, second] = byScope.values();
   if (first === undefined) return undefined;
-  if (second !== undefined && !byScope.has(preferredScope)) {
-    throw usageError(
-      `${workflow.service}/${workflow.key} has runs in several scopes, such as "${first.scope ?? ""}" and "${second.scope ?? ""}"`,
-      { hint: "Select one with --scope, or specify its ID." },
-    );
-  }
   let run = byScope.get(preferredScope) ?? first;
-  if (run.scope !== preferredScope && run.scope !== undefined)
-    out.note(escapeLine(`Using ${run.id}, the run in the scope "${run.scope}".`));
+  if (run.scope !== preferredScope && run.scope !== undefined) {
+    const others =
+      second === undefined ? "" : " The key has runs in several scopes. Select one with --scope.";
+    out.note(escapeLine(`Using ${run.id}, the run in the scope "${run.scope}".${others}`));
+  }
   // A restart can have the same creation time as its original, and then be listed after it.
   while (run.restartedAs !== undefined) run = await client.admin.invocations.get(run.restartedAs);
   return run.id;
