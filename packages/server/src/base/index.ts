@@ -130,7 +130,9 @@ export {
 } from "./metrics/failed-undos.ts";
 export {
   describeFailure,
+  failureRecordKey,
   type FailureSummary,
+  mostRedundantFailure,
   summarizeUnreceivedFailure,
 } from "./metrics/failure-summary.ts";
 export {

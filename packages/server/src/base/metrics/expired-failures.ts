@@ -1,15 +1,15 @@
 /**
  * Collects the unreceived failures that still need repair when their journals are removed, because no search can find them
- * afterward. It also observes recovery, because the process may have died before it stored their incident.
+ * afterward. It also observes recovery, because the process may have died before it stored their incident. Each failure is a
+ * separate entry, because a receipt can still delete it.
  */
 
 import { findSuccessorRestartId, needsAttention, type Tables } from "@holdfast/engine";
 
-import { type FailureSummary, summarizeUnreceivedFailure } from "./failure-summary.ts";
+import { type FailureSummary, mostRedundantFailure, summarizeUnreceivedFailure } from "./failure-summary.ts";
 
-/** Limits for each handler. The second one applies to the first failure of a group. */
-const FAILURES_MAX = 200;
-const FAILURES_WITH_NEW_GROUPS_MAX = 300;
+/** The limit for each handler. No check empties the tracker of a follower. */
+const FAILURES_MAX = 300;
 
 export class ExpiredFailureTracker {
   readonly #byHandler = new Map<string, Map<string, FailureSummary>>();
@@ -30,24 +30,17 @@ export class ExpiredFailureTracker {
     const failures = this.#byHandler.get(name) ?? new Map<string, FailureSummary>();
     const failure = summarizeUnreceivedFailure(tables, row);
     if (failure === undefined) return;
-    // No check empties the tracker of a follower, which needs the newest failures if it takes over.
-    if (failures.size >= FAILURES_MAX) {
-      const all = [...failures.values()];
-      const isFull = failures.size >= FAILURES_WITH_NEW_GROUPS_MAX;
-      failures.delete(
-        (all.find(({ group }) => group === failure.group) ?? (isFull ? all[0] : undefined))?.id ?? "",
-      );
-    }
     if (tables.invocationSettings(row).manifest?.verifies === true) this.#ofWebhooks.add(failure);
     this.#byHandler.set(name, failures.set(id, failure));
+    if (failures.size > FAILURES_MAX) this.delete(mostRedundantFailure([...failures.values()]));
   }
 
   recordReceipt(id: string): void {
-    const failure = this.get(id);
+    const failure = this.#get(id);
     if (failure !== undefined && !this.#ofWebhooks.has(failure)) this.delete(failure);
   }
 
-  get(id: string): FailureSummary | undefined {
+  #get(id: string): FailureSummary | undefined {
     for (const failures of this.#byHandler.values()) if (failures.has(id)) return failures.get(id);
     return undefined;
   }

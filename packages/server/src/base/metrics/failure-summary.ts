@@ -70,6 +70,22 @@ export function describeFailure(
   };
 }
 
+/** Failures with the same key are interchangeable: a mark matches all of them or none, and the newest can announce their cause. */
+export function failureRecordKey({ group, kind, isRestart }: FailureSummary): string {
+  return `${group} ${isRestart} ${kind.service}/${kind.handler} ${kind.step ?? ""}`;
+}
+
+/**
+ * Returns the failure to drop from a full list, which is ordered oldest first. A group loses its last failure only if no group has
+ * two, so frequent failures never displace a rare one.
+ */
+export function mostRedundantFailure<Item extends FailureSummary>(failures: readonly Item[]): Item {
+  const largest = (items: readonly Item[], key: (item: Item) => string): Item[] =>
+    [...Map.groupBy(items, key).values()].reduce((a, b) => (b.length > a.length ? b : a));
+  const sameGroup = largest(failures, ({ group }) => group);
+  return largest(sameGroup, failureRecordKey)[0] as Item;
+}
+
 function codeOf(row: Readonly<Invocation>, { code: status, metadata }: Failure): string {
   const own = metadata?.findLast(([name]) => name === "holdfast.code")?.[1];
   return own ?? (status === CANCELLED_STATUS && hasTimedOut(row) ? "timed-out" : String(status));

@@ -3,14 +3,14 @@
 import { isInputRejection, needsAttention, repairExclusions, type Tables } from "@holdfast/engine";
 import { countNoun, type IncidentAction } from "@holdfast/protocol";
 
-import { describeFailure, type FailureSummary } from "../../base/index.ts";
+import { describeFailure } from "../../base/index.ts";
+import { type ExpiredFailureRecord, type FailedKey, KEYS_SHOWN } from "./expired-failure-records.ts";
 import { formatHandler, consoleHref, type Finding, type HandlerName } from "./finding.ts";
 import { affectedTags, tenantPhrase, type IncidentCall, type ScannedCall } from "./invocation-scan.ts";
 import { inspectCallLink, callListLink, suggestPage, toCliArguments } from "./suggested-actions.ts";
 
 /** The number of failures of a handler that a finding lists. */
 export const LISTED_FAILURES_MAX = 100;
-const KEYS_SHOWN = 5;
 
 export type ListedFailure = Pick<ScannedCall, "id" | "tags"> & {
   readonly at: number;
@@ -21,8 +21,8 @@ export type ListedFailure = Pick<ScannedCall, "id" | "tags"> & {
   /** True if the schema rejected the input, so that the handler never ran. */
   readonly isInputRejected: boolean;
   readonly isEvent: boolean;
-  /** "by-id": a bulk restart skips the failure, because a handler may have used a fallback. "expired": its journal is gone. */
-  readonly restart: "bulk" | "by-id" | "expired";
+  /** "by-id": a bulk restart skips the failure, because a handler may have used a fallback. */
+  readonly restart: "bulk" | "by-id";
 };
 
 /** Returns undefined if the invocation does not need an operator. */
@@ -45,17 +45,16 @@ export function toListedFailure(tables: Tables, row: IncidentCall): ListedFailur
   };
 }
 
-export function toExpiredFailure({ id, at, key, message }: FailureSummary): ListedFailure {
-  const flags = { isOutdated: false, isInputRejected: false, isEvent: false };
-  return { id, at, key, message, tags: undefined, ...flags, restart: "expired" };
-}
-
 /** Returns a phrase such as " (keys web-2, web-1)", or "". `failed` is ordered oldest first. */
-export function keysPhrase(failed: readonly ListedFailure[]): string {
+export function keysPhrase(failed: readonly FailedKey[]): string {
   const keys = [...new Set(failed.map(({ key }) => key).toReversed())].filter(Boolean);
   if (keys.length === 0) return "";
   const rest = keys.length > KEYS_SHOWN ? " and others" : "";
   return ` (${keys.length === 1 ? "key" : "keys"} ${keys.slice(0, KEYS_SHOWN).join(", ")}${rest})`;
+}
+
+function byTime(a: FailedKey, b: FailedKey): number {
+  return a.at - b.at;
 }
 
 /** Selects by filter, because a restart by ID would also run work that has since been cancelled or replaced. */
@@ -79,46 +78,52 @@ function suggestSkippedRestartPreview({ id }: ListedFailure): IncidentAction {
   };
 }
 
-/** `failed` is ordered oldest first, and is not empty. `unread` has the completion times of further failures. */
+/** `failed` and `expired` are ordered oldest first, and are not both empty. `unread` has the completion times of further failures. */
 export function failedFinding(
   handler: HandlerName,
   failed: readonly ListedFailure[],
   unread: readonly number[],
   isPart: boolean,
+  expired: readonly ExpiredFailureRecord[] = [],
 ): Omit<Finding, "identity" | "severity"> {
-  const times = [...failed.map(({ at }) => at), ...unread];
-  const calls = times.length;
+  const times = [
+    ...failed.map(({ at }) => at),
+    ...unread,
+    ...expired.flatMap(({ firstAt, at }) => [firstAt, at]),
+  ];
+  const expiredCalls = expired.reduce((sum, { count }) => sum + count, 0);
+  const calls = failed.length + unread.length + expiredCalls;
+  const expiredKeys = expired.flatMap(({ keys }) => keys).toSorted(byTime);
   const list = { ...handler, result: "failure" };
   const tags = affectedTags(failed, list);
   const outdated = failed.filter(({ isOutdated }) => isOutdated);
   const rejected = failed.filter(({ isInputRejected }) => isInputRejected);
-  const { bulk = [], "by-id": skipped = [], expired = [] } = Object.groupBy(failed, ({ restart }) => restart);
-  const retained = failed.filter(({ restart }) => restart !== "expired");
+  const { bulk = [], "by-id": skipped = [] } = Object.groupBy(failed, ({ restart }) => restart);
   const example = outdated.at(-1) ?? rejected.at(-1);
-  const { message } = example ?? (failed.at(-1) as ListedFailure);
-  const id = (example ?? retained.at(-1))?.id;
+  const { message } = example ?? ([...expired, ...failed].toSorted(byTime).at(-1) as ListedFailure);
+  const id = (example ?? failed.at(-1))?.id;
   const outlook = [
-    retained.length > 0 &&
+    failed.length > 0 &&
       "Failed calls are not retried, and can be restarted only while their journals are retained",
     outdated.length > 0 &&
       `${countNoun(outdated.length, "restart")} did not run because state had changed. If the kept results do not depend on that state, restart with --from failed --reread-state`,
     skipped.length > 0 &&
       `A bulk restart skips ${countNoun(skipped.length, "call")}, because a handler stopped waiting or caught the failure, and may have used a fallback. Restart such a call by ID, or acknowledge this incident`,
     expired.length > 0 &&
-      `${countNoun(expired.length, "call")}${keysPhrase(expired)} can no longer be restarted, because the journal was removed. Repair the work manually, and then acknowledge this incident`,
+      `${countNoun(expiredCalls, "call")}${keysPhrase(expiredKeys)} can no longer be restarted, because the journal was removed. Repair the work manually, and then acknowledge this incident`,
   ];
-  const keys = retained.filter(({ key }) => key !== "").map((each) => [each.id, each.key] as const);
+  const keys = failed.filter(({ key }) => key !== "").map((each) => [each.id, each.key] as const);
   return {
     kind: "failed",
     requiresAcknowledgement: true,
     ...handler,
     since: Math.min(...times),
     title: `${formatHandler(handler)} has permanent failures that have not been repaired`,
-    impact: `${isPart ? "At least " : ""}${countNoun(calls, "call")}${tenantPhrase(tags, unread.length > 0)} failed permanently${keysPhrase(failed)}`,
+    impact: `${isPart ? "At least " : ""}${countNoun(calls, "call")}${tenantPhrase(tags, unread.length > 0)} failed permanently${keysPhrase([...expiredKeys, ...failed].toSorted(byTime))}`,
     cause: message,
     outlook: outlook.filter(Boolean).join(". "),
     calls,
-    invocations: retained.map((each) => each.id),
+    invocations: failed.map((each) => each.id),
     ...(keys.length > 0 && { invocationKeys: Object.fromEntries(keys) }),
     tags,
     page:
@@ -131,6 +136,6 @@ export function failedFinding(
         : [inspectCallLink(calls === 1 ? "Inspect the call" : "Inspect a recent call", id)]),
       ...(calls === 1 || id === undefined ? [] : [callListLink("List all failures of the handler", list)]),
     ],
-    state: { newestFailureAt: Math.max(...times) },
+    state: { newestFailureAt: Math.max(...times), ...(expired.length > 0 && { expired }) },
   };
 }

@@ -10,7 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import { FINE_TIER_STEP_MS } from "../../admin/index.ts";
-import type { FailureSummary } from "../../base/index.ts";
+import type { ExpiredFailureRecord } from "./expired-failure-records.ts";
 
 /**
  * The maximum length of user-supplied text in an incident's sentences. The length is limited because incidents are stored
@@ -37,8 +37,8 @@ export type IncidentDetectorState = {
   readonly missed?: readonly MissedRuns[];
   /** The completion time of the newest failure that the finding includes. */
   readonly newestFailureAt?: number;
-  /** The listed failures whose journals have been removed. Stored since the tenth edition. */
-  readonly expired?: readonly FailureSummary[];
+  /** The failures whose journals have been removed. Stored since the tenth edition. */
+  readonly expired?: readonly ExpiredFailureRecord[];
   /** True if the finding is only about completed invocations. */
   readonly isFinal?: true;
   /** With several partitions, the number of calls in the title, and the time of the first pause if all of them are paused. */

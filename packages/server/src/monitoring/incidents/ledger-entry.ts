@@ -10,7 +10,8 @@ import {
 } from "@holdfast/protocol";
 
 import { FINE_TIER_STEP_MS, type TimelineEvent } from "../../admin/index.ts";
-import { shape, DocumentCodec, type FailureSummary } from "../../base/index.ts";
+import { shape, DocumentCodec } from "../../base/index.ts";
+import type { ExpiredFailureRecord, FailedKey } from "./expired-failure-records.ts";
 import type { IncidentDetectorState, Finding, MissedRuns } from "./finding.ts";
 
 export const INCIDENT_KEY_PREFIX = "incidents/";
@@ -79,7 +80,7 @@ const state = object<IncidentDetectorState>({
   newestFailureAt: optional(number),
   expired: optional(
     array(
-      object<FailureSummary>({
+      object<ExpiredFailureRecord>({
         id: string,
         at: number,
         key: string,
@@ -87,6 +88,9 @@ const state = object<IncidentDetectorState>({
         group: string,
         kind: object<FailureKind>({ service: string, handler: string, step: text, code: string }),
         isRestart: boolean,
+        firstAt: number,
+        count: number,
+        keys: array(object<FailedKey>({ at: number, key: string })),
       }),
     ),
   ),

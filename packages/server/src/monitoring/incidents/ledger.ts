@@ -509,7 +509,7 @@ function lastResolvedFirst(a: StoredIncident, b: StoredIncident): number {
   return (b.healedAt ?? 0) - (a.healedAt ?? 0);
 }
 
-/** Returns the IDs of the invocations that a finding lists, including the expired ones. */
+/** Returns the IDs of the invocations that a finding lists, including the newest of each record of expired failures. */
 export function listedIds({ invocations = [], state }: Pick<Finding, "invocations" | "state">): string[] {
   return [...invocations, ...(state?.expired ?? []).map(({ id }) => id)];
 }

@@ -14,7 +14,7 @@ import { failingIncidentKey, formatHandler, type Finding } from "./finding.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
 import type { IncidentLedger } from "./ledger.ts";
 import { type ReusedSearch, reuseOrSearch } from "./reused-search.ts";
-import { UnreceivedFailureDetector } from "./unreceived-failures.ts";
+import { UnreceivedFailureDetector, type UnreceivedFailures } from "./unreceived-failures.ts";
 
 /** Half of the ledger's room for notes. */
 const FINDINGS_MAX = 50;
@@ -53,22 +53,21 @@ export class UnhandledFailureDetector {
       searches.set(identity, search);
       const seenUntil = ledger.acknowledgedFinding(identity)?.state?.newestFailureAt ?? 0;
       const hits = search.hits.filter(
-        (hit) => (hit.columns.completedAt ?? 0) > seenUntil && unreceived?.covers(hit) !== true,
+        (hit) => (hit.columns.completedAt ?? 0) > seenUntil && unreceived?.covered.has(hit.id) !== true,
       );
       const failed: ListedFailure[] = [];
       const size = Math.max(1, Math.min(limit, LISTED_FAILURES_MAX));
       let read = 0;
       // The store cannot tell which failures were overtaken, so those must not hide the older ones.
       for (; read < hits.length && failed.length < size; read += size)
-        failed.unshift(...(await readFailures(scan, hits.slice(read, read + size))));
+        failed.unshift(...(await readFailures(scan, hits.slice(read, read + size), unreceived)));
       if (failed.length === 0) continue;
       const unread = hits.slice(read).map(({ columns }) => columns.completedAt ?? 0);
       // A handler without its own meter has no failure rate, so it never gets a `failing` incident for permanent failures.
       const isSurge = meters.of(handler).handler === OVERFLOW_LABEL && hasBurst(hits);
       // A rejected event must send an alert even without first-failure alerts, because no handler has seen the event.
       const losesEvents =
-        (unreceived === undefined || !scan.engine.tables.hasBehavior("failureReceipts")) &&
-        failed.some(({ isInputRejected, isEvent }) => isInputRejected && isEvent);
+        unreceived === undefined && failed.some(({ isInputRejected, isEvent }) => isInputRejected && isEvent);
       findings.push({
         ...failedFinding(handler, failed, unread, search.hits.length === HITS_MAX),
         identity,
@@ -91,11 +90,15 @@ function hasBurst(hits: readonly CallSearchHit[]): boolean {
 }
 
 /** Returns the hits that are still unhandled failures, oldest first. */
-async function readFailures(scan: InvocationScan, hits: readonly CallSearchHit[]): Promise<ListedFailure[]> {
+async function readFailures(
+  scan: InvocationScan,
+  hits: readonly CallSearchHit[],
+  unreceived: UnreceivedFailures | undefined,
+): Promise<ListedFailure[]> {
   const failed: ListedFailure[] = [];
   for await (const row of scan.rowsOf(hits.map((hit) => hit.id))) {
     const failure = toListedFailure(scan.engine.tables, row);
-    if (failure !== undefined) failed.push(failure);
+    if (failure !== undefined && unreceived?.isUndecided(row) !== true) failed.push(failure);
   }
   return failed.sort((a, b) => a.at - b.at);
 }

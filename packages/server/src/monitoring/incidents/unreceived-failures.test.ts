@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { DAY, HOUR } from "@holdfast/protocol";
+import { DAY, HoldfastError, HOUR } from "@holdfast/protocol";
 import { handler, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -9,6 +9,7 @@ import { runCallAction } from "../../admin/operations/actions/invocation-actions
 import { HttpServer } from "../../base/http/http-server.ts";
 import { createIngress } from "../../ingress/ingress.ts";
 import { listenOptions, settings } from "../../ingress/testing/ingress-harness.ts";
+import { IncidentLedger } from "./ledger.ts";
 import { serveAdmin } from "./testing/harness-admin.ts";
 import { postToIngress } from "./testing/harness-ingress.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
@@ -132,6 +133,14 @@ test("a call whose client has disconnected sends an alert", async (t) => {
   await assert.rejects(response);
   await until(() => served.destroyed, "the server to notice the disconnection");
   assert.deepEqual(await failed(2), ["ticket slowly 1"]);
+});
+
+test("a failure whose receipt can still arrive is not listed in a note", async (t) => {
+  const { harness, deploy, send, failed } = await start(t);
+  await assert.rejects(harness.past.client.handle(await send(deploy, "web-1")).attach());
+  await harness.past.engine.checkpoint();
+  assert.deepEqual((await harness.watch.report()).open, []);
+  assert.deepEqual(await failed(), ["ticket run 1"]);
 });
 
 test("with first-failure alerts off, a failure is a note", async (t) => {
@@ -324,7 +333,7 @@ for (const retention of [
     assert.match(harness.taken[1].text, /Closed: /);
   });
 
-test("without retention, a received or expected failure sends no alert, and a burst stores a bounded list", async (t) => {
+test("without retention, a received or expected failure sends no alert, and a burst is counted", async (t) => {
   const charge = (ctx, status) =>
     ctx.run("pay", () => Promise.reject(new TerminalError("no", { status: status ?? 400 })));
   const billing = service("billing", { journalRetention: "0s" }, { charge });
@@ -336,7 +345,7 @@ test("without retention, a received or expected failure sends no alert, and a bu
   assert.equal(await postToIngress(harness, "/billing/charge", {}), 400);
   assert.deepEqual(await failed(), []);
   await Promise.all(Array.from({ length: 30 }, () => send(billing.charge, 401)));
-  assert.match((await harness.after(1)).failed[0].impact, /^At least 21 calls/);
+  assert.match((await harness.after(1)).failed[0].impact, /^At least 30 calls/);
 });
 
 test("the alert for a failure that a bulk restart skips suggests a restart by ID", async (t) => {
@@ -438,7 +447,7 @@ async function startWithoutRetention(t) {
   };
   const alertAbout = (key) =>
     until(() => harness.taken.some(({ text }) => text.includes(`(key ${key})`)), `an alert about ${key}`);
-  return { harness, fail, wait, alertAbout };
+  return { harness, deploy, fail, wait, alertAbout };
 }
 
 test("without retention, a group that returns sends an alert while another one continues", async (t) => {
@@ -453,6 +462,24 @@ test("without retention, a group that returns sends an alert while another one c
   await fail("web-next", "no capacity");
   await harness.after(15);
   await alertAbout("important");
+});
+
+test("expired failures are counted once, although checks fail and the server restarts", async (t) => {
+  const { harness, deploy, fail } = await startWithoutRetention(t);
+  const impact = async () => (await harness.after(1)).failed.map((each) => each.impact);
+  await fail("web-1", "no capacity");
+  await harness.after(1);
+  await fail("web-2", "no capacity");
+  const update = t.mock.method(IncidentLedger.prototype, "update", () => {
+    throw new HoldfastError("shutting-down");
+  });
+  await assert.rejects(harness.after(1), { code: "shutting-down" });
+  update.mock.restore();
+  assert.deepEqual(await impact(), ["At least 2 calls failed permanently (keys web-2, web-1)"]);
+  await fail("web-3", "no capacity");
+  await harness.release("first", [deploy]);
+  assert.deepEqual(await impact(), ["At least 3 calls failed permanently (keys web-3, web-2, web-1)"]);
+  assert.deepEqual(await harness.sent(1), ["began failed ticket"]);
 });
 
 test("rare causes do not lengthen the interval between alerts", async (t) => {
