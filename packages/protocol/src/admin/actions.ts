@@ -31,7 +31,10 @@ export type InvocationActionResponse = {
 export type RestartChoices = Pick<
   InvocationActionRequest<"restart">,
   "keep" | "rerun" | "repeatSteps" | "undone" | "others" | "rereadState"
->;
+> & {
+  /** Set by a repair, which asks wherever a restart only warns. A request to the admin API cannot set it. */
+  readonly isRepair?: boolean;
+};
 
 /** A step for which the journal does not show what is safe. `restart-unsafe` lists the first 100 in `details.questions`. */
 export type RestartQuestion = {

@@ -55,6 +55,8 @@ export type ActionRequest = {
   readonly action: InvocationAction;
   /** If true, restarts from the failed step even if the invocation was restarted before. */
   readonly repeat?: boolean;
+  /** For a restart, true if it is part of a repair. */
+  readonly isRepair?: boolean;
   /** For a move, the verdicts from `addMoveVerdicts`. Never stored. */
   readonly verdicts?: ReplayVerdicts;
   /** For a large step result, the JSON that replaces `value`. Never stored. */

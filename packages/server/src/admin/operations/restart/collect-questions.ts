@@ -27,7 +27,10 @@ export function* planWithAllQuestions<Plan>(
     given.others !== undefined || stepsNamedInRestart(given).some((name) => !unused.has(name));
   if (unused.size === 0 || !hasAppliedChoice) return attempt;
   // The answer to a question that another choice has made irrelevant is not a misspelled name.
-  const { choices: unanswered } = yield* planWith({ rereadState: given.rereadState === true });
+  const { choices: unanswered } = yield* planWith({
+    rereadState: given.rereadState === true,
+    isRepair: given.isRepair === true,
+  });
   for (const { name, selector = name, questions } of unanswered.table.build().rows)
     if (questions.length > 0) for (const each of [name, selector]) unused.delete(each);
   return attempt;

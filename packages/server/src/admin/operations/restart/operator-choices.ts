@@ -29,6 +29,10 @@ export type RestartQuestionCommand = Pick<RestartQuestion, "invocationId" | "com
   readonly row?: RestartRow;
 };
 
+export type RestartDoubt = Pick<RestartQuestion, "kind" | "reason" | "answers"> & {
+  readonly assumed: Answer;
+};
+
 /** What planning has found, in a form that another partition can receive. */
 export type RestartReview = {
   readonly table: RestartTable;
@@ -118,6 +122,18 @@ export class RestartAnswers {
     this.#addOpen({ ...command, kind, reason: truncateForList(reason), answers });
     const assumesRerun = kind === this.#assumedRerun && answers.includes("rerun");
     return assumesRerun || !answers.includes("keep") ? "rerun" : "keep";
+  }
+
+  /**
+   * A repair asks this question. A restart only warns, and continues with `assumed`, unless the operator has named the subject.
+   * `others` never answers it.
+   */
+  doubt(subject: RestartQuestionCommand, { kind, reason, answers, assumed }: RestartDoubt): Answer {
+    const named = this.named(subject);
+    if (this.given.isRepair === true || (named !== undefined && answers.includes(named)))
+      return this.ask(subject, kind, reason, answers);
+    this.table.addWarning(truncateForList(reason));
+    return assumed;
   }
 
   addToTable(subject: RestartQuestionCommand, question: RestartRowQuestion): void {
@@ -210,11 +226,12 @@ export function filterRestartChoices(
 
 /** Returns the answers that apply to callees. Command numbers refer only to the restarted invocation. */
 export function restartChoicesForCallees(choices: RestartChoices): RestartChoices {
-  const { others, rereadState } = choices;
+  const { others, rereadState, isRepair } = choices;
   return {
     ...filterRestartChoices(choices, (name) => typeof name === "string"),
     ...(others && { others }),
     ...(rereadState && { rereadState }),
+    ...(isRepair && { isRepair }),
   };
 }
 
