@@ -219,15 +219,10 @@ export { estimateQueueWait, type QueueWaitEstimate } from "./rules/limits/queue-
 export { isUnackedRemoteCall } from "./rules/partitions/remote-tasks.ts";
 export { diffStateKeys, digestStateKeys, digestStateValue } from "./rules/restarts/state-validation.ts";
 export { canNewCallReplaceFailure } from "./rules/restarts/failure-retention.ts";
+export { currentRestartOrSelf, findSuccessorRestartId, firstOfRestarts, isAbortedRestart, latestRestartId, newestContinuation, newestSuccessor, restartOriginal } from "./rules/restarts/restart-chain.ts";
 export {
   restartCallIdentity,
-  findSuccessorRestartId,
-  currentRestartOrSelf,
   inheritedStepKeys,
-  isAbortedRestart,
-  firstOfRestarts,
-  latestRestartId,
-  newestContinuation,
   restartSpecificIds,
   stableCallFingerprint,
   structCallFingerprint,

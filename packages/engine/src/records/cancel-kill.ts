@@ -9,7 +9,7 @@ import { neverReachedHandler } from "../rules/dispatch/undelivered-attempts.ts";
 import { endCalleeWait } from "../rules/journal/journal.ts";
 import { cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
 import { killCallTree } from "../rules/lifecycle/kill-tree.ts";
-import { newestContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { newestContinuation } from "../rules/restarts/restart-chain.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Cancels an invocation, or the restart that continues it. If the cancel comes from a handler, `by` is the id of the cancelling invocation. */

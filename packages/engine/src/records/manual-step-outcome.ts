@@ -9,7 +9,7 @@ import type { OperatorRecords } from "../log-record.ts";
 import type { Invocation, OperatorStepOutcome } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectNoSuchCall, rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
-import { isAbortedRestart, findSuccessorRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { findSuccessorRestartId, isAbortedRestart } from "../rules/restarts/restart-chain.ts";
 import type { Tables } from "../tables/tables.ts";
 
 type OutcomeRecord = OperatorRecords["record-outcome"];

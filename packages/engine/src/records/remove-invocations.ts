@@ -8,7 +8,7 @@ import { rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
 import { recordTimePlus } from "../rules/core/timers.ts";
 import { removeCompletedInvocation } from "../rules/lifecycle/completion.ts";
 import { holdsIdempotencyKey } from "../rules/restarts/failure-retention.ts";
-import { inFlightContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { inFlightContinuation } from "../rules/restarts/restart-chain.ts";
 import { withFailureReceived } from "../rules/restarts/unhandled-failures.ts";
 import { FORWARDING_CALL_RETENTION_MS } from "../settings.ts";
 import type { Tables } from "../tables/tables.ts";

@@ -7,7 +7,7 @@ import { decodeMessage, MessageType, type SignalNotification } from "@holdfast/p
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { isCancelSignal } from "../rules/journal/cancel-signal.ts";
-import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-chain.ts";
 import { sendSignal } from "./signal.ts";
 
 export function isUserSignal(entry: JournalEntry): boolean {

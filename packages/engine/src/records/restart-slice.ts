@@ -23,7 +23,7 @@ import { restartBlocker } from "../rules/dispatch/held-restarts.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { completeCommand, addToJournal, forceAddEntry } from "../rules/journal/journal.ts";
 import { overtakingStop } from "../rules/lifecycle/repair-need.ts";
-import { latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { latestRestartId } from "../rules/restarts/restart-chain.ts";
 import { toObjectRowKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
 import { joinCrossPartitionCallee } from "./attempt-messages/cross-partition-call.ts";

@@ -34,7 +34,7 @@ import { watchCancelEvents } from "../rules/lifecycle/cancel-on-event.ts";
 import { continueOriginal } from "../rules/lifecycle/continuations.ts";
 import { newInvocation } from "../rules/lifecycle/new-invocation.ts";
 import { recordDiscard } from "../rules/lifecycle/record-ending.ts";
-import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-chain.ts";
 import { unmarkOutdatedRestart } from "../rules/restarts/unhandled-failures.ts";
 import { retainListForJournal } from "../rules/streams/state-lists.ts";
 import type { Tables } from "../tables/tables.ts";

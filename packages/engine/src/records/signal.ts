@@ -7,7 +7,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNoSuchCall, rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { journalLimits, mayJournalBeFull } from "../rules/journal/journal-limits.ts";
 import { appendNotification, markSignalInRow } from "../rules/journal/journal.ts";
-import { currentRestartOrSelf, inFlightContinuation } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { currentRestartOrSelf, inFlightContinuation } from "../rules/restarts/restart-chain.ts";
 import { cancelInvocation } from "./cancel-kill.ts";
 
 export type SignalAddress = {

@@ -11,7 +11,7 @@ import type { RemoteSignal } from "../../partition-rows.ts";
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
 import { sdkCancelsCallees } from "../../rules/deployments/restate-compatibility.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
-import { inFlightContinuation } from "../../rules/restarts/restart-keys-and-lineage.ts";
+import { inFlightContinuation } from "../../rules/restarts/restart-chain.ts";
 import { sendSignal } from "../signal.ts";
 import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 

@@ -29,7 +29,7 @@ import { sendResultToWaiters } from "../journal/result-delivery.ts";
 import { deleteWorkflowState } from "../journal/unclaimed-promises.ts";
 import { isUnackedRemoteCall, removeInvocationAliases } from "../partitions/remote-tasks.ts";
 import { journalRetention, extendInheritedKey, holdsIdempotencyKey } from "../restarts/failure-retention.ts";
-import { isAbortedRestart } from "../restarts/restart-keys-and-lineage.ts";
+import { isAbortedRestart } from "../restarts/restart-chain.ts";
 import {
   markUnhandledFailure,
   markAttachedSend,

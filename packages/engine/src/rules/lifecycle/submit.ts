@@ -11,7 +11,7 @@ import { latestWorkflowRun } from "../journal/durable-promises.ts";
 import { hasWorkflowStarted } from "../journal/unclaimed-promises.ts";
 import { resolveQueueOptions } from "../limits/limit-rules.ts";
 import { canNewCallReplaceFailure } from "../restarts/failure-retention.ts";
-import { latestRestartId, newestContinuation } from "../restarts/restart-keys-and-lineage.ts";
+import { latestRestartId, newestContinuation } from "../restarts/restart-chain.ts";
 import { startOrScheduleCall } from "./admission.ts";
 import { applyCancelEvents, watchCancelEvents } from "./cancel-on-event.ts";
 import { cancelCallTree, taskCancelReason } from "./cancel-tree.ts";

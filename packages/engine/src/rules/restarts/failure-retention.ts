@@ -10,7 +10,7 @@ import { FAILURE_RETENTION_MS } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras } from "../core/apply-context.ts";
 import { invocationCancelReason, hasFailedPermanently } from "../core/endings.ts";
-import { inFlightContinuation, latestRestartId } from "./restart-keys-and-lineage.ts";
+import { inFlightContinuation, latestRestartId } from "./restart-chain.ts";
 
 /** Returns how long the journal of an invocation that has just completed is kept, if its row is kept that long. */
 export function journalRetention(

@@ -11,7 +11,7 @@ import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { hasFailedPermanently, listsFailedUndos } from "../core/endings.ts";
-import { latestRestartId, firstOfRestarts, originalOfRestart } from "./restart-keys-and-lineage.ts";
+import { firstOfRestarts, latestRestartId, originalOfRestart } from "./restart-chain.ts";
 
 /** Call when the invocation has its result. `caller` is a handler whose call receives that result. */
 export function markUnhandledFailure(

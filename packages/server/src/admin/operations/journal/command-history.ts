@@ -1,15 +1,5 @@
 /** Reads the journal of a completed invocation as a list of commands, each with its outcome. */
-import {
-  isAbortedRestart,
-  inheritedStepKeys,
-  latestRestartId,
-  ROW_READ_COST,
-  type Invocation,
-  type JournalEntry,
-  type Tables,
-  type PausableWork,
-  displacedEnding,
-} from "@holdfast/engine";
+import { inheritedStepKeys, latestRestartId, ROW_READ_COST, type Invocation, type JournalEntry, type Tables, type PausableWork, displacedEnding } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL_INDEX,
   readCancelReason,
@@ -180,28 +170,6 @@ function stepFailureOf(failure: Failure): StepFailureSummary {
     mayHaveHappened: wasStepAborted(failure),
     ...(displacedEnding(failure) && { isDisplaced: true }),
   };
-}
-
-/**
- * An aborted restart has an incomplete journal, so restarting it means restarting its original again. Returns that original,
- * unless it is gone or an edit would be lost. Otherwise, returns `row`.
- */
-export function restartOriginal(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
-  const original =
-    isAbortedRestart(row) && row.extras?.partial === "copy"
-      ? tables.invocations.get(row.source.id)
-      : undefined;
-  return original !== undefined && original.createdAt <= row.createdAt ? original : row;
-}
-
-/** Returns the invocation that now does this invocation's work: its newest restart, or the invocation itself. */
-export function newestSuccessor(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
-  let newest = restartOriginal(tables, row);
-  for (;;) {
-    const next = tables.invocations.get(latestRestartId(newest) ?? "");
-    if (next === undefined || isAbortedRestart(next)) return newest;
-    newest = next;
-  }
 }
 
 /** Throws UnsafeRestart if a failed callee has a restart that has been removed. That restart may have done the work. */

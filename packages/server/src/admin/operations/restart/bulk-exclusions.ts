@@ -1,17 +1,8 @@
 /** Applies the definition of a failure that needs repair to an invocation, and to the callees that its restart would run. */
-import {
-  endingOf,
-  overtakingStop,
-  repairExclusions,
-  ROW_READ_COST,
-  type Invocation,
-  type RepairExclusion,
-  type Tables,
-  type PausableWork,
-} from "@holdfast/engine";
+import { endingOf, overtakingStop, repairExclusions, ROW_READ_COST, newestSuccessor, type Invocation, type RepairExclusion, type Tables, type PausableWork } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import { callFailureOf, newestSuccessor, analyzeJournal } from "../journal/command-history.ts";
+import { callFailureOf, analyzeJournal } from "../journal/command-history.ts";
 import { findRestartFailureCause } from "./failure-cause.ts";
 
 export type ExclusionSearch = {

@@ -1,12 +1,5 @@
 /** Performs an operator's restart: in one slice if it is small, and otherwise in several. */
-import {
-  type RestartRecord,
-  type PausableWork,
-  isCancelSpreading,
-  type DocumentChange,
-  latestRestartId,
-  type Tables,
-} from "@holdfast/engine";
+import { newestSuccessor, restartOriginal, type RestartRecord, type PausableWork, isCancelSpreading, type DocumentChange, latestRestartId, type Tables } from "@holdfast/engine";
 import {
   stepDedupName,
   MessageType,
@@ -24,12 +17,7 @@ import { rejectionToError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { unauditedEngine } from "../audit/audited-engine.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import {
-  type JournalAnalysis,
-  newestSuccessor,
-  restartOriginal,
-  UnsafeRestart,
-} from "../journal/command-history.ts";
+import { type JournalAnalysis, UnsafeRestart } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
 import { keepOrRerunStepName } from "../journal/journal-step.ts";
 import { JournalPageBuilder } from "../journal/journal-view.ts";

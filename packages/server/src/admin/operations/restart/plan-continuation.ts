@@ -1,7 +1,7 @@
 /** Finds the failure handler after which a restart from the failed step starts. */
-import { type Invocation, type PlannedRestart, type Tables, toObjectRowKey } from "@holdfast/engine";
+import { newestSuccessor, type Invocation, type PlannedRestart, type Tables, toObjectRowKey } from "@holdfast/engine";
 
-import { callFailureOf, isDeduplicatedByKey, newestSuccessor } from "../journal/command-history.ts";
+import { callFailureOf, isDeduplicatedByKey } from "../journal/command-history.ts";
 import { CALL_DEPTH_MAX } from "./step-decisions.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** Builds the records of a restart from an operator's request. */
 
-import { latestRestartId, type Invocation, type PausableWork, type Tables } from "@holdfast/engine";
+import { latestRestartId, newestSuccessor, restartOriginal, type Invocation, type PausableWork, type Tables } from "@holdfast/engine";
 import {
   HoldfastError,
   MessageType,
@@ -10,14 +10,7 @@ import {
 
 import { invalidRequest, toEncodedValue, truncateForList } from "../../../base/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import {
-  callFailureOf,
-  isDeduplicatedByKey,
-  newestSuccessor,
-  restartOriginal,
-  analyzeJournal,
-  UnsafeRestart,
-} from "../journal/command-history.ts";
+import { callFailureOf, isDeduplicatedByKey, analyzeJournal, UnsafeRestart } from "../journal/command-history.ts";
 import { resolveDeployment } from "../registry/deployment-lookup.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 import { planWithAllQuestions } from "./collect-questions.ts";

@@ -1,21 +1,7 @@
 /** Plans the restart of an invocation together with its failed callees, and decides whether it fits into one slice. */
-import {
-  type Invocation,
-  isRestartFromBeginning,
-  latestRestartId,
-  type PausableWork,
-  type PlannedRestart,
-  ROW_READ_COST,
-  type Tables,
-  toObjectRowKey,
-} from "@holdfast/engine";
+import { newestSuccessor, type Invocation, isRestartFromBeginning, latestRestartId, type PausableWork, type PlannedRestart, ROW_READ_COST, type Tables, toObjectRowKey } from "@holdfast/engine";
 
-import {
-  callFailureOf,
-  newestSuccessor,
-  throwIfRestartRemoved,
-  UnsafeRestart,
-} from "../journal/command-history.ts";
+import { callFailureOf, throwIfRestartRemoved, UnsafeRestart } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
 import { stepLabel } from "../journal/journal-step.ts";
 import { changedStateKeys } from "./journaled-state-accesses.ts";

@@ -1,12 +1,5 @@
 /** Decides what a restart from the failed step does with each command, according to docs/reference/restarts.md. */
-import {
-  latestRestartId,
-  newestContinuation,
-  ROW_READ_COST,
-  type RestartInheritance,
-  type Tables,
-  type PausableWork,
-} from "@holdfast/engine";
+import { latestRestartId, newestContinuation, ROW_READ_COST, newestSuccessor, type RestartInheritance, type Tables, type PausableWork } from "@holdfast/engine";
 import {
   CLOCK_STEP_NAME,
   commandIdentity,
@@ -15,14 +8,7 @@ import {
   type RestartQuestion,
 } from "@holdfast/protocol";
 
-import {
-  callFailureOf,
-  isDeduplicatedByKey,
-  newestSuccessor,
-  analyzeJournal,
-  UnsafeRestart,
-  type JournalAnalysis,
-} from "../journal/command-history.ts";
+import { callFailureOf, isDeduplicatedByKey, analyzeJournal, UnsafeRestart, type JournalAnalysis } from "../journal/command-history.ts";
 import {
   keepOrRerunStepName,
   stepHasSideEffect,
