@@ -50,6 +50,38 @@ export {
   structInputSchema,
   type StructSchema,
 } from "./struct-values.ts";
+export {
+  awaitedFailureHandlerOf,
+  calleeWaitOf,
+  cancelOnFilterOf,
+  chainPrincipalOf,
+  commitQuestionOf,
+  deadlineTimerOf,
+  eventsAfterOf,
+  failureHandlerIdOf,
+  handlingCallerOf,
+  hasRecordedCleanupFailure,
+  hasRequestedDeployment,
+  invocationTags,
+  isHeldRestart,
+  isMarkedAsSent,
+  isOutdatedRestart,
+  journalListIds,
+  lastOutdatedRestart,
+  operatorOutcomesOf,
+  operatorOutcomesVersion,
+  partialJournalKind,
+  queueOptionsOf,
+  recordedCancelReason,
+  recordedEndingOf,
+  remoteCallerOf,
+  restartableUntilOf,
+  seenReplacementOf,
+  storedCommitAnswers,
+  unconfirmedRequestsOf,
+  unreachedAttemptsOf,
+  writtenStreamsOf,
+} from "./rules/core/read-extras.ts";
 export { currentStructSchema } from "./rules/core/struct-inputs.ts";
 export {
   OPERATOR_RECORD_KINDS,
@@ -219,7 +251,16 @@ export { estimateQueueWait, type QueueWaitEstimate } from "./rules/limits/queue-
 export { isUnackedRemoteCall } from "./rules/partitions/remote-tasks.ts";
 export { diffStateKeys, digestStateKeys, digestStateValue } from "./rules/restarts/state-validation.ts";
 export { canNewCallReplaceFailure } from "./rules/restarts/failure-retention.ts";
-export { currentRestartOrSelf, findSuccessorRestartId, firstOfRestarts, isAbortedRestart, latestRestartId, newestContinuation, newestSuccessor, restartOriginal } from "./rules/restarts/restart-chain.ts";
+export {
+  currentRestartOrSelf,
+  findSuccessorRestartId,
+  firstOfRestarts,
+  isAbortedRestart,
+  latestRestartId,
+  newestContinuation,
+  newestSuccessor,
+  restartOriginal,
+} from "./rules/restarts/restart-chain.ts";
 export {
   restartCallIdentity,
   inheritedStepKeys,

@@ -1,6 +1,6 @@
 /** Waits for the result of an earlier invocation, or returns the result if there already is one. */
 
-import type { Invocation, Tables } from "@holdfast/engine";
+import { chainPrincipalOf, type Invocation, type Tables } from "@holdfast/engine";
 import { HoldfastError, IngressHeader } from "@holdfast/protocol";
 
 import { type HttpResponse, sendError, sendJson } from "../base/index.ts";
@@ -35,7 +35,8 @@ function ownerOf(tables: Tables, row: Readonly<Invocation>): string | undefined 
   let current: Readonly<Invocation> | undefined = row;
   for (let depth = 0; current !== undefined && depth < DEPTH_MAX; depth++) {
     // With several partitions, the caller's row may not be here.
-    if (current.extras?.principal !== undefined) return current.extras.principal;
+    const principal = chainPrincipalOf(current);
+    if (principal !== undefined) return principal;
     const { kind, id }: Invocation["source"] = current.source;
     if (kind === "ingress") return id === "" ? undefined : id;
     current = tables.invocations.get(id);

@@ -83,13 +83,16 @@ export function mayPartitionHaveChanged(tables: Tables, since: number, call: Rou
 function findMoved(
   engine: EngineAccess,
   request: string,
-  { target: { service, handler, key }, extras }: InvokeRecord,
+  record: InvokeRecord,
 ): Readonly<Invocation> | undefined {
+  const { service, handler, key } = record.target;
   const { invocations } = engine.tables;
   const call = { service, handler, key, isRun: false, request };
   return (
     invocations.get(engine.invocationIdFor({ ...call, isUngrouped: true })) ??
-    invocations.get(engine.invocationIdFor({ ...call, queueing: { ...extras?.queueing, singleton: "drop" } }))
+    invocations.get(
+      engine.invocationIdFor({ ...call, queueing: { ...record.extras?.queueing, singleton: "drop" } }),
+    )
   );
 }
 

@@ -10,7 +10,12 @@ import type { Tables } from "../../tables/tables.ts";
 import { endingOf, isStopEnding, type StopEnding } from "../core/endings.ts";
 import { replacementOf, hasNewerDebouncedCall } from "../dispatch/call-groups.ts";
 import { cancellingEvent } from "../events/cancel-on-filters.ts";
-import { findSuccessorRestartId, firstOfRestarts, latestRestartId, newestContinuation } from "../restarts/restart-chain.ts";
+import {
+  findSuccessorRestartId,
+  firstOfRestarts,
+  latestRestartId,
+  newestContinuation,
+} from "../restarts/restart-chain.ts";
 import { hasUnreportedCleanupFailure } from "../restarts/unhandled-failures.ts";
 
 /** The exclusions for which the recorded facts do not decide whether a restart is right. */

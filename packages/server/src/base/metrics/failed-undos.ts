@@ -3,7 +3,7 @@
  * retention could remove them before a search finds them.
  */
 
-import { isNamedUndoStep, lastAttemptFailure, type Invocation } from "@holdfast/engine";
+import { isNamedUndoStep, lastAttemptFailure, invocationTags, type Invocation } from "@holdfast/engine";
 import {
   truncateText,
   readSkippedUndos,
@@ -48,7 +48,7 @@ export class FailedUndoTracker {
 
   #add(problem: UndoProblem, row: Readonly<Invocation>, cause: string | undefined): void {
     if (cause === undefined) return;
-    const { id, completedAt: at, extras, target } = row;
+    const { id, completedAt: at, target } = row;
     const { service, handler } = target;
     const key = `${problem} ${service}/${handler}`;
     const undos = this.#byHandler.get(key) ?? {
@@ -63,7 +63,8 @@ export class FailedUndoTracker {
     if (undos.listed.some((one) => one.id === id)) return;
     undos.lastAt = Math.max(undos.lastAt, at);
     if (undos.listed.length >= FAILED_UNDOS_MAX) undos.unlisted += 1;
-    else undos.listed.push({ id, at, cause: truncateText(cause, CAUSE_LENGTH_MAX), tags: extras?.tags });
+    else
+      undos.listed.push({ id, at, cause: truncateText(cause, CAUSE_LENGTH_MAX), tags: invocationTags(row) });
   }
 
   take(): readonly HandlerFailedUndos[] {

@@ -5,6 +5,7 @@ import {
   findCurrentFailure,
   hasTimedOut,
   hasUnreportedCleanupFailure,
+  hasRecordedCleanupFailure,
   type Invocation,
   isUnreceivedFailure,
   type Tables,
@@ -36,7 +37,7 @@ export function summarizeUnreceivedFailure(
 ): FailureSummary | undefined {
   if (row.result?.kind !== "failure" || !isUnreceivedFailure(row)) return undefined;
   // The incident about its failed undo steps sends the alert.
-  if (row.extras?.hasFailedCleanup === true && !hasUnreportedCleanupFailure(row)) return undefined;
+  if (hasRecordedCleanupFailure(row) && !hasUnreportedCleanupFailure(row)) return undefined;
   const current = findCurrentFailure(row, () => tables.journalFromEnd(row));
   if (current === undefined) return undefined;
   const { service, handler } = row.target;

@@ -4,6 +4,7 @@
  */
 
 import {
+  queueOptionsOf,
   type StateMachineObserver,
   callGroupKey,
   type HandlerTarget,
@@ -51,7 +52,7 @@ class DroppedCalls {
 }
 
 function dropGroupOf(row: Readonly<Invocation>): string | undefined {
-  return row.extras?.queueing?.singleton === "drop" ? callGroupKey(row) : undefined;
+  return queueOptionsOf(row)?.singleton === "drop" ? callGroupKey(row) : undefined;
 }
 
 // Tells the history that a meter is about to change, so that the history needs no timer while the server is idle.
@@ -383,8 +384,9 @@ export function waitStartedAt({ createdAt, scheduledAt }: Readonly<Invocation>):
  * Returns true if the call waited in a queue until its `expireAfter`. With `expireAfter: 0`, a call is rejected by design
  * and never waits.
  */
-export function hasExpiredInQueue({ result, attempt, extras }: Readonly<Invocation>): boolean {
-  if (result?.kind !== "failure" || attempt > 0 || extras?.queueing?.expireAfterMs === 0) return false;
+export function hasExpiredInQueue(row: Readonly<Invocation>): boolean {
+  const { result, attempt } = row;
+  if (result?.kind !== "failure" || attempt > 0 || queueOptionsOf(row)?.expireAfterMs === 0) return false;
   return result.failure.metadata?.some(([, value]) => value === "queue-expired") === true;
 }
 

@@ -13,6 +13,8 @@ import {
   needsLock,
   usesHoldfastSdk,
   blockerIds,
+  calleeWaitOf,
+  isMarkedAsSent,
   type BreakDeadlockRecord,
   type Invocation,
   type Tables,
@@ -36,9 +38,9 @@ export type DeadlockMember = Pick<Invocation, "id" | "target" | "status"> & {
 };
 
 export function toDeadlockMember(tables: Tables, row: Readonly<Invocation>): DeadlockMember {
-  const { id, target, status, source, extras } = row;
+  const { id, target, status, source } = row;
   const edges = edgesOf(tables, row);
-  const creator = source.kind === "invocation" && extras?.isSent !== true ? source.id : undefined;
+  const creator = source.kind === "invocation" && !isMarkedAsSent(row) ? source.id : undefined;
   return {
     id,
     target,
@@ -59,7 +61,7 @@ function edgesOf(tables: Tables, row: Readonly<Invocation>): WaitEdge[] {
     const isCancelled = operation.mode === "cancelled";
     if ((kind !== "call" && kind !== "attach") || isUnackedRemoteCall(operation)) continue;
     // A failed handler has abandoned its attaches, and the state machine probes its cancelled calls.
-    if (row.extras?.ending !== undefined && (kind === "attach" || isCancelled)) continue;
+    if (calleeWaitOf(row) !== undefined && (kind === "attach" || isCancelled)) continue;
     if (edges.push({ kind, caller, completionId, target, since, isCancelled }) === WAIT_GRAPH_OPEN_OPS_MAX)
       break;
   }

@@ -3,7 +3,7 @@
  * blocked, the queue is not reported separately.
  */
 
-import { toObjectRowKey, splitObjectRowKey } from "@holdfast/engine";
+import { toObjectRowKey, splitObjectRowKey, invocationTags } from "@holdfast/engine";
 import {
   MINUTE,
   OPEN_STATUSES,
@@ -100,7 +100,7 @@ async function queueFields(
   const inScope = scope === undefined ? {} : { scope };
   const queued = await readInboxEntries(scan.engine, object, QUEUED_READ);
   const tags = affectedTags(
-    queued.map(({ extras }) => ({ tags: extras?.tags })),
+    queued.map((each) => ({ tags: invocationTags(each) })),
     { service, key, ...inScope, status: OPEN_STATUSES.join() },
   );
   return {

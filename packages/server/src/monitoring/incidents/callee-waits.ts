@@ -1,5 +1,6 @@
 /** Finds failed invocations that have been waiting for their cancelled callees for a long time. */
 
+import { calleeWaitOf } from "@holdfast/engine";
 import { MINUTE, formatDuration } from "@holdfast/protocol";
 
 import { formatHandler, consoleHref, type Finding, type HandlerName } from "./finding.ts";
@@ -18,7 +19,7 @@ export async function findCancelledCalleeWaits(scan: InvocationScan): Promise<Fi
     const waiting: Waiting[] = [];
     const query = { ...handler, status: STATUSES, reason: ["callees"], createdBefore: before } as const;
     for await (const row of scan.rows(query, limit)) {
-      const { since = scan.now, calls = 0, failure } = row.extras?.ending ?? {};
+      const { since = scan.now, calls = 0, failure } = calleeWaitOf(row) ?? {};
       if (calls === 0 || since > before) continue;
       const callee = [...row.open.values()].find(({ kind }) => kind === "call")?.detail ?? "";
       waiting.push({ ...scan.summarize(row), since, callee, runsUndo: failure === undefined });

@@ -1,6 +1,13 @@
 /** Describes the permanent failures of one handler as a finding of the kind "failed". */
 
-import { isInputRejection, needsAttention, repairExclusions, type Tables } from "@holdfast/engine";
+import {
+  isInputRejection,
+  needsAttention,
+  repairExclusions,
+  invocationTags,
+  isOutdatedRestart,
+  type Tables,
+} from "@holdfast/engine";
 import { countNoun, type IncidentAction } from "@holdfast/protocol";
 
 import { describeFailure } from "../../base/index.ts";
@@ -27,14 +34,14 @@ export type ListedFailure = Pick<ScannedCall, "id" | "tags"> & {
 
 /** Returns undefined if the invocation does not need an operator. */
 export function toListedFailure(tables: Tables, row: IncidentCall): ListedFailure | undefined {
-  const { extras = {}, result, source } = row;
+  const { result, source } = row;
   if (result?.kind !== "failure" || !needsAttention(tables, row)) return undefined;
-  const isOutdated = extras.isOutdated === true;
+  const isOutdated = isOutdatedRestart(row);
   // An outdated restart can be repeated only from the journal of its original.
   if (isOutdated && !tables.invocations.get(source.id)?.journalLength) return undefined;
   return {
     ...describeFailure(row, result.failure),
-    tags: extras.tags,
+    tags: invocationTags(row),
     isOutdated,
     // A handler that rethrows the rejection of a callee has more commands than Input and Output.
     isInputRejected: row.commandCount <= 2 && isInputRejection(result, row.restateVersion !== 0),

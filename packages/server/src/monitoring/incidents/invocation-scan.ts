@@ -4,7 +4,7 @@
  * invocations appear a few seconds late.
  */
 
-import { toObjectRowKey, type Invocation } from "@holdfast/engine";
+import { toObjectRowKey, invocationTags, type Invocation } from "@holdfast/engine";
 import {
   OPEN_STATUSES,
   TagCounter,
@@ -136,14 +136,14 @@ export class InvocationScan {
   }
 
   summarize(row: IncidentCall): ScannedCall {
-    const { id, target, extras, waiters } = row;
+    const { id, target, waiters } = row;
     const { tables } = this.engine;
     const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(target));
     const queued = object?.holder === id ? object.inboxLength : 0;
     return {
       id,
       service: target.service,
-      tags: extras?.tags,
+      tags: invocationTags(row),
       callers: waiters.map((one) => one.id),
       queued,
       dropped: this.engine.meters.dropped.causedBy(row),

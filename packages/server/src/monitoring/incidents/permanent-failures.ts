@@ -8,6 +8,8 @@ import {
   findCurrentFailure,
   isNamedUndoStep,
   isUnreceivedFailure,
+  handlingCallerOf,
+  invocationTags,
   type Tables,
 } from "@holdfast/engine";
 import {
@@ -194,16 +196,16 @@ async function readFailures(scan: InvocationScan, of: HandlerName, surge: Failur
       row.completedAt < surge.at ? undefined : findCurrentFailure(row, () => tables.journalFromEnd(row));
     if (seen?.byRequest === true) cancelled += 1;
     if (seen === undefined || seen.byRequest === true) continue;
-    const { deployment = "", extras, createdAt } = row;
+    const { deployment = "", createdAt } = row;
     read.push({
       ...seen,
       group: failureGroupId(row, seen),
       deployment,
-      tags: extras?.tags,
+      tags: invocationTags(row),
       createdAt,
       isExpired: hasExpiredInQueue(row),
       isSubscriber: row.source.kind === "event",
-      isHandled: extras?.handledBy !== undefined,
+      isHandled: handlingCallerOf(row) !== undefined,
       isUnreceived: isUnreceivedFailure(row),
       // If the handler were paused, a calling invocation would wait instead of failing. That could be worse: the caller may
       // have a fallback, or may hold a key or a slot that other calls need.

@@ -3,7 +3,12 @@
  * outcomes are known, because an operator has recorded them or a restart has run the steps again.
  */
 
-import { findSuccessorRestartId } from "@holdfast/engine";
+import {
+  findSuccessorRestartId,
+  invocationTags,
+  operatorOutcomesOf,
+  operatorOutcomesVersion,
+} from "@holdfast/engine";
 import { countNoun, truncateText, type IncidentAction } from "@holdfast/protocol";
 
 import { readJournalSteps } from "../../admin/index.ts";
@@ -29,7 +34,7 @@ export class SkippedUndoReview {
       const retained: Array<Pick<ScannedCall, "tags"> & { readonly cause: string }> = [];
       for await (const row of scan.rowsOf(finding.invocations ?? [])) {
         if (await this.#isResolved(scan.engine, row, unresolved)) resolved.add(row.id);
-        else retained.push({ tags: row.extras?.tags, cause: skippedUndoCause(row) ?? "" });
+        else retained.push({ tags: invocationTags(row), cause: skippedUndoCause(row) ?? "" });
       }
       const { service = "", handler = "", invocations = [] } = finding;
       const calls = finding.calls - resolved.size;
@@ -56,10 +61,10 @@ export class SkippedUndoReview {
 
   async #isResolved(engine: Engine, row: IncidentCall, unresolved: Set<string>): Promise<boolean> {
     const newest = newestOf(engine, row);
-    if (newest?.status !== "completed" || (newest.id === row.id && row.extras?.outcomes === undefined))
+    if (newest?.status !== "completed" || (newest.id === row.id && operatorOutcomesOf(row) === undefined))
       return false;
     if (newest.id !== row.id && newest.result?.kind !== "failure") return true;
-    const version = `${row.id} ${newest.id} ${newest.extras?.outcomesVersion}`;
+    const version = `${row.id} ${newest.id} ${operatorOutcomesVersion(newest)}`;
     if (!this.#unresolved.has(version)) {
       const names = new Set(skippedUndoSteps(row));
       const steps = (await readJournalSteps(engine, newest.id)).filter(

@@ -4,7 +4,7 @@
  * If an action can lose work or affect healthy calls, its `caution` field says so.
  */
 
-import { findPauseRules, type Invocation, type Tables } from "@holdfast/engine";
+import { findPauseRules, queueOptionsOf, type Invocation, type Tables } from "@holdfast/engine";
 import { countNoun, type IncidentAction } from "@holdfast/protocol";
 
 import { cliCommandText, formatHandler, consoleHref, type HandlerName } from "./finding.ts";
@@ -120,11 +120,11 @@ export function isHandlerPaused(tables: Tables, { service, handler }: HandlerNam
  * Returns true if a pause would cause this call to expire, be dropped, or be skipped by its schedule. Incidents do not
  * suggest pausing a handler that has such calls.
  */
-export function wouldPauseDropCall({ extras, source }: Readonly<Invocation>): boolean {
+export function wouldPauseDropCall(row: Readonly<Invocation>): boolean {
   return (
-    source.kind === "schedule" ||
-    extras?.queueing?.expireAfterMs !== undefined ||
-    extras?.queueing?.singleton === "drop"
+    row.source.kind === "schedule" ||
+    queueOptionsOf(row)?.expireAfterMs !== undefined ||
+    queueOptionsOf(row)?.singleton === "drop"
   );
 }
 

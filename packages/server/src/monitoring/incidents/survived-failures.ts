@@ -9,6 +9,8 @@ import {
   needsAttention,
   overtakingStop,
   wasTerminated,
+  handlingCallerOf,
+  invocationTags,
 } from "@holdfast/engine";
 import { countNoun, redactFailureMessage } from "@holdfast/protocol";
 
@@ -104,7 +106,9 @@ export class SurvivedFailureDetector {
     const failures: Received[] = [];
     for (const ids of [[...listed], others.slice(0, limit)])
       for await (const row of scan.rowsOf(ids)) {
-        const { id, result, completedAt: at, extras: { handledBy: caller, tags } = {} } = row;
+        const { id, result, completedAt: at } = row;
+        const caller = handlingCallerOf(row);
+        const tags = invocationTags(row);
         if (caller === undefined || result?.kind !== "failure" || wasTerminated(row)) excluded.add(id);
         else if (
           findSuccessorRestartId(tables, row) === undefined &&

@@ -7,6 +7,9 @@ import {
   checkCanRunOnDeployment,
   releaseHistory,
   INCOMPATIBLE_UNSENT_CODE,
+  eventsAfterOf,
+  hasRequestedDeployment,
+  unreachedAttemptsOf,
   type Effect,
   type Invocation,
   type StartAttemptEffect,
@@ -58,16 +61,18 @@ export function earlierDeployments(tables: Tables, service: string, createdAt: n
  * Returns the time at which the call was accepted. Events can wait, in a batch or for their turn, before they become an invocation.
  * The position of the last one is not earlier than its arrival.
  */
-export function acceptedAt({ source, createdAt, extras }: Readonly<Invocation>): number {
-  if (source.kind !== "event" || extras?.eventsAfter === undefined) return createdAt;
-  return Math.min(createdAt, Math.floor(extras.eventsAfter / EVENT_POSITIONS_PER_MS));
+export function acceptedAt(row: Readonly<Invocation>): number {
+  const { source, createdAt } = row;
+  const eventsAfter = eventsAfterOf(row);
+  if (source.kind !== "event" || eventsAfter === undefined) return createdAt;
+  return Math.min(createdAt, Math.floor(eventsAfter / EVENT_POSITIONS_PER_MS));
 }
 
 /** Returns true if no code has left a record for the running call, and no request has named its deployment. */
 function isUnstarted(row: Readonly<Invocation>): boolean {
-  const { attempt, commandCount, retryCount, breaks, events, extras } = row;
-  if (commandCount > 1 || extras?.hasRequestedDeployment === true) return false;
-  if (attempt === 1 + (extras?.unreachedAttempts ?? 0)) return true;
+  const { attempt, commandCount, retryCount, breaks, events } = row;
+  if (commandCount > 1 || hasRequestedDeployment(row)) return false;
+  if (attempt === 1 + (unreachedAttemptsOf(row) ?? 0)) return true;
   // An earlier attempt was interrupted, or has failed. A resume resets `retryCount`.
   return (
     retryCount === 0 &&

@@ -5,6 +5,9 @@ import {
   isInBacklog,
   estimateQueueWait,
   deploymentThrottle,
+  awaitedFailureHandlerOf,
+  isHeldRestart,
+  partialJournalKind,
   type Invocation,
   type LimitRule,
   type QueueWaitEstimate,
@@ -106,15 +109,15 @@ export function canCallBeSuperseded(tables: Tables, row: Readonly<Invocation>): 
 }
 
 function unqueuedWaitText(tables: Tables, row: Readonly<Invocation>): LimitWaitDescription {
-  if (row.extras?.isHeld === true) {
-    const { startsAfter } = row.extras;
+  if (isHeldRestart(row)) {
+    const startsAfter = awaitedFailureHandlerOf(row);
     const detail =
       startsAfter === undefined
         ? `${restartBlocker(tables, row)}, which has the same key or singleton group`
         : `the failure handler ${startsAfter} to complete`;
     return { detail, sentence: `waiting for ${detail}` };
   }
-  if (row.extras?.partial !== undefined) {
+  if (partialJournalKind(row) !== undefined) {
     const detail = `the journal of ${row.source.id} to be copied`;
     return { detail, sentence: `waiting for ${detail}` };
   }

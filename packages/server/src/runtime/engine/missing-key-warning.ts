@@ -1,15 +1,23 @@
 /** Warns once about the invocations and events that `cancelOn` or a wait cannot match, because they have no key. */
-import { topicKey, type Invocation, type EventInput, type Tables } from "@holdfast/engine";
+import {
+  topicKey,
+  cancelOnFilterOf,
+  queueOptionsOf,
+  type Invocation,
+  type EventInput,
+  type Tables,
+} from "@holdfast/engine";
 import { isFirstWarning } from "@holdfast/protocol";
 
 /** Call this for each new invocation. */
 export function warnOfMissingCancelKey(
   tables: Tables,
-  { target, extras, source }: Readonly<Invocation>,
+  row: Readonly<Invocation>,
   warn: (message: string) => void,
 ): void {
+  const { target, source } = row;
   if (tables.cancelledHandlers.size === 0 || target.key !== "") return;
-  if ((extras?.cancelKey ?? extras?.queueing?.group) !== undefined) return;
+  if ((cancelOnFilterOf(row) ?? queueOptionsOf(row)?.group) !== undefined) return;
   const { cancelOn = [], batch } = tables.service(target.service)?.handlers.get(target.handler) ?? {};
   if (cancelOn.length === 0) return;
   const advice =

@@ -31,11 +31,15 @@ export function assignCallPartition(
 ): InvokeRecord {
   const { placement } = tables.partitions;
   if (placement === undefined) return record;
-  const { target, idempotencyKey, extras } = record;
-  const routingKey = callGroupRoutingKey(tables, { ...target, idempotencyKey, queueing: extras?.queueing });
+  const { target, idempotencyKey } = record;
+  const routingKey = callGroupRoutingKey(tables, {
+    ...target,
+    idempotencyKey,
+    queueing: record.extras?.queueing,
+  });
   const id = routingKey === undefined && spreads ? routeNewId(placement, record.id, undefined) : record.id;
   const isRemote = tables.partitions.remoteOwnerOf(id) !== undefined;
-  return isRemote ? { ...record, id, extras: { ...extras, ...reply } } : { ...record, id };
+  return isRemote ? { ...record, id, extras: { ...record.extras, ...reply } } : { ...record, id };
 }
 
 export type RemoteVirtualObject = ObjectRow & { readonly listRows: ReturnType<typeof objectLists> };

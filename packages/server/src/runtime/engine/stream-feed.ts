@@ -6,6 +6,7 @@
  */
 import {
   oldestOffset,
+  writtenStreamsOf,
   type StreamPageEntry,
   streamKey,
   streamOutcome,
@@ -188,7 +189,7 @@ export class StreamFeed {
     const { invocations } = this.#engine.tables;
     const row = invocations.get(id);
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-    const written = row.extras?.streams?.find(({ key }) => key === this.#key);
+    const written = writtenStreamsOf(row)?.find(({ key }) => key === this.#key);
     this.#skipTo(written, stream, this.#durableOffset);
     if (row.result !== undefined) {
       this.#outcome = streamOutcome(row, row.result);

@@ -16,6 +16,7 @@ import {
   deriveWaitReason,
   splitTopicKey,
   timerDueAt,
+  calleeWaitOf,
   type AwaitedIds,
   type Invocation,
   type ObjectRow,
@@ -287,8 +288,9 @@ function awaitedWaits(
 }
 
 /** A failed invocation waits only for its cancelled callees. */
-function calleeWaits({ open, extras }: Readonly<Invocation>, now: number): Wait[] {
-  const since = extras?.ending?.since ?? now;
+function calleeWaits(row: Readonly<Invocation>, now: number): Wait[] {
+  const { open } = row;
+  const since = calleeWaitOf(row)?.since ?? now;
   return [...open.values()]
     .filter(({ kind }) => kind === "call")
     .map(({ detail: id }) => ({

@@ -5,6 +5,7 @@ import {
   withListReadItems,
   addProgressToStartMessage,
   addSchemaToStartMessage,
+  journalListIds,
   type Invocation,
   type JournalEntry,
   type StartAttemptEffect,
@@ -101,7 +102,7 @@ export class SessionOpener {
       });
     };
     const length = start.knownEntries;
-    const hasLists = row.extras?.lists !== undefined;
+    const hasLists = journalListIds(row) !== undefined;
     if (!hasLists && journalLoadWorkUnits(length, row.journalBytes) <= JOURNAL_LOAD_BUDGET)
       return open(tables.journal(row, length));
     const read = (index: number): readonly JournalEntry[] | undefined => {

@@ -6,6 +6,8 @@ import {
   currentCommitAnswers,
   linksOf,
   originOf,
+  commitQuestionOf,
+  storedCommitAnswers,
   type Invocation,
   type Tables,
 } from "@holdfast/engine";
@@ -20,7 +22,8 @@ export function commitHistoryRules(
   row: Readonly<Invocation>,
   now: number,
 ): CommitHistoryRules | undefined {
-  const { commitAnswers, commitQuestion } = row.extras ?? {};
+  const commitAnswers = storedCommitAnswers(row);
+  const commitQuestion = commitQuestionOf(row);
   // A question and its answer outlast the window and the setting. Otherwise, the transaction would commit whatever the answer is.
   const hasAsked = (commitAnswers ?? commitQuestion) !== undefined;
   const windowMs = Math.max(Math.ceil(activeRestoreWindowMs(tables)), hasAsked ? 1 : 0);

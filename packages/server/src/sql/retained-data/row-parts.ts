@@ -14,6 +14,7 @@ import {
   toObjectRowKey,
   decodeInvocation,
   decodePartitionMessage,
+  journalListIds,
   type Invocation,
   type ListRow,
   type StoreReader,
@@ -110,13 +111,12 @@ export const invocationParts: SplitRow = (source, { table, key: id }) => {
 };
 
 /** Returns the lists that only journals retain, except those among the parts of another invocation. */
-function claimClearedLists(
-  { tables, listReaders }: PartSource,
-  { id, target, extras }: Invocation,
-): number[] {
-  if (extras?.lists === undefined) return [];
+function claimClearedLists({ tables, listReaders }: PartSource, row: Invocation): number[] {
+  const { id, target } = row;
+  const lists = journalListIds(row);
+  if (lists === undefined) return [];
   const current = new Set(tables.objects.get(toObjectRowKey(target))?.lists?.values());
-  const claimed = extras.lists.filter((list) => !current.has(list) && (listReaders.get(list) ?? id) === id);
+  const claimed = lists.filter((list) => !current.has(list) && (listReaders.get(list) ?? id) === id);
   for (const list of claimed) listReaders.set(list, id);
   return claimed;
 }

@@ -5,6 +5,8 @@ import {
   findCurrentFailure,
   lastAttemptFailure,
   nextRetryTime,
+  invocationTags,
+  remoteCallerOf,
   type HandlerSettings,
   type Invocation,
 } from "@holdfast/engine";
@@ -292,7 +294,10 @@ export const tagsSqlColumn: Column = read(
   "tags",
   "text",
   "Tags as a JSON object, or NULL if there are none. Read one tag with tags ->> 'customer'",
-  ({ extras }) => (extras?.tags === undefined ? undefined : JSON.stringify(extras.tags)),
+  (row) => {
+    const tags = invocationTags(row);
+    return tags === undefined ? undefined : JSON.stringify(tags);
+  },
 );
 
 export const failureGroupSqlColumn: Column = read(
@@ -366,9 +371,10 @@ function listOf(
 
 type Address = Pick<Invocation["target"], "service" | "key" | "handler">;
 
-function callerOf({ source, extras }: Readonly<Invocation>, { tables }: SnapshotRows): Address | undefined {
+function callerOf(row: Readonly<Invocation>, { tables }: SnapshotRows): Address | undefined {
+  const { source } = row;
   return source.kind === "invocation"
-    ? (tables.invocations.get(source.id)?.target ?? extras?.caller)
+    ? (tables.invocations.get(source.id)?.target ?? remoteCallerOf(row))
     : undefined;
 }
 

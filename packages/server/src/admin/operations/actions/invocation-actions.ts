@@ -5,6 +5,7 @@ import {
   runToCompletion,
   neverReachedHandler,
   previewAdminAction,
+  hasRequestedDeployment,
   type OperatorRecord,
   type DocumentChange,
   type Invocation,
@@ -46,8 +47,7 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   pause: (_, { id }) => ({ record: { kind: "pause", id } }),
   resume: ({ tables }, row, { deployment: wanted }) => {
     // A deployment in the record counts as the operator's choice, which would pin a call that is still free to move.
-    const isFree =
-      wanted === undefined && neverReachedHandler(row) && row.extras?.hasRequestedDeployment !== true;
+    const isFree = wanted === undefined && neverReachedHandler(row) && !hasRequestedDeployment(row);
     const deployment = isFree ? undefined : resolveDeployment(tables, row, wanted ?? "keep");
     return { record: { kind: "resume", id: row.id, deployment } };
   },

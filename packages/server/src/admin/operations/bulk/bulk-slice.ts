@@ -5,7 +5,7 @@
  * can repeat a slice after a crash or a lost response. The text of a link is the step's `skipped`, if any.
  */
 
-import { type Invocation, type Tables, latestRestartId } from "@holdfast/engine";
+import { isOutdatedRestart, type Invocation, type Tables, latestRestartId } from "@holdfast/engine";
 import {
   HoldfastError,
   readRestartQuestions,
@@ -228,7 +228,8 @@ function restartResult({ tables }: EngineAccess, newInvocationId: string | undef
   const state = row?.inherited?.state;
   // A restart can get its lock and fail before the response is read.
   const isWaitingForLock =
-    row?.extras?.isOutdated === true || (state?.rereads === false && state.changed?.length !== 0);
+    (row !== undefined && isOutdatedRestart(row)) ||
+    (state?.rereads === false && state.changed?.length !== 0);
   return { newInvocationId, isWaitingForLock };
 }
 

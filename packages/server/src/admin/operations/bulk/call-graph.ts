@@ -3,6 +3,8 @@
 import {
   isAbortedRestart,
   latestRestartId,
+  eventsAfterOf,
+  unconfirmedRequestsOf,
   type Tables,
   usesRestateSdk,
   firstOfRestarts,
@@ -94,7 +96,7 @@ function nodeOf(tables: Tables, id: string): CallGraphNode | undefined {
     // Without an acceptance number, the position of the starting event is the best available order.
     order: [
       Math.max(first.createdAt, first.scheduledAt),
-      first.acceptanceNumber || (first.extras?.eventsAfter ?? 0),
+      first.acceptanceNumber || (eventsAfterOf(first) ?? 0),
     ],
     lock: row.target.kind === "exclusive" ? toObjectRowKey(row.target) : undefined,
     failed: first.source.kind === "failure" ? first.source.id : undefined,
@@ -108,7 +110,7 @@ function nodeOf(tables: Tables, id: string): CallGraphNode | undefined {
     outdatedRestart: outdatedRestartOf(row),
     original: original && { id: original.id, restart: latestRestartId(original) },
     killsSends: row.status !== "completed" && usesRestateSdk(row),
-    hasFinalSends: row.status === "completed" && row.extras?.unconfirmed === undefined,
+    hasFinalSends: row.status === "completed" && unconfirmedRequestsOf(row) === undefined,
   };
 }
 

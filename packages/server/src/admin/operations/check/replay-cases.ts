@@ -8,6 +8,9 @@ import {
   toObjectRowKey,
   readListItems,
   findRetainedEvent,
+  hasRequestedDeployment,
+  invocationTags,
+  unreachedAttemptsOf,
   type EventWaiterFields,
   type Tables,
   type HandlerTarget,
@@ -119,10 +122,10 @@ function staysOnDeployment(tables: Tables, row: Readonly<Invocation>): boolean {
 
 /** A call in the backlog, or one whose attempts have not connected, has a deployment but can still start on a newer one. */
 function followsRouting(row: Readonly<Invocation>): boolean {
-  const { status, attempt, commandCount, extras } = row;
+  const { status, attempt, commandCount } = row;
   const isReconnecting =
-    status === "running" && commandCount === 1 && extras?.unreachedAttempts === attempt - 1;
-  return (neverReachedHandler(row) || isReconnecting) && extras?.hasRequestedDeployment !== true;
+    status === "running" && commandCount === 1 && unreachedAttemptsOf(row) === attempt - 1;
+  return (neverReachedHandler(row) || isReconnecting) && !hasRequestedDeployment(row);
 }
 
 function isAtCommand({ status, awaiting, open, namedSignals }: Readonly<Invocation>): boolean {
@@ -156,8 +159,9 @@ export async function runReplayCheckWithEvents(
   return MISSING_EVENTS_FINDING;
 }
 
-export function toReplayCheckCallRef({ id, target, extras }: Readonly<Invocation>): CheckedInvocation {
-  const tags = extras?.tags;
+export function toReplayCheckCallRef(row: Readonly<Invocation>): CheckedInvocation {
+  const { id, target } = row;
+  const tags = invocationTags(row);
   return {
     id,
     ...(target.kind === "plain" ? {} : { key: target.key }),

@@ -1,5 +1,6 @@
 /** Compares `cancelOn` options. An invocation keeps the event names that its handler had when it was accepted. */
 
+import { cancelOnFilterOf } from "@holdfast/engine";
 import { OPEN_STATUSES, type DeclarationChange, type ServiceManifest } from "@holdfast/protocol";
 
 import { callAllPartitions, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
@@ -54,7 +55,7 @@ export const IGNORES_CANCEL_EVENT_RPC: Rpc<CancelEvent, boolean> = {
         await engine.pause();
         const row = engine.tables.invocations.get(id);
         if (row === undefined || row.status === "completed") continue;
-        const events = row.extras?.cancelKey?.events ?? [];
+        const events = cancelOnFilterOf(row)?.events ?? [];
         if ((count += 1) > INVOCATIONS_MAX || events.every((event) => event.name !== name)) return true;
       }
     }

@@ -2,7 +2,7 @@
 
 import { setTimeout as wait } from "node:timers/promises";
 
-import type { InvocationSearchRow } from "@holdfast/engine";
+import { invocationTags, type InvocationSearchRow } from "@holdfast/engine";
 import {
   GROUP_BY_TAG_PREFIX,
   COUNT_GROUP_BY_FIELDS,
@@ -156,7 +156,7 @@ export async function countCallsByTag(
     for (const { id } of matches) {
       await engine.pause();
       const row = engine.tables.invocations.get(id);
-      if (row !== undefined) tally.add(getTag(row.extras?.tags, name), row.createdAt);
+      if (row !== undefined) tally.add(getTag(invocationTags(row), name), row.createdAt);
     }
   }
   return tally.counts(options.valuesMax);

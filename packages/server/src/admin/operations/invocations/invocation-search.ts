@@ -4,6 +4,7 @@
  */
 
 import {
+  invocationTags,
   type AwaitedIds,
   deriveWaitReason,
   failureGroupId,
@@ -462,7 +463,7 @@ const ON_ROW: {
   readonly [Name in Exclude<CallFilterName, keyof InvocationConditions | "ids">]: Condition<Name>;
 } = {
   scope: (scope, { target }) => scope === target.scope,
-  tags: (tags, { extras }) => hasTags(extras?.tags, tags),
+  tags: (tags, row) => hasTags(invocationTags(row), tags),
   idempotencyKey: (key, { idempotencyKey }) => key === idempotencyKey,
   failureContains: (requested, row, _tables, { searchesRedacted = false }) =>
     toIndexedColumns(row).result !== "success" && failureText(row, searchesRedacted).includes(requested),

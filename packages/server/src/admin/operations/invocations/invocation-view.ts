@@ -2,6 +2,13 @@
 
 import {
   hasUnstoredResult,
+  calleeWaitOf,
+  deadlineTimerOf,
+  failureHandlerIdOf,
+  invocationTags,
+  queueOptionsOf,
+  restartableUntilOf,
+  writtenStreamsOf,
   type JournalEntry,
   lastAttemptFailure,
   nextRetryTime,
@@ -91,6 +98,11 @@ export function invocationSummary(
   const waits = listCallWaits(context, row);
   const reason = waitReason(context, row);
   const ending = endingOf(row);
+  const queueing = queueOptionsOf(row);
+  const tags = invocationTags(row);
+  const deadline = deadlineTimerOf(row);
+  const failureHandler = failureHandlerIdOf(row);
+  const awaitedCallees = calleeWaitOf(row)?.calls;
   return {
     id: row.id,
     target: targetText(target),
@@ -99,14 +111,14 @@ export function invocationSummary(
     ...(target.kind === "plain" ? {} : { key: truncateForList(target.key) }),
     ...(target.kind === "run" && { isWorkflowRun: true }),
     ...pickFlowControl(target),
-    ...(row.extras?.queueing === undefined ? {} : { queue: fromQueueConfig(row.extras.queueing) }),
-    ...(row.extras?.tags === undefined ? {} : { tags: row.extras.tags }),
+    ...(queueing === undefined ? {} : { queue: fromQueueConfig(queueing) }),
+    ...(tags === undefined ? {} : { tags: tags }),
     status: row.status,
     createdAt: toIso(row.createdAt),
     modifiedAt: toIso(row.modifiedAt),
     ...optionalTime("scheduledAt", row.scheduledAt),
     ...optionalTime("startedAt", row.startedAt),
-    ...optionalTime("deadline", row.extras?.deadline === undefined ? 0 : timerDueAt(row.extras.deadline)),
+    ...optionalTime("deadline", deadline === undefined ? 0 : timerDueAt(deadline)),
     ...optionalTime("completedAt", row.completedAt),
     ...(row.deployment === undefined ? {} : { deployment: row.deployment }),
     attempt: row.attempt,
@@ -120,13 +132,13 @@ export function invocationSummary(
     invokedBy: invokedBy(row),
     ...(row.source.kind === "restart" ? { restartedFrom: row.source.id } : {}),
     ...restartedAsField(row),
-    ...(row.extras?.failureHandler === undefined ? {} : { failureHandler: row.extras.failureHandler }),
+    ...(failureHandler === undefined ? {} : { failureHandler: failureHandler }),
     ...outcomeOf(row, lengthMax),
     ...(ending && { ending }),
     ...(hasFailedCleanup(row) && { cleanupFailed: true }),
     ...endedByField(row),
     journalEntries: row.journalLength,
-    ...(row.extras?.ending?.calls ? { waitingForCallees: row.extras.ending.calls } : {}),
+    ...(awaitedCallees ? { waitingForCallees: awaitedCallees } : {}),
     ...(row.cancelledInAttempt > 0 && !hasTimedOut(row) ? { cancelRequested: true } : {}),
   };
 }
@@ -139,7 +151,7 @@ export async function invocationDetail(
 ): Promise<InvocationDetail> {
   const summary = invocationSummary(context, row, DETAILED);
   const events = row.events.map(eventInfo);
-  const streams = row.extras?.streams?.map(({ key }) => splitStreamKey(key));
+  const streams = writtenStreamsOf(row)?.map(({ key }) => splitStreamKey(key));
   const release = invocationReleaseName(context.tables, row);
   const rest = {
     ...commitQuestionField(row),
@@ -149,7 +161,7 @@ export async function invocationDetail(
     journalBytes: row.journalBytes,
     breaks: row.breaks.map(({ why, from, to }) => ({ why, from: toIso(from), ...optionalTime("to", to) })),
     ...(streams === undefined ? {} : { streams }),
-    ...optionalTime("retentionUntil", Math.max(row.keptUntil, row.extras?.restartableUntil ?? 0)),
+    ...optionalTime("retentionUntil", Math.max(row.keptUntil, restartableUntilOf(row) ?? 0)),
   };
   const { lastFailure } = summary;
   const details = new JournalDetailCollector([lastFailure, ...events.map(({ failure }) => failure)]);

@@ -1,5 +1,15 @@
 /** Reads the journal of a completed invocation as a list of commands, each with its outcome. */
-import { inheritedStepKeys, latestRestartId, ROW_READ_COST, type Invocation, type JournalEntry, type Tables, type PausableWork, displacedEnding } from "@holdfast/engine";
+import {
+  inheritedStepKeys,
+  latestRestartId,
+  ROW_READ_COST,
+  recordedCancelReason,
+  type Invocation,
+  type JournalEntry,
+  type Tables,
+  type PausableWork,
+  displacedEnding,
+} from "@holdfast/engine";
 import {
   CANCEL_SIGNAL_INDEX,
   readCancelReason,
@@ -45,7 +55,7 @@ export function* analyzeJournal(
   tables: Tables,
   current: Readonly<Invocation>,
 ): PausableWork<JournalAnalysis> {
-  const row = { ...current, extras: current.extras && { ...current.extras } };
+  const row = { ...current };
   const steps: Step[] = [];
   const cancels: number[] = [];
   const signals: number[] = [];
@@ -152,7 +162,8 @@ function* markStopped(
     let isStopped = ending !== undefined && doneAt > ending.at;
     // If the engine failed the invocation, no command records that its calls were cancelled.
     if (command.cancellation !== undefined && !isStopped && !isEndedByHandler && cancels.length === 0) {
-      isStopped = (failure.cancelReason ?? tables.invocations.get(callee)?.extras?.cancelReason) === "caller";
+      isStopped =
+        (failure.cancelReason ?? recordedCancelReason(tables.invocations.get(callee) ?? {})) === "caller";
       yield ROW_READ_COST;
     }
     if (isStopped) [step.stoppedAt, step.doneAt, step.failure] = [doneAt, Infinity, undefined];

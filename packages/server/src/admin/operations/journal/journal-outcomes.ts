@@ -1,6 +1,12 @@
 /** Adds the outcomes of steps to a page of a journal. They come from the same computation that restarts use. */
 
-import { isAbortedRestart, type Invocation, type Tables, type PausableWork } from "@holdfast/engine";
+import {
+  isAbortedRestart,
+  operatorOutcomesVersion,
+  type Invocation,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
 import {
   MANUAL_STEP_OUTCOMES,
   ProtocolError,
@@ -60,10 +66,11 @@ export async function annotateJournalOutcomes(
   });
 }
 
-function codesOf(engine: EngineAccess, { id, createdAt, extras }: Readonly<Invocation>): Promise<Uint8Array> {
+function codesOf(engine: EngineAccess, row: Readonly<Invocation>): Promise<Uint8Array> {
+  const { id, createdAt } = row;
   const cache = caches.get(engine.tables) ?? new Map<string, Promise<Uint8Array>>();
   caches.set(engine.tables, cache);
-  const key = `${id} ${createdAt} ${extras?.outcomesVersion}`;
+  const key = `${id} ${createdAt} ${operatorOutcomesVersion(row)}`;
   const codes =
     cache.get(key) ?? readJournalSteps(engine, id).then((steps) => Uint8Array.from(steps, codeOf));
   codes.catch(() => cache.delete(key));

@@ -10,6 +10,7 @@ import {
   INVOCATION_EVENTS_MAX,
   SDK_REPORTED_CODES,
   failureCountFromCause,
+  unreachedAttemptsOf,
   type Invocation,
   type JournalEntry,
 } from "@holdfast/engine";
@@ -39,7 +40,7 @@ function isMismatchBeforeSteps({ restateVersion }: Readonly<Invocation>, code: s
 
 /** Returns the number of attempts that may have started a step. An attempt whose event was evicted is included. */
 export function attemptsPastReplay(row: Readonly<Invocation>): number {
-  let attempts = row.attempt - (row.extras?.unreachedAttempts ?? 0);
+  let attempts = row.attempt - (unreachedAttemptsOf(row) ?? 0);
   for (const { kind, code, count } of row.events)
     if (kind === "attempt-failed" && isMismatchBeforeSteps(row, code)) attempts -= count;
   return Math.max(0, attempts);

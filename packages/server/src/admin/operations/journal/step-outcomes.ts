@@ -1,5 +1,5 @@
 /** Determines the outcome of each step from its result, its undo steps and the operator's records. */
-import { inheritedStepKeys, type Invocation, type PausableWork } from "@holdfast/engine";
+import { inheritedStepKeys, operatorOutcomesOf, type Invocation, type PausableWork } from "@holdfast/engine";
 import {
   MessageType,
   TICKET_PREFIX,
@@ -28,7 +28,7 @@ export function* annotateStepOutcomes(
   for (const step of runs)
     step.outcome =
       isUnstartedRestart && isUntried(row, step) ? "no-effect" : outcomeOfResult(step, unknownKeys);
-  for (const { command, outcome, value } of row.extras?.outcomes ?? []) {
+  for (const { command, outcome, value } of operatorOutcomesOf(row) ?? []) {
     const step = steps[command];
     if (step === undefined) continue;
     [step.outcome, step.isRecorded] = [outcome, true];

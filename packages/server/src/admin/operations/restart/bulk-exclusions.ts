@@ -1,5 +1,18 @@
 /** Applies the definition of a failure that needs repair to an invocation, and to the callees that its restart would run. */
-import { endingOf, overtakingStop, repairExclusions, ROW_READ_COST, newestSuccessor, type Invocation, type RepairExclusion, type Tables, type PausableWork } from "@holdfast/engine";
+import {
+  endingOf,
+  overtakingStop,
+  repairExclusions,
+  ROW_READ_COST,
+  newestSuccessor,
+  recordedCancelReason,
+  recordedEndingOf,
+  unconfirmedRequestsOf,
+  type Invocation,
+  type RepairExclusion,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { callFailureOf, analyzeJournal } from "../journal/command-history.ts";
@@ -58,12 +71,12 @@ export function* findRestartExclusion(
 function* ownExclusions(tables: Tables, row: Readonly<Invocation>): PausableWork<readonly RepairExclusion[]> {
   const all = repairExclusions(tables, row);
   const others = all.filter(({ kind }) => kind !== "handled");
-  if (row.extras?.endedAs !== undefined || others.length === all.length) return all;
+  if (recordedEndingOf(row) !== undefined || others.length === all.length) return all;
   return (yield* new OneWaySendIndex(tables).has(row.source.id, row.id)) ? others : all;
 }
 
 function calleeExclusions(tables: Tables, row: Readonly<Invocation>): readonly RepairExclusion[] {
-  if (row.extras?.cancelReason !== "caller" || endingOf(row) === "replaced")
+  if (recordedCancelReason(row) !== "caller" || endingOf(row) === "replaced")
     return repairExclusions(tables, row).filter(({ kind }) => !CALLER_EXCLUSIONS.includes(kind));
   // The caller's own outcome decides for a callee that ended with it.
   const stop = overtakingStop(tables, row);
@@ -83,7 +96,7 @@ function* calleesToRepeat(
     const { command, callee, failure, doneAt } = step;
     if (command.type !== MessageType.Call || callee === undefined || history.cancelled.has(callee)) return [];
     // Without a cancellation rule, a callee does not record that its caller's cancellation has reached it.
-    if (command.cancellation === undefined && row.extras?.cancelReason !== undefined) return [];
+    if (command.cancellation === undefined && recordedCancelReason(row) !== undefined) return [];
     const isKept =
       cause !== undefined &&
       failure !== undefined &&
@@ -148,7 +161,7 @@ export class OneWaySendIndex {
           .map(({ callee = "" }) => callee),
       );
       // The sender may be an invocation of another partition that has not been copied yet, or that lacks replies.
-      if (row !== undefined && row.extras?.unconfirmed === undefined) this.#bySender.set(sender, sent);
+      if (row !== undefined && unconfirmedRequestsOf(row) === undefined) this.#bySender.set(sender, sent);
     }
     return sent;
   }

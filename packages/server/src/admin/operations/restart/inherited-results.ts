@@ -2,11 +2,32 @@
  * Determines what a restart inherits for the commands that it issues again: keys, results and callees. A step is matched by
  * its name and order. A call is matched by its handler, and then by its input or its order.
  */
-import { restartCallIdentity, stableCallFingerprint, structCallFingerprint, currentStructSchema, ROW_READ_COST, newestSuccessor, type RestartInheritance, type InheritedCall, type Tables, type PausableWork, isObsolete } from "@holdfast/engine";
+import {
+  restartCallIdentity,
+  stableCallFingerprint,
+  structCallFingerprint,
+  currentStructSchema,
+  ROW_READ_COST,
+  newestSuccessor,
+  cancelOnFilterOf,
+  seenReplacementOf,
+  type RestartInheritance,
+  type InheritedCall,
+  type Tables,
+  type PausableWork,
+  isObsolete,
+} from "@holdfast/engine";
 import { ALL_STEPS_ID, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
-import { callFailureOf, isDeduplicatedByKey, analyzeJournal, throwIfRestartRemoved, UnsafeRestart, type JournalAnalysis } from "../journal/command-history.ts";
+import {
+  callFailureOf,
+  isDeduplicatedByKey,
+  analyzeJournal,
+  throwIfRestartRemoved,
+  UnsafeRestart,
+  type JournalAnalysis,
+} from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
 import {
   keepOrRerunStepName,
@@ -299,7 +320,7 @@ function* inheritedCall(
   if (renamed !== undefined && (inheritsResults(inherited) || inherited.keys.steps.length > 0))
     cannotKeep(decisions, step, `its key contains ${renamed}, which the edit changes`);
   // If the work is already obsolete, the operator has chosen to run it anyway.
-  const canBeStopped = (callee.extras?.seenReplacement ?? callee.extras?.cancelKey) !== undefined;
+  const canBeStopped = (seenReplacementOf(callee) ?? cancelOnFilterOf(callee)) !== undefined;
   return {
     inherited:
       canBeStopped && !isObsolete(tables, callee.id) ? { ...inherited, repeats: callee.id } : inherited,

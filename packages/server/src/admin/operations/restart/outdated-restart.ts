@@ -1,12 +1,12 @@
 /** Rules for an invocation whose latest restart did not run, because its state had changed. */
-import { latestRestartId, type Invocation } from "@holdfast/engine";
+import { latestRestartId, lastOutdatedRestart, type Invocation } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 export type StaleStateRestart = { readonly id: string; readonly isEdited: boolean };
 
 /** Returns the latest restart if it was outdated, even if it is no longer retained. */
 export function outdatedRestartOf(row: Readonly<Invocation>): StaleStateRestart | undefined {
-  const outdated = row.extras?.outdatedRestart;
+  const outdated = lastOutdatedRestart(row);
   return outdated?.id === latestRestartId(row) ? outdated : undefined;
 }
 

@@ -1,5 +1,14 @@
 /** Performs an operator's restart: in one slice if it is small, and otherwise in several. */
-import { newestSuccessor, restartOriginal, type RestartRecord, type PausableWork, isCancelSpreading, type DocumentChange, latestRestartId, type Tables } from "@holdfast/engine";
+import {
+  newestSuccessor,
+  restartOriginal,
+  type RestartRecord,
+  type PausableWork,
+  isCancelSpreading,
+  type DocumentChange,
+  latestRestartId,
+  type Tables,
+} from "@holdfast/engine";
 import {
   stepDedupName,
   MessageType,

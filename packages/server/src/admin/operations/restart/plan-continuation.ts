@@ -1,5 +1,13 @@
 /** Finds the failure handler after which a restart from the failed step starts. */
-import { newestSuccessor, type Invocation, type PlannedRestart, type Tables, toObjectRowKey } from "@holdfast/engine";
+import {
+  newestSuccessor,
+  failureHandlerIdOf,
+  handlingCallerOf,
+  type Invocation,
+  type PlannedRestart,
+  type Tables,
+  toObjectRowKey,
+} from "@holdfast/engine";
 
 import { callFailureOf, isDeduplicatedByKey } from "../journal/command-history.ts";
 import { CALL_DEPTH_MAX } from "./step-decisions.ts";
@@ -18,7 +26,8 @@ export function planContinuation(
     failed !== undefined && callFailureOf(failed) !== undefined && depth < CALL_DEPTH_MAX;
     depth++
   ) {
-    const { failureHandler, handledBy }: NonNullable<Invocation["extras"]> = failed.extras ?? {};
+    const failureHandler = failureHandlerIdOf(failed);
+    const handledBy: string | undefined = handlingCallerOf(failed);
     const started = failureHandler === undefined ? undefined : tables.invocations.get(failureHandler);
     const handler = started && newestSuccessor(tables, started);
     if (handler !== undefined && handler.status !== "completed" && !sharesLock(row, handler))

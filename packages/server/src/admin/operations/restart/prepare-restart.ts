@@ -1,6 +1,14 @@
 /** Builds the records of a restart from an operator's request. */
 
-import { latestRestartId, newestSuccessor, restartOriginal, type Invocation, type PausableWork, type Tables } from "@holdfast/engine";
+import {
+  latestRestartId,
+  newestSuccessor,
+  restartOriginal,
+  partialJournalKind,
+  type Invocation,
+  type PausableWork,
+  type Tables,
+} from "@holdfast/engine";
 import {
   HoldfastError,
   MessageType,
@@ -10,7 +18,12 @@ import {
 
 import { invalidRequest, toEncodedValue, truncateForList } from "../../../base/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import { callFailureOf, isDeduplicatedByKey, analyzeJournal, UnsafeRestart } from "../journal/command-history.ts";
+import {
+  callFailureOf,
+  isDeduplicatedByKey,
+  analyzeJournal,
+  UnsafeRestart,
+} from "../journal/command-history.ts";
 import { resolveDeployment } from "../registry/deployment-lookup.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 import { planWithAllQuestions } from "./collect-questions.ts";
@@ -145,7 +158,7 @@ function* rejectSuperseded({ tables }: RestartEngineAccess, row: Readonly<Invoca
     if (
       restart.inherited?.seedId === undefined ||
       restart.journalLength === 0 ||
-      restart.extras?.partial !== undefined
+      partialJournalKind(restart) !== undefined
     )
       return;
     const calls = [...(yield* analyzeJournal(tables, restart)).steps, ...restart.inherited.calls];

@@ -1,5 +1,16 @@
 /** Plans the restart of an invocation together with its failed callees, and decides whether it fits into one slice. */
-import { newestSuccessor, type Invocation, isRestartFromBeginning, latestRestartId, type PausableWork, type PlannedRestart, ROW_READ_COST, type Tables, toObjectRowKey } from "@holdfast/engine";
+import {
+  newestSuccessor,
+  operatorOutcomesVersion,
+  type Invocation,
+  isRestartFromBeginning,
+  latestRestartId,
+  type PausableWork,
+  type PlannedRestart,
+  ROW_READ_COST,
+  type Tables,
+  toObjectRowKey,
+} from "@holdfast/engine";
 
 import { callFailureOf, throwIfRestartRemoved, UnsafeRestart } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
@@ -178,8 +189,8 @@ function preconditionsOf(
 ): PlannedRestart["expected"] | undefined {
   const row = tables.invocations.get(id);
   if (row?.createdAt !== createdAt || row.journalLength === 0) return undefined;
-  const outcomesVersion = history.row.extras?.outcomesVersion;
-  if (row.extras?.outcomesVersion !== outcomesVersion) return undefined;
+  const outcomesVersion = operatorOutcomesVersion(history.row);
+  if (operatorOutcomesVersion(row) !== outcomesVersion) return undefined;
   const restart = latestRestartId(row) ?? "";
   if (previous !== undefined && previous !== restart) return undefined;
   const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(target));

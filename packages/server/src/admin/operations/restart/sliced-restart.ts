@@ -5,7 +5,20 @@
  * Each slice plans its own callees, because their objects and their restarts can change while earlier slices run. A callee
  * that can no longer be restarted safely keeps its failure, and the new invocation receives that failure.
  */
-import { buildRestartJournal, toObjectRowKey, ROW_READ_COST, replaceCalleeIds, newestSuccessor, type Invocation, type JournalEntry, type ApplyOutcome, type RecordBody, type RestartJournalPart, type Tables, type PausableWork } from "@holdfast/engine";
+import {
+  buildRestartJournal,
+  toObjectRowKey,
+  ROW_READ_COST,
+  replaceCalleeIds,
+  newestSuccessor,
+  type Invocation,
+  type JournalEntry,
+  type ApplyOutcome,
+  type RecordBody,
+  type RestartJournalPart,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
 import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";

@@ -1,6 +1,7 @@
 /** Plans how a restart uses its object's state, so that it neither loses an update nor applies one twice. */
 import {
   ROW_READ_COST,
+  failureHandlerIdOf,
   type InheritedStateRead,
   type RestartStateBasis,
   type InheritedWrite,
@@ -116,7 +117,7 @@ function isOverwritten(uses: readonly Step[], end: number): boolean {
 
 /** Returns true if the invocation's failure handler may have overwritten an entry that the invocation only wrote. */
 function mayBeReversed({ row }: JournalAnalysis, { overwritten }: RestartStateUsage, name: string): boolean {
-  return row.extras?.failureHandler !== undefined && overwritten.has(name);
+  return failureHandlerIdOf(row) !== undefined && overwritten.has(name);
 }
 
 function staleEntries(
@@ -288,7 +289,7 @@ function writesOf(
     throw new UnsafeRestart(`it would clear the list \`${entry}\` a second time`);
   const own = uses.filter((step) => isStateWrite(step) && step.command.type !== MessageType.ClearAllState);
   const wasOverwritten = isOverwritten(uses, cause.end);
-  const mayDiffer = edit !== undefined || wasOverwritten || row.extras?.failureHandler !== undefined;
+  const mayDiffer = edit !== undefined || wasOverwritten || failureHandlerIdOf(row) !== undefined;
   const [skipped, applied]: [InheritedCommand[], InheritedWrite[]] = [[], []];
   for (const [occurrence, { command, index, issuedAt }] of own.entries()) {
     const write = { identity: commandIdentity(command) ?? "", occurrence, entry };

@@ -1,5 +1,15 @@
 /** Decides what a restart from the failed step does with each command, according to docs/reference/restarts.md. */
-import { latestRestartId, newestContinuation, ROW_READ_COST, newestSuccessor, type RestartInheritance, type Tables, type PausableWork } from "@holdfast/engine";
+import {
+  latestRestartId,
+  newestContinuation,
+  ROW_READ_COST,
+  newestSuccessor,
+  failureHandlerIdOf,
+  operatorOutcomesOf,
+  type RestartInheritance,
+  type Tables,
+  type PausableWork,
+} from "@holdfast/engine";
 import {
   CLOCK_STEP_NAME,
   commandIdentity,
@@ -8,7 +18,13 @@ import {
   type RestartQuestion,
 } from "@holdfast/protocol";
 
-import { callFailureOf, isDeduplicatedByKey, analyzeJournal, UnsafeRestart, type JournalAnalysis } from "../journal/command-history.ts";
+import {
+  callFailureOf,
+  isDeduplicatedByKey,
+  analyzeJournal,
+  UnsafeRestart,
+  type JournalAnalysis,
+} from "../journal/command-history.ts";
 import {
   keepOrRerunStepName,
   stepHasSideEffect,
@@ -260,11 +276,11 @@ function* askAboutReversal(
   const subject = handlerSubject(history, kept?.index ?? 0, "earlier steps");
   // The confirmation is accepted even if it is not needed.
   choices.named(subject);
-  if (kept === undefined || row.extras?.outcomes?.some(({ outcome }) => outcome === "undone") === true)
+  if (kept === undefined || operatorOutcomesOf(row)?.some(({ outcome }) => outcome === "undone") === true)
     return;
   const suspects = [
     handling && stepLabel(handling),
-    yield* failureHandlerAction(tables, row.extras?.failureHandler),
+    yield* failureHandlerAction(tables, failureHandlerIdOf(row)),
   ];
   const what = suspects.filter((suspect) => suspect !== undefined).join(" or ");
   if (what !== "") choices.ask(subject, "reversed", `${what} may have reversed an earlier step`, ["keep"]);

@@ -3,7 +3,7 @@
  * old process after the registration, so no later registration would check the invocation again.
  */
 
-import { checkCanRunOnDeployment, type Invocation } from "@holdfast/engine";
+import { checkCanRunOnDeployment, hasRequestedDeployment, type Invocation } from "@holdfast/engine";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { isFullyReplayed } from "../check/compatibility-check.ts";
@@ -26,7 +26,7 @@ export async function resumeDecodableInvocations(
     for (const to of new Set([id, ...current])) {
       const canMove = (row: Readonly<Invocation>): boolean =>
         !hasProgressed(row) &&
-        row.extras?.hasRequestedDeployment !== true &&
+        !hasRequestedDeployment(row) &&
         tables.service(row.target.service)?.deployment === to &&
         checkCanRunOnDeployment(tables, to, row) === undefined;
       if (isStopped()) return;

@@ -1,6 +1,6 @@
 /** The routes that read invocations, their journals and their call trees, and that list and settle their decisions. */
 
-import { withListReadItems, remoteOwnerOfStream } from "@holdfast/engine";
+import { withListReadItems, remoteOwnerOfStream, writtenStreamsOf } from "@holdfast/engine";
 import {
   COUNT_GROUP_BY_FIELDS,
   DAY,
@@ -256,9 +256,10 @@ export async function settleAwakeable(exchange: AdminRequest): Promise<undefined
 export async function getStepOutput(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
   readQuery(exchange);
-  const { id, extras } = requireInvocation(engine, pathParam(exchange, "id"));
+  const row = requireInvocation(engine, pathParam(exchange, "id"));
+  const { id } = row;
   const items: StepOutput[] = [];
-  for (const { key, steps = [] } of extras?.streams ?? []) {
+  for (const { key, steps = [] } of writtenStreamsOf(row) ?? []) {
     const owner = remoteOwnerOfStream(engine.tables, key);
     if (owner === undefined || steps.length > 0)
       items.push(...(await callPartition(engine, owner, STEP_OUTPUT_RPC, { id, key })));

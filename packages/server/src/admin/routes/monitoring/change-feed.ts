@@ -8,7 +8,7 @@
 
 import { ServerResponse } from "node:http";
 
-import type { Invocation } from "@holdfast/engine";
+import { writtenStreamsOf, type Invocation } from "@holdfast/engine";
 import { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "@holdfast/protocol";
 
 import { callPartition, type EngineAccess, type Rpc, SHORT_RPC_TIMEOUT } from "../../../runtime/index.ts";
@@ -138,7 +138,7 @@ class Watch {
 
 /** Returns a fingerprint that changes whenever something happens to the invocation. */
 function rowFingerprint(row: Readonly<Invocation>): string {
-  const { status, modifiedAt, attempt, journalLength, retryCount, events, extras } = row;
+  const { status, modifiedAt, attempt, journalLength, retryCount, events } = row;
   return [
     status,
     modifiedAt,
@@ -146,6 +146,6 @@ function rowFingerprint(row: Readonly<Invocation>): string {
     journalLength,
     retryCount,
     events.at(-1)?.at,
-    extras?.streams?.length,
+    writtenStreamsOf(row)?.length,
   ].join(" ");
 }
