@@ -12,6 +12,8 @@ export const ExitCode = {
    */
   conflict: 4,
   unreachable: 5,
+  /** repair: questions are open. The work without questions was repaired. */
+  needsAnswers: 6,
   /** serve, dev: cannot listen on an address. */
   addressUnavailable: 10,
   /** serve, dev, doctor: another process uses the data directory. */

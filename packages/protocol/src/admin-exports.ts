@@ -13,6 +13,17 @@ export type {
   RestartStepCount,
   RestartTable,
 } from "./admin/actions.ts";
+export type {
+  RepairAnswers,
+  RepairGroup,
+  RepairOmission,
+  RepairQuestion,
+  RepairReport,
+  RepairRequest,
+  RepairSelection,
+  RepairWork,
+} from "./admin/repair.ts";
+export { repairArguments } from "./repair-arguments.ts";
 export type { DeclarationChange } from "./admin/declarations.ts";
 export type {
   DeploymentInfo,

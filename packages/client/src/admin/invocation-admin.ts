@@ -15,6 +15,7 @@ import {
   type InvocationFilter,
   type InvocationSort,
   type InvocationSummary,
+  type RepairRequest,
   type JournalEntryInfo,
   type JournalExportOptions,
   type Page,
@@ -272,6 +273,18 @@ export class InvocationAdmin extends AdminResource implements ActionMethods {
   bulk(request: BulkRequest): Promise<BulkProgress> {
     const limit = request.limit === Infinity ? UNLIMITED : request.limit;
     return this.transport.exchange("POST", ["invocations", "bulk"], { ...request, limit });
+  }
+
+  /**
+   * Plans a repair, or applies a plan. Both are bulk actions, so use `followBulk` to wait for the report in `repair`.
+   *
+   * @example
+   * let plan = await admin.invocations.repair({ since: "2030-01-31T21:00:00Z", dryRun: true });
+   * for await (plan of admin.invocations.followBulk(plan));
+   * await admin.invocations.repair({ plan: plan.id });
+   */
+  repair(request: RepairRequest): Promise<BulkProgress> {
+    return this.transport.exchange("POST", ["invocations", "repair"], request);
   }
 
   /** Returns the progress of a bulk action. */

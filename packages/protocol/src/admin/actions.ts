@@ -4,6 +4,7 @@ import type { InvocationFilter } from "../invocation-filter.ts";
 import type { Identity } from "../roles.ts";
 import type { InvocationAction, InvocationActionRequest } from "./invocation-action-table.ts";
 import type { JournalEntryInfo } from "./invocations.ts";
+import type { RepairReport } from "./repair.ts";
 
 export type InvocationActionResponse = {
   readonly id: string;
@@ -242,6 +243,8 @@ export type BulkProgress = {
   readonly skippedCallees?: number;
   /** For a restart, the first 100 restarted invocations, each with the id of its new invocation. */
   readonly restarted?: ReadonlyArray<{ readonly id: string; readonly newInvocationId: string }>;
+  /** Set for a repair. Its `action` is "restart", although it also resumes invocations. */
+  readonly repair?: RepairReport;
   readonly finished: boolean;
   readonly finishedAt?: string;
   /** The reason why the action ended early: an operator stopped it, or an error occurred. */

@@ -1,6 +1,7 @@
 /** `GET /incidents`: current problems, described in sentences that the console, the CLI and alerts all display. */
 
 import type { InvocationFilter } from "../invocation-filter.ts";
+import type { RepairSelection } from "./repair.ts";
 
 /**
  * The severities, most severe first. "page": callers are affected now. "ticket": an operator must act, but not urgently.
@@ -49,6 +50,7 @@ export type IncidentAction = {
     } & (
       | { readonly kind: "roll-back"; readonly service: string; readonly from: string; readonly to: string }
       | { readonly kind: "pause"; readonly service: string; readonly handler?: string }
+      | { readonly kind: "repair"; readonly selection: RepairSelection }
       | { readonly kind: "open" }
     ))
 );

@@ -136,6 +136,7 @@ const PROGRESS = object<BulkJobProgress>({
   waitingForLock: optional(number),
   skippedCallees: optional(number),
   restarted: optional(array(object({ id: string, newInvocationId: string }))),
+  repair: optional(opaque()),
   finished: boolean,
   finishedAt: optional(string),
   stopped: optional(string),
