@@ -29,6 +29,24 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   "cannot-keep": {},
   "changed-input": { keep: "Its input stays the same. Otherwise, it runs again." },
   "same-uuid": { rerun: "It does not use UUIDs as idempotency keys, and runs again." },
+  "undo-failed": { keep: "The step is still in effect.", rerun: "The step was reversed, and runs again." },
+  "reused-key": {
+    keep: "The undo did not remove its effect, or it had none. It runs with the same key.",
+    rerun: "Its effect does not exist now. It runs with a new key.",
+  },
+  "reused-random": { keep: "It does not use those values, or the provider accepts them again." },
+  "outdated-result": {
+    keep: "Its result is still valid, and it is not repeated.",
+    rerun: "It is no longer valid, and is repeated with a new key.",
+  },
+  "computed-input": { keep: "Its input contains no new result or ID, or its effect has been reversed." },
+  unrecognized: { keep: "That condition does not apply, or it is safe to run twice." },
+  "repeated-timeout": {
+    keep: "Nothing has arrived since the timeout, or the later work can stay in effect.",
+  },
+  "old-state": { keep: "It had no effect, or its request does not depend on the state." },
+  "own-write": { keep: "The remaining steps can use a value that already includes that write." },
+  "unchecked-callee": { keep: "The warnings of the plan do not apply." },
   undone: { keep: "Its result is kept, although it was undone." },
 };
 

@@ -58,12 +58,22 @@ export type RestartQuestion = {
     | "cannot-keep"
     | "changed-input"
     | "same-uuid"
+    | "undo-failed"
+    | "reused-key"
+    | "reused-random"
+    | "outdated-result"
+    | "computed-input"
+    | "unrecognized"
+    | "repeated-timeout"
+    | "old-state"
+    | "own-write"
+    | "unchecked-callee"
     | "undone";
   /** A clause that names the step. */
   readonly reason: string;
   /**
    * `others` does not answer a question of the kind "state-changed", "state-write", "changed-input" or "same-uuid". It answers
-   * "after-undo" only with "keep".
+   * "after-undo" only with "keep", and none of the questions that only a repair asks.
    */
   readonly answers: ReadonlyArray<"keep" | "rerun" | "reread-state">;
 };
@@ -95,6 +105,8 @@ export type RestartRow = {
   readonly isAfterFailure?: true;
   /** Set if a step keeps its idempotency key although it followed an undone step. `undone` gives it a new key. */
   readonly reusesKeyAfterUndo?: true;
+  /** For a question that only a repair asks, the name of the step or call that it concerns. That step has its own row. */
+  readonly stepName?: string;
   /** Selects the row in `keep`, `rerun`, `repeatSteps` and `undone`. Absent for a wait. */
   readonly selector?: string;
   /** Set if steps with the same name have separate rows. This number then selects the row. */

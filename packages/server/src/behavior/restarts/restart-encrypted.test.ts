@@ -244,6 +244,25 @@ for (const [name, sdk, warning] of [
     });
 }
 
+for (const [sdk, kinds, names] of [
+  [undefined, ["computed-input"], ["payments/pay (computed input)"]],
+  [
+    OLDER_SDK,
+    ["unrecognized", "computed-input"],
+    ["payments/pay (unrecognized)", "payments/pay (computed input)"],
+  ],
+] as const)
+  test(`a repair asks "${kinds[0]}" about concurrent encrypted calls`, async (t) => {
+    const { engine, id, charged } = await failed(t, call, sdk);
+    const repair = { ...KEEP_OTHERS, isRepair: true, keep: ["payments/pay"] };
+    assert.deepEqual(
+      [...new Set(await questionsOf(restart(engine, id, repair)))],
+      kinds.map((kind, at) => `${kind}: ${names[at]}`),
+    );
+    await restart(engine, id, { ...repair, keep: [...repair.keep, ...names] });
+    assert.deepEqual(charged(), ["bob", "x", "y"]);
+  });
+
 test("a restart on an older SDK accepts --keep for encrypted events in a catch block", async (t) => {
   const order: Order = (ctx, _payments, bank) =>
     bank.charge(ctx, "bob").catch((error: unknown) => {

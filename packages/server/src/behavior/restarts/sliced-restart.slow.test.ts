@@ -163,6 +163,39 @@ for (const [kind, root] of [
     }));
 }
 
+test("the slices of a repair follow its answers and proceed on no new doubt, also after a crash", async () => {
+  const bank = new Bank();
+  const group = service("group", {
+    provision: (ctx, who) => ctx.run("create", () => {}, { undo() {} }).then(() => bank.charge(ctx, who)),
+    reserve: (ctx, who) => ctx.run("hold", () => {}).then(() => bank.charge(ctx, who)),
+    run: (ctx) => all(ACCOUNTS.map((who) => ctx.call(who === "f" ? group.reserve : group.provision, who))),
+  });
+  for (const who of ACCOUNTS) bank.silent.add(who);
+  const site = {
+    engine: await createTestEngine({ services: [group], settings: { sliceSize: 2 }, log: () => {} }),
+  };
+  await using _ = { [Symbol.asyncDispose]: () => site.engine.close() };
+  const { invocationId: id } = await site.engine.send(group.run);
+  await site.engine.advance("1m");
+  bank.clearFailures();
+  const act = (which, order) => runCallAction(site.engine.engine, rowOf(site.engine, which), order);
+  const [, last] = [...site.engine.engine.tables.invocations.all()].find(
+    ([, row]) => row.target.handler === "reserve",
+  );
+  const seen = beforeSlice(site, 1, async () => {
+    // The last callee's unknown step now follows an undone step.
+    await act(last.id, { action: "record-outcome", step: "hold", outcome: "undone" });
+    await site.engine.settle();
+    site.engine = await site.engine.restart();
+  });
+  const rerun = ACCOUNTS.slice(0, -1).map((who) => `charge ${who} (reused key)`);
+  await assert.rejects(act(id, { ...FROM_FAILED, isRepair: true, rerun }), { code: "outcome-unknown" });
+  await until(() => site.engine.engine.tables.restarts.ids.length === 0);
+  await site.engine.advance("1m");
+  assert.equal(bank.charged.toSorted().join(""), "aabbccddeef");
+  assert.equal(rowOf(site.engine, seen.newId).result.kind, "failure");
+});
+
 test("a state change between slices is not lost", () =>
   atEveryBoundary({}, async (site, at) => {
     beforeSlice(site, at, () =>

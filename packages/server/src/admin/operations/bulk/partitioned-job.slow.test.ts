@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 
 import { RESTATE_BULK_ACTION_RPC } from "../../restate/invocations.ts";
 import { partitionedAdmin } from "../../testing/partitioned-admin.ts";
-import { serveCalleeRestarts } from "../restart/perform-restart.ts";
+import { performRestart, serveCalleeRestarts } from "../restart/perform-restart.ts";
 import { RESTART_CALLEE_RPC } from "../restart/remote-callees.ts";
 import { RUN_BULK_SLICE_RPC } from "./bulk-slice.ts";
 
@@ -34,6 +34,11 @@ const box = object("box", {
     } finally {
       await ctx.run("notify", () => {});
     }
+  },
+  provision: async (ctx, next: string | null) => {
+    if (next !== null) return await ctx.call(box.provision, next, null);
+    await ctx.run("create", () => {}, { undo() {} });
+    await ctx.run("migrate", () => Promise.reject(new Error("socket hang up")), { retry: { attempts: 1 } });
   },
   checkOut: async (ctx, next: string) => {
     try {
@@ -228,6 +233,24 @@ it("shows the steps and questions of a caller and of its callee in another parti
   );
   const keep = table.rows.filter((row) => row.questions.length > 0).map(({ selector }) => selector);
   assert.equal((await bulk({ ...order, keep })).done, 1);
+});
+
+it("a repair asks about a doubt in a callee of another partition, and passes the answer to it", async (t) => {
+  const { send, counted, keyIn, servers } = await serve(t);
+  const id = await send(`/box/${keyIn(1)}/provision`, keyIn(2));
+  await counted("result=failure", 2);
+  const repair = (choices) =>
+    performRestart(
+      servers[1].engine,
+      id,
+      { action: "restart", fromCommand: "failed", isRepair: true, ...choices },
+      {},
+    );
+  const { details } = await repair({ others: "keep" }).catch((error) => error);
+  const names = details.questions.map(({ name }) => name);
+  assert.deepEqual(names, ["migrate (reused key)"]);
+  assert.equal((await repair({ rerun: names })).outcome, "done");
+  await counted("result=failure", 4);
 });
 
 it("skips an invocation of another partition that was restarted while the job was planning", async (t) => {

@@ -2,12 +2,12 @@
 import type { PausableWork } from "@holdfast/engine";
 import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/protocol";
 
-import { truncateForList } from "../../../base/index.ts";
 import { mayOverrideEffect, isStepDone, stepLabel, type Step } from "../journal/journal-step.ts";
 import { tryParseExactJson } from "../values/json-edit.ts";
 import { eachJsonScalar } from "./input-edit.ts";
 import { stepBodyContainsId, idsChangedByRestart } from "./restart-point.ts";
 import { answerFor, askOperator, type RestartPlanContext } from "./step-decisions.ts";
+import { doubtRecognition } from "./step-doubts.ts";
 import { hasEncryptedPayload, type SuppliedPayloads } from "./supplied-payloads.ts";
 
 export type RestartCommandMatcher = {
@@ -155,13 +155,9 @@ function confirmEncrypted(
     isAsked ? !keepsChangedInput(decisions, step, risk) : mayChange && answerFor(decisions, step) === "rerun"
   )
     return false;
-  payloads.supplyOrWarn(step, decisions.choices);
-  if (!isAsked && blocker === undefined)
-    decisions.choices.table.addWarning(
-      truncateForList(
-        `${stepLabel(step)} is recognized by its encrypted input. If that contains a new result or ID, it runs again`,
-      ),
-    );
+  payloads.supplyOrDoubt(step, decisions);
+  const clause = "is recognized by its encrypted input. If that contains a new result or ID, it runs again";
+  if (!isAsked && blocker === undefined) doubtRecognition(decisions, step, "computed-input", clause);
   return true;
 }
 

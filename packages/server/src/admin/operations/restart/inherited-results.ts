@@ -19,7 +19,6 @@ import {
 } from "@holdfast/engine";
 import { ALL_STEPS_ID, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
 
-import { truncateForList } from "../../../base/index.ts";
 import {
   callFailureOf,
   isDeduplicatedByKey,
@@ -45,8 +44,9 @@ import {
   type RestartCutoff,
 } from "./collect-inherited.ts";
 import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
+import { doubtComputedInputs, doubtKeptWork, doubtRandomValues, doubtState } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
-import { reusedUuidWarning, warnOfComputedInputs } from "./plan-warnings.ts";
+import { reusedUuidWarning } from "./plan-warnings.ts";
 import { signalsToDrop } from "./restart-point.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
@@ -105,7 +105,8 @@ export function* planRestartInheritance(
     calls.push({ ...(yield* fingerprintsOf(tables, command, row)), takesAnyInput: isOrdered(step), ...call });
   }
   askAboutUnreached(decisions);
-  warnOfComputedInputs(decisions, keptLater, isOrdered);
+  doubtComputedInputs(decisions, keptLater, isOrdered);
+  doubtKeptWork(decisions, keptLater, cut.before);
   const fateOf = (step: Step): RestartStepFate => {
     if (step.index >= cut.before)
       return keepOrRerunStepName(step) === undefined ? "repeat" : (fates.get(step) ?? "repeat");
@@ -118,6 +119,7 @@ export function* planRestartInheritance(
   const isSeamless = cause.kind === "stopped" && cut.before === work.length;
   const keys = yield* inheritStepKeys(history, { ...cut, isSeamless }, (step) => fates.get(step));
   const written = yield* planStateInheritance(decisions, state, cut.before);
+  doubtState(decisions, state, written.state);
   const kept = [
     ...(yield* payloads.callInputs(history)),
     ...(yield* collectInheritedCommands(decisions, cut, keptLater, matching)),
@@ -315,8 +317,7 @@ function* inheritedCall(
     );
   const state = yield* planRestartState(tables, inner, true);
   const { inherited } = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
-  const warning = reusedUuidWarning(inner);
-  if (warning !== undefined) choices.table.addWarning(truncateForList(warning));
+  doubtRandomValues(inner, reusedUuidWarning(inner));
   if (renamed !== undefined && (inheritsResults(inherited) || inherited.keys.steps.length > 0))
     cannotKeep(decisions, step, `its key contains ${renamed}, which the edit changes`);
   // If the work is already obsolete, the operator has chosen to run it anyway.
@@ -379,7 +380,7 @@ export function* inheritUnknownSteps(
       cannotKeep({ ...options, history }, step, "it cannot be recognized after the edit");
     else if ("parameter" in command) {
       if ((!takesAnyInput || isInFlight) && hasEncryptedPayload(step))
-        payloads.supplyOrWarn(step, options.choices);
+        payloads.supplyOrDoubt(step, { ...options, history });
       calls.push({
         ...(yield* fingerprintsOf(tables, command, history.row)),
         takesAnyInput,

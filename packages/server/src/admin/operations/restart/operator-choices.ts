@@ -31,6 +31,8 @@ export type RestartQuestionCommand = Pick<RestartQuestion, "invocationId" | "com
 
 export type RestartDoubt = Pick<RestartQuestion, "kind" | "reason" | "answers"> & {
   readonly assumed: Answer;
+  /** What a restart shows instead of `reason`, or null if this doubt adds no warning. */
+  readonly warning?: string | null;
 };
 
 /** What planning has found, in a form that another partition can receive. */
@@ -39,6 +41,8 @@ export type RestartReview = {
   readonly questions: readonly RestartQuestion[];
   readonly questionCount: number;
   readonly unused: readonly StepName[];
+  /** Absent if the plan has only warned about its doubts, as a server of release 0.6 does even in a repair. */
+  readonly isRepair?: true;
 };
 
 export class RestartAnswers {
@@ -115,6 +119,14 @@ export class RestartAnswers {
     // Work that followed an undone step is still in effect, so only its name can repeat it.
     const needsName = NEED_NAME.has(kind) || (kind === "after-undo" && others === "rerun");
     const answer = this.named(subject) ?? (needsName ? undefined : others);
+    return this.#record(subject, { kind, reason, answers }, answer);
+  }
+
+  #record(
+    subject: RestartQuestionCommand,
+    { kind, reason, answers }: Pick<RestartQuestion, "kind" | "reason" | "answers">,
+    answer: Answer | undefined,
+  ): Answer {
     const isOpen = answer === undefined || !answers.includes(answer);
     this.addToTable(subject, { kind, reason, answers, isOpen });
     if (!isOpen) return answer;
@@ -126,13 +138,15 @@ export class RestartAnswers {
 
   /**
    * A repair asks this question. A restart only warns, and continues with `assumed`, unless the operator has named the subject.
-   * `others` never answers it.
+   * Neither `others` nor a command number answers it, because both refer to other questions. For the same reason, the subject
+   * must not have the name of a step.
    */
-  doubt(subject: RestartQuestionCommand, { kind, reason, answers, assumed }: RestartDoubt): Answer {
-    const named = this.named(subject);
+  doubt(subject: RestartQuestionCommand, doubt: RestartDoubt): Answer {
+    const { reason, answers, assumed, warning = reason } = doubt;
+    const named = this.named({ ...subject, commandIndex: -1 });
     if (this.given.isRepair === true || (named !== undefined && answers.includes(named)))
-      return this.ask(subject, kind, reason, answers);
-    this.table.addWarning(truncateForList(reason));
+      return this.#record(subject, doubt, named);
+    if (warning !== null) this.table.addWarning(truncateForList(warning));
     return assumed;
   }
 
@@ -178,8 +192,23 @@ export class RestartAnswers {
   }
 
   /** Adds the plan of a callee in another partition. */
-  addCallee({ table, questions, questionCount }: RestartReview): void {
+  addCallee({ table, questions, questionCount, isRepair }: RestartReview): void {
     this.table.addTable(table, 1);
+    if (
+      isRepair !== true &&
+      (table.warnings.length > 0 || table.rows.some((row) => row.reusesKeyAfterUndo))
+    ) {
+      const reason =
+        "a server of an earlier release has planned a callee, and reports warnings instead of questions";
+      const subject = { invocationId: this.rootId, commandIndex: 0, name: "callees (unchecked)" };
+      this.doubt(subject, {
+        kind: "unchecked-callee",
+        reason,
+        answers: ["keep"],
+        assumed: "keep",
+        warning: null,
+      });
+    }
     for (const question of questions) this.#addOpen(question);
     this.questionCount += questionCount - questions.length;
   }
@@ -192,7 +221,8 @@ export class RestartAnswers {
 
   get review(): RestartReview {
     const { questions, questionCount } = this;
-    return { table: this.table.build(), questions, questionCount, unused: [...this.unused] };
+    const review = { table: this.table.build(), questions, questionCount, unused: [...this.unused] };
+    return this.given.isRepair === true ? { ...review, isRepair: true } : review;
   }
 
   /** Describes the open questions, if there are any. */

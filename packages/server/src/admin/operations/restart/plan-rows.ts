@@ -13,7 +13,7 @@ import { isStepDone, keepOrRerunStepName, mayOverrideEffect, type Step } from ".
 import { findRestartFailureCause, type CallFailureCause } from "./failure-cause.ts";
 import type { RestartAnswers, RestartQuestionCommand } from "./operator-choices.ts";
 
-type RowContext = {
+export type RowContext = {
   readonly history: JournalAnalysis;
   readonly choices: RestartAnswers;
   readonly depth: number;
@@ -118,7 +118,7 @@ export function markContinuedCall(step: Step, hasSucceeded: boolean): void {
   rowOutcomes.set(step, hasSucceeded ? "done" : "unfinished");
 }
 
-function canBeUndone(step: Step): boolean {
+export function canBeUndone(step: Step): boolean {
   const isInEffect = step.outcome === undefined ? isStepDone(step) : step.outcome !== "no-effect";
   return isInEffect && mayOverrideEffect(step) && step.outcome !== "undone";
 }
@@ -127,7 +127,10 @@ function canBeUndone(step: Step): boolean {
 export function applyDeclaredUndo(context: RowContext, step: Step): void {
   const name = keepOrRerunStepName(step);
   if (name === undefined || !context.choices.isUndone(stepSubject(context, step, name))) return;
-  if (!canBeUndone(step)) return;
+  if (canBeUndone(step)) markUndone(step);
+}
+
+export function markUndone(step: Step): void {
   rowOutcomes.set(step, outcomeOf(step));
   [step.outcome, step.isUndoUnknown, step.undoFailed] = ["undone", false, false];
 }
@@ -162,7 +165,9 @@ export function* addPlanRows(
     const { selector: _, ...fixed } = subject.row;
     const canChange = cause !== undefined && choiceName !== undefined && !choices.hasAsked(subject);
     const keepsKey = fateOf(step) === "retry" && step.role !== undefined && step.command.isCleanup !== true;
-    const reusesKeyAfterUndo = keepsKey && canBeUndone(step) && followsUndo?.(step) === true;
+    // A repair has asked about the key instead.
+    const reusesKeyAfterUndo =
+      keepsKey && canBeUndone(step) && followsUndo?.(step) === true && choices.given.isRepair !== true;
     choices.table.addRow({
       ...(choiceName === undefined ? fixed : subject.row),
       actions: { [action]: 1 },

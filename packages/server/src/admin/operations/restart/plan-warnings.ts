@@ -1,10 +1,18 @@
-/** Names what a restart may get wrong although it follows the rules. A warning never changes the plan. */
+/** Names what a restart may get wrong although it follows the rules. A warning never changes the plan. See also `plan-doubts.ts`. */
 import type { RestartInheritance, RestartRecord } from "@holdfast/engine";
 import { FIRST_AWAKEABLE_INDEX, MessageType } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
 import { callFailureOf, type JournalAnalysis } from "../journal/command-history.ts";
 import { hasStepSucceeded, mayOverrideEffect, stepLabel, type Step } from "../journal/journal-step.ts";
+import {
+  callsBefore,
+  describeOwnWrite,
+  OLD_STATE,
+  REPEATED_TIMEOUT,
+  timedOutWaits,
+  unknownStepsAfterRead,
+} from "./plan-doubts.ts";
 import { handlerOf } from "./plan-rows.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
 import { undoneStepBefore, type RestartPlanContext } from "./step-decisions.ts";
@@ -25,6 +33,9 @@ export function addRestartPlanWarnings(
     choices,
     depth,
   } = decisions;
+  // A repair asks about these cases instead.
+  const unlessRepair = (warning: string | undefined): string | undefined =>
+    choices.given.isRepair === true ? undefined : warning;
   const stale = [...keptLater].find(
     (step) =>
       ((mayOverrideEffect(step) && undoneStepBefore(decisions, step) === undefined) ||
@@ -32,9 +43,8 @@ export function addRestartPlanWarnings(
       step.issuedAt > horizon &&
       step.index < cause.end,
   );
-  const unknown = work
-    .slice(read?.index ?? Infinity)
-    .find((step) => step.outcome === "unknown" && fates.get(step) === "retry");
+  const [unknown] = unknownStepsAfterRead(decisions, read);
+  const [wait] = timedOutWaits(decisions, before, (step) => keptLater.has(step));
   const write = rereads ? state?.writes?.find(({ entry }) => expected.has(entry)) : undefined;
   const last = work
     .slice(0, cause.end)
@@ -43,7 +53,7 @@ export function addRestartPlanWarnings(
     cause.kind === "threw" && last?.command.type === MessageType.Sleep && last.issuedAt < horizon;
   const isAllKept = depth === 0 && !choices.runsRecordedWork && [...fates.values()].includes("keep");
   const aboutKept = [
-    stale && `${stepLabel(stale)} is kept, although it followed a step that runs again`,
+    unlessRepair(stale && `${stepLabel(stale)} is kept, although it followed a step that runs again`),
     isAllKept
       ? `no recorded step runs again${cause.kind === "threw" ? ", so the handler may fail in the same way" : ""}`
       : undefined,
@@ -52,63 +62,15 @@ export function addRestartPlanWarnings(
     isExpired
       ? `the last sleep or timeout remains expired. To wait again, restart the invocation of ${handlerOf(decisions.history)} from command ${last.index - 1}`
       : undefined,
-    repeatedTimeoutWarning(work.slice(0, cause.end), before, keptLater),
-    unknown &&
-      `${stepLabel(unknown)} may have taken effect with the old state, and keeps its idempotency key`,
-    write &&
-      `if state \`${write.entry}\` has changed, the value that the handler reads includes the original's write`,
-    ...(seedId === undefined ? [] : [reusedUuidWarning(decisions), missedSignalWarning(decisions)]),
+    unlessRepair(wait && `the wait for ${stepLabel(wait)} ${REPEATED_TIMEOUT}`),
+    unlessRepair(unknown && `${stepLabel(unknown)} ${OLD_STATE}`),
+    unlessRepair(write && describeOwnWrite(write.entry)),
+    ...(seedId === undefined
+      ? []
+      : [unlessRepair(reusedUuidWarning(decisions)), missedSignalWarning(decisions)]),
   ].filter((warning) => warning !== undefined);
   for (const warning of [...others, ...aboutKept]) choices.table.addWarning(truncateForList(warning));
   return [...others, ...aboutKept.map((warning) => `${warning}. To repeat a step, use --repeat-step`)];
-}
-
-/**
- * A timeout is a sleep that directly follows its wait. If the restart does not copy it, it starts again, and the wait can
- * then receive what arrived after the original had continued without it.
- */
-function repeatedTimeoutWarning(
-  work: readonly Step[],
-  before: number,
-  keptLater: ReadonlySet<Step>,
-): string | undefined {
-  const lastKeptAt = work.findLast((step) => keptLater.has(step))?.issuedAt ?? 0;
-  const wait = work.find(({ command, doneAt }, index) => {
-    const sleep = work[index + 1];
-    return (
-      (command.type === MessageType.RequestEvent || command.type === MessageType.GetPromise) &&
-      sleep?.command.type === MessageType.Sleep &&
-      sleep.index >= before &&
-      sleep.doneAt < Math.min(doneAt, lastKeptAt)
-    );
-  });
-  return (
-    wait &&
-    `the wait for ${stepLabel(wait)} had timed out, and starts again. If it now succeeds, the handler takes another path, but the work that followed the timeout stays in effect`
-  );
-}
-
-/** A handler can transform a result, so only the order shows that a command does not depend on an undone step's result. */
-export function warnOfComputedInputs(
-  { again, cause, choices, undoneInCaller }: RestartPlanContext,
-  keptLater: ReadonlySet<Step>,
-  isOrdered: (step: Step) => boolean,
-): void {
-  let undoneResultAt = undoneInCaller === undefined ? Infinity : 0;
-  for (const { outcome, isUndoUnknown, value, doneAt } of again)
-    if ((outcome === "undone" || isUndoUnknown) && (value?.length ?? 0) > 0)
-      undoneResultAt = Math.min(undoneResultAt, doneAt);
-  for (const step of keptLater) {
-    const followsResult = step.issuedAt > undoneResultAt && step.index < cause.end;
-    if (!followsResult || step.role !== undefined || !mayOverrideEffect(step) || isOrdered(step)) continue;
-    const warning = `${stepLabel(step)} is kept only if its input stays the same. If that input is computed from an undone step's result, it runs again, so first reverse its effect`;
-    choices.table.addWarning(truncateForList(warning));
-  }
-}
-
-/** Returns how often the handler had called a method of `ctx` when it issued the command. */
-function callsBefore({ command }: Step, method: "uuid" | "awakeable"): number {
-  return Number(command.positions?.find(([key]) => key === method)?.[1] ?? 0);
 }
 
 /** Only for a restart that inherits the seed. The journal shows that the handler had a UUID, but not which step used it. */

@@ -44,6 +44,7 @@ import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartStateUsage } from "./journaled-state-accesses.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
 import { planContinuation } from "./plan-continuation.ts";
+import { doubtRandomValues } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { addRestartPlanWarnings } from "./plan-warnings.ts";
 import { firstStepContainingId, idsChangedByRestart, planRestartPoint } from "./restart-point.ts";
@@ -274,6 +275,7 @@ export function* planRestartFromFailure(
   const effective = isFresh ? { ...decisions, horizon: 0 } : decisions;
   const { inherited, keptLater } = yield* planRestartInheritance(tables, effective, state, cut);
   if (!isFresh && row.restateVersion > 0) askAboutUuids(decisions);
+  if (!isFresh) doubtRandomValues(decisions);
   const { seedId: _seedId, takesSignals: _takesSignals, ...unseeded } = inherited;
   const carryOver = {
     dropped: point.dropped,

@@ -40,11 +40,14 @@ import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
 import {
   applyDeclaredUndo,
+  canBeUndone,
   handlerSubject,
   locateFailureForRows,
   markContinuedCall,
+  markUndone,
   stepSubject,
 } from "./plan-rows.ts";
+import { doubtFailedUndo, doubtOutdatedResult, doubtReusedKey } from "./step-doubts.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
 export const CALL_DEPTH_MAX = 100;
@@ -112,10 +115,7 @@ export function* decideRestartSteps(
   const canKeep = tables.deployments.get(deployment)?.manifest.takesKeptCommands === true;
   const context = { ...options, history };
   yield* locateFailureForRows(history);
-  for (const step of options.choices.given.undone?.length ? work : []) {
-    yield 1;
-    applyDeclaredUndo(context, step);
-  }
+  yield* applyReversals(context);
   const continued = yield* continuedCallsAfterUndo(tables, history, options);
   const cause = yield* findRestartFailureCause(history, options.choices.takesAll, (step) => {
     const answer = answerFor(context, step);
@@ -124,6 +124,8 @@ export function* decideRestartSteps(
   const lastAction = work.slice(0, cause.end).findLast(mayOverrideEffect)?.index ?? 0;
   const fates = new Map<Step, RestartStepFate>();
   let firstUndone: Step | undefined;
+  // The positions of the first new result that the handler's code receives, and of the first new ticket, which only the SDK sees.
+  let [newResultAt, newTicketAt] = [Infinity, Infinity];
   for (const step of work) {
     yield 1;
     if (!stepHasSideEffect(step) && keepOrRerunStepName(step) === undefined) continue;
@@ -134,6 +136,20 @@ export function* decideRestartSteps(
     const undone = undoneStepBefore({ undoneInCaller: options.undoneInCaller, firstUndone }, step);
     if (decision === "keep" && undone !== undefined && isUnconfirmedWork(context, step))
       decision = keepsAfterUndo({ ...context, cause }, step, undone) ? "keep" : "repeat";
+    if (
+      undone !== undefined &&
+      reusesKey(step, decision, canKeep) &&
+      doubtReusedKey(context, step) === "rerun"
+    ) {
+      markUndone(step);
+      decision = "repeat";
+    }
+    const followsNewResult = undone === undefined && step.issuedAt > newResultAt && step.index < cause.end;
+    if (decision === "keep" && followsNewResult && isKeptByName(step, canKeep))
+      decision = doubtOutdatedResult(context, step) === "keep" ? "keep" : "repeat";
+    if (decision === "repeat" || (step.role === "repeatable" && step.issuedAt > newTicketAt))
+      newResultAt = Math.min(newResultAt, step.role === "ticket" ? Infinity : step.doneAt);
+    if (decision === "repeat") newTicketAt = Math.min(newTicketAt, step.ticket?.doneAt ?? Infinity);
     const isUndone = decision === "repeat" && (step.outcome === "undone" || step.isUndoUnknown);
     if (isUndone && step.doneAt < (firstUndone?.doneAt ?? Infinity)) firstUndone = step;
     if (decision === "repeat" && step.callee !== undefined) rejectRepeatedKey(tables, step);
@@ -153,6 +169,34 @@ export function* decideRestartSteps(
   }
   const isRedeployed = (row.deployment ?? deployment) !== deployment;
   return { ...options, history, cause, fates, again, horizon, firstUndone, canKeep, isRedeployed };
+}
+
+/** Marks the steps that the operator states were reversed. */
+function* applyReversals(context: RestartQuestionArgs): PausableWork<void> {
+  const { work } = context.history;
+  for (const step of context.choices.given.undone?.length ? work : []) {
+    yield 1;
+    applyDeclaredUndo(context, step);
+  }
+  for (const step of work.filter(({ undoFailed, isUndoUnknown }) => undoFailed && !isUndoUnknown)) {
+    yield 1;
+    const isRepeated = isStepDone(step) && answerFor(context, step) === "rerun";
+    if (!isRepeated && doubtFailedUndo(context, step) === "rerun") markUndone(step);
+  }
+}
+
+/** Returns true if a step after the copied journal may be in effect, and runs with its old key. See `reissuedDecision`. */
+function reusesKey(step: Step, decision: RestartStepFate, canKeep: boolean): boolean {
+  const { role, command, outcome, lostAt } = step;
+  if (role === undefined || command.isCleanup === true || !canBeUndone(step)) return false;
+  if (decision === "repeat") return !canKeep && outcome === "done";
+  return decision === "retry" || !canKeep || (lostAt !== undefined && role !== "at-most-once");
+}
+
+/** Returns true for work whose result the restart can keep after the copied journal. A race is decided again. */
+function isKeptByName(step: Step, canKeep: boolean): boolean {
+  const isWork = mayOverrideEffect(step) && keepOrRerunStepName(step) !== undefined;
+  return isWork && step.lostAt === undefined && (canKeep || step.callee !== undefined);
 }
 
 /**

@@ -13,11 +13,11 @@ import {
   type InheritedCommand,
 } from "@holdfast/protocol";
 
-import { truncateForList } from "../../../base/index.ts";
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
-import { stepLabel, type Step } from "../journal/journal-step.ts";
-import type { RestartAnswers } from "./operator-choices.ts";
+import type { Step } from "../journal/journal-step.ts";
+import type { RestartQuestionArgs } from "./step-decisions.ts";
+import { doubtRecognition } from "./step-doubts.ts";
 
 /** The SDK may compare a command with every payload. The bytes count toward the size of the inheritance. */
 const [PAYLOADS_MAX, CIPHERTEXT_BYTES_MAX, PLAINTEXT_BYTES_MAX] = [1_000, 2 * 2 ** 20, 256 * 1024];
@@ -73,15 +73,13 @@ export class SuppliedPayloads {
     return undefined;
   }
 
-  /** Supplies the command's ciphertext, or adds a warning to the plan if the SDK will not be able to compare it. */
-  supplyOrWarn(step: Step, { table }: RestartAnswers): void {
+  /** Supplies the command's ciphertext, or raises a doubt if the SDK will not be able to compare it. */
+  supplyOrDoubt(step: Step, context: RestartQuestionArgs): void {
     const blocker = this.blocker(step);
     if (blocker === undefined) return this.#supply(step, CIPHERTEXT_BYTES_MAX);
     const condition =
       "parameter" in step.command ? "the encryption key has changed" : "the handler reaches it again";
-    table.addWarning(
-      truncateForList(`${stepLabel(step)} is not recognized if ${condition}, because ${blocker}`),
-    );
+    doubtRecognition(context, step, "unrecognized", `is not recognized if ${condition}, because ${blocker}`);
   }
 
   /**
