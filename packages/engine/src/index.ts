@@ -255,6 +255,7 @@ export {
   currentRestartOrSelf,
   findSuccessorRestartId,
   firstOfRestarts,
+  followRestarts,
   isAbortedRestart,
   latestRestartId,
   newestContinuation,

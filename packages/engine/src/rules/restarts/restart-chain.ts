@@ -10,7 +10,7 @@ import type { Tables } from "../../tables/tables.ts";
 type LinkFilter = (restart: Readonly<Invocation>, original: Readonly<Invocation>) => boolean;
 
 /** Returns the last invocation before a link that `follows` rejects, or whose restart is no longer retained. */
-function followRestarts(
+export function followRestarts(
   { invocations }: Tables,
   row: Readonly<Invocation>,
   follows: LinkFilter,

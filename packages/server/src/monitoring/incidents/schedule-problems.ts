@@ -3,6 +3,7 @@
 import {
   findPauseRules,
   scheduleSettings,
+  followRestarts,
   type ScheduleHistoryRow,
   type ScheduleRow,
   type Tables,
@@ -270,9 +271,14 @@ function failed({ tables, row, history }: ScheduleFacts): ScheduleProblem | unde
   };
 }
 
-function wasRepeatedSuccessfully({ invocations }: Tables, id: string): boolean {
-  let run = invocations.get(id);
-  for (let restarts = 0; run?.result?.kind === "failure" && restarts < RESTARTS_MAX; restarts++)
-    run = invocations.get(run.events.findLast(({ kind }) => kind === "restarted")?.code ?? "");
-  return run?.result !== undefined && run.result.kind !== "failure";
+function wasRepeatedSuccessfully(tables: Tables, id: string): boolean {
+  const run = tables.invocations.get(id);
+  if (run === undefined) return false;
+  let restarts = 0;
+  const { result } = followRestarts(
+    tables,
+    run,
+    (_restart, original) => original.result?.kind === "failure" && restarts++ < RESTARTS_MAX,
+  );
+  return result !== undefined && result.kind !== "failure";
 }
