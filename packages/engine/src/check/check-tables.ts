@@ -32,6 +32,7 @@ import {
 } from "../tables/tables.ts";
 import { RowTimerCountChecker } from "./check-continuation-timers.ts";
 import { checkEventTables } from "./check-events.ts";
+import { checkExtras } from "./check-extras.ts";
 import { StreamAndListChecker } from "./check-streams-and-lists.ts";
 
 // Recounts the running and waiting invocations of each bucket from the invocation rows, to verify the bucket rows.
@@ -112,6 +113,7 @@ export function verifyTables(tables: Tables): TableCheckReport {
     sequences.addInvocation(row);
     report(id, checkJournal(tables, row));
     report(id, backlog.add(row));
+    report(id, checkExtras(row));
     report(id, checkEnding(tables, row));
     if (!isInBacklog(row)) report(id, checkProgress(tables, row));
     const settled = undeliveredResultIds(tables.tasks, id);
