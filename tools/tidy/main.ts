@@ -19,6 +19,7 @@ import { folderLevels } from "./rules/folder-levels.ts";
 import { forms } from "./rules/forms.ts";
 import { declaredImports, importArrows } from "./rules/import-arrows.ts";
 import { folderCycles, importCycles } from "./rules/import-cycles.ts";
+import { extrasReaders, extrasWriters } from "./rules/invocation-extras.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
 import { serverParts } from "./rules/server-parts.ts";
@@ -47,6 +48,8 @@ const rules: readonly Rule[] = [
   sharedHooks,
   focusedTests,
   determinism,
+  extrasWriters,
+  extrasReaders,
   fileNames,
   fileComments,
   starExports,

@@ -15,6 +15,7 @@ import { folderLevels } from "./rules/folder-levels.ts";
 import { forms } from "./rules/forms.ts";
 import { declaredImports, importArrows } from "./rules/import-arrows.ts";
 import { folderCycles, importCycles } from "./rules/import-cycles.ts";
+import { extrasReaders, extrasWriters } from "./rules/invocation-extras.ts";
 import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
 import { partsDocument, serverParts } from "./rules/server-parts.ts";
@@ -48,6 +49,31 @@ describe("tidy", () => {
 
   it("fails when a file cannot be parsed", () => {
     assert.throws(() => check(starExports, { "tools/a.ts": "const = 1;" }), /Cannot parse tools\/a\.ts/);
+  });
+});
+
+describe("the optional fields of an invocation", () => {
+  it("are written only by the module that their group names", () => {
+    const groups = {
+      "packages/engine/src/invocation-extras.ts":
+        "/** Written by `rules/tags.ts`. */\ntype TagFields = {\n  readonly tags?: Tags;\n};",
+    };
+    const owner = "packages/engine/src/rules/tags.ts";
+    accepts(extrasWriters, { ...groups, [owner]: "setExtras(row, { tags });" });
+    rejects(extrasWriters, { ...groups, [ENGINE]: "setExtras(row, { tags });" }, `${ENGINE}:1`);
+    for (const changes of ["{ other }", "{ ...changes }", "changes"])
+      rejects(extrasWriters, { ...groups, [owner]: `setExtras(row, ${changes});` }, `${owner}:1`);
+  });
+
+  it("are not read directly by the server", () => {
+    const path = "packages/server/src/ingress/a.ts";
+    accepts(extrasReaders, { [path]: "invocationTags(row); send({ extras: record.extras });" });
+    rejects(
+      extrasReaders,
+      { [path]: "row?.extras?.tags;\nconst { extras } = row;" },
+      `${path}:1`,
+      `${path}:2`,
+    );
   });
 });
 

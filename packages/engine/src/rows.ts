@@ -3,10 +3,7 @@
  * milliseconds since the Unix epoch, set by the proposer of the record.
  */
 import type {
-  CommitAnswer,
-  CommitQuestion,
   AwaitedIds,
-  CancelReason,
   EndpointManifest,
   Failure,
   HandlerKind,
@@ -14,25 +11,27 @@ import type {
   HandlerBooleanOptions,
   HandlerOptions,
   InvocationStatus,
-  ManualStepOutcome,
-  Queueing,
   RateLimit,
   Result,
   RuleLimits,
   RetryPolicy,
   TagJsonPath,
-  Tags,
   HandlerManifest,
-  InvocationEnding,
 } from "@holdfast/protocol";
 
-import type { CancelOnFilter } from "./cancel-on-key.ts";
-import type { BacklogPosition } from "./dispatch-backlog-rows.ts";
+import type { InvocationExtras } from "./invocation-extras.ts";
 import type { RestartInheritance, InheritedCall } from "./restart-inheritance.ts";
 import type { RetentionName } from "./settings.ts";
-import type { WrittenStreamRef } from "./stream-list-rows.ts";
 
 export type { RestartInheritance, InheritedCall };
+export type {
+  InvocationExtras,
+  InvocationOrigin,
+  OperatorStepOutcome,
+  OptionalCallFields,
+  QueueClaim,
+  WaitForCalleesState,
+} from "./invocation-extras.ts";
 
 export type HandlerTarget = {
   readonly service: string;
@@ -65,19 +64,6 @@ export type JournalEntry = {
 
 /** The cancellation of the caller cancels an `owned` call, but not a `cleanup` call. */
 export type CallOwnershipMode = "owned" | "cleanup" | "cancelled";
-
-/** The wait of a failed invocation for its callees. See `lifecycle/wait-for-callees-on-failure.ts`. */
-export type WaitForCalleesState = {
-  readonly since: number;
-  /** The number of open calls, or 0 once the wait is over. */
-  readonly calls: number;
-  /** The key of the `ending` timer, or "". */
-  readonly timer: string;
-  /** The completion id of the handler's `EndCalls` command. */
-  readonly completionId?: number;
-  /** The outcome, if the engine failed the invocation. Its handler does not run again. */
-  readonly failure?: Failure;
-};
 
 /** A command that is waiting for its completion, keyed by completion id. Removed when the completion is appended. */
 export type OpenCommand = {
@@ -145,179 +131,6 @@ export type IdlePeriod = {
   readonly from: number;
   /** 0 while the break is ongoing. */
   readonly to: number;
-};
-
-/**
- * Optional call fields. The `invoke` record stores them as one JSON object, and `submit` copies them to the invocation.
- * Every field must be optional and survive a JSON round trip. Field names are stored on disk.
- */
-export type OptionalCallFields = {
-  /** In an invocation row, this includes the defaults from the limit rules at the time of creation. */
-  readonly queueing?: Queueing;
-};
-
-/** An operator's record of what a command really did. `value` is the step's result, in base64. */
-export type OperatorStepOutcome = {
-  readonly command: number;
-  readonly outcome: ManualStepOutcome;
-  readonly value?: string;
-};
-
-/** See `core/origins.ts`. */
-export type InvocationOrigin = {
-  readonly id: string;
-  /** The fingerprint of the command that started the invocation, or "". */
-  readonly context: string;
-  /** The origins and objects through which other work can reach the same commits. Read them with `linksOf`. */
-  readonly links?: readonly string[];
-};
-
-/** Optional invocation fields, stored like `OptionalCallFields`. Change them with `setExtras` in core/apply-context.ts. */
-export type InvocationExtras = OptionalCallFields & {
-  /**
-   * Input fields by which operators can search for the invocation (see `core/tags.ts`). Never empty. The store searches
-   * their JSON.
-   */
-  readonly tags?: Tags;
-  /** Set with a restore window, unless the origin follows from the other fields. Read it with `originOf`. */
-  readonly origin?: InvocationOrigin;
-  /** The last question about lost commits, until it is answered or the invocation completes. It contains payloads. */
-  readonly commitQuestion?: CommitQuestion & { readonly attempt: number };
-  /** The answers to those questions, until the invocation completes. */
-  readonly commitAnswers?: ReadonlyArray<readonly [fingerprint: string, answer: CommitAnswer]>;
-  /** The timeline on which the last question was asked. The answers belong to it too. */
-  readonly commitTimeline?: number;
-  /** The key of the timer that expires the invocation if it has not started in time. */
-  readonly expiry?: string;
-  /** The key of the timer that cancels the invocation. See `calls/deadlines.ts`. */
-  readonly deadline?: string;
-  /** Set once a deadline has cancelled the invocation. */
-  readonly isPastDeadline?: true;
-  /** The id of the invocation that `onFailure` started. */
-  readonly failureHandler?: string;
-  /**
-   * The key of the handler's bucket. Set while the invocation is holding or waiting for a slot in that bucket. While the
-   * invocation is waiting for an in-flight limit, this is the slot bucket of that limit.
-   */
-  readonly handlerBucket?: string;
-  /** The slot bucket in which the invocation holds a slot until it completes. See `limits/in-flight-slots.ts`. */
-  readonly inFlightSlot?: string;
-  readonly claim?: QueueClaim;
-  /** Set while the invocation is in the backlog. See `dispatch/backlog.ts`. */
-  readonly backlog?: BacklogPosition;
-  /** Set while a new call that has left the backlog is in a limit queue. See `pickLimitQueue`. */
-  readonly isReturned?: true;
-  /** The number of initial attempts that did not reach a handler. See `dispatch/undelivered-attempts.ts`. */
-  readonly unreachedAttempts?: number;
-  /** The interruptions that precede `attempt`. Set if the attempt before it did not reach a handler. See `dispatch/interrupted-attempts.ts`. */
-  readonly interruptions?: Readonly<Record<"attempt" | "failedEntries" | "lostEntries", number>>;
-  /** Set if a request chose the deployment before any attempt reached a handler. */
-  readonly hasRequestedDeployment?: true;
-  /** The number of the release that counts the invocation as stalled. See `deployments/release-outcomes.ts`. */
-  readonly stalledOn?: number;
-  /** The time of the last cancel signal. Absent after completion, and for signals from before the seventh edition. */
-  readonly cancelledAt?: number;
-  /** The number of cancel signals in the journal, including those that a restart copied. Counted from the seventh edition on. */
-  readonly cancels?: number;
-  /** The reason of the first cancellation, unless it was a request. It is kept after completion. */
-  readonly cancelReason?: CancelReason;
-  /** Set if a cancellation was requested after the invocation had failed, or after one with another reason. */
-  readonly isCancelRequested?: true;
-  readonly ending?: WaitForCalleesState;
-  /** Set with every failure since the ninth edition. Read it with `endingOf`. */
-  readonly endedAs?: InvocationEnding;
-  readonly hasFailedCleanup?: true;
-  /** Set once the handler has called `ctx.discardUndos`. */
-  readonly hasDiscardedUndos?: true;
-  /** The caller that received the failure. */
-  readonly handledBy?: string;
-  /** For a send, a handler that received the failure through an attach. */
-  readonly attachedBy?: string;
-  /** Set if the active call of its own singleton group sent the invocation. */
-  readonly isNextRun?: true;
-  /** The caller that stopped waiting before the invocation completed. */
-  readonly abandonedBy?: string;
-  /** The number of the group's latest replacement when the invocation joined it, or 0. See `dispatch/call-groups.ts`. */
-  readonly seenReplacement?: number;
-  /** Set on a restart from the failed step. See `lifecycle/continuations.ts`. */
-  readonly isContinuation?: true;
-  /** Set on such a restart if the idempotency key of its original refers to it. */
-  readonly inheritsKey?: true;
-  /** The failure handler that must complete before such a restart starts. */
-  readonly startsAfter?: string;
-  /** Set while such a restart is due, but may not start. See `dispatch/held-restarts.ts`. */
-  readonly isHeld?: true;
-  /** Set from a step that only has the name of an undo step, until the first real undo step. See `isNamedUndoStep`. */
-  readonly hasOrdinaryUndoName?: true;
-  /** At most one for each command. They are removed with the journal. */
-  readonly outcomes?: readonly OperatorStepOutcome[];
-  /** Increases with every change of `outcomes`. */
-  readonly outcomesVersion?: number;
-  /** The hash of the input without its zero and removed struct fields, if the idempotency key outlives the journal. */
-  readonly structInputHash?: number;
-  /** Set on a failure with a key, if its row and journal outlive `keptUntil`. See `restarts/failure-retention.ts`. */
-  readonly restartableUntil?: number;
-  /** Set once `keptUntil` has passed for such a failure. The next call with its key replaces it. */
-  readonly isKeyReleased?: true;
-  /** Set while a failure is waiting for an operator. The store searches for this name. See `restarts/unhandled-failures.ts`. */
-  readonly isUnhandledFailure?: true;
-  /** Set with that mark since the tenth edition, until the original request receives the failure. The store searches for this name. */
-  readonly isUnreceivedFailure?: true;
-  /**
-   * Set if a send started the invocation, and a call could join it through its idempotency key or workflow key. Also set on the
-   * restart of a detached invocation, which can outlive its original. See `isDetached`.
-   */
-  readonly isSent?: true;
-  /** Set while a scheduled invocation is counted by `DeadlockTables.countAwaitedDelay`. */
-  readonly isAwaitedDelay?: true;
-  /**
-   * Set while a restart lacks part of its initial journal, and kept if the invocation is stopped during that time. "edited"
-   * means that the restart replaces the input or a result. See `records/restart-slice.ts`.
-   */
-  readonly partial?: "copy" | "edited";
-  /** Set on a restart that replaces the input or a result, if it validates its state. */
-  readonly isEdited?: true;
-  /** Set if the invocation ended before its first attempt, because its state had changed. See `restarts/state-validation.ts`. */
-  readonly isOutdated?: true;
-  /** The last restart of this invocation that ended in that way. It can be removed before this invocation. */
-  readonly outdatedRestart?: { readonly id: string; readonly isEdited: boolean };
-  /** The journal index from which the signals of an unstarted restart are not copies. See `records/restart-signals.ts`. */
-  readonly ownSignalsFrom?: number;
-  /** The streams that the invocation has written to. */
-  readonly streams?: readonly WrittenStreamRef[];
-  /** The ids of the lists that the journal contains reads of. See `streams/state-lists.ts`. */
-  readonly lists?: readonly number[];
-  /** The size of the items of those reads, in bytes. A replay needs that much memory in addition to the journal. */
-  readonly listBytes?: number;
-  /** The position after which the invocation sees events, if `createdAt` does not determine it. See `callEventsStartPosition`. */
-  readonly eventsAfter?: number;
-  /** With several partitions, the invocation also sees all events after this position. See `withSeenEventPosition`. */
-  readonly eventsSeen?: number;
-  /** Set if the handler had `cancelOn` when the invocation was accepted, and the invocation has a key. */
-  readonly cancelKey?: CancelOnFilter;
-  /** Set if a newer call replaced this one on acceptance. It keeps its idempotency key, so a duplicate replaces nothing. */
-  readonly isReplaced?: true;
-  /** With several partitions, the ingress principal who started the chain of calls. */
-  readonly principal?: string;
-  /** The other IDs under which remote callers can stop the invocation. See `addInvocationAlias`. */
-  readonly aliases?: readonly string[];
-  /** Set while requests to other partitions lack a reply after completion. `first` is the lowest request number. */
-  readonly unconfirmed?: { readonly count: number; readonly first: number };
-  /** The target of the calling invocation, if that is in another partition. Only SQL queries read it. */
-  readonly caller?: Pick<HandlerTarget, "service" | "key" | "handler">;
-};
-
-/**
- * A position in a scope's queue, held by an invocation that is also waiting in its handler's queue. See
- * `limits/limit-queues.ts`.
- */
-export type QueueClaim = {
-  /** The key of the bucket that is excluded from round-robin scheduling while the claim exists. */
-  readonly parked: string;
-  readonly bucket: string;
-  readonly seq: number;
-  /** The version of the limit rules under which the claim was made. Absent before the seventh edition. */
-  readonly rulesVersion?: number;
 };
 
 export type Invocation = {

@@ -32,6 +32,10 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["partition-limit-permit-rows.ts", "The rows and messages of limits that span partitions"],
     ["event-rows.ts", "The rows of events, their waiters and their batches"],
     ["rows.ts", "The stored rows"],
+    [
+      "invocation-extras.ts",
+      "The optional fields of an invocation row, grouped by the module that writes them",
+    ],
     ["cancel-on-key.ts", "The key and the events that cancel an invocation"],
     ["stream-list-page.ts", "A page of a stream or list"],
     ["stream-list-rows.ts", "The rows of streams and lists"],

@@ -16,7 +16,7 @@ const CASES = [
   ["running", { inheritsKey: true }, "inheritsKey, but is not a restart from the failed step"],
   ["running", { isAwaitedDelay: true }, "isAwaitedDelay, but is not scheduled"],
   ["failed", { outcomes: [] }, "outcomes, but has no outcomesVersion"],
-];
+] as const;
 
 for (const [state, fields, problem] of CASES)
   it(`reports an invocation that has the field ${problem}`, () => {

@@ -23,7 +23,8 @@ import {
 import type { HandlerOutcomeCounts, ReleaseHistoryRow } from "../release-rows.ts";
 import type { BucketRow, RateDebt, Invocation, TimerRow } from "../rows.ts";
 import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
-import { setExtras } from "../rules/core/apply-context.ts";
+import { clearQueuePositions } from "../rules/core/queue-fields.ts";
+import { setRemoteCaller, setChainPrincipal } from "../rules/core/request-fields.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
 import { heldInFlightBuckets } from "../rules/limits/in-flight-slots.ts";
 import { resolveQueueOptions } from "../rules/limits/limit-rules.ts";
@@ -193,10 +194,9 @@ export class PartitionSplitter {
   /** Stores what a callee can no longer look up if its callers end up in other partitions. */
   #recordCaller(row: Invocation): void {
     const target = this.#old.tables.invocations.get(row.source.id)?.target;
-    if (target !== undefined)
-      setExtras(row, { caller: { service: target.service, key: target.key, handler: target.handler } });
+    if (target !== undefined) setRemoteCaller(row, target);
     const principal = this.#principalOf(row);
-    setExtras(row, { principal });
+    setChainPrincipal(row, principal);
     if (this.#principals.size === PRINCIPALS_MAX) this.#principals.clear();
     this.#principals.set(row.id, principal);
   }
@@ -280,7 +280,7 @@ export class PartitionSplitter {
     if (this.#old.tables.backlog.queues.some(({ id, isNew }) => isNew && id === backlog?.[0]))
       row.deployment = undefined;
     row.hasSlot = false;
-    setExtras(row, { backlog: undefined, claim: undefined, handlerBucket: undefined });
+    clearQueuePositions(row);
   }
 
   #object(key: string, value: Uint8Array): number {

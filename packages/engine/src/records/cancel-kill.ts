@@ -2,7 +2,8 @@
 import type { ApplyOutcome } from "../effect.ts";
 import type { OperatorRecords } from "../log-record.ts";
 import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
-import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { markCancelRequested } from "../rules/core/cancellation-fields.ts";
 import { hasFailedPermanently } from "../rules/core/endings.ts";
 import { rejectCompleted, rejectNoSuchCall, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { neverReachedHandler } from "../rules/dispatch/undelivered-attempts.ts";
@@ -17,8 +18,7 @@ export function cancelInvocation(context: ApplyContext, id: string, by = ""): Ap
   const outcome = previewCancel(context.tables, id);
   if (!outcome.ok) return outcome;
   const target = cancelTargetId(context.tables, id);
-  if (outcome.detail?.hadFailed === true)
-    setExtras(context.tables.invocations.edit(target), { isCancelRequested: true });
+  if (outcome.detail?.hadFailed === true) markCancelRequested(context.tables.invocations.edit(target));
   else cancelCallTree(context, target, by);
   return outcome;
 }

@@ -17,6 +17,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ChangeLimitRulesRecord, LimitRuleChange } from "../log-record.ts";
 import type { Invocation, LimitRule, LimitRulesRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { setHandlerBucket } from "../rules/core/queue-fields.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { dropQueueClaim, startQueuedCalls } from "../rules/dispatch/fair-scheduling.ts";
 import { moveSlotToNewBucket } from "../rules/dispatch/limit-bucket-sweeps.ts";
@@ -24,7 +25,6 @@ import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { syncPermitRules } from "../rules/dispatch/partition-permit-exchange.ts";
 import { scheduleBucketDrain, requestBucketSweep } from "../rules/limits/deferred-queue-work.ts";
 import { joinInFlightQueue } from "../rules/limits/in-flight-slots.ts";
-import { setHandlerBucket } from "../rules/limits/limit-buckets.ts";
 import {
   bucketSubtree,
   compareByQueueTime,

@@ -13,7 +13,8 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { OperatorRecords } from "../log-record.ts";
 import { readRestoreHistory } from "../restore-history.ts";
 import type { Invocation, InvocationExtras } from "../rows.ts";
-import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { setCommitQuestion, closeCommitQuestion } from "../rules/core/commit-question-fields.ts";
 import { rejectCompleted, rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
 import type { Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./pause-resume.ts";
@@ -24,11 +25,7 @@ const COMMIT_ID = /^[0-9a-f-]{36}$/;
 
 export function storeCommitQuestion(tables: Tables, row: Invocation, { commitQuestion }: ErrorMessage): void {
   if (commitQuestion === undefined || !tables.hasBehavior("origins")) return;
-  setExtras(row, {
-    commitQuestion: { ...commitQuestion, attempt: row.attempt },
-    commitAnswers: currentCommitAnswers(tables, row),
-    commitTimeline: currentTimeline(tables),
-  });
+  setCommitQuestion(row, commitQuestion, currentCommitAnswers(tables, row), currentTimeline(tables));
 }
 
 /** Returns the answers that were given since the last restore. */
@@ -66,7 +63,7 @@ export function answerCommitQuestion(
   const answers = [...(row.extras?.commitAnswers ?? []), [fingerprint, answer] as const];
   // A question from before the last restore stays unanswered, so the SDK asks again.
   if (row.extras?.commitTimeline === currentTimeline(context.tables))
-    setExtras(row, { commitQuestion: undefined, commitAnswers: answers.slice(-ANSWERS_MAX) });
+    closeCommitQuestion(row, answers.slice(-ANSWERS_MAX));
   return resumeInvocation(context, { kind: "resume", id, deployment: undefined });
 }
 

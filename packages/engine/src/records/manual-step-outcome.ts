@@ -7,8 +7,9 @@ import { encodeBase64 } from "@holdfast/protocol";
 import type { ApplyOutcome } from "../effect.ts";
 import type { OperatorRecords } from "../log-record.ts";
 import type { Invocation, OperatorStepOutcome } from "../rows.ts";
-import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectNoSuchCall, rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
+import { putOperatorOutcome } from "../rules/restarts/operator-outcomes.ts";
 import { findSuccessorRestartId, isAbortedRestart } from "../rules/restarts/restart-chain.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -17,12 +18,7 @@ type OutcomeRecord = OperatorRecords["record-outcome"];
 export function storeManualStepOutcome(context: ApplyContext, record: OutcomeRecord): ApplyOutcome {
   const outcome = previewManualStepOutcome(context.tables, record);
   if (!outcome.ok || outcome.detail?.unchanged === true) return outcome;
-  const row = context.tables.invocations.edit(record.id);
-  const { outcomes = [], outcomesVersion = 0 } = row.extras ?? {};
-  setExtras(row, {
-    outcomes: [...outcomes.filter(({ command }) => command !== record.command), storedForm(record)],
-    outcomesVersion: outcomesVersion + 1,
-  });
+  putOperatorOutcome(context.tables.invocations.edit(record.id), storedForm(record));
   return outcome;
 }
 

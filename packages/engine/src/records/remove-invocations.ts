@@ -3,11 +3,11 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { OperatorRecords, ExpireRecord } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
 import { removeJournal } from "../rules/calls/restate-kill.ts";
-import { type ApplyContext, setExtras } from "../rules/core/apply-context.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
 import { recordTimePlus } from "../rules/core/timers.ts";
 import { removeCompletedInvocation } from "../rules/lifecycle/completion.ts";
-import { holdsIdempotencyKey } from "../rules/restarts/failure-retention.ts";
+import { holdsIdempotencyKey, releaseFailureKey } from "../rules/restarts/failure-retention.ts";
 import { inFlightContinuation } from "../rules/restarts/restart-chain.ts";
 import { withFailureReceived } from "../rules/restarts/unhandled-failures.ts";
 import { FORWARDING_CALL_RETENTION_MS } from "../settings.ts";
@@ -38,7 +38,7 @@ function expire(context: ApplyContext, known: Readonly<Invocation>, budget: bool
   const { restartableUntil = 0 } = row.extras ?? {};
   if (!budget && restartableUntil > context.at) {
     const failure = context.tables.invocations.edit(row.id);
-    if (!hasSuccessor) setExtras(failure, { isKeyReleased: true });
+    if (!hasSuccessor) releaseFailureKey(failure);
     failure.nextRemovalAt = hasSuccessor ? Math.min(row.keptUntil, restartableUntil) : restartableUntil;
     return false;
   }

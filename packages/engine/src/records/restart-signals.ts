@@ -5,18 +5,13 @@
 import { decodeMessage, MessageType, type SignalNotification } from "@holdfast/protocol";
 
 import type { Invocation, JournalEntry } from "../rows.ts";
-import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { isCancelSignal } from "../rules/journal/cancel-signal.ts";
 import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-chain.ts";
 import { sendSignal } from "./signal.ts";
 
 export function isUserSignal(entry: JournalEntry): boolean {
   return entry.type === MessageType.Signal && !isCancelSignal(entry);
-}
-
-/** Call after the last copied entry, if the restart can still be aborted or already has been. */
-export function markJournalCopied(row: Invocation): void {
-  if (row.extras?.ownSignalsFrom === undefined) setExtras(row, { ownSignalsFrom: row.journalLength });
 }
 
 /** Call before `row` is recorded as the latest restart of `original`. */

@@ -16,7 +16,7 @@ import { assert, must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
 import { withMember } from "../empty-collections.ts";
 import type { PlannedRestart, RestartJournalPart, RestartSliceRecord } from "../log-record.ts";
-import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { workBudgetPerRecord } from "../rules/core/work-budget.ts";
 import { restartBlocker } from "../rules/dispatch/held-restarts.ts";
@@ -24,11 +24,12 @@ import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { completeCommand, addToJournal, forceAddEntry } from "../rules/journal/journal.ts";
 import { overtakingStop } from "../rules/lifecycle/repair-need.ts";
 import { latestRestartId } from "../rules/restarts/restart-chain.ts";
+import { markJournalCopied, unmarkJournalPartial } from "../rules/restarts/restart-fields.ts";
 import { toObjectRowKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
 import { joinCrossPartitionCallee } from "./attempt-messages/cross-partition-call.ts";
 import { reopenWaitForRestart } from "./restart-pending-commands.ts";
-import { isUserSignal, markJournalCopied } from "./restart-signals.ts";
+import { isUserSignal } from "./restart-signals.ts";
 import {
   copyJournalEntries,
   createRestartedCall,
@@ -155,7 +156,7 @@ function drain(context: ApplyContext, id: string): void {
   for (const entry of entries) addToJournal(row, entry);
   row.modifiedAt = context.at;
   if (tables.restarts.ids.includes(id)) return;
-  setExtras(row, { partial: undefined });
+  unmarkJournalPartial(row);
   // In any other status, the invocation is still waiting for its lock or its start time.
   if (row.status === "ready" && row.extras?.isHeld !== true) startAttempt(context, row);
 }

@@ -11,11 +11,12 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { RestartRecord, RestartContinuation } from "../log-record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { isDetachedInvocation } from "../rules/calls/call-cancellation-modes.ts";
-import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
 import { originOf, withOrigin } from "../rules/core/origins.ts";
 import { runToCompletion, ROW_READ_COST, type PausableWork } from "../rules/core/pausable-work.ts";
 import { rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
+import { setEventPositions, markAsSent, setQueueOptions } from "../rules/core/request-fields.ts";
 import { extractTags } from "../rules/core/tags.ts";
 import { checkCanRunOnDeployment } from "../rules/deployments/deployments.ts";
 import { rejectOldRestateRestart, checkRestateVersion } from "../rules/deployments/restate-compatibility.ts";
@@ -35,12 +36,17 @@ import { continueOriginal } from "../rules/lifecycle/continuations.ts";
 import { newInvocation } from "../rules/lifecycle/new-invocation.ts";
 import { recordDiscard } from "../rules/lifecycle/record-ending.ts";
 import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-chain.ts";
+import {
+  markJournalCopied,
+  markJournalPartial,
+  markEditedRestart,
+} from "../rules/restarts/restart-fields.ts";
 import { unmarkOutdatedRestart } from "../rules/restarts/unhandled-failures.ts";
-import { retainListForJournal } from "../rules/streams/state-lists.ts";
+import { retainListForJournal, setListReadBytes } from "../rules/streams/state-lists.ts";
 import type { Tables } from "../tables/tables.ts";
 import { isRestartFromBeginning, buildRestartJournal, type RestartJournal } from "./restart-journal.ts";
 import { canRestartReopenWait, reopenWaitForRestart } from "./restart-pending-commands.ts";
-import { markJournalCopied, inheritSignals } from "./restart-signals.ts";
+import { inheritSignals } from "./restart-signals.ts";
 
 export function applyRestartRecord(
   context: ApplyContext,
@@ -91,10 +97,10 @@ export function createRestartedCall(
   unmarkOutdatedRestart(context, known);
   if (row.target.kind === "run") editObject(context.tables, row.target).runId = row.id;
   const isEdited = (record.input ?? record.result) !== undefined;
-  if (isPartial) setExtras(row, { partial: isEdited ? "edited" : "copy" });
+  if (isPartial) markJournalPartial(row, isEdited);
   copyJournalEntries(context, row, entries);
   if (row.inherited?.state !== undefined) {
-    if (isEdited) setExtras(row, { isEdited });
+    if (isEdited) markEditedRestart(row);
     if (!isPartial) markJournalCopied(row);
   }
   if (record.deployment !== undefined) {
@@ -125,15 +131,14 @@ function inheritOptions(
 ): void {
   // Without an event so far, the creation time of the restart is an equally good start.
   if (context.tables.events.log.position > 0)
-    setExtras(row, { eventsAfter: callEventsStartPosition(known), eventsSeen: known.extras?.eventsSeen });
+    setEventPositions(row, callEventsStartPosition(known), known.extras?.eventsSeen);
   if (record.fromCommand > 0 && known.extras?.lists !== undefined) {
     for (const list of known.extras.lists) retainListForJournal(context, row, list);
-    setExtras(row, { listBytes: known.extras.listBytes });
+    setListReadBytes(row, known.extras.listBytes);
   }
-  if (context.tables.hasBehavior("callOwnership") && isDetachedInvocation(known))
-    setExtras(row, { isSent: true });
+  if (context.tables.hasBehavior("callOwnership") && isDetachedInvocation(known)) markAsSent(row);
   const timeoutMs = known.extras?.queueing?.timeoutMs;
-  if (timeoutMs !== undefined) setExtras(row, { queueing: { timeoutMs } });
+  if (timeoutMs !== undefined) setQueueOptions(row, { timeoutMs });
   // No stored event follows the cutoff of a restart, so this never cancels it.
   watchCancelEvents(context, row, known.extras?.cancelKey?.key ?? known.extras?.queueing?.group);
 }

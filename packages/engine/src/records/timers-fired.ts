@@ -3,7 +3,8 @@ import { type Failure, MessageType } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
 import type { Invocation, WorkSliceTimerKind, TimerRow } from "../rows.ts";
-import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import { forgetFiredDeadline } from "../rules/calls/deadlines.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { failureOfCode } from "../rules/core/rejections.ts";
 import { isContinuationTimer } from "../rules/core/work-budget.ts";
 import { runBacklogDrainTimer, startBreakerProbes } from "../rules/dispatch/backlog-drain.ts";
@@ -26,6 +27,7 @@ import { continueSubscriberStarts, startEventBatch } from "../rules/lifecycle/st
 import { continueCalleeWait } from "../rules/lifecycle/wait-for-callees-on-failure.ts";
 import { dropEmptyBucket } from "../rules/limits/limit-buckets.ts";
 import { decayRateDebt, scheduleRateTimer } from "../rules/limits/rate-limits.ts";
+import { markOutdated } from "../rules/restarts/restart-fields.ts";
 import { staleStateKeysRead, detectOutdatedRestartState } from "../rules/restarts/state-validation.ts";
 import { continueListRemoval } from "../rules/streams/state-lists.ts";
 import { expireStream } from "../rules/streams/streams.ts";
@@ -134,7 +136,7 @@ function passDeadline(context: ApplyContext, key: string, { id, completionId }: 
     cancelOpenCall(context, row, completionId, "timeout");
     return;
   }
-  setExtras(row, { deadline: undefined });
+  forgetFiredDeadline(row);
   cancelCallTree(context, id, "", "timeout");
 }
 
@@ -145,16 +147,8 @@ const NAME_LENGTH_MAX = 100;
 
 /** The callees of kept calls are not cancelled, because the next restart waits for them again. */
 export function failOutdatedRestart(context: ApplyContext, row: Invocation): void {
-  const { invocations } = context.tables;
-  const { id, source } = row;
   const isEdited = row.extras?.isEdited === true;
-  setExtras(row, { isOutdated: true });
-  if (source.kind === "restart") {
-    setExtras(row, { partial: isEdited ? "edited" : "copy" });
-    const events = invocations.get(source.id)?.events ?? [];
-    if (events.some(({ kind, code }) => kind === "restarted" && code === id))
-      setExtras(invocations.edit(source.id), { outdatedRestart: { id, isEdited } });
-  }
+  markOutdated(context.tables, row, isEdited);
   completeInvocation(context, row, { kind: "failure", failure: outdatedFailure(row, isEdited) });
 }
 

@@ -66,10 +66,10 @@ export async function sendAsOperator(
 
 function proposeRow(
   engine: EngineAccess,
-  record: InvokeRecord,
+  invoke: InvokeRecord,
   { source, documents, replyTo }: RowSend,
 ): Promise<ApplyOutcome> {
-  const placed = assignCallPartition(engine.tables, { ...record, source }, { replyTo });
-  const pending = placed.extras?.replyTo === undefined ? [] : [{ key: replyTo, text: "" }];
-  return engine.propose(placed, [...documents, ...pending]);
+  const record = assignCallPartition(engine.tables, { ...invoke, source }, { replyTo });
+  const pending = record.extras?.replyTo === undefined ? [] : [{ key: replyTo, text: "" }];
+  return engine.propose(record, [...documents, ...pending]);
 }

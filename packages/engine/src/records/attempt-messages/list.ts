@@ -7,12 +7,12 @@ import {
 } from "@holdfast/protocol";
 
 import { hashBytes, hashText } from "../../hash.ts";
-import { setExtras, type Rejection } from "../../rules/core/apply-context.ts";
+import type { Rejection } from "../../rules/core/apply-context.ts";
 import { failureOfCode } from "../../rules/core/rejections.ts";
 import { updateStateVersion } from "../../rules/core/state-versions.ts";
 import { editObject } from "../../rules/dispatch/object-locks.ts";
 import { journalLimits } from "../../rules/journal/journal-limits.ts";
-import { retainListForJournal, replayLoadBytes } from "../../rules/streams/state-lists.ts";
+import { retainListForJournal, replayLoadBytes, setListReadBytes } from "../../rules/streams/state-lists.ts";
 import {
   LIST_ITEM_BYTES_MAX,
   LIST_READ_BYTES_MAX,
@@ -96,7 +96,7 @@ function readRange(attempt: CommandContext, command: ReadListCommand): Result {
       return { kind: "failure", failure: failureOfCode(413, "limit-exceeded", message) };
     }
     retainListForJournal(attempt.context, attempt.row, list.id);
-    setExtras(attempt.row, { listBytes: (attempt.row.extras?.listBytes ?? 0) + bytes });
+    setListReadBytes(attempt.row, (attempt.row.extras?.listBytes ?? 0) + bytes);
   }
   const { cachedFrom, cachedTo, cachedHash } = command;
   const isCached = cachedFrom <= from && from < cachedTo && cachedTo <= length && from < to;

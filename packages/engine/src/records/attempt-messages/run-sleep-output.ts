@@ -2,9 +2,10 @@
 import { isUndoStep, type OutputCommand, type RunCommand, type SleepCommand } from "@holdfast/protocol";
 
 import type { Invocation, OpenCommand } from "../../rows.ts";
-import { setExtras, type Rejection } from "../../rules/core/apply-context.ts";
+import type { Rejection } from "../../rules/core/apply-context.ts";
 import { setTimer } from "../../rules/core/timers.ts";
 import { isNamedUndoStep } from "../../rules/journal/journal-limits.ts";
+import { recordUndoName } from "../../rules/lifecycle/record-ending.ts";
 import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 
 /** Registers a command as an open operation that is waiting for its completion. */
@@ -49,8 +50,7 @@ export function applyRun(attempt: CommandContext, command: RunCommand): Rejectio
   if (rejection !== undefined) return rejection;
   appendCommandToJournal(attempt);
   const isUndo = isUndoStep(command);
-  if (isUndo !== isNamedUndoStep(row, command.name ?? ""))
-    setExtras(row, { hasOrdinaryUndoName: isUndo ? undefined : true });
+  if (isUndo !== isNamedUndoStep(row, command.name ?? "")) recordUndoName(row, isUndo);
   addOpenOperation(row, command.completionId, {
     kind: "run",
     detail: command.name ?? "",

@@ -63,3 +63,7 @@ export function getCalleeWait(row: Invocation): WaitForCalleesState {
 export function updateCalleeWait(row: Invocation, changes: Partial<WaitForCalleesState>): void {
   setExtras(row, { ending: { ...getCalleeWait(row), ...changes } });
 }
+
+export function setCalleeWait(row: Invocation, ending: WaitForCalleesState): void {
+  setExtras(row, { ending });
+}

@@ -71,3 +71,8 @@ export function addCancelReasonToResult(row: Readonly<Invocation>, result: Resul
   if (code !== 409 || metadata.length > 0) return result;
   return { kind: "failure", failure: { code, message, metadata: [[CANCEL_REASON_KEY, "timeout"]] } };
 }
+
+/** Like `clearDeadline`, for a timer that has fired and therefore no longer exists. */
+export function forgetFiredDeadline(row: Invocation): void {
+  setExtras(row, { deadline: undefined });
+}

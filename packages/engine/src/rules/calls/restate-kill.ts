@@ -8,10 +8,12 @@ import { must } from "../../assert.ts";
 import type { Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
 import { deferTasks } from "../core/deferred-tasks.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
-import { reportExpiringFailure } from "../restarts/unhandled-failures.ts";
+import { setRestartableUntil } from "../restarts/failure-retention.ts";
+import { clearOperatorOutcomes } from "../restarts/operator-outcomes.ts";
+import { reportExpiringFailure, unmarkUnhandledFailure } from "../restarts/unhandled-failures.ts";
 import { dropInvocationListRefs } from "../streams/state-lists.ts";
 import { toKillTasks } from "./call-tree.ts";
 
@@ -82,8 +84,9 @@ export function removeJournal(context: ApplyContext, id: string): void {
   finishKillJournalScan(context, id);
   dropInvocationListRefs(context, id);
   context.tables.removeJournal(id);
-  if (row.extras !== undefined)
-    setExtras(row, { outcomes: undefined, restartableUntil: undefined, isUnhandledFailure: undefined });
+  clearOperatorOutcomes(row);
+  setRestartableUntil(row, undefined);
+  unmarkUnhandledFailure(row);
 }
 
 export function finishKillJournalScan(context: ApplyContext, id: string): void {

@@ -6,8 +6,8 @@
 
 import type { DeadlockCandidate, Task } from "../../deferred-task-rows.ts";
 import type { Invocation, Waiter } from "../../rows.ts";
-import { toObjectRowKey, type Tables } from "../../tables/tables.ts";
-import { setExtras } from "../core/apply-context.ts";
+import type { Tables } from "../../tables/tables.ts";
+import { setExtras, markAwaitedDelay } from "../core/apply-context.ts";
 import { undeliveredResultIds } from "../core/deferred-tasks.ts";
 import { isDetachedInvocation } from "./call-cancellation-modes.ts";
 
@@ -25,8 +25,7 @@ export function addCallWaiter(tables: Tables, target: string, waiter: Waiter): v
   row.waiters.push(waiter);
   if (row.status !== "scheduled" || row.target.kind !== "exclusive") return;
   if (row.extras?.isAwaitedDelay === true || !tables.hasBehavior("countAwaitedDelays")) return;
-  setExtras(row, { isAwaitedDelay: true });
-  tables.deadlocks.countAwaitedDelay(toObjectRowKey(row.target), 1);
+  markAwaitedDelay(tables, row);
 }
 
 /** Removes and returns the oldest entry for an operation. */

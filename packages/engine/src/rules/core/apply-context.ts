@@ -61,7 +61,10 @@ export function setCallStatus(context: ApplyContext, row: Invocation, status: In
   context.tables.deadlocks.countAwaitedDelay(toObjectRowKey(row.target), -1);
 }
 
-/** Updates some of an invocation's extras. `undefined` removes a field. The object is copied, because a record may share it. */
+/**
+ * Updates some of an invocation's extras. `undefined` removes a field. The object is copied, because a record or a reader may
+ * share it. `invocation-extras.ts` names the module that may write each field.
+ */
 export function setExtras(
   row: Invocation,
   changes: { readonly [Name in keyof InvocationExtras]: InvocationExtras[Name] | undefined },
@@ -108,4 +111,10 @@ function joinNearest(breaks: IdlePeriod[]): void {
   if (one === undefined || other === undefined) return;
   const { why } = one.to - one.from >= other.to - other.from ? one : other;
   breaks.splice(nearest, 2, { why, from: one.from, to: other.to });
+}
+
+/** Counts a scheduled invocation that has a waiter. `setCallStatus` ends the count. */
+export function markAwaitedDelay(tables: Tables, row: Invocation): void {
+  setExtras(row, { isAwaitedDelay: true });
+  tables.deadlocks.countAwaitedDelay(toObjectRowKey(row.target), 1);
 }

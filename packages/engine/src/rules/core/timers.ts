@@ -68,3 +68,7 @@ export function setRateLimitTimer(context: ApplyContext, due: number, bucket: st
   context.effects.push({ kind: "set-timer", key, due });
   return key;
 }
+
+export function setQueueExpiryTimer(context: ApplyContext, row: Invocation, waitMs: number): void {
+  setExtras(row, { expiry: setTimer(context, recordTimePlus(context, waitMs), "expiry", row.id) });
+}

@@ -15,8 +15,9 @@ import { hashText } from "../../hash.ts";
 import type { Invocation } from "../../rows.ts";
 import { nextUsedInboxSeq } from "../../tables/inbox-gaps.ts";
 import { bucketInboxName, inboxKey, timerDueAt, type Tables } from "../../tables/tables.ts";
-import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
 import { newInvocationEvent } from "../core/invocation-events.ts";
+import { setBacklogPosition } from "../core/queue-fields.ts";
 import { clearQueueExpiryTimer } from "../core/timers.ts";
 import { DEPLOYMENT_UNAVAILABLE, deploymentThrottle } from "../deployments/circuit-breaker.ts";
 import { emptyQueueRange, reserveRateSlot, heldSlotBuckets } from "../limits/limit-buckets.ts";
@@ -103,7 +104,7 @@ export function joinBacklog(context: ApplyContext, row: Invocation, wasRejected 
   queue.tail += 1;
   queue.length += 1;
   tables.inbox.insert(backlogKey(position), { id: row.id }, true);
-  setExtras(row, { backlog: position });
+  setBacklogPosition(row, position);
   const throttle = deploymentThrottle(tables, queue.deployment);
   setCallStatus(context, row, wasRejected || throttle?.isDown === true ? "backing-off" : "ready");
   if (throttle?.isDown === true)
@@ -155,7 +156,7 @@ export function leaveBacklog(context: ApplyContext, row: Invocation): void {
   const index = queues.findIndex(({ id }) => id === position[0]);
   const queue = must(queues[index], "queue in the backlog");
   tables.inbox.delete(backlogKey(position));
-  setExtras(row, { backlog: undefined });
+  setBacklogPosition(row, undefined);
   queue.length -= 1;
   if (queue.length === 0) queues.splice(index, 1);
   else if (queue.head === position[1])

@@ -9,7 +9,13 @@ import { assert } from "../../assert.ts";
 import type { QueueClaim, Invocation } from "../../rows.ts";
 import { BUCKET_SKIPS_PER_WORK_UNIT } from "../../settings.ts";
 import { timerDueAt, type Tables } from "../../tables/tables.ts";
-import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
+import {
+  setHandlerBucket,
+  setInFlightSlot,
+  markReturnedFromBacklog,
+  unmarkReturnedFromBacklog,
+} from "../core/queue-fields.ts";
 import { workBudgetPerRecord, spendWorkBudget } from "../core/work-budget.ts";
 import {
   scheduleBucketDrain,
@@ -37,7 +43,6 @@ import {
   bucketAncestry,
   reserveRateSlot,
   returnSlots,
-  setHandlerBucket,
   heldSlotBuckets,
   takeSlots,
 } from "../limits/limit-buckets.ts";
@@ -93,7 +98,7 @@ function startWithinAttemptLimits(context: ApplyContext, row: Invocation): void 
   // An invocation from the backlog has a reserved start.
   if (row.hasSlot && context.dequeued !== row.id && needsPermitToRetry(tables, handlerBucket))
     releaseSlot(context, row);
-  if (context.dequeued === row.id && row.attempt === 0 && !row.hasSlot) setExtras(row, { isReturned: true });
+  if (context.dequeued === row.id && row.attempt === 0 && !row.hasSlot) markReturnedFromBacklog(row);
   const queueing = row.hasSlot ? handlerBucket : bucketToQueueIn(tables, row, handlerBucket);
   setHandlerBucket(row, queueing);
   if (
@@ -140,7 +145,7 @@ function serveDraining(context: ApplyContext, path: readonly string[]): void {
 function start(context: ApplyContext, row: Invocation, missing: readonly string[]): void {
   const buckets = invocationBuckets(row.target, row.extras?.handlerBucket);
   takeSlots(context.tables, missing);
-  if (row.extras?.isReturned === true) setExtras(row, { isReturned: undefined });
+  unmarkReturnedFromBacklog(row);
   row.hasSlot = buckets.length > 0;
   if (mustJoinBacklog(context, row)) {
     joinBacklog(context, row);
@@ -181,7 +186,7 @@ export function releaseInFlightSlot(context: ApplyContext, row: Invocation): voi
   const bucket = row.extras?.inFlightSlot;
   if (bucket === undefined) return;
   returnSlots(context.tables, bucketAncestry(bucket));
-  setExtras(row, { inFlightSlot: undefined });
+  setInFlightSlot(row, undefined);
   startQueuedCalls(context, [bucket]);
 }
 

@@ -75,3 +75,7 @@ function resumeHeld(context: ApplyContext, row: Invocation): void {
   setCallStatus(context, row, "scheduled");
   row.timer = setTimer(context, context.at, "start", row.id);
 }
+
+export function beginFailureHandlerWait(row: Invocation, failureHandler: string): void {
+  setExtras(row, { startsAfter: failureHandler });
+}

@@ -9,6 +9,7 @@ import type { Invocation, BucketSweepProgress } from "../../rows.ts";
 import { nextUsedInboxSeq } from "../../tables/inbox-gaps.ts";
 import { bucketInboxName, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
+import { setHandlerBucket } from "../core/queue-fields.ts";
 import { scheduleWorkSlice, spendWorkBudget } from "../core/work-budget.ts";
 import {
   scheduleBucketDrain,
@@ -16,13 +17,7 @@ import {
   isInWrongQueue,
   requestBucketSweep,
 } from "../limits/deferred-queue-work.ts";
-import {
-  dropEmptyBucket,
-  returnSlots,
-  setHandlerBucket,
-  heldSlotBuckets,
-  takeSlots,
-} from "../limits/limit-buckets.ts";
+import { dropEmptyBucket, returnSlots, heldSlotBuckets, takeSlots } from "../limits/limit-buckets.ts";
 import {
   compareByQueueTime,
   CLAIMS_QUEUE,

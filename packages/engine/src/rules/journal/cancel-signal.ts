@@ -19,7 +19,8 @@ import {
 import { deleteKey, withMember } from "../../empty-collections.ts";
 import type { Invocation, JournalEntry } from "../../rows.ts";
 import { CANCEL_CLEANUP_MS } from "../../settings.ts";
-import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { setCancelSignalTime, incrementCancelSignals } from "../core/cancellation-fields.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
 import { appendNotification } from "./journal.ts";
 
@@ -31,7 +32,7 @@ export function deliverCancel(
   reason: CancelReason = "request",
 ): void {
   row.cancelledInAttempt = row.attempt;
-  if (context.tables.hasBehavior("cancelTracking")) setExtras(row, { cancelledAt: context.at });
+  if (context.tables.hasBehavior("cancelTracking")) setCancelSignalTime(row, context.at);
   countCancelSignal(context, row);
   const signal = { type: MessageType.Signal, index: CANCEL_SIGNAL_INDEX, result: { kind: "void" } } as const;
   const omitsReason = reason === "request" || usesRestateSdk(row);
@@ -40,7 +41,7 @@ export function deliverCancel(
 
 /** Call this for each cancel signal that is added to the journal. */
 export function countCancelSignal({ tables }: ApplyContext, row: Invocation): void {
-  if (tables.hasBehavior("cancelTracking")) setExtras(row, { cancels: (row.extras?.cancels ?? 0) + 1 });
+  if (tables.hasBehavior("cancelTracking")) incrementCancelSignals(row);
 }
 
 /** Returns true if the handler issued a command before it received a cancellation that has already been recorded. */

@@ -9,7 +9,8 @@ import type { Invocation } from "../../rows.ts";
 import { setDeadline } from "../calls/deadlines.ts";
 import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { failureOfCode } from "../core/rejections.ts";
-import { setTimer, recordTimePlus } from "../core/timers.ts";
+import { setQueueOptions } from "../core/request-fields.ts";
+import { setTimer, recordTimePlus, setQueueExpiryTimer } from "../core/timers.ts";
 import { droppedCallText, expiredCallText } from "../core/versioned-error-texts.ts";
 import { isInBacklog } from "../dispatch/backlog.ts";
 import {
@@ -127,7 +128,7 @@ function replaceEarlier(context: ApplyContext, row: Invocation, isDelayed: boole
   recordReplacement(context.tables, editCallGroup(context.tables, key), row);
   if (active === "") return;
   const { expireAfterMs: _, ...unexpiring } = must(row.extras?.queueing, "options of a singleton");
-  if (replacesUnexpiring(context, key, unexpiring)) setExtras(row, { queueing: unexpiring });
+  if (replacesUnexpiring(context, key, unexpiring)) setQueueOptions(row, unexpiring);
   const replaced = invocations.edit(active);
   setExtras(replaced, { isReplaced: true });
   if (replaced.cancelledInAttempt === 0) cancelCallTree(context, active, "");
@@ -163,7 +164,7 @@ export function startDueInvocation(context: ApplyContext, row: Invocation): void
     expireUnstartedInvocation(context, row);
     return;
   }
-  setExtras(row, { expiry: setTimer(context, recordTimePlus(context, waitMs), "expiry", row.id) });
+  setQueueExpiryTimer(context, row, waitMs);
 }
 
 /**

@@ -13,7 +13,8 @@ import {
   addToCancelOnIndex,
 } from "../../tables/cancel-on-index.ts";
 import { topicKey } from "../../tables/event-tables.ts";
-import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
+import { setCancelOnFilter } from "../core/cancellation-fields.ts";
 import { recordInvocationEvent } from "../core/invocation-events.ts";
 import { scheduleWorkSlice, spendWorkBudget } from "../core/work-budget.ts";
 import {
@@ -35,7 +36,7 @@ export function watchCancelEvents(context: ApplyContext, row: Invocation, key: s
     (cancelOnEventNames(tables, row.target) &&
       cancelOnFilterFor(tables, row.target, key, cancelOnCutoffNow(tables)));
   if (cancelKey === undefined) return true;
-  setExtras(row, { cancelKey });
+  setCancelOnFilter(row, cancelKey);
   addToCancelOnIndex(tables.events, row);
   if (cancellingEvent(tables, row.target, cancelKey) === undefined) return true;
   // A "queued" invocation would be removed from an inbox that it never joined.
@@ -80,7 +81,7 @@ export function applyCancelEvents(context: ApplyContext, row: Invocation): void 
   const cancelKey = must(row.extras?.cancelKey, "cancel key");
   const event = cancellingEvent(context.tables, row.target, cancelKey);
   if (event === undefined) return;
-  setExtras(row, { cancelKey: { ...cancelKey, appliedUpTo: context.tables.events.log.position } });
+  setCancelOnFilter(row, { ...cancelKey, appliedUpTo: context.tables.events.log.position });
   const message = `Cancelled by the event ${event.name} ${event.id}`;
   recordInvocationEvent(context, row, "cancel-requested", "cancelled", message);
   cancelCallTree(context, row.id, "");

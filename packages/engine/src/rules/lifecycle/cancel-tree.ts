@@ -10,7 +10,8 @@ import {
   propagateCancel,
 } from "../calls/call-cancellation-modes.ts";
 import { listCallees, treeFitsBudget } from "../calls/call-tree.ts";
-import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { setCancelReason, markCancelRequested, markPastDeadline } from "../core/cancellation-fields.ts";
 import { deferTasks, pushTasks, type TaskStack } from "../core/deferred-tasks.ts";
 import { recordInvocationEvent } from "../core/invocation-events.ts";
 import { cancelRepeatedText, cancelRequestedText } from "../core/versioned-error-texts.ts";
@@ -129,7 +130,7 @@ type Cause = { readonly by: string; readonly reason: CancelReason };
 function cancel(context: ApplyContext, row: Invocation, { by, reason }: Cause, isRoot: boolean): Task[] {
   // The handler has already failed and cancelled its calls, so a deadline would only hide the cause.
   if (reason === "timeout" && row.extras?.ending !== undefined) return [];
-  if (reason !== "request" && row.cancelledInAttempt === 0) setExtras(row, { cancelReason: reason });
+  if (reason !== "request" && row.cancelledInAttempt === 0) setCancelReason(row, reason);
   if (neverReachedHandler(row)) {
     // A restart can have callees before its first attempt.
     const callees = context.tables.hasBehavior("cancelCalleesOfUnstartedRestart")
@@ -144,10 +145,10 @@ function cancel(context: ApplyContext, row: Invocation, { by, reason }: Cause, i
     row.extras?.cancelReason !== undefined &&
     context.tables.hasBehavior("recordedEndings")
   )
-    setExtras(row, { isCancelRequested: true });
+    markCancelRequested(row);
   deliverPendingResults(context, row.id);
   const isDeadline = isFirstDeadline(row, reason);
-  if (isDeadline) setExtras(row, { isPastDeadline: true });
+  if (isDeadline) markPastDeadline(row);
   const isRepeated =
     !isDeadline &&
     row.cancelledInAttempt > 0 &&

@@ -12,7 +12,9 @@ import { clearDeadline, removeOpenOperation, addCancelReasonToResult } from "../
 import { forwardPendingCancelOrKill } from "../calls/pending-cancels-and-kills.ts";
 import { finishKillJournalScan, removeJournal } from "../calls/restate-kill.ts";
 import { activeCallWaiters, runWaiterRemoval, removeWaitersOf, takeWaiters } from "../calls/waiters.ts";
-import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
+import { clearCancelSignals } from "../core/cancellation-fields.ts";
+import { clearCommitQuestions } from "../core/commit-question-fields.ts";
 import { deferTasks, isResultDeliveryTask } from "../core/deferred-tasks.ts";
 import { retainStructInputHash } from "../core/struct-inputs.ts";
 import { clearQueueExpiryTimer, clearRowTimer, clearTimer, recordTimePlus } from "../core/timers.ts";
@@ -28,7 +30,12 @@ import { expectLatePartitionReplies } from "../journal/late-partition-replies.ts
 import { sendResultToWaiters } from "../journal/result-delivery.ts";
 import { deleteWorkflowState } from "../journal/unclaimed-promises.ts";
 import { isUnackedRemoteCall, removeInvocationAliases } from "../partitions/remote-tasks.ts";
-import { journalRetention, extendInheritedKey, holdsIdempotencyKey } from "../restarts/failure-retention.ts";
+import {
+  journalRetention,
+  extendInheritedKey,
+  holdsIdempotencyKey,
+  setRestartableUntil,
+} from "../restarts/failure-retention.ts";
 import { isAbortedRestart } from "../restarts/restart-chain.ts";
 import {
   markUnhandledFailure,
@@ -60,6 +67,20 @@ export function completeInvocation(
 /**
  * Records the outcome, and releases the lock and the concurrency slot. This happens in one record, so a lock is free exactly
  * when its holder has an outcome. Waiters and open operations that exceed the record's budget are handled in slices.
+ *
+ * These calls depend on their order:
+ *
+ * 1. `recordEnding` precedes every call that distinguishes a failure from a stop: `endStreams`, `markUnhandledFailure`,
+ *    `markAttachedSend`, `countReleaseOutcome`, `startFailureHandler`, `leaveCallGroup` and `retain`.
+ * 2. `wasQueued` and `releaseSlot` read the old status, so they precede `setCallStatus`. `releaseSlot` also reads the expiry timer
+ *    that `stopWaiting` clears.
+ * 3. `activeCallWaiters` reads the waiters and the pending tasks, so it precedes `takeWaiters` and `stopWaiting`.
+ * 4. `row.result` is set before `markUnhandledFailure`. Both precede `setCallStatus`, whose watcher reads the result and the marks.
+ * 5. `startFailureHandler` precedes `releaseLock` and `leaveCallGroup`, which can start the next invocation.
+ * 6. `retain` is last, because it can remove the row and the journal.
+ *
+ * The order of any two calls also determines the order of effects, timer keys and stored fields. A replay must reproduce those,
+ * so reordering requires a new edition.
  */
 export function recordOutcome(
   context: ApplyContext,
@@ -71,8 +92,7 @@ export function recordOutcome(
   const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
   const wasQueued = row.status === "queued";
   if (result.kind === "failure") recordEnding(context.tables, row, result.failure, imposed);
-  if ((row.extras?.commitQuestion ?? row.extras?.commitAnswers) !== undefined)
-    setExtras(row, { commitQuestion: undefined, commitAnswers: undefined, commitTimeline: undefined });
+  clearCommitQuestions(row);
   endStreams(context, row, result);
   releaseSlot(context, row);
   releaseInFlightSlot(context, row);
@@ -84,8 +104,7 @@ export function recordOutcome(
   }));
   if (row.waiters.length > 0) takeWaiters(row.waiters);
   stopWaiting(context, row);
-  if ((row.extras?.cancelledAt ?? row.extras?.cancels) !== undefined)
-    setExtras(row, { cancelledAt: undefined, cancels: undefined });
+  clearCancelSignals(row);
   if (row.extras?.aliases !== undefined) removeInvocationAliases(context.tables, row);
   if (row.extras?.cancelKey !== undefined) removeFromCancelOnIndex(context.tables.events, row);
   row.result = result;
@@ -209,7 +228,7 @@ function retain(context: ApplyContext, row: Invocation): void {
   if (row.extras?.inheritsKey === true) extendInheritedKey(context.tables, row);
   const isExtended = journalMs > settings.journalRetentionMs;
   if (isExtended && keyRetention !== undefined && settings.defaultRetentions.includes(keyRetention))
-    setExtras(row, { restartableUntil: recordTimePlus(context, journalMs) });
+    setRestartableUntil(row, recordTimePlus(context, journalMs));
   if (keyRetention === "idempotencyRetentionMs" && journalMs < keptMs)
     retainStructInputHash(context.tables, row);
   if (journalMs === 0) {

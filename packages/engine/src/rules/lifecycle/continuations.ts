@@ -5,11 +5,13 @@
 import type { RestartContinuation } from "../../log-record.ts";
 import type { Invocation } from "../../rows.ts";
 import { addCallWaiter } from "../calls/waiters.ts";
-import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { setQueueOptions } from "../core/request-fields.ts";
 import { watchReplacements, callGroupKey } from "../dispatch/call-groups.ts";
-import { FAILURE_HANDLER_WAIT_ID } from "../dispatch/held-restarts.ts";
+import { FAILURE_HANDLER_WAIT_ID, beginFailureHandlerWait } from "../dispatch/held-restarts.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
 import { holdsIdempotencyKey } from "../restarts/failure-retention.ts";
+import { markContinuation } from "../restarts/restart-fields.ts";
 
 /** Call before the restart is admitted. */
 export function continueOriginal(
@@ -18,7 +20,7 @@ export function continueOriginal(
   row: Invocation,
   { startsAfter }: RestartContinuation,
 ): void {
-  setExtras(row, { isContinuation: true, inheritsKey: holdsIdempotencyKey(original) || undefined });
+  markContinuation(row, holdsIdempotencyKey(original));
   if (callGroupKey(original) !== undefined) {
     const { singleton, debounceMs, group } = original.extras?.queueing ?? {};
     const options = {
@@ -26,7 +28,7 @@ export function continueOriginal(
       ...(debounceMs && { debounceMs }),
       ...(group !== undefined && { group }),
     };
-    setExtras(row, { queueing: { ...row.extras?.queueing, ...options } });
+    setQueueOptions(row, { ...row.extras?.queueing, ...options });
     watchReplacements(context.tables, row);
   }
   if (startsAfter !== undefined) awaitFailureHandler(context, row, startsAfter);
@@ -37,7 +39,7 @@ function awaitFailureHandler(context: ApplyContext, row: Invocation, id: string)
   const { tables } = context;
   const owner = tables.partitions.remoteOwnerOf(id);
   if (owner === undefined && tables.inFlight(id) === undefined) return;
-  setExtras(row, { startsAfter: id });
+  beginFailureHandlerWait(row, id);
   const waiter = { id: row.id, completionId: FAILURE_HANDLER_WAIT_ID, kind: "attach" } as const;
   if (owner === undefined) addCallWaiter(tables, id, waiter);
   else sendToPartition(context, owner, { kind: "lookup", id, requester: { ...waiter, request: "" } });

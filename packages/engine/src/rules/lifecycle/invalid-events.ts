@@ -19,7 +19,8 @@ import {
 import { must } from "../../assert.ts";
 import type { Invocation, InvocationSource } from "../../rows.ts";
 import { addToCancelOnIndex } from "../../tables/cancel-on-index.ts";
-import { setCallStatus, type ApplyContext, setExtras } from "../core/apply-context.ts";
+import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
+import { setCancelOnFilter } from "../core/cancellation-fields.ts";
 import { recordInvocationEvent } from "../core/invocation-events.ts";
 import { originOf, withOrigin } from "../core/origins.ts";
 import { failureOfCode } from "../core/rejections.ts";
@@ -140,7 +141,7 @@ function watchEventKey({ tables }: ApplyContext, row: Invocation, { header: [, k
   if (row.extras?.cancelKey !== undefined || !tables.hasBehavior("continuations")) return;
   const cancelKey = cancelOnFilterFor(tables, row.target, key, { after: callEventsStartPosition(row) });
   if (cancelKey === undefined) return;
-  setExtras(row, { cancelKey });
+  setCancelOnFilter(row, cancelKey);
   addToCancelOnIndex(tables.events, row);
 }
 

@@ -16,7 +16,8 @@ import {
   unconfirmedCallees,
 } from "../calls/restate-kill.ts";
 import { activeCallWaiters } from "../calls/waiters.ts";
-import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
+import { setCancelReason } from "../core/cancellation-fields.ts";
 import { pushTasks, scheduleTaskSlice, type TaskStack } from "../core/deferred-tasks.ts";
 import { recordOutcome } from "./completion.ts";
 
@@ -93,6 +94,6 @@ function kill(context: ApplyContext, row: Invocation): void {
       reason: ABORT_REASON_KILLED,
     });
   // The kill replaces a deadline as the cause of the failure.
-  if (row.extras?.cancelReason === "timeout") setExtras(row, { cancelReason: undefined });
+  if (row.extras?.cancelReason === "timeout") setCancelReason(row, undefined);
   recordOutcome(context, row, { kind: "failure", failure: { code: 409, message: "killed" } }, "killed");
 }

@@ -115,3 +115,8 @@ function* recentEntries(
     if (decoded !== undefined) yield [decoded, entry.cause];
   }
 }
+
+/** Records whether a step with the name of an undo step really is one. */
+export function recordUndoName(row: Invocation, isUndo: boolean): void {
+  setExtras(row, { hasOrdinaryUndoName: isUndo ? undefined : true });
+}

@@ -4,7 +4,8 @@ import { findLimitKeyViolation, pickFlowControl, type FlowControl } from "@holdf
 import type { Invocation, HandlerTarget } from "../../rows.ts";
 import { toObjectRowKey, type ObjectRef, type Tables } from "../../tables/tables.ts";
 import { pendingStopTask, pendingCancel } from "../calls/pending-cancels-and-kills.ts";
-import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
+import type { ApplyContext, Rejection } from "../core/apply-context.ts";
+import { setQueueOptions } from "../core/request-fields.ts";
 import { inboxFullText, invalidFlowControlText } from "../core/versioned-error-texts.ts";
 import { isPendingCancelOnSweep } from "../events/cancel-on-filters.ts";
 import { latestWorkflowRun } from "../journal/durable-promises.ts";
@@ -96,7 +97,7 @@ export function submitInvocation(context: ApplyContext, submission: NewInvocatio
   const row = createInvocation(context, submission);
   const queueing = resolveQueueOptions(tables, row.target, row.extras?.queueing);
   // A limit rule must not drop, supersede or expire a failure handler from another partition.
-  if (queueing !== undefined && row.source.kind !== "failure") setExtras(row, { queueing });
+  if (queueing !== undefined && row.source.kind !== "failure") setQueueOptions(row, queueing);
   if (row.source.kind === "failure" || watchCancelEvents(context, row, queueing?.group))
     startOrScheduleCall(context, row, submission.startAt, submission.extras?.queueing);
   return { kind: "created", row };

@@ -13,8 +13,9 @@ import {
   scheduleDeadlockProbe,
   suspendForCallees,
   updateCalleeWait,
+  setCalleeWait,
 } from "../calls/callee-wait-state.ts";
-import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
 import { deferTasks } from "../core/deferred-tasks.ts";
 import { releaseSlot } from "../dispatch/fair-scheduling.ts";
 import { endCalleeWait } from "../journal/journal.ts";
@@ -40,7 +41,7 @@ export function beginCalleeWait(
 ): void {
   let calls = 0;
   for (const { kind } of row.open.values()) if (kind === "call") calls += 1;
-  setExtras(row, { ending: { ...then, since: context.at, calls, timer: "" } });
+  setCalleeWait(row, { ...then, since: context.at, calls, timer: "" });
   cancelPendingCallees(context, row, pendingCallCompletionIds(context.tables, row));
   if (calls === 0) endCalleeWait(context, row);
   else scheduleDeadlockProbe(context, row);

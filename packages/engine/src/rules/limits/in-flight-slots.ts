@@ -11,14 +11,8 @@
  */
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import { setExtras } from "../core/apply-context.ts";
-import {
-  bucketAncestry,
-  findPauseRules,
-  limitsAllowStart,
-  setHandlerBucket,
-  takeSlots,
-} from "./limit-buckets.ts";
+import { setHandlerBucket, setInFlightSlot } from "../core/queue-fields.ts";
+import { bucketAncestry, findPauseRules, limitsAllowStart, takeSlots } from "./limit-buckets.ts";
 import { joinLimitQueue } from "./limit-queues.ts";
 import { findInFlightSlotBucket } from "./limit-rules.ts";
 
@@ -42,7 +36,7 @@ export function neededInFlightSlot(tables: Tables, row: Readonly<Invocation>): s
 /** Takes a slot, regardless of the limit. */
 export function takeInFlightSlot(tables: Tables, row: Invocation, bucket: string): void {
   takeSlots(tables, bucketAncestry(bucket));
-  setExtras(row, { inFlightSlot: bucket });
+  setInFlightSlot(row, bucket);
 }
 
 export function hasFreeInFlightSlot(tables: Tables, bucket: string): boolean {

@@ -13,7 +13,7 @@
 import { assert } from "../../assert.ts";
 import type { BucketRow, Invocation, LimitRule, InboxRange, HandlerTarget } from "../../rows.ts";
 import { SERVICE_RULE_ROOT, SCOPES_BUCKET, type Tables } from "../../tables/tables.ts";
-import { setExtras, type ApplyContext } from "../core/apply-context.ts";
+import type { ApplyContext } from "../core/apply-context.ts";
 import {
   bucketConcurrency,
   findHandlerBucket,
@@ -183,10 +183,6 @@ export function reserveRateSlot(context: ApplyContext, buckets: readonly string[
     markPermitsChanged(context.tables, bucket);
     scheduleRateTimer(context, bucket);
   }
-}
-
-export function setHandlerBucket(row: Invocation, handlerBucket: string | undefined): void {
-  if (row.extras?.handlerBucket !== handlerBucket) setExtras(row, { handlerBucket });
 }
 
 export function emptyQueueRange(): InboxRange {

@@ -20,7 +20,7 @@ import type { BucketRow, QueueClaim, Invocation, InboxRange } from "../../rows.t
 import { CONSECUTIVE_RESUMES_MAX } from "../../settings.ts";
 import { nextUsedInboxSeq } from "../../tables/inbox-gaps.ts";
 import { bucketInboxName, inboxKey, type Tables } from "../../tables/tables.ts";
-import { setExtras } from "../core/apply-context.ts";
+import { setQueueClaim } from "../core/queue-fields.ts";
 import {
   dropEmptyBucket,
   editBucket,
@@ -168,7 +168,7 @@ export function createQueueClaim(tables: Tables, row: Invocation, parked: string
   update(tables, queuePositionOf(row).bucket, 0, row);
   const bucket = must(leafScopeBucket(row.target), "scope of a claim");
   const version = tables.hasBehavior("slicedRuleChanges") ? { rulesVersion: tables.limits.version } : {};
-  setExtras(row, { claim: { parked, bucket, seq: enter(tables, bucket, CLAIMS_QUEUE, row.id), ...version } });
+  setQueueClaim(row, { parked, bucket, seq: enter(tables, bucket, CLAIMS_QUEUE, row.id), ...version });
   update(tables, bucket, 1);
 }
 
@@ -180,7 +180,7 @@ export function moveQueueClaim(tables: Tables, row: Invocation, claim: QueueClai
   exit(tables, claimPosition(claim));
   update(tables, claim.bucket, -1, row);
   const bucket = must(row.extras?.handlerBucket, "handler of a claim");
-  setExtras(row, { claim: { ...claim, bucket, seq: enter(tables, bucket, CLAIMS_QUEUE, row.id) } });
+  setQueueClaim(row, { ...claim, bucket, seq: enter(tables, bucket, CLAIMS_QUEUE, row.id) });
   update(tables, bucket, 0);
 }
 
@@ -192,7 +192,7 @@ export function endQueueClaim(tables: Tables, row: Invocation, claim: QueueClaim
   exit(tables, claimPosition(claim));
   if (claim.bucket === row.extras?.handlerBucket) update(tables, claim.bucket, 0);
   else update(tables, claim.bucket, -1, hadTurn ? row : undefined);
-  setExtras(row, { claim: undefined });
+  setQueueClaim(row, undefined);
   tables.buckets.edit(claim.parked).isParked = false;
   update(tables, queuePositionOf(row).bucket, 0);
 }

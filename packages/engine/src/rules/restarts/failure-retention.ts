@@ -64,3 +64,11 @@ export function extendInheritedKey({ invocations }: Tables, restart: Readonly<In
     current = original;
   }
 }
+
+export function setRestartableUntil(row: Invocation, restartableUntil: number | undefined): void {
+  if (row.extras?.restartableUntil !== restartableUntil) setExtras(row, { restartableUntil });
+}
+
+export function releaseFailureKey(row: Invocation): void {
+  setExtras(row, { isKeyReleased: true });
+}

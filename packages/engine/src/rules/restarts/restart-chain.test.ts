@@ -15,7 +15,7 @@ const CALLERS = [
   inFlightContinuation,
   newestSuccessor,
   findSuccessorRestartId,
-];
+] as const;
 
 const RUNNING = { status: "running" };
 const SIGNALS = { inherited: { takesSignals: true } };
@@ -60,7 +60,7 @@ const CASES = [
   ["a continuation, then a removed restart", [{}, CONTINUES, REMOVED], "- b - b c"],
   ["a search from an aborted restart", [{}, partial("copy")], "- b - a -", { from: "b" }],
   ["a search from an aborted restart with an edit", [{}, partial("edited")], "- b - b -", { from: "b" }],
-];
+] as const;
 
 function buildChain(chain) {
   const invocations = new Map();

@@ -109,3 +109,8 @@ export function unmarkOutdatedRestart({ tables }: ApplyContext, original: Readon
   if (hasFailedPermanently(original))
     setExtras(tables.invocations.edit(original.id), { isUnhandledFailure: true });
 }
+
+/** Call when the journal is removed. An operator can then no longer restart the failure. */
+export function unmarkUnhandledFailure(row: Invocation): void {
+  if (row.extras?.isUnhandledFailure === true) setExtras(row, { isUnhandledFailure: undefined });
+}

@@ -88,3 +88,7 @@ function putWritten(row: Invocation, written: WrittenStreamRef): void {
   const index = streams.findIndex(({ key }) => key === written.key);
   setExtras(row, { streams: index < 0 ? [...streams, written] : streams.with(index, written) });
 }
+
+export function addStreamRef(row: Invocation, written: WrittenStreamRef): void {
+  setExtras(row, { streams: [...(row.extras?.streams ?? []), written] });
+}

@@ -125,3 +125,7 @@ export function withListReadItems(tables: Tables, entry: JournalEntry, isLive = 
   const result = { kind: "value", value: encodeListReadResult({ ...range, ...read }) } as const;
   return { ...entry, body: encodeMessage({ ...completion, result }) };
 }
+
+export function setListReadBytes(row: Invocation, listBytes: number | undefined): void {
+  setExtras(row, { listBytes });
+}

@@ -21,7 +21,7 @@ import { defaultApplySettings, STREAM_WRITERS_MAX, STREAMS_PER_INVOCATION_MAX } 
 import type { StepOutputEnd, StreamPageEntry, StreamRow, WrittenStreamRef } from "../../stream-list-rows.ts";
 import { oldestOffset, isStreamKey, streamKey } from "../../tables/stream-list-tables.ts";
 import { timerDueAt } from "../../tables/tables.ts";
-import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
+import type { ApplyContext, Rejection } from "../core/apply-context.ts";
 import { wasTerminated } from "../core/endings.ts";
 import { clearRowTimer, clearTimer, setTimer } from "../core/timers.ts";
 import { spendWorkBudget } from "../core/work-budget.ts";
@@ -31,6 +31,7 @@ import {
   forwardStreamWrite,
   remoteOwnerOfStream,
   findStreamRef,
+  addStreamRef,
 } from "./cross-partition-streams.ts";
 import { discardStreamPages } from "./state-lists.ts";
 
@@ -77,7 +78,7 @@ export function writeStreamItems(
   const key = cachedStreamKey(row, write);
   if (forwardStreamWrite(context, row, key, write, step)) return;
   const written = appendStreamItems(context, key, row.id, write, step);
-  if (written !== undefined) setExtras(row, { streams: [...(row.extras?.streams ?? []), written] });
+  if (written !== undefined) addStreamRef(row, written);
 }
 
 /** Appends to a stream of this partition. Returns the position of the items if they are the writer's first. */

@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import {
   IN_PROCESS_SCHEME,
   isConfigurationRecord,
+  queueOptionsOf,
   type AwaitedIds,
   type DeploymentRow,
   type DocumentChange,
@@ -374,7 +375,7 @@ export class Engine implements EngineAccess {
       );
     if (body.kind !== "invoke") return true;
     const { onWarning, onOptionWarning = onWarning } = this.#options;
-    warnOfWorkflowSingleton(body.target, body.extras?.queueing, onOptionWarning);
+    warnOfWorkflowSingleton(body.target, queueOptionsOf(body), onOptionWarning);
     return true;
   }
 
