@@ -20,6 +20,8 @@ type Endpoint struct {
 	interceptors []Interceptor
 	keys         *encryption.Keyring // nil without Encrypt
 	manifest     []byte
+	// olderManifest omits takesNewSeeds, which an older server would treat as a change of the definitions.
+	olderManifest []byte
 	// negotiatedFields lists the manifest fields in use that an older server would ignore.
 	negotiatedFields []string
 }
@@ -42,6 +44,10 @@ func NewEndpoint(definitions ...Definition) (*Endpoint, error) {
 	}
 	var err error
 	if b.endpoint.manifest, err = json.Marshal(manifest); err != nil {
+		return nil, fmt.Errorf("holdfast: encode the manifest: %w", err)
+	}
+	manifest.TakesNewSeeds = false
+	if b.endpoint.olderManifest, err = json.Marshal(manifest); err != nil {
 		return nil, fmt.Errorf("holdfast: encode the manifest: %w", err)
 	}
 	return b.endpoint, nil

@@ -239,8 +239,14 @@ func (s *session) countIssued(c *wire.Command) {
 // IDs of awakeables, and where a cancellation stopped it. It uses the recorded command, because a replay learns of a
 // cancellation earlier.
 func (s *session) progress(c *wire.Command, commandIndex uint32) (text string) {
-	if s.usage.uuids+s.usage.randoms > 0 {
-		text = "seed " + strconv.FormatUint(s.start.RandomSeed, 10)
+	if drawn := s.usage.uuids + s.usage.randoms; drawn > 0 {
+		seed := s.start.RandomSeed
+		for _, next := range s.start.NewSeeds {
+			if next.After < drawn {
+				seed = next.RandomSeed
+			}
+		}
+		text = "seed " + strconv.FormatUint(seed, 10)
 	}
 	if s.usage.awakeables > 0 {
 		text += " awakeables of " + s.start.InvocationID

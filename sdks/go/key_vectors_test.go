@@ -79,6 +79,20 @@ func TestKeyVectors(t *testing.T) {
 		}
 	})
 
+	t.Run("new seeds", func(t *testing.T) {
+		first, second := vectors.Random[0], vectors.Random[1]
+		got := evaluate(t, func(start *wire.Start) {
+			start.RandomSeed = first.Seed
+			start.NewSeeds = []wire.NewSeed{{After: 2, RandomSeed: second.Seed}, {After: 4, RandomSeed: first.Seed}}
+		}, func(ctx Context) []any {
+			return []any{Random(ctx), UUID(ctx), UUID(ctx), UUID(ctx), Random(ctx)}
+		})
+		want := []any{first.Alternating[0], first.Alternating[1], second.UUIDs[0], second.UUIDs[1], first.Floats[0]}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	})
+
 	t.Run("random values", func(t *testing.T) {
 		for _, vector := range vectors.Random {
 			random := newSeededRandom(vector.Seed)

@@ -32,6 +32,7 @@ type endpointManifest struct {
 	TakesPassed       bool              `json:"takesPassed"`
 	TakesFailures     bool              `json:"takesFailures"`
 	TakesKeptCommands bool              `json:"takesKeptCommands"`
+	TakesNewSeeds     bool              `json:"takesNewSeeds,omitempty"`
 	NeedsTrace        bool              `json:"needsTrace,omitempty"`
 	EvolvesStructs    bool              `json:"evolvesStructs"`
 	Services          []serviceManifest `json:"services"`
@@ -43,7 +44,7 @@ func newEndpointManifest(release string, needsTrace bool) endpointManifest {
 		Wires: []string{"native"}, SDK: sdkName, Runtime: "go/" + strings.TrimPrefix(runtime.Version(), "go"),
 		Release: release, NeedsTrace: needsTrace, ExactIntegers: true, Judges: true, ReadsTestTime: true,
 		SignalsToNewest: true, TellsAwaited: true, KeepsKeys: true, TakesPassed: true, TakesFailures: true, TakesKeptCommands: true,
-		EvolvesStructs: true,
+		EvolvesStructs: true, TakesNewSeeds: true,
 	}
 }
 

@@ -37,6 +37,11 @@ func draw(ctx Context, operation string, isUUID bool) *seededRandom {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for _, seed := range s.start.NewSeeds {
+		if seed.After == s.usage.uuids+s.usage.randoms {
+			s.random = newSeededRandom(seed.RandomSeed)
+		}
+	}
 	if isUUID {
 		s.usage.drew(&s.usage.uuids, "uuid")
 	} else {

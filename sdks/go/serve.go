@@ -132,6 +132,7 @@ func NewHTTPHandler(endpoint *Endpoint, config ServeConfig) (*HTTPHandler, error
 	handler, err := transport.NewHandler(transport.Config{
 		Runner:              runner,
 		Manifest:            endpoint.manifest,
+		OlderManifest:       endpoint.olderManifest,
 		NegotiatedFields:    endpoint.negotiatedFields,
 		BasePath:            config.BasePath,
 		IdentityKeys:        config.IdentityKeys,

@@ -7,6 +7,11 @@ export type RestartInheritance = {
   readonly calls: readonly InheritedCall[];
   /** The earlier invocation's seed, if the random numbers must be the same. */
   readonly seedId?: string;
+  /**
+   * The random values that follow the first `after` come from another seed: `seedId`, or else the ID of the invocation that has this
+   * inheritance. In ascending order of `after`. Requires the behavior `newSeeds`.
+   */
+  readonly newSeeds?: ReadonlyArray<{ readonly after: number; readonly seedId?: string }>;
   /** If set, awakeables and signals addressed to the earlier invocation are delivered to this one. */
   readonly takesSignals?: true;
   /** For a call that a restart makes again: the failed callee, if its work was still wanted when the restart was planned. */

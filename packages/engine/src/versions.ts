@@ -140,6 +140,8 @@ const BEHAVIORS = {
   origins: 10,
   /** A failure records whether its original request received it. See `restarts/unhandled-failures.ts`. */
   failureReceipts: 10,
+  /** A restart can change random values, and a manifest can declare the support for it. See `RestartInheritance.newSeeds`. */
+  newSeeds: 10,
   /** A removed subscriber misses events even if the event has gained another subscriber. */
   missedDespiteNewSubscriber: 10,
 } as const;

@@ -640,7 +640,12 @@ export {
   type CancelReason,
 } from "./cancellation.ts";
 export { FAILURE_INFO_HEADER, failureHandlerProblem, type OnFailureHeader } from "./failure-handler.ts";
-export { ACCEPTS_OPTIONS_HEADER, STATE_MANIFEST_FIELD } from "./wire/negotiated-options.ts";
+export {
+  ACCEPTS_OPTIONS_HEADER,
+  NEW_SEEDS_MANIFEST_FIELD,
+  STATE_MANIFEST_FIELD,
+} from "./wire/negotiated-options.ts";
+export { NO_NEW_SEEDS_MESSAGE } from "./wire/new-seeds.ts";
 export {
   activeSchedules,
   FORMER_NAMES_MAX,

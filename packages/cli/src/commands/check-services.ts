@@ -8,6 +8,7 @@ import {
   type JournalExportLine,
   type JournalMessage,
   type StartMessage,
+  type ReplayFinding,
   type Verdict,
 } from "@holdfast/protocol";
 import type { ValueCodec } from "@holdfast/sdk";
@@ -38,7 +39,7 @@ const LEFT_OUT: Verdict = {
   edit: "Check against the server, or read the field only inside steps",
 };
 
-const SDK_TOO_OLD: Verdict = {
+const SDK_TOO_OLD: ReplayFinding = {
   kind: "stops",
   cause: "sdk",
   reason: "the invocation uses strict cancellation, and the SDK of the new code is too old to support it",
@@ -106,6 +107,11 @@ async function checkJournal(
   // look-ahead.
   const check = { lookAhead: { now: Date.now() }, ...(start as StartMessage) };
   if (check.isStrict === true && endpoint.manifest.takesFailures !== true) return SDK_TOO_OLD;
+  if (check.newSeeds !== undefined && endpoint.manifest.takesNewSeeds !== true)
+    return {
+      ...SDK_TOO_OLD,
+      reason: "the SDK of the new code is too old for the new random values of a restart",
+    };
   const verdict = await runInProcessReplayCheck(endpoint, check, journal as JournalMessage[]);
   if (seen.mark || (verdict.kind === "stops" && hasRedactionMarker(verdict.detail))) return LEFT_OUT;
   // Report an unreadable value as unknown, because the production environment may have different encryption keys.

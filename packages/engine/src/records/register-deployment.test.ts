@@ -286,6 +286,7 @@ for (const [ability, edition] of [
   ["needsTrace", 8],
   ["takesFailures", 8],
   ["takesKeptCommands", 8],
+  ["takesNewSeeds", 10],
 ] as const) {
   test(`the same services can be registered again without force when their SDK has gained ${ability}`, () => {
     const w = new World({ settings: { edition: edition - 1 } });

@@ -163,6 +163,7 @@ function withoutCapabilities(tables: Tables, manifest: EndpointManifest): object
       readsTestTime: undefined,
     }),
     ...(tables.hasBehavior("registrationIgnoresState") && { state: undefined, schemaHashes: undefined }),
+    ...(tables.hasBehavior("newSeeds") && { takesNewSeeds: undefined }),
   };
 }
 

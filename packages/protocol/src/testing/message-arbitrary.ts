@@ -278,6 +278,13 @@ const start = fc.record(
     firstAwakeable: id,
     passedEntries: id,
     givenEntries: id,
+    newSeeds: fc.array(
+      fc.record(
+        { after: uint32, randomSeed: fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }) },
+        { noNullPrototype: true },
+      ),
+      { minLength: 1, maxLength: 2 },
+    ),
     isDevelopment: fc.constant(true as const),
     commitHistory,
     isFromIngress: fc.constant(true as const),

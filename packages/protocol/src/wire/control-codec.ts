@@ -34,6 +34,7 @@ import {
   type LookAheadRequest,
   type Result,
 } from "./message.ts";
+import { readNewSeed, writeNewSeed } from "./new-seeds.ts";
 import { readSchemaNoteProposal, encodeSchemaNoteProposal } from "./notification-codec.ts";
 import type { LookAheadEventWait, ListTail } from "./replay-look-ahead-data.ts";
 import {
@@ -62,6 +63,7 @@ const NATIVE_RESTATE_VERSION = 6;
 const REPLAY_CHECK_ENTRIES = 140;
 /** The Start field that holds the handler of a strict invocation. See `strict-cancellation.ts`. */
 const STRICT_HANDLER = 151;
+const RESEEDED_HANDLER = 152;
 /** The Suspension fields that hold `SuspensionFlags`. */
 const IS_PROVISIONAL = 101;
 const IS_BLOCKED = 102;
@@ -202,11 +204,13 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writeRestateStart(writer, start, NATIVE_RESTATE_VERSION);
   writeFlow(writer, start);
   writer.string(100, start.service);
+  const handler =
+    start.newSeeds === undefined ? start.handler : `${start.handler} (its random values need a newer SDK)`;
   if (start.isStrict === true) {
-    writer.string(101, `${start.handler} (its strict cancellation needs a newer SDK)`);
-    writer.presentString(STRICT_HANDLER, start.handler);
+    writer.string(101, `${handler} (its strict cancellation needs a newer SDK)`);
+    writer.presentString(STRICT_HANDLER, handler);
     if (start.isTrial !== true) writer.uint32(REPLAY_CHECK_ENTRIES, start.knownEntries);
-  } else writer.string(101, start.handler);
+  } else writer.string(101, handler);
   writer.uint32(102, start.attempt);
   for (const failures of start.stepFailures) writeOperationValue(writer, 103, failures);
   for (const delay of start.stepDelays ?? []) writeOperationValue(writer, 108, delay);
@@ -238,15 +242,18 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.testTime !== undefined) writer.presentUint64(170, start.testTime);
   writer.bool(171, start.isDevelopment === true);
   if (start.commitHistory !== undefined) writer.string(180, JSON.stringify(start.commitHistory));
+  for (const seed of start.newSeeds ?? []) writeNewSeed(writer, 114, seed);
+  if (start.newSeeds !== undefined) writer.presentString(RESEEDED_HANDLER, start.handler);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);
 }
 
-function readStart(reader: ProtobufReader): StartMessage {
-  const state: Array<readonly [string, Uint8Array]> = [];
-  const stepFailures: Array<readonly [number, number]> = [];
-  const start: Mutable<StartMessage> = {
+function emptyStart({
+  state,
+  stepFailures,
+}: Pick<StartMessage, "state" | "stepFailures">): Mutable<StartMessage> {
+  return {
     type: MessageType.Start,
     invocationId: "",
     knownEntries: 0,
@@ -263,8 +270,15 @@ function readStart(reader: ProtobufReader): StartMessage {
     recordedOn: "",
     deployment: "",
   };
+}
+
+function readStart(reader: ProtobufReader): StartMessage {
+  const state: Array<readonly [string, Uint8Array]> = [];
+  const stepFailures: Array<readonly [number, number]> = [];
+  const start = emptyStart({ state, stepFailures });
   let id: Uint8Array = EMPTY_BYTES;
   let checkEntries = 0;
+  let reseededHandler: string | undefined;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) id = reader.bytes();
     else if (field === 2) start.invocationId = reader.string();
@@ -299,6 +313,8 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 130) start.tags = readNestedTags(reader);
     else if (field === REPLAY_CHECK_ENTRIES) checkEntries = reader.uint32();
     else if (field === STRICT_HANDLER) Object.assign(start, { isStrict: true, handler: reader.string() });
+    else if (field === 114) start.newSeeds = [...(start.newSeeds ?? []), readNewSeed(reader)];
+    else if (field === RESEEDED_HANDLER) reseededHandler = reader.string();
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field === 142) start.lookAhead = readReplayLookAhead(reader);
     else if (field === 170) start.testTime = reader.uint64();
@@ -307,6 +323,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }
   start.invocationId = checkInvocationId(id, start.invocationId);
+  if (reseededHandler !== undefined) start.handler = reseededHandler;
   if (start.knownEntries === 0) Object.assign(start, { isTrial: true, knownEntries: checkEntries });
   if (start.knownEntries === 0)
     throw new ProtocolError("value-invalid", "The Start message declares no journal entries");

@@ -187,6 +187,8 @@ export type EndpointManifest = {
   readonly takesFailures?: true;
   /** The SDK supports `kept` in Start. */
   readonly takesKeptCommands?: true;
+  /** The SDK supports `newSeeds` in Start. See `NEW_SEEDS_MANIFEST_FIELD`. */
+  readonly takesNewSeeds?: true;
   /** The endpoint has interceptors, which need `trace` in Start. */
   readonly needsTrace?: true;
   /** The SDK can run a replay check on a journal without executing anything. See `replay-check-verdict.ts`. */

@@ -23,6 +23,7 @@ import {
   type StepStoppedMessage,
 } from "./extension-messages.ts";
 import type { InheritedCommand } from "./inherited-commands.ts";
+import type { NewSeed } from "./new-seeds.ts";
 import type { ReplayLookAheadData } from "./replay-look-ahead-data.ts";
 import type { AttemptTraceContext } from "./trace-context-codec.ts";
 
@@ -195,6 +196,8 @@ export type StartMessage = FlowControl & {
   testTime?: number;
   /** Set by `holdfast dev`. The SDK may look for mistakes in the handler and log warnings, but must run it unchanged. */
   isDevelopment?: true;
+  /** For a restart, the seeds that replace `randomSeed`, in ascending order of `after`. See `new-seeds.ts`. */
+  newSeeds?: readonly NewSeed[];
   /** Present while the engine has a restore window. */
   commitHistory?: CommitHistoryRules;
   /** Present if the manifest has `needsTrace`. */

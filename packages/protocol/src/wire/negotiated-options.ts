@@ -8,3 +8,5 @@ export const ACCEPTS_OPTIONS_HEADER = "holdfast-accepts-options";
  * definitions.
  */
 export const STATE_MANIFEST_FIELD = "state";
+/** Like `STATE_MANIFEST_FIELD`. */
+export const NEW_SEEDS_MANIFEST_FIELD = "takesNewSeeds";

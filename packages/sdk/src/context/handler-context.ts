@@ -553,8 +553,12 @@ export class HandlerContext implements Context {
     return this.#root.#checked;
   }
 
+  /** Returns the generator of the value that was just counted. */
   #seeded(): SeededRandom {
-    this.#root.#random ??= new SeededRandom(this.#session.start.randomSeed);
+    const { start, positions } = this.#session;
+    const newSeed = start.newSeeds?.find(({ after }) => after + 1 === positions.randomValues);
+    if (newSeed !== undefined) this.#root.#random = new SeededRandom(newSeed.randomSeed);
+    this.#root.#random ??= new SeededRandom(start.randomSeed);
     return this.#root.#random;
   }
 }

@@ -3,6 +3,7 @@ import {
   HOLDFAST_VERSION,
   type EndpointManifest,
   type Interceptor,
+  NEW_SEEDS_MANIFEST_FIELD,
   STATE_MANIFEST_FIELD,
 } from "@holdfast/protocol";
 
@@ -27,6 +28,7 @@ export function endpointManifest(
     takesPassed: true,
     takesFailures: true,
     takesKeptCommands: true,
+    takesNewSeeds: true,
     judges: true,
     readsTestTime: true,
     ...(interceptors?.[0] === undefined ? {} : { needsTrace: true }),
@@ -44,6 +46,7 @@ export function discoveryManifest(
   const result = { ...manifest };
   if (!acceptsRelease) delete result.release;
   if (!acceptedFields(accepted).includes(STATE_MANIFEST_FIELD)) delete result.state;
+  if (!acceptedFields(accepted).includes(NEW_SEEDS_MANIFEST_FIELD)) delete result.takesNewSeeds;
   return result;
 }
 

@@ -182,8 +182,9 @@ export class HandlerSession implements SdkSessionPort {
   #trackReceivedValues(rules: CommitHistoryRules): ReceivedValues {
     const { start } = this;
     const progress = (): string => {
-      const { hasRandomValues, hasAwakeables } = this.positions;
-      return `${this.#commands.cancels} ${hasRandomValues ? start.randomSeed : ""}${hasAwakeables ? start.invocationId : ""}`;
+      const { randomValues, hasAwakeables } = this.positions;
+      const { randomSeed } = start.newSeeds?.findLast(({ after }) => after < randomValues) ?? start;
+      return `${this.#commands.cancels} ${randomValues > 0 ? randomSeed : ""}${hasAwakeables ? start.invocationId : ""}`;
     };
     const received = new ReceivedValues(rules, start, this.environment, progress);
     this.#operations.receipts.onResult = (operation, result) => received.addResult(operation, result);

@@ -124,8 +124,9 @@ export class CtxCallPositions {
     return this.#inconclusive ?? (this.#hasUncounted ? { kind: "older-sdk" } : undefined);
   }
 
-  get hasRandomValues(): boolean {
-    return this.#calls("uuid") + this.#calls("random") > 0;
+  /** The number of UUIDs and random numbers so far. */
+  get randomValues(): number {
+    return this.#calls("uuid") + this.#calls("random");
   }
 
   get hasAwakeables(): boolean {

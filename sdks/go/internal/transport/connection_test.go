@@ -40,6 +40,14 @@ func TestDiscoveryRejectsOldServers(t *testing.T) {
 	f.request("/discover", "Accept", manifestMediaType, headerAcceptsOptions, "timeoutMs, onFailure").expectStatus(200)
 }
 
+func TestDiscoverySendsOlderServersTheirManifest(t *testing.T) {
+	f := newFixture(t, Config{OlderManifest: []byte("{}")})
+	for accepted, want := range map[string]string{"state": "{}", "state,takesNewSeeds": `{"services":[]}`} {
+		body, _ := io.ReadAll(f.request("/discover", headerAcceptsOptions, accepted).expectStatus(200).response.Body)
+		equal(t, string(body), want)
+	}
+}
+
 func TestAttemptOpensWithItsWholeJournal(t *testing.T) {
 	p := newFixture(t, Config{}).connect()
 	start, run := startMessage(1, "run"), &wire.Command{Type: wire.TypeRun, CompletionID: 1}

@@ -36,10 +36,12 @@ const (
 	reasonNewLeader    = "another server is now the leader of this cluster"
 )
 
-// Config configures a [Handler]. Apart from the first three, the fields are those of the public ServeConfig.
+// Config configures a [Handler]. Apart from the first four, the fields are those of the public ServeConfig.
 type Config struct {
 	Runner   Runner
 	Manifest []byte
+	// OlderManifest, if set, is for a server that does not declare to support takesNewSeeds.
+	OlderManifest []byte
 	// NegotiatedFields lists the manifest's fields that a server must declare to support.
 	NegotiatedFields []string
 
@@ -135,6 +137,9 @@ func (h *Handler) discover(w http.ResponseWriter, r *http.Request) {
 		problem = "does not support these manifest fields: " + strings.Join(missing, ", ")
 	case options == "" && strings.Contains(r.Header.Get("Accept"), manifestMediaType):
 		problem = "is too old for the Go SDK"
+	case h.config.OlderManifest != nil && !slices.Contains(accepted, "takesNewSeeds"):
+		respond(w, http.StatusOK, manifestMediaType, h.config.OlderManifest)
+		return
 	default:
 		respond(w, http.StatusOK, manifestMediaType, h.config.Manifest)
 		return

@@ -177,6 +177,9 @@ func (b *startBody) finish() (Message, error) {
 	if b.strictHandler.Set {
 		m.IsStrict, m.Handler = true, b.strictHandler.Value
 	}
+	if b.reseededHandler.Set {
+		m.Handler = b.reseededHandler.Value
+	}
 	if m.KnownEntries == 0 {
 		m.IsReplayCheck, m.KnownEntries = true, b.checkEntries
 	}

@@ -325,15 +325,20 @@ func (m *Credit) fields(c *codec)       { c.uint32(1, &m.Bytes) }
 // to another field, so that an SDK without the feature rejects the attempt instead of running it.
 type startBody struct {
 	Start
-	strictHandler Opt[string]
-	checkEntries  uint32
+	strictHandler   Opt[string]
+	reseededHandler Opt[string]
+	checkEntries    uint32
 }
 
 // fields only encodes. [Decode] reads a startBody.
 func (m *Start) fields(c *codec) {
 	b := startBody{Start: *m}
+	if len(m.NewSeeds) > 0 {
+		b.reseededHandler = Some(m.Handler)
+		b.Handler += " (its random values need a newer SDK)"
+	}
 	if m.IsStrict {
-		b.strictHandler, b.checkEntries = Some(m.Handler), m.KnownEntries
+		b.strictHandler, b.checkEntries = Some(b.Handler), m.KnownEntries
 		b.Handler += " (its strict cancellation needs a newer SDK)"
 	}
 	if m.IsReplayCheck {
@@ -393,6 +398,11 @@ func (m *startBody) fields(c *codec) {
 	optional(c, 150, &m.Trace, (*Trace).fields)
 	optional(c, 142, &m.LookAhead, (*LookAhead).fields)
 	c.string(180, &m.CommitHistory)
+	messages(c, 114, &m.NewSeeds, func(s *NewSeed, c *codec) {
+		c.uint32(1, &s.After)
+		c.varintIf(2, s.RandomSeed != 0, &s.RandomSeed)
+	})
+	c.optString(152, &m.reseededHandler)
 	c.optString(121, &m.AcceptedInput)
 	c.optString(122, &m.AcceptedPromises)
 }

@@ -43,6 +43,9 @@ type Start struct {
 	MayBeReplaced    bool
 	IsMetered        bool // a rate limit applies, so a step retry needs a new attempt
 
+	// NewSeeds replace RandomSeed in a restart. They are in ascending order of After.
+	NewSeeds []NewSeed
+
 	// TestTime is the time of a test server in milliseconds since the Unix epoch. It stands still during an attempt.
 	TestTime uint64
 
@@ -68,6 +71,12 @@ type StateEntry struct {
 type OperationValue struct {
 	CompletionID uint32
 	Value        uint64
+}
+
+// NewSeed starts a new generator for the random values that follow the first After.
+type NewSeed struct {
+	After      uint32
+	RandomSeed uint64
 }
 
 // KeptKeys holds the idempotency keys that the steps of a restarted invocation inherit.

@@ -18,7 +18,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { hashBytes, hashText } from "../../hash.ts";
+import { deriveRandomSeed, hashBytes, hashText } from "../../hash.ts";
 import type { InheritedCall, Invocation, HandlerTarget } from "../../rows.ts";
 import { canonicalStructText } from "../../struct-values.ts";
 import type { Tables } from "../../tables/tables.ts";
@@ -81,6 +81,12 @@ export function addStepKeysToStartMessage(start: StartMessage, row: Readonly<Inv
   if (keptKeys !== undefined) start.keptKeys = keptKeys;
   const kept = row.inherited && inheritedCommands(row.inherited);
   if (kept !== undefined && kept.length > 0) start.kept = kept;
+  const newSeeds = row.inherited?.newSeeds;
+  if (newSeeds !== undefined)
+    start.newSeeds = newSeeds.map(({ after, seedId = row.id }) => ({
+      after,
+      randomSeed: deriveRandomSeed(seedId),
+    }));
   if (row.seedId.includes(SUFFIX_MARK))
     start.firstAwakeable = FIRST_AWAKEABLE_INDEX + (hashText(row.seedId) % AWAKEABLE_OFFSETS);
   return start;

@@ -126,6 +126,13 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
   "Start: minimal": startMessage(),
   "Start: all options": FULL_START,
   "Start: present but zero": startMessage({ lostEntries: 0, fence: 0, tags: {} }),
+  "Start: new seeds": startMessage({
+    isStrict: true,
+    newSeeds: [
+      { after: 0, randomSeed: 8n },
+      { after: 3, randomSeed: 2n ** 64n - 3n },
+    ],
+  }),
   "Start: test time": startMessage({ testTime: 1 }),
   "Start: development": startMessage({ isDevelopment: true }),
   "Start: from the ingress": startMessage({ isFromIngress: true }),

@@ -25,7 +25,7 @@ async function failed(t, order) {
   });
   const shop = object("shop", {
     order: (ctx) => order({ ctx, payments, pay: (who, more) => bank.charge(ctx, who, more) }),
-    deposit: (ctx) => void ctx.state.set("balance", 100),
+    deposit: (ctx) => ctx.state.set("balance", 100),
   });
   const engine = await createTestEngine({ services: [shop, payments], log: () => {} });
   t.after(() => engine[Symbol.asyncDispose]());

@@ -28,7 +28,11 @@ async function warningsAfter(before, { inCallee = false } = {}): Promise<string>
 }
 
 test("a restart warns if an undone step runs again with the same UUIDs", async () => {
-  const withUuid = async (ctx) => (await ctx.date.now(), await reserve(ctx, ctx.uuid()));
+  const withUuid = async (ctx) => {
+    const id = ctx.uuid();
+    await ctx.run("announce", () => id);
+    await reserve(ctx, id);
+  };
   const warning = /step `reserve` was undone, and runs again with the same UUIDs.*restart from the beginning/;
   assert.match(await warningsAfter(withUuid), warning);
   assert.match(await warningsAfter(withUuid, { inCallee: true }), warning);

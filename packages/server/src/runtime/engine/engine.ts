@@ -13,6 +13,7 @@ import {
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
+import { isBehaviorOn, STATE_MACHINE_VERSION } from "@holdfast/engine/versions";
 import {
   HoldfastError,
   isErrorCode,
@@ -454,8 +455,14 @@ export class Engine implements EngineAccess {
     const rejection = scheduleLintError(this.tables, manifest.services);
     if (rejection !== undefined) throw incompatibleError(url, rejection);
     // An older edition would treat these fields as a change of the definitions.
-    const { state: _state, schemaHashes: _schemaHashes, ...withoutState } = manifest;
-    return this.tables.hasBehavior("registrationIgnoresState") ? manifest : withoutState;
+    const { tables } = this;
+    const { takesNewSeeds: _takesNewSeeds, ...withoutSeeds } = manifest;
+    // An embedded engine registers before it sets its edition. In new data, there is no registration to compare with.
+    const edition = this.#options.settings?.edition ?? STATE_MACHINE_VERSION;
+    const isFirst = tables.meta.epoch === 0 && isBehaviorOn({ edition }, "newSeeds");
+    const usable = isFirst || tables.hasBehavior("newSeeds") ? manifest : withoutSeeds;
+    const { state: _state, schemaHashes: _schemaHashes, ...withoutState } = usable;
+    return tables.hasBehavior("registrationIgnoresState") ? usable : withoutState;
   }
 
   async postToDeployment(id: string, path: string, body: Uint8Array): Promise<BufferedEndpointResponse> {

@@ -19,6 +19,7 @@ import {
   tagLossyIntegers,
   MANIFEST_MEDIA_TYPE,
   HANDLER_OPTIONS,
+  NEW_SEEDS_MANIFEST_FIELD,
   STATE_MANIFEST_FIELD,
 } from "@holdfast/protocol";
 
@@ -131,7 +132,7 @@ export async function discoverManifest(
       ...RESTATE_ENDPOINT_HEADERS,
       accept: ACCEPT,
       [ACCEPTS_RELEASE_HEADER]: "1",
-      [ACCEPTS_OPTIONS_HEADER]: [...NEGOTIATED_FIELDS, STATE_MANIFEST_FIELD].join(),
+      [ACCEPTS_OPTIONS_HEADER]: [...NEGOTIATED_FIELDS, STATE_MANIFEST_FIELD, NEW_SEEDS_MANIFEST_FIELD].join(),
     },
     addresses,
   });

@@ -5,6 +5,7 @@ import {
   decodeMessage,
   encodeMessage,
   MessageType,
+  NO_NEW_SEEDS_MESSAGE,
   NO_STRICT_CANCEL_ERROR,
   type EngineMessage,
   type HandlerEndpoint,
@@ -38,6 +39,8 @@ export class InProcessTransport implements DeploymentLink {
     // The services may come from an older copy of the package.
     if (start.isStrict === true && this.#endpoint.manifest.takesFailures !== true)
       return failedSession(listener, "protocol-violation", NO_STRICT_CANCEL_ERROR.message);
+    if (start.newSeeds !== undefined && this.#endpoint.manifest.takesNewSeeds !== true)
+      return failedSession(listener, "protocol-violation", NO_NEW_SEEDS_MESSAGE);
     let isOver = false;
     const sdk = this.#endpoint.open(start, {
       receive: (message) => {

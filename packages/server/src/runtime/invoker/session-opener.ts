@@ -15,6 +15,7 @@ import {
   deployedRelease,
 } from "@holdfast/engine";
 import {
+  NO_NEW_SEEDS_MESSAGE,
   usesStrictCancellation,
   MessageType,
   isCommandType,
@@ -81,6 +82,11 @@ export class SessionOpener {
       const reason = `The SDK of ${start.deployment} does not support failure handlers. Resume the invocation on a deployment with a current Holdfast SDK`;
       return failedSession(listener, "protocol-violation", reason);
     }
+    if (
+      start.newSeeds !== undefined &&
+      tables.deployments.get(start.deployment)?.manifest.takesNewSeeds !== true
+    )
+      return failedSession(listener, "protocol-violation", NO_NEW_SEEDS_MESSAGE);
     const open = (journal: readonly JournalEntry[], sent = journal): SdkSession => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
       if (usesStrictCancellation(journal)) attempt.isStrict = start.isStrict = true;

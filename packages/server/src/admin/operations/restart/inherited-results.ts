@@ -19,6 +19,7 @@ import {
 } from "@holdfast/engine";
 import { ALL_STEPS_ID, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
 
+import { truncateForList } from "../../../base/index.ts";
 import {
   callFailureOf,
   isDeduplicatedByKey,
@@ -44,9 +45,9 @@ import {
   type RestartCutoff,
 } from "./collect-inherited.ts";
 import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
-import { doubtComputedInputs, doubtKeptWork, doubtRandomValues, doubtState } from "./plan-doubts.ts";
+import { doubtComputedInputs, doubtKeptWork, doubtState } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
-import { reusedUuidWarning } from "./plan-warnings.ts";
+import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
 import { signalsToDrop } from "./restart-point.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
@@ -290,14 +291,7 @@ function* inheritedCall(
     return { inherited: NOTHING_INHERITED };
   if (callee === undefined || callee.journalLength === 0) {
     cannotKeep(decisions, step, "its journal is no longer retained");
-    const keys = callee?.inherited?.keys ?? NOTHING_INHERITED.keys;
-    return {
-      inherited: {
-        keys: { ...keys, bases: [...keys.bases, [callee?.id ?? id, ALL_STEPS_ID]] },
-        calls: [],
-        seedId: callee?.seedId ?? id,
-      },
-    };
+    return { inherited: inheritWithoutJournal(id, callee) };
   }
   throwIfRestartRemoved(tables, callee);
   if (depth >= CALL_DEPTH_MAX)
@@ -316,8 +310,11 @@ function* inheritedCall(
       "it would lose its signals and awakeable IDs, unless you restart its callee first",
     );
   const state = yield* planRestartState(tables, inner, true);
-  const { inherited } = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
-  doubtRandomValues(inner, reusedUuidWarning(inner));
+  const planned = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
+  const change = yield* planRandomValueChange(tables, inner, 1);
+  const inherited = { ...planned.inherited, ...inheritNewSeeds(callee, change) };
+  const warning = doubtRandomValues(inner, change);
+  if (warning !== undefined) choices.table.addWarning(truncateForList(warning));
   if (renamed !== undefined && (inheritsResults(inherited) || inherited.keys.steps.length > 0))
     cannotKeep(decisions, step, `its key contains ${renamed}, which the edit changes`);
   // If the work is already obsolete, the operator has chosen to run it anyway.
@@ -325,6 +322,17 @@ function* inheritedCall(
   return {
     inherited:
       canBeStopped && !isObsolete(tables, callee.id) ? { ...inherited, repeats: callee.id } : inherited,
+  };
+}
+
+/** Every step keeps its key and its random values, because any of them may have taken effect. */
+function inheritWithoutJournal(id: string, callee: JournalAnalysis["row"] | undefined): RestartInheritance {
+  const keys = callee?.inherited?.keys ?? NOTHING_INHERITED.keys;
+  return {
+    keys: { ...keys, bases: [...keys.bases, [callee?.id ?? id, ALL_STEPS_ID]] },
+    calls: [],
+    seedId: callee?.seedId ?? id,
+    ...(callee && inheritNewSeeds(callee)),
   };
 }
 

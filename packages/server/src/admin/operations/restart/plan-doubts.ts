@@ -109,13 +109,3 @@ export function describeOwnWrite(entry: string): string {
 export function callsBefore({ command }: Step, method: "uuid" | "random" | "awakeable"): number {
   return Number(command.positions?.find(([key]) => key === method)?.[1] ?? 0);
 }
-
-/** Only for a restart that inherits the seed. The journal shows that the handler had a value, but not which step used it. */
-export function doubtRandomValues(decisions: RestartPlanContext, warning?: string): void {
-  for (const [step, fate] of decisions.fates) {
-    const hasValue = callsBefore(step, "uuid") + callsBefore(step, "random") > 0;
-    if (!hasValue || fate !== "repeat" || (step.outcome !== "undone" && !step.isUndoUnknown)) continue;
-    const reason = `${sharedLabel(step)} was undone, and runs again with the same UUIDs or random values. Its undo may have cancelled one of them`;
-    raiseDoubt(decisions, step, { kind: "reused-random", reason, warning });
-  }
-}

@@ -23,7 +23,7 @@ export function addRestartPlanWarnings(
   { read, rereads, expected }: RestartStatePlan,
   { state, seedId }: RestartInheritance,
   keptLater: ReadonlySet<Step>,
-  before: number,
+  { before, uuidWarning }: { readonly before: number; readonly uuidWarning: string | undefined },
 ): readonly string[] {
   const {
     history: { work },
@@ -65,23 +65,10 @@ export function addRestartPlanWarnings(
     unlessRepair(wait && `the wait for ${stepLabel(wait)} ${REPEATED_TIMEOUT}`),
     unlessRepair(unknown && `${stepLabel(unknown)} ${OLD_STATE}`),
     unlessRepair(write && describeOwnWrite(write.entry)),
-    ...(seedId === undefined
-      ? []
-      : [unlessRepair(reusedUuidWarning(decisions)), missedSignalWarning(decisions)]),
+    ...(seedId === undefined ? [] : [uuidWarning, missedSignalWarning(decisions)]),
   ].filter((warning) => warning !== undefined);
   for (const warning of [...others, ...aboutKept]) choices.table.addWarning(truncateForList(warning));
   return [...others, ...aboutKept.map((warning) => `${warning}. To repeat a step, use --repeat-step`)];
-}
-
-/** Only for a restart that inherits the seed. The journal shows that the handler had a UUID, but not which step used it. */
-export function reusedUuidWarning({ history, fates }: RestartPlanContext): string | undefined {
-  const undone = history.work.find(
-    (step) => step.outcome === "undone" && fates.get(step) === "repeat" && callsBefore(step, "uuid") > 0,
-  );
-  return (
-    undone &&
-    `${stepLabel(undone)} was undone, and runs again with the same UUIDs. If its undo has cancelled one of them, restart from the beginning`
-  );
 }
 
 /** A failed invocation accepts no signals and records none, so the journal shows only that some may have been sent. */

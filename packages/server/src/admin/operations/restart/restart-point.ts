@@ -37,13 +37,14 @@ export type RestartPoint = {
 
 /**
  * `isLocked` is true if the restart must wait for its lock. With an edited input, a failed call is reissued, so that its callee
- * receives the input that the handler now passes.
+ * receives the input that the handler now passes. `afterNewValue` is the first command that followed a random value that changes.
  */
 export function* planRestartPoint(
   tables: Tables,
   decisions: RestartPlanContext,
   state: RestartStatePlan,
   isLocked: boolean,
+  afterNewValue?: Step,
 ): PausableWork<RestartPoint> {
   const { history, cause, fates, again, horizon, edit } = decisions;
   const { work } = history;
@@ -76,6 +77,7 @@ export function* planRestartPoint(
     },
     { step: state.write, why: "was overwritten after the failure" },
     { step: state.read, why: "is read again" },
+    { step: afterNewValue, why: "" },
   ];
   const undone = work.find((step) => step.outcome === "undone" && again.has(step));
   const reason = undone === undefined ? cause.reason : `${cause.reason}, and ${stepLabel(undone)} was undone`;

@@ -44,9 +44,9 @@ import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartStateUsage } from "./journaled-state-accesses.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
 import { planContinuation } from "./plan-continuation.ts";
-import { doubtRandomValues } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { addRestartPlanWarnings } from "./plan-warnings.ts";
+import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
 import { firstStepContainingId, idsChangedByRestart, planRestartPoint } from "./restart-point.ts";
 import { restartStateToValidate, planRestartState } from "./state-plan.ts";
 import {
@@ -207,6 +207,8 @@ export function* planRestartFromCommand(
   const state =
     fromCommand === 0 ? undefined : yield* restartStateToValidate(tables, history, fromCommand + 1, choices);
   if (state !== undefined) inherited = { ...(inherited ?? NOTHING_INHERITED), state };
+  if (fromCommand > 0 && row.inherited?.newSeeds !== undefined)
+    inherited = { ...(inherited ?? NOTHING_INHERITED), ...inheritNewSeeds(row) };
   // The calls that ended with the failed handler are repeated, unless the restart also keeps that failure.
   const stopped = kept.filter(
     ({ stoppedAt, index }) =>
@@ -265,22 +267,28 @@ export function* planRestartFromFailure(
   const isLocked =
     isHeld || (isExclusive && tables.objects.get(toObjectRowKey(row.target))?.holder !== undefined);
   const state = yield* planRestartState(tables, decisions, isLocked || options.isClaimed);
-  const point = yield* planRestartPoint(tables, decisions, state, isLocked && !options.sharesLock);
+  const reissuesCalls = isLocked && !options.sharesLock;
+  let point = yield* planRestartPoint(tables, decisions, state, reissuesCalls);
   // Up to version 5 of Restate's protocol, the random numbers depend on the invocation's ID, so no command can be copied.
   const isFresh =
     hasLeftNothing(decisions) || rejectOldRestateRestart(row.id, row.restateVersion) !== undefined;
+  const change = isFresh ? undefined : yield* planRandomValueChange(tables, decisions, point.before);
+  if (change !== undefined)
+    point = yield* planRestartPoint(tables, decisions, state, reissuesCalls, change.first);
   const [before, calls] = isFresh ? [1, []] : [point.before, point.calls];
   const cut = { before, newId: record.newId, budget: { entries: 0, bytes: 0 } };
   // With new random numbers, any command may differ from the original.
   const effective = isFresh ? { ...decisions, horizon: 0 } : decisions;
   const { inherited, keptLater } = yield* planRestartInheritance(tables, effective, state, cut);
   if (!isFresh && row.restateVersion > 0) askAboutUuids(decisions);
-  if (!isFresh) doubtRandomValues(decisions);
+  const uuidWarning = isFresh ? undefined : doubtRandomValues(decisions, change);
   const { seedId: _seedId, takesSignals: _takesSignals, ...unseeded } = inherited;
   const carryOver = {
     dropped: point.dropped,
     callees: [],
-    ...(isFresh ? { inherited: unseeded } : { inherited, keepsSignals: true as const }),
+    ...(isFresh
+      ? { inherited: unseeded }
+      : { inherited: { ...inherited, ...inheritNewSeeds(row, change) }, keepsSignals: true as const }),
   };
   const isChecked =
     inherited.state?.rereads === false &&
@@ -301,7 +309,7 @@ export function* planRestartFromFailure(
     keptLater,
     reason: [
       reason,
-      ...addRestartPlanWarnings(decisions, state, carryOver.inherited, keptLater, before),
+      ...addRestartPlanWarnings(decisions, state, carryOver.inherited, keptLater, { before, uuidWarning }),
     ].join(". Warning: "),
   };
 }
