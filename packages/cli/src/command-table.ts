@@ -336,6 +336,7 @@ export const commandGroups: readonly CommandGroup[] = [
       { name: "deployments", summary: "versions of your code that serve handlers", subcommands: deployments },
       { name: "services", summary: "services and their handlers", subcommands: services },
       { name: "invocations", summary: "running and completed calls", subcommands: invocations },
+      command("repair", "resume and restart the work that has failed", () => import("./commands/repair.ts")),
       {
         name: "journals",
         summary: "journals of in-flight invocations, for holdfast check",

@@ -226,6 +226,7 @@ export {
   hasUnstoredResult,
   lastAttemptFailure,
   findCurrentFailure,
+  type CurrentFailure,
 } from "./rules/lifecycle/failure-cause.ts";
 export { failureHandlerId, isUnsupportedFailureHandler } from "./rules/lifecycle/failure-handlers.ts";
 export { encodeSubscriberInput } from "./rules/lifecycle/start-subscribers.ts";
@@ -260,6 +261,7 @@ export {
   latestRestartId,
   newestContinuation,
   newestSuccessor,
+  originalOfRestart,
   restartOriginal,
 } from "./rules/restarts/restart-chain.ts";
 export {

@@ -144,6 +144,8 @@ const BEHAVIORS = {
   newSeeds: 10,
   /** A removed subscriber misses events even if the event has gained another subscriber. */
   missedDespiteNewSubscriber: 10,
+  /** A bulk job can be a repair, and every member asks where a restart only warns. */
+  repairs: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

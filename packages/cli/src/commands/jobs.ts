@@ -4,6 +4,7 @@ import type { BulkProgress } from "@holdfast/protocol";
 
 import { mutationFlags, type CliCommand, connectFlags, defineCommand } from "../command.ts";
 import { printBulkReport } from "../invocations/bulk-run.ts";
+import { printRepairResult } from "../invocations/repair-output.ts";
 import { formatTimeWithRelative, relativeTime } from "../output/format-time.ts";
 
 export const list: CliCommand = defineCommand({
@@ -16,7 +17,7 @@ export const list: CliCommand = defineCommand({
       ["ID", ({ id }) => id],
       ["STARTED", ({ startedAt }) => relativeTime(startedAt, out.now)],
       ["BY", ({ by }) => by?.name ?? by?.role],
-      ["ACTION", ({ action }) => action],
+      ["ACTION", actionOf],
       ["STATE", formatJobProgress, "shrinks"],
       ["REASON", ({ reason }) => reason, "shrinks"],
     ]);
@@ -38,15 +39,17 @@ export const describe: CliCommand = defineCommand({
     out.result(job, () => {
       out.fields([
         ["Job", job.id],
-        ["Action", job.action],
-        ["Filter", JSON.stringify(job.filter ?? {})],
+        ["Action", actionOf(job)],
+        ["Filter", JSON.stringify(job.repair?.selection ?? job.filter ?? {})],
         ["Requested by", job.by?.name ?? job.by?.role],
         ["Reason", job.reason],
         ["Started", formatTimeWithRelative(job.startedAt, out.now)],
         ["Finished", formatTimeWithRelative(job.finishedAt, out.now)],
         ["State", formatJobProgress(job)],
       ]);
-      printBulkReport(job, out);
+      const { repair } = job;
+      if (repair === undefined) printBulkReport(job, out);
+      else if (!job.dryRun) printRepairResult({ ...job, repair }, out);
     });
   },
 });
@@ -62,6 +65,10 @@ export const stop: CliCommand = defineCommand({
     out.result(job, () => out.print(`${job.id}: ${formatJobProgress(job)}`));
   },
 });
+
+function actionOf({ action, repair }: BulkProgress): string {
+  return repair === undefined ? action : "repair";
+}
 
 /** Formats a job's progress, such as "412 of 500 done, 3 failed". Includes the reason if the job stopped early. */
 function formatJobProgress(job: BulkProgress): string {

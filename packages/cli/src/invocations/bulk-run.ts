@@ -80,7 +80,11 @@ async function startBulkAction({ admin }: Client, request: BulkRequest): Promise
   }
 }
 
-async function untilFinished(client: Client, out: CliOutput, started: BulkProgress): Promise<BulkProgress> {
+export async function untilFinished(
+  client: Client,
+  out: CliOutput,
+  started: BulkProgress,
+): Promise<BulkProgress> {
   let last = started;
   try {
     for await (const progress of client.admin.invocations.followBulk(started)) {

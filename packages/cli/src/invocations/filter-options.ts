@@ -48,7 +48,7 @@ export function cliOptionForFilter(filter: string): string | undefined {
   return withOption.find(({ name }) => name === filter)?.option;
 }
 
-export function parseFilterFlags(options: CliFilterValues, now: number): InvocationFilter {
+export function parseFilterFlags(options: Partial<CliFilterValues>, now: number): InvocationFilter {
   const values: Readonly<Record<string, string | readonly string[] | undefined>> = options;
   const filter: Record<string, unknown> = {};
   for (const { name, option, kind } of withOption) {

@@ -16,7 +16,7 @@ export const CALL_SELECTOR_HELP =
 
 export async function readCallSelection(
   args: readonly string[],
-  options: CliFilterValues,
+  options: Partial<CliFilterValues>,
   scope: { readonly client: Client; readonly now: number },
 ): Promise<InvocationSelection> {
   const filter = parseFilterFlags(options, scope.now);

@@ -187,16 +187,21 @@ export class CliOutput {
         hint: "Add --yes to confirm.",
       });
     }
+    return /^y(es)?$/i.test(await this.ask(`${question} ${this.paintNote("dim", "[y/N]")}`));
+  }
+
+  /** Reads one line, without surrounding spaces. The session must be interactive. The end of the input counts as an empty line. */
+  async ask(prompt: string): Promise<string> {
     const { stdin, stderr } = this.#environment;
+    stderr.write(safeLine(`${prompt} `));
+    if (stdin.readableEnded) return "";
     const readline = createInterface({ input: stdin, terminal: false });
-    stderr.write(safeLine(`${question} ${this.paintNote("dim", "[y/N]")} `));
     const answer = await new Promise<string>((resolve) => {
-      // The end of the input counts as "no".
       readline.once("close", () => resolve(""));
       readline.once("line", resolve);
     });
     readline.close();
-    return /^y(es)?$/i.test(answer.trim());
+    return answer.trim();
   }
 
   endProgress(): void {

@@ -11,7 +11,8 @@ export async function runInProcess(
   options: {
     readonly variables?: Readonly<Record<string, string>>;
     readonly isTerminal?: boolean;
-    readonly stdin?: string;
+    /** A list has the lines that the user enters, one at each prompt. */
+    readonly stdin?: string | readonly string[];
     readonly directory?: string;
     /** The clock. Defaults to a fixed time. */
     readonly now?: () => number;
@@ -20,11 +21,22 @@ export async function runInProcess(
   let stdout = "";
   let stderr = "";
   const isTTY = options.isTerminal === true;
+  const { stdin: input = "" } = options;
+  const lines = typeof input === "string" ? undefined : [...input];
+  const stdin = Object.assign(lines === undefined ? Readable.from([input]) : new Readable({ read() {} }), {
+    isTTY,
+  });
+  const writeError = (text: string): void => {
+    stderr += text;
+    // Only a prompt ends with a space.
+    if (lines !== undefined && text.endsWith(" "))
+      stdin.push(lines.length === 0 ? null : `${lines.shift()}\n`);
+  };
   const environment: CliEnv = {
     variables: options.variables ?? {},
-    stdin: Object.assign(Readable.from([options.stdin ?? ""]), { isTTY }),
+    stdin,
     stdout: { write: (text) => (stdout += text), isTTY, columns: 120 },
-    stderr: { write: (text) => (stderr += text), isTTY },
+    stderr: { write: writeError, isTTY },
     directory: options.directory ?? process.cwd(),
     now: options.now ?? (() => Date.parse("2030-01-01T00:00:00Z")),
   };

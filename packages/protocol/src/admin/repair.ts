@@ -44,7 +44,10 @@ export type RepairWork = RepairGroup & {
 export type RepairQuestion = RepairGroup & {
   /** The same in every plan that has this question, such as "q4k7xm2". */
   readonly id: string;
-  /** "expected-failure", "later-call", "unstored-result", "crash-loop", "journal-mismatch", or the kind of a `RestartQuestion`. */
+  /**
+   * "expected-failure", "later-call", "unstored-result", "manual-step", "crash-loop", "journal-mismatch", or the kind of a
+   * `RestartQuestion`.
+   */
   readonly kind: string;
   /** The "service/handler" of the invocations. */
   readonly handler: string;

@@ -45,6 +45,7 @@ import { AuditLog, type AuditRetention } from "./operations/audit/audit-log.ts";
 import { auditedEngine } from "./operations/audit/audited-engine.ts";
 import { BulkJobManager, type BulkJobDeps } from "./operations/bulk/bulk-actions.ts";
 import { DeploymentPatcher } from "./operations/deployments/deployment-updater.ts";
+import { RepairJob } from "./operations/repair/repair-job.ts";
 import { resumeRestarts } from "./operations/restart/sliced-restart.ts";
 import { RollbackExecutor } from "./operations/rollback/rollback-executor.ts";
 import { serveAdminProcedures } from "./partition-procedures.ts";
@@ -73,6 +74,7 @@ import { listReleases, getService, listServices, retirementRoute } from "./route
 import * as actions from "./routes/invocations/action-routes.ts";
 import { operatorSendRoute } from "./routes/invocations/action-routes.ts";
 import * as invocations from "./routes/invocations/invocations.ts";
+import { startRepair } from "./routes/invocations/repair-route.ts";
 import { getChangeFeed } from "./routes/monitoring/change-feed.ts";
 import * as expectedFailures from "./routes/monitoring/expected-failure-routes.ts";
 import * as incidents from "./routes/monitoring/incidents-route.ts";
@@ -215,6 +217,7 @@ const ROUTES: readonly Row[] = [
   ["GET", "/invocations/bulk", "viewer", actions.listBulkJobs],
   // An action's entry in the action table may require a higher role.
   ["POST", "/invocations/bulk", "operator", actions.startBulkJob],
+  ["POST", "/invocations/repair", "operator", startRepair],
   ["GET", "/invocations/bulk/:id", "viewer", actions.getBulkJob],
   ["DELETE", "/invocations/bulk/:id", "operator", actions.stopBulkJob],
   ["GET", "/invocations/:id", "viewer", invocations.getInvocationRoute],
@@ -264,7 +267,7 @@ function startOperations(
   const scope: AdminDeps = {
     settings,
     audit,
-    bulk: new BulkJobManager(deps),
+    bulk: new BulkJobManager({ ...deps, RepairJob }),
     rollBacks: new RollbackExecutor(deps, settings.closing),
     deployments: new DeploymentPatcher(),
     onInternalError,

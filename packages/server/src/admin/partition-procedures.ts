@@ -41,6 +41,11 @@ import {
 import { LIST_DECISIONS_RPC } from "./operations/invocations/pending-decisions.ts";
 import { STEP_OUTPUT_RPC } from "./operations/invocations/step-output.ts";
 import { READ_LIMIT_RULE_USAGE_RPC } from "./operations/limits/limit-rule-usage.ts";
+import { FIND_LATER_CALLS_RPC, READ_LINEAGE_RPC } from "./operations/repair/later-calls.ts";
+import { FIND_REPAIR_CASES_RPC, READ_REPAIR_CASES_RPC } from "./operations/repair/repair-cases.ts";
+import { PREVIEW_REPAIR_RESTARTS_RPC } from "./operations/repair/repair-plan.ts";
+import { RUN_REPAIR_SLICE_RPC } from "./operations/repair/repair-slice.ts";
+import { READ_REPEATED_CALLEES_RPC } from "./operations/repair/repeated-calls.ts";
 import { serveCalleeRestarts } from "./operations/restart/perform-restart.ts";
 import {
   RELEASE_FAILURES_JOB,
@@ -98,6 +103,13 @@ const PROCEDURES: ReadonlyArray<Rpc<never, unknown>> = [
   CALL_GRAPH_RPC,
   FIND_RESTART_EXCLUSION_RPC,
   READ_SENDS_RPC,
+  FIND_REPAIR_CASES_RPC,
+  READ_REPAIR_CASES_RPC,
+  PREVIEW_REPAIR_RESTARTS_RPC,
+  READ_REPEATED_CALLEES_RPC,
+  FIND_LATER_CALLS_RPC,
+  READ_LINEAGE_RPC,
+  RUN_REPAIR_SLICE_RPC,
   PURGE_EXPIRED_EVENTS_RPC,
   READ_LIMIT_RULE_USAGE_RPC,
   STEP_OUTPUT_RPC,

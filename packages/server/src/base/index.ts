@@ -131,6 +131,7 @@ export {
 export {
   describeFailure,
   failureRecordKey,
+  failureKindOf,
   type FailureSummary,
   mostRedundantFailure,
   summarizeUnreceivedFailure,

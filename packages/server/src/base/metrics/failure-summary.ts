@@ -1,6 +1,7 @@
 /** Extracts the facts about a permanent failure that incidents show and that marks match. */
 
 import {
+  type CurrentFailure,
   failureGroupId,
   findCurrentFailure,
   hasTimedOut,
@@ -40,19 +41,24 @@ export function summarizeUnreceivedFailure(
   if (hasRecordedCleanupFailure(row) && !hasUnreportedCleanupFailure(row)) return undefined;
   const current = findCurrentFailure(row, () => tables.journalFromEnd(row));
   if (current === undefined) return undefined;
-  const { service, handler } = row.target;
-  const code = codeOf(row, row.result.failure);
+  const kind = kindOf(row, row.result.failure, current);
   return {
     ...describeFailure(row, row.result.failure),
-    group: `${failureGroupId(row, current)} ${code}`,
-    kind: {
-      service,
-      handler,
-      ...(current.where !== "" && { step: current.where.replace(/^step /, "") }),
-      code,
-    },
+    group: `${failureGroupId(row, current)} ${kind.code}`,
+    kind,
     isRestart: row.source.kind === "restart",
   };
+}
+
+/** Returns what a mark must match, also for a failure that its request has received. */
+export function failureKindOf(row: Readonly<Invocation>, current: CurrentFailure): FailureKind | undefined {
+  return row.result?.kind === "failure" ? kindOf(row, row.result.failure, current) : undefined;
+}
+
+function kindOf(row: Readonly<Invocation>, failure: Failure, { where }: CurrentFailure): FailureKind {
+  const { service, handler } = row.target;
+  const step = where === "" ? {} : { step: where.replace(/^step /, "") };
+  return { service, handler, ...step, code: codeOf(row, failure) };
 }
 
 export function describeFailure(

@@ -44,13 +44,13 @@ export function adminRejectionLogEntry(
 }
 
 export function bulkActionLogEntry(
-  { action, done, failedCount, leftOutCount, stopped }: BulkProgress,
+  { action, done, failedCount, leftOutCount, stopped, repair }: BulkProgress,
   filter: object,
   operator: OperatorInfo,
 ): OperatorLogEntry {
   return {
     ...operator,
-    action,
+    action: repair === undefined ? action : "repair",
     outcome: stopped ?? "done",
     filter: JSON.stringify(filter),
     done,

@@ -19,6 +19,8 @@ import {
   formatAwakeableId,
   formatDuration,
   truncateText,
+  type RepairAnswers,
+  type RepairSelection,
   type Result,
 } from "@holdfast/protocol";
 
@@ -124,6 +126,15 @@ export function describeBulkOptions({
     ...detail(at !== undefined && `to ${toIso(at)}`, ...pairs(options), edited, patch && EDITED_INPUT),
     ...(values.length === 0 ? {} : { value: valuePrefix(Buffer.from(values.join(", "))) }),
   };
+}
+
+export function describeRepair(repair: {
+  readonly selection: RepairSelection;
+  readonly answers: RepairAnswers;
+}): AuditActionFields {
+  const target = Object.entries(repair.selection).map(([name, value]) => `${name} ${String(value)}`);
+  const answers = Object.entries(repair.answers).map(([question, answer]) => `${question}=${answer}`);
+  return { action: "repair", target: target.join(", "), ...detail(...answers) };
 }
 
 function invocationEntry(tables: Tables, action: string, id: string): AuditActionFields {

@@ -7,12 +7,12 @@
 import type { DocumentChange } from "@holdfast/engine";
 import { RestartTableBuilder, HoldfastError, type BulkProgress } from "@holdfast/protocol";
 
-import { toIso } from "../../../base/index.ts";
+import { invalidRequest, toIso } from "../../../base/index.ts";
 import { auditEntryWrite, type EngineAccess } from "../../../runtime/index.ts";
 import { bulkActionLogEntry, auditToLogEntry, type OperatorLogEntry } from "../access/operator-action-log.ts";
 import type { OperatorInfo } from "../access/operator-auth.ts";
 import type { AuditLog } from "../audit/audit-log.ts";
-import { describeBulkOptions } from "../audit/audit-text.ts";
+import { describeBulkOptions, describeRepair } from "../audit/audit-text.ts";
 import { narrowRestartAnswers, stepsNamedInRestart } from "../restart/operator-choices.ts";
 import { isShutdown } from "../restart/sliced-restart.ts";
 import {
@@ -30,6 +30,8 @@ import {
   type BulkJobSpec,
   type BulkJob,
   type BulkTargets,
+  type RepairOrder,
+  type RepairStep,
 } from "./bulk-job.ts";
 import { planBulkAction, ignoredExclusions, type BulkPlan } from "./bulk-plan.ts";
 import {
@@ -44,15 +46,33 @@ import {
 import { newestRestart, rejectUnmatchedStepNames, type BulkSliceOptions } from "./bulk-slice.ts";
 import { loadCallGraph } from "./call-graph.ts";
 import { PartitionedBulkJob } from "./partitioned-job.ts";
+import {
+  emptyRepairReport,
+  repairJobSpec,
+  type RepairRunner,
+  type RepairRunnerClass,
+} from "./repair-order.ts";
 
 /** The number of records proposed at a time. */
 const SLICE = 50;
 const RUNNING_MAX = 4;
 const REMEMBERED_MAX = 100;
+/** The number of repair plans that can still be applied. They are kept only in memory. */
+const PLANS_MAX = 10;
+
+type RepairPlanEntry = {
+  readonly progress: BulkProgress;
+  readonly order: RepairOrder;
+  readonly steps: readonly RepairStep[];
+  /** The job that applies the plan. */
+  applied?: Promise<BulkProgress> | undefined;
+};
 
 export type BulkJobDeps = {
   /** Replaces the replay checks of a move in this partition. */
   readonly checkMoves?: BulkSliceOptions["checkMoves"];
+  /** Without it, a repair ends with an internal error. */
+  readonly RepairJob?: RepairRunnerClass;
   readonly engine: EngineAccess;
   readonly audit: AuditLog;
   readonly onInternalError: (error: unknown) => void;
@@ -70,6 +90,7 @@ export class BulkJobManager {
    */
   readonly #unreadable = new Map<string, HoldfastError>();
   readonly #queued = new Set<BulkJob>();
+  readonly #repairPlans = new Map<string, RepairPlanEntry>();
   #lastRestart: Promise<void> = Promise.resolve();
 
   /** Resumes the jobs that an earlier process did not finish. */
@@ -112,7 +133,7 @@ export class BulkJobManager {
   }
 
   /** Starts the action, and returns its initial progress once the request is durable. */
-  async start(order: BulkJobSpec): Promise<BulkProgress> {
+  async start(order: BulkJobSpec, plan?: RepairPlanEntry): Promise<BulkProgress> {
     const running = [...this.#jobs.values()].filter(({ progress }) => !progress.finished).length;
     if (running >= RUNNING_MAX) {
       throw new HoldfastError("overloaded", {
@@ -124,6 +145,11 @@ export class BulkJobManager {
     const { progress } = job;
     const forgotten = this.#forgetOldest();
     this.#jobs.set(progress.id, job);
+    if (plan?.progress.repair !== undefined) {
+      progress.matched = plan.progress.matched;
+      progress.repair = { ...plan.progress.repair, resumed: 0, restarted: 0, outcome: "incomplete" };
+      if (plan.progress.reasons !== undefined) progress.reasons = [...plan.progress.reasons];
+    }
     try {
       const documents = order.dryRun ? [] : [bulkJobDocument(job), auditEntryWrite(job.audit)];
       if (forgotten.length + documents.length > 0) await this.#store([...forgotten, ...documents]);
@@ -131,26 +157,64 @@ export class BulkJobManager {
       this.#jobs.delete(progress.id);
       throw error;
     }
+    if (plan !== undefined) {
+      const steps = { alone: plan.steps.map(({ id }) => id), through: [], repair: plan.steps };
+      // Without a complete plan, the job ends as stopped, here or in the next process.
+      await this.#storePlan(job, steps).catch(() => (job.isPlanned = false));
+    }
     this.#schedule(job);
     return progress;
   }
 
+  planRepair(repair: RepairOrder, operator: OperatorInfo): Promise<BulkProgress> {
+    return this.start(repairJobSpec(repair, operator, true));
+  }
+
+  /** Returns the order of a finished dry run, so that it can be planned again with other answers. */
+  repairOrder(planId: string): RepairOrder {
+    return this.#repairPlan(planId).order;
+  }
+
+  /** Applies the steps of a finished dry run. A repeated request gets the same job. */
+  applyRepair(planId: string, operator: OperatorInfo): Promise<BulkProgress> {
+    const plan = this.#repairPlan(planId);
+    const [invalid] = plan.progress.repair?.invalidAnswers ?? [];
+    if (invalid !== undefined)
+      throw invalidRequest(`the plan has an answer to "${invalid}", which matches no question`, {
+        field: "plan",
+      });
+    plan.applied ??= this.start(repairJobSpec(plan.order, operator, false), plan).catch((error: unknown) => {
+      plan.applied = undefined;
+      throw error;
+    });
+    return plan.applied;
+  }
+
+  #repairPlan(id: string): RepairPlanEntry {
+    const plan = this.#repairPlans.get(id);
+    if (plan !== undefined) return plan;
+    const hint = `A repair needs a finished dry run. The server keeps the last ${PLANS_MAX} of them until it restarts. Plan the repair again.`;
+    throw new HoldfastError("bulk-action-not-found", { id }, { hint });
+  }
+
   #newJob(order: BulkJobSpec): BulkJob {
-    const { request, operator, filter, dryRun } = order;
+    const { request, operator, filter, dryRun, repair } = order;
     const { name, role, reason } = operator;
     const orderedAt = this.#engine.now();
     // Reuse the deployment id generator to get a random id.
     const id = this.#engine.deploymentId().replace("dp_", "bulk_");
-    const text = {
-      action: `${request.action} many`,
-      target: formatInvocationFilter(filter),
-      jobId: id,
-      ...describeBulkOptions(request),
-    };
+    const text =
+      repair === undefined
+        ? {
+            action: `${request.action} many`,
+            target: formatInvocationFilter(filter),
+            ...describeBulkOptions(request),
+          }
+        : describeRepair(repair);
     return {
       order: { ...order, request: this.#withFixedTime(order) },
       orderedAt,
-      audit: this.#deps.audit.entryOf(operator, text, "begun"),
+      audit: this.#deps.audit.entryOf(operator, { ...text, jobId: id }, "begun"),
       progress: {
         id,
         action: request.action,
@@ -165,6 +229,7 @@ export class BulkJobManager {
         failed: [],
         leftOutCount: 0,
         leftOut: [],
+        ...(repair && { repair: emptyRepairReport(repair, orderedAt) }),
         finished: false,
       },
       isPlanned: false,
@@ -208,9 +273,14 @@ export class BulkJobManager {
     const executor = new PartitionedBulkJob(this.#engine, job, this.#deps.checkMoves);
     let steps: BulkTargets = { alone: [], through: [] };
     try {
-      steps = await this.#stepsOf(job, executor);
-      if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
-      else await this.#follow(job, executor, steps);
+      const repair = this.#repairRunner(job, executor);
+      if (repair !== undefined && order.dryRun) await this.#planRepair(job, repair);
+      else {
+        steps = await this.#stepsOf(job, executor);
+        if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
+        else await this.#follow(job, repair?.executorOf(steps) ?? executor, steps);
+        await repair?.reportRemainder();
+      }
     } catch (error) {
       // The next server process resumes the job.
       if (isShutdown(error)) return;
@@ -221,7 +291,9 @@ export class BulkJobManager {
     progress.finished = true;
     progress.finishedAt = toIso(this.#engine.now());
     if (order.dryRun || this.#unreadable.has(progress.id)) return;
-    this.#deps.onAction(bulkActionLogEntry(progress, order.filter, order.operator));
+    this.#deps.onAction(
+      bulkActionLogEntry(progress, order.repair?.selection ?? order.filter, order.operator),
+    );
     const { done, failedCount, stopped } = progress;
     const rejected = failedCount === 0 ? "" : `, ${failedCount} rejected`;
     const outcome = `${done} done${rejected}${stopped === undefined ? "" : `; ${stopped}`}`;
@@ -233,13 +305,30 @@ export class BulkJobManager {
     );
   }
 
+  #repairRunner(job: BulkJob, executor: PartitionedBulkJob): RepairRunner | undefined {
+    const { RepairJob } = this.#deps;
+    if (job.order.repair === undefined) return undefined;
+    if (RepairJob === undefined) throw new Error("This manager cannot run repairs");
+    return new RepairJob(this.#engine, job, job.order.repair, executor);
+  }
+
+  async #planRepair({ progress, order }: BulkJob, repair: RepairRunner): Promise<void> {
+    const applied = [...this.#jobs.values()].filter((job) => !job.order.dryRun);
+    const steps = await repair.plan(applied.flatMap((job) => job.order.repair?.answers ?? []));
+    if (order.repair === undefined || progress.repair === undefined || progress.stopped !== undefined) return;
+    const plannedAt = Date.parse(progress.repair.plannedAt);
+    this.#repairPlans.set(progress.id, { progress, order: { ...order.repair, plannedAt }, steps });
+    for (const id of [...this.#repairPlans.keys()].slice(0, -PLANS_MAX)) this.#repairPlans.delete(id);
+  }
+
   /** Creates the plan, or reads the plan that an earlier process created. */
   async #stepsOf(job: BulkJob, executor: PartitionedBulkJob): Promise<BulkTargets> {
     const { progress, order } = job;
     const { tables } = this.#engine;
     if (job.isPlanned) {
-      const { next: _, ...counters } = readBulkCursor(tables, progress.id) ?? {};
+      const { next: _, resumed = 0, ...counters } = readBulkCursor(tables, progress.id) ?? {};
       Object.assign(progress, counters);
+      progress.repair &&= { ...progress.repair, resumed, restarted: progress.done - resumed };
       return readBulkTargets(tables, progress.id);
     }
     // An earlier process may have stopped partway through planning, so discard its partial results.
@@ -251,6 +340,9 @@ export class BulkJobManager {
     progress.leftOutCount = 0;
     const leftovers = partialBulkPlanDeletions(tables, progress.id);
     if (leftovers.length > 0) await this.#store(leftovers);
+    // Another plan could exceed the one that the operator has confirmed.
+    if (order.repair !== undefined)
+      progress.stopped ??= "the plan could not be stored, so nothing was changed. Run the repair again";
     if (progress.stopped !== undefined) return { alone: [], through: [] };
     const { plan, previews } = await this.#preview(job, executor);
     const { reasons, tally } = previews;
@@ -267,11 +359,14 @@ export class BulkJobManager {
     progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, BULK_RESULTS_MAX)];
     if (plan.alone.length > 0) rejectUnmatchedStepNames(previews.unmatched, order.request);
     const steps = { alone: plan.alone, through: plan.through };
-    if (order.dryRun) return steps;
-    for (const part of bulkPlanDocuments(progress.id, steps)) await this.#store([part]);
+    if (!order.dryRun) await this.#storePlan(job, steps);
+    return steps;
+  }
+
+  async #storePlan(job: BulkJob, steps: BulkTargets): Promise<void> {
+    for (const part of bulkPlanDocuments(job.progress.id, steps)) await this.#store([part]);
     job.isPlanned = true;
     await this.#store([bulkJobDocument(job)]);
-    return steps;
   }
 
   /** Previews the action for each match, and counts the rejections in the job's progress. */
@@ -318,7 +413,11 @@ export class BulkJobManager {
     return { plan, previews };
   }
 
-  async #follow(job: BulkJob, executor: PartitionedBulkJob, { alone, through }: BulkTargets): Promise<void> {
+  async #follow(
+    job: BulkJob,
+    executor: Pick<PartitionedBulkJob, "perform">,
+    { alone, through }: BulkTargets,
+  ): Promise<void> {
     const { progress, refusedTops } = job;
     let next = readBulkCursor(this.#engine.tables, progress.id)?.next ?? 0;
     if (job.order.request.action === "restart") this.#findRestarted(job, alone.slice(0, next));

@@ -19,6 +19,9 @@ import {
   type AuditEntry,
   type BulkProgress,
   type InvocationFilter,
+  type RepairAnswers,
+  type RepairSelection,
+  type RepairWork,
 } from "@holdfast/protocol";
 
 import { shape, type ShapeCheck, DocumentCodec, toIso } from "../../../base/index.ts";
@@ -40,6 +43,36 @@ export type BulkJobSpec = {
   readonly includeCancelled?: boolean;
   readonly includeSkipped?: boolean;
   readonly operator: OperatorInfo;
+  /** Set for a repair, whose plan replaces `filter`. */
+  readonly repair?: RepairOrder;
+};
+
+/** A selection in which an incident is resolved, and times are in milliseconds. */
+export type RepairScope = Pick<RepairSelection, "ids" | "service" | "handler" | "key"> & {
+  readonly since?: number;
+  readonly until?: number;
+};
+
+export type RepairOrder = {
+  readonly selection: RepairSelection;
+  readonly scope: RepairScope;
+  readonly answers: RepairAnswers;
+  /** The time of the first plan. The revisions of that plan omit later failures. */
+  readonly plannedAt?: number;
+};
+
+/** What the plan of a repair allows for one invocation. */
+export type RepairStep = {
+  readonly id: string;
+  readonly action: RepairWork["action"];
+  /** The time of the failure. A later invocation can reuse the ID. */
+  readonly at: number;
+  /** A hash of the object key whose lock the invocation needs. */
+  readonly lock?: number | undefined;
+  /** The IDs of the questions whose answers apply. */
+  readonly answered: readonly string[];
+  /** The calls with a key that a restart runs again. */
+  readonly calls: readonly string[];
 };
 
 export type BulkJobProgress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "reasons"> & {
@@ -62,6 +95,8 @@ export type BulkJob = {
    * from them to other invocations, which must now be handled directly.
    */
   readonly refusedTops: string[];
+  /** For a repair, the `lock` of each restart that was left. The later restarts of those keys are left too. */
+  heldLocks?: number[];
   /** True if the progress has entries that have not been stored yet. */
   hasNewLines: boolean;
 };
@@ -74,9 +109,14 @@ export type BulkCursor = Pick<BulkProgress, "done" | "failedCount" | "waitingFor
   readonly next: number;
   /** The number of skipped invocations. Absent in positions stored by older servers, which counted them only during planning. */
   readonly leftOutCount?: number;
+  /** For a repair, how many of the changed invocations were resumed. */
+  readonly resumed?: number;
 };
 
-export type BulkTargets = Pick<BulkPlan, "alone" | "through">;
+export type BulkTargets = Pick<BulkPlan, "alone" | "through"> & {
+  /** For a repair, the step of each ID in `alone`. */
+  readonly repair?: readonly RepairStep[];
+};
 
 const JOBS = "jobs/";
 const CURSORS = "job-places/";
@@ -105,6 +145,14 @@ const ORDER = object<BulkJobSpec>({
     from: optional(string),
     reason: optional(string),
   }),
+  repair: optional(
+    object<RepairOrder>({
+      selection: opaque(),
+      scope: opaque(),
+      answers: shape.record(string),
+      plannedAt: optional(number),
+    }),
+  ),
 });
 
 const PROGRESS = object<BulkJobProgress>({
@@ -152,6 +200,7 @@ const JOB = new DocumentCodec({
     progress: PROGRESS,
     isPlanned: boolean,
     refusedTops: array(string),
+    heldLocks: optional(array(number)),
     hasNewLines: boolean,
   }),
 });
@@ -163,6 +212,7 @@ const CURSOR = new DocumentCodec({
     done: number,
     failedCount: number,
     leftOutCount: optional(number),
+    resumed: optional(number),
     waitingForLock: optional(number),
     skippedCallees: optional(number),
   }),
@@ -187,6 +237,16 @@ const ALONE = planPart(string);
  * index in `alone`.
  */
 const THROUGH = planPart(shape.tuple<readonly [string, number]>(string, number));
+const REPAIR = planPart(
+  object<RepairStep>({
+    id: string,
+    action: shape.oneOf("resume", "retry", "restart"),
+    at: number,
+    lock: optional(number),
+    answered: array(string),
+    calls: array(string),
+  }),
+);
 
 export function bulkJobDocument(job: BulkJob): DocumentChange {
   job.hasNewLines = false;
@@ -198,7 +258,7 @@ export function bulkJobDocumentDeletion(id: string): DocumentChange {
 }
 
 export function bulkCursorDocument(progress: BulkJobProgress, next: number): DocumentChange {
-  const { id, done, failedCount, leftOutCount, waitingForLock, skippedCallees } = progress;
+  const { id, done, failedCount, leftOutCount, waitingForLock, skippedCallees, repair } = progress;
   const cursor = {
     next,
     done,
@@ -206,12 +266,17 @@ export function bulkCursorDocument(progress: BulkJobProgress, next: number): Doc
     leftOutCount,
     ...(waitingForLock === undefined ? {} : { waitingForLock }),
     ...(skippedCallees === undefined ? {} : { skippedCallees }),
+    ...(repair === undefined ? {} : { resumed: repair.resumed }),
   };
   return { key: CURSORS + id, text: CURSOR.write(cursor) };
 }
 
 /** Yields the plan in parts, one at a time, because it may contain a million ids. */
-export function* bulkPlanDocuments(id: string, { alone, through }: BulkTargets): Generator<DocumentChange> {
+export function* bulkPlanDocuments(
+  id: string,
+  { alone, through, repair = [] }: BulkTargets,
+): Generator<DocumentChange> {
+  yield* inParts(`${PLANS}${id}/repair/`, REPAIR, repair);
   yield* inParts(`${PLANS}${id}/alone/`, ALONE, alone);
   if (through.length === 0) return;
   const indexes = new Map(alone.map((each, index) => [each, index]));
@@ -238,12 +303,13 @@ function partKeys(prefix: string, count: number): string[] {
 /** Removes the documents that only a running job needs. */
 export function bulkPlanDocumentDeletions(
   id: string,
-  { alone, through }: BulkTargets,
+  { alone, through, repair = [] }: BulkTargets,
 ): readonly DocumentChange[] {
   const keys = [
     CURSORS + id,
     ...partKeys(`${PLANS}${id}/alone/`, alone.length),
     ...partKeys(`${PLANS}${id}/through/`, through.length),
+    ...partKeys(`${PLANS}${id}/repair/`, repair.length),
   ];
   return keys.map(removal);
 }
@@ -286,7 +352,8 @@ export function readBulkTargets(tables: Tables, id: string): BulkTargets {
     );
   const alone = itemsOf("alone", ALONE);
   const pairs = itemsOf("through", THROUGH);
-  return { alone, through: pairs.map(([each, top]) => ({ id: each, top: alone[top] ?? "" })) };
+  const through = pairs.map(([each, top]) => ({ id: each, top: alone[top] ?? "" }));
+  return { alone, through, repair: itemsOf("repair", REPAIR) };
 }
 
 /** Converts a parsed filter back to its API form. */

@@ -27,6 +27,8 @@ export type BulkPlan = {
   readonly through: Array<{ readonly id: string; readonly top: string }>;
   /** Routine skips come last, because only the start of this list is stored and shown. */
   readonly leftOut: Array<{ readonly id: string; readonly reason: string }>;
+  /** The number of entries at the start of `leftOut` that are not routine. */
+  readonly reviewCount: number;
 };
 
 export type BulkPlanOptions = CallGraphOptions & {
@@ -47,7 +49,7 @@ export async function planBulkAction(
   options: BulkPlanOptions,
 ): Promise<BulkPlan> {
   const { engine, action, isRefused, pause } = options;
-  const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
+  const plan: Omit<BulkPlan, "reviewCount"> = { alone: [], through: [], leftOut: [] };
   const joined: string[] = [];
   const routineSkips: BulkPlan["leftOut"] = [];
   const reached = await reachedThrough(ids, graph, options);
@@ -78,6 +80,7 @@ export async function planBulkAction(
     ...plan,
     alone: [...joined.toReversed(), ...plan.alone],
     leftOut: [...plan.leftOut, ...routineSkips],
+    reviewCount: plan.leftOut.length,
   };
 }
 

@@ -100,14 +100,28 @@ export const RUN_BULK_SLICE_RPC: Rpc<BulkSlice, ReadonlyMap<string, BulkItemResu
   name: "admin.bulk-steps",
   run(engine, steps) {
     const job = steps.entry?.id;
-    if (job === undefined) return runBulkSlice(engine, steps);
-    const slices = performing.get(engine.tables) ?? new Map<string, Promise<unknown>>();
-    performing.set(engine.tables, slices);
-    const slice = Promise.allSettled([slices.get(job)]).then(() => runBulkSlice(engine, steps));
-    slices.set(job, slice);
-    return slice.finally(() => slices.get(job) === slice && slices.delete(job));
+    const run = (): ReturnType<typeof runBulkSlice> => runBulkSlice(engine, steps);
+    return job === undefined ? run() : afterEarlierSlice(engine, job, run);
   },
 };
+
+export function afterEarlierSlice<Result>(
+  { tables }: EngineAccess,
+  job: string,
+  run: () => Promise<Result>,
+): Promise<Result> {
+  const slices = performing.get(tables) ?? new Map<string, Promise<unknown>>();
+  performing.set(tables, slices);
+  const slice = Promise.allSettled([slices.get(job)]).then(run);
+  slices.set(job, slice);
+  return slice.finally(() => slices.get(job) === slice && slices.delete(job));
+}
+
+/** Decides whether a step that has not been performed yet runs, and with which request. */
+export type BulkStepGuard = (
+  id: string,
+  perform: (request: ActionRequest) => Promise<BulkItemResult>,
+) => Promise<BulkItemResult>;
 
 /** What only the partition that stores the job can provide. */
 export type BulkSliceOptions = {
@@ -115,13 +129,15 @@ export type BulkSliceOptions = {
   readonly verdicts?: ReplayVerdicts;
   readonly checkMoves?: typeof addMoveVerdicts | undefined;
   readonly isStopped?: () => boolean;
+  /** Unlike the other options, this one is available in every partition. */
+  readonly guard?: BulkStepGuard;
 };
 
 /** Returns the results in the order of the slice. No step is still running when it returns or throws. */
 export async function runBulkSlice(
   engine: EngineAccess,
   { ids, request: input, entry, repeat = true, ignored = "all" }: BulkSlice,
-  { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: BulkSliceOptions = {},
+  { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped, guard }: BulkSliceOptions = {},
 ): Promise<ReadonlyMap<string, BulkItemResult>> {
   if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
   const request = input.action === "move" ? { ...input, verdicts } : input;
@@ -136,10 +152,13 @@ export async function runBulkSlice(
   const run = async (id: string, onProposed?: () => void): Promise<[string, BulkItemResult]> => {
     const before = entry === undefined ? { hasGoneOn: isResumeObsolete(engine, request, id) } : {};
     try {
-      const result = await (entry === undefined
-        ? previewStep(engine, id, request)
-        : perform(engine, id, request, entry, { whyExcluded, mustBeWanted, onProposed }));
-      return [id, { ...before, ...result }];
+      if (entry === undefined) return [id, { ...before, ...(await previewStep(engine, id, request)) }];
+      const performWith = (own: ActionRequest): Promise<BulkItemResult> =>
+        perform(engine, id, own, entry, { whyExcluded, mustBeWanted, onProposed });
+      const isGuarded =
+        guard !== undefined && readInvocationAuditLink(engine.tables, entry, id) === undefined;
+      const result = await (isGuarded ? guard(id, performWith) : performWith(request));
+      return [id, result];
     } catch (error) {
       // A restart also needs the partitions of its callees.
       if (error instanceof HoldfastError && !isPartitionOutage(error))

@@ -29,6 +29,11 @@ import {
 const PREVIEWS = 200;
 const RETRY_MS = 500;
 
+export type BulkSliceResults = {
+  readonly results: ReadonlyMap<string, BulkItemResult>;
+  readonly errors: readonly unknown[];
+};
+
 export class PartitionedBulkJob {
   readonly #engine: EngineAccess;
   readonly #job: BulkJob;
@@ -81,9 +86,7 @@ export class PartitionedBulkJob {
   }
 
   /** Performs a slice of the plan. If a partition fails, the results of the others are returned with the error. */
-  async perform(
-    ids: readonly string[],
-  ): Promise<{ readonly results: ReadonlyMap<string, BulkItemResult>; readonly errors: readonly unknown[] }> {
+  async perform(ids: readonly string[]): Promise<BulkSliceResults> {
     const { order, audit: entry, progress } = this.#job;
     const { request, repeat } = order;
     const ignored = ignoredExclusions(order);
@@ -100,13 +103,13 @@ export class PartitionedBulkJob {
     if (request.action !== "restart") await Promise.all(groupByPartition(this.#engine, ids).map(run));
     // Restarts follow the order of the plan, because a restarted caller attaches to the newest run of a workflow.
     else
-      for (const batch of this.#restartBatches(ids))
+      for (const batch of this.restartBatches(ids))
         if (errors.length === 0 && progress.stopped === undefined) await run(batch);
     return { results, errors };
   }
 
   /** Groups consecutive IDs of this partition. Other partitions get one at a time, because they do not notice a stop. */
-  #restartBatches(ids: readonly string[]): string[][] {
+  restartBatches(ids: readonly string[]): string[][] {
     const batches: string[][] = [[]];
     for (const id of ids)
       if (this.#engine.tables.partitions.remoteOwnerOf(id) === undefined) batches.at(-1)?.push(id);

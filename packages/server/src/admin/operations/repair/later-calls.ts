@@ -1,0 +1,245 @@
+/**
+ * Finds the calls that have overtaken the work of a restart: they use the same key, were due later, and have succeeded or are in
+ * flight. The result only causes a question.
+ *
+ * Shared handlers and failure handlers do not count. Neither does the restart of earlier work, because restarts keep their
+ * original order, nor a call that the failed invocation has made itself, because the planner asks about it.
+ */
+
+import {
+  firstOfRestarts,
+  type Invocation,
+  latestRestartId,
+  type Tables,
+  toObjectRowKey,
+} from "@holdfast/engine";
+import { INVOCATION_STATUSES } from "@holdfast/protocol";
+import { type InvocationCursor, sortCursor } from "@holdfast/storage";
+
+import {
+  type EngineAccess,
+  groupByPartition,
+  LONG_RPC_TIMEOUT,
+  type Rpc,
+  rpcToOwner,
+} from "../../../runtime/index.ts";
+import type { RepeatedCall } from "./repeated-calls.ts";
+
+/** The time at which the first original was due, and its acceptance number. */
+type Order = readonly [dueAt: number, number: number];
+
+export type CallLineage = {
+  /** The first original. */
+  readonly firstId: string;
+  readonly order: Order;
+  readonly isRestart: boolean;
+  readonly wasRestarted: boolean;
+  /** The caller or sender of the first original. */
+  readonly parent: string | undefined;
+};
+
+/** A call that the restart of `root` would run again. It can be `root` itself. */
+export type KeyUse = RepeatedCall & { readonly root: string };
+
+type KeyHistory = {
+  readonly service: string;
+  readonly key: string;
+  /** The order of the earliest and of the latest use. */
+  from: Order;
+  to: Order;
+  /** The calls that may be later than a use, each with its callers. */
+  readonly calls: Map<string, readonly CallLineage[]>;
+  /** The number of those calls that were later than every use. */
+  laterThanAll: number;
+};
+
+/** The number of keys that one request examines, with one pass over the rows in memory. */
+const USES_EACH = 1_000;
+/** The search of a key ends after this many calls, and then assumes that one of them counts. */
+const CALLS_MAX = 200;
+const CALLERS_MAX = 10;
+/** A delayed call that is not due yet follows the restart. */
+const STATUSES = INVOCATION_STATUSES.filter((status) => status !== "scheduled");
+
+function compareOrders(a: Order, b: Order): number {
+  return a[0] - b[0] || a[1] - b[1];
+}
+
+function lineageOf(tables: Tables, row: Readonly<Invocation>): CallLineage {
+  const first = firstOfRestarts(tables, row);
+  return {
+    firstId: first.id,
+    order: [Math.max(first.createdAt, first.scheduledAt), first.acceptanceNumber],
+    isRestart: row.source.kind === "restart",
+    wasRestarted: latestRestartId(row) !== undefined,
+    parent: first.source.kind === "invocation" ? first.source.id : undefined,
+  };
+}
+
+export const READ_LINEAGE_RPC: Rpc<string, CallLineage | undefined> = {
+  name: "admin.repair-lineage",
+  run({ tables }, id) {
+    const row = tables.invocations.get(id);
+    return row && lineageOf(tables, row);
+  },
+};
+
+/** Examines the keys of one partition. */
+class LaterCallSearch {
+  readonly #engine: EngineAccess;
+  readonly #histories = new Map<string, KeyHistory>();
+  readonly #lineages = new Map<string, CallLineage | undefined>();
+
+  constructor(engine: EngineAccess) {
+    this.#engine = engine;
+  }
+
+  async run(uses: readonly KeyUse[], assumesLater: boolean): Promise<Array<string | undefined>> {
+    const located = [];
+    for (const use of uses) {
+      await this.#engine.pause();
+      located.push(this.#locate(use));
+    }
+    await this.#readMemory();
+    for (const history of this.#histories.values()) await this.#readStore(history);
+    const results: Array<string | undefined> = [];
+    for (const each of located) {
+      await this.#engine.pause();
+      const root = each && (await this.#lineage(each.use.root));
+      if (each === undefined || root === undefined) results.push(undefined);
+      else {
+        const { history, order, use, handler } = each;
+        const isLater = (chain: readonly CallLineage[]): boolean =>
+          overtakes(chain, order, root, use.id !== use.root);
+        const isAssumed = assumesLater && history.laterThanAll >= CALLS_MAX;
+        results.push(isAssumed || history.calls.values().some(isLater) ? handler : undefined);
+      }
+    }
+    return results;
+  }
+
+  /** Returns undefined unless the call needs the lock of a key. */
+  #locate(
+    use: KeyUse,
+  ):
+    | { readonly use: KeyUse; readonly history: KeyHistory; readonly order: Order; readonly handler: string }
+    | undefined {
+    const { tables } = this.#engine;
+    const row = tables.invocations.get(use.id);
+    const target = row?.target ?? use.command;
+    if (target === undefined) return undefined;
+    const { service, key, handler } = target;
+    const kind = row?.target.kind ?? tables.service(service)?.handlers.get(handler)?.kind;
+    if (kind !== "exclusive" && kind !== "run") return undefined;
+    const order: Order = row === undefined ? [use.command?.at ?? 0, 0] : lineageOf(tables, row).order;
+    const known = this.#histories.get(toObjectRowKey(target));
+    const history = known ?? { service, key, from: order, to: order, calls: new Map(), laterThanAll: 0 };
+    if (compareOrders(order, history.from) < 0) history.from = order;
+    if (compareOrders(order, history.to) > 0) history.to = order;
+    this.#histories.set(toObjectRowKey(target), history);
+    return { use, history, order, handler: `${service}/${handler}` };
+  }
+
+  /** Memory is read before the store, so a row that leaves memory in the meantime is not missed. */
+  async #readMemory(): Promise<void> {
+    if (this.#histories.size === 0) return;
+    const { invocations } = this.#engine.tables;
+    const keys = new Set(this.#histories.values().map(({ key }) => key));
+    const ids: string[] = [];
+    const steps = invocations.inSteps((id, columns) => {
+      const key = columns?.key ?? invocations.peek(id)?.target.key;
+      if (key !== undefined && keys.has(key) && columns?.result !== "failure") ids.push(id);
+    });
+    for (const _step of steps) await this.#engine.pause();
+    for (const id of ids.toReversed()) await this.#add(id);
+  }
+
+  async #readStore(history: KeyHistory): Promise<void> {
+    const { service, key, from } = history;
+    const open = { status: STATUSES.filter((status) => status !== "completed") };
+    for (const conditions of [open, { result: "success", completedAfter: from[0] - 1 }])
+      for (let after: InvocationCursor | undefined; history.laterThanAll < CALLS_MAX;) {
+        const query = { ...conditions, service, key, order: "newest", limit: CALLS_MAX } as const;
+        const hits = await this.#engine.store.searchInvocations({ ...query, ...(after && { after }) });
+        for (const { id } of hits) await this.#add(id);
+        const last = hits.at(CALLS_MAX - 1);
+        if (last === undefined) break;
+        after = sortCursor("newest", last.id, last.columns);
+      }
+  }
+
+  async #add(id: string): Promise<void> {
+    await this.#engine.pause();
+    const { tables } = this.#engine;
+    const row = tables.invocations.get(id);
+    const history = row && this.#histories.get(toObjectRowKey(row.target));
+    if (row === undefined || history === undefined) return;
+    if (history.laterThanAll >= CALLS_MAX || history.calls.has(id)) return;
+    if (row.target.kind === "shared" || row.status === "scheduled" || row.result?.kind === "failure") return;
+    const chain = [lineageOf(tables, row)];
+    const [{ order }] = chain as [CallLineage];
+    if (compareOrders(order, history.from) <= 0 || firstOfRestarts(tables, row).source.kind === "failure")
+      return;
+    for (let parent = chain[0]?.parent; parent !== undefined && chain.length <= CALLERS_MAX;) {
+      const caller = await this.#lineage(parent);
+      if (caller !== undefined) chain.push(caller);
+      parent = caller?.parent;
+    }
+    history.calls.set(id, chain);
+    if (compareOrders(order, history.to) > 0) history.laterThanAll += 1;
+  }
+
+  async #lineage(id: string): Promise<CallLineage | undefined> {
+    if (!this.#lineages.has(id))
+      this.#lineages.set(id, await rpcToOwner(this.#engine, id, READ_LINEAGE_RPC, id));
+    return this.#lineages.get(id);
+  }
+}
+
+/** `chain` is a call followed by its callers. `order` belongs to the call that the restart of `root` would run again. */
+function overtakes(
+  chain: readonly CallLineage[],
+  order: Order,
+  root: CallLineage,
+  isCallee: boolean,
+): boolean {
+  if (compareOrders(chain[0]?.order ?? order, order) <= 0) return false;
+  if (isCallee && chain.some(({ firstId }) => firstId === root.firstId)) return false;
+  const isEarlierWork = (each: CallLineage): boolean =>
+    (each.isRestart || each.wasRestarted) && compareOrders(each.order, root.order) < 0;
+  return !(chain.some(({ isRestart }) => isRestart) && chain.some(isEarlierWork));
+}
+
+type LaterCallQuery = { readonly uses: readonly KeyUse[]; readonly assumesLater: boolean };
+
+/** Returns the "service/handler" of each use that has been overtaken, and undefined for the others. */
+export const FIND_LATER_CALLS_RPC: Rpc<LaterCallQuery, ReadonlyArray<string | undefined>> = {
+  name: "admin.repair-later-calls",
+  run: (engine, { uses, assumesLater }) => new LaterCallSearch(engine).run(uses, assumesLater),
+};
+
+/**
+ * Returns, for each root, the handlers of its overtaken callees, and undefined for its own key. While a repair runs, its own
+ * restarts can fill the search of a key, so `assumesLater` must then be false.
+ */
+export async function findOvertakenCalls(
+  engine: EngineAccess,
+  uses: readonly KeyUse[],
+  assumesLater: boolean,
+): Promise<ReadonlyMap<string, ReadonlySet<string | undefined>>> {
+  const overtaken = new Map<string, Set<string | undefined>>();
+  const byId = Map.groupBy(uses, ({ id }) => id);
+  for (const ids of groupByPartition(engine, byId.keys()))
+    for (let next = 0; next < ids.length; next += USES_EACH) {
+      const own = ids.slice(next, next + USES_EACH).flatMap((id) => byId.get(id) ?? []);
+      const query = { uses: own, assumesLater };
+      const handlers = await rpcToOwner(engine, ids[0] ?? "", FIND_LATER_CALLS_RPC, query, LONG_RPC_TIMEOUT);
+      for (const [index, { id, root }] of own.entries())
+        if (handlers[index] !== undefined)
+          overtaken.set(
+            root,
+            (overtaken.get(root) ?? new Set()).add(id === root ? undefined : handlers[index]),
+          );
+    }
+  return overtaken;
+}

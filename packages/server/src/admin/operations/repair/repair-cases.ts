@@ -1,0 +1,245 @@
+/** Finds the invocations that a repair selects, and reads from each one's row what it needs. */
+
+import {
+  findCurrentFailure,
+  findPauseRules,
+  firstOfRestarts,
+  hashText,
+  hasUnstoredResult,
+  type Invocation,
+  lastAttemptFailure,
+  needsAttention,
+  newestSuccessor,
+  openCommitQuestion,
+  originalOfRestart,
+  type Tables,
+  toObjectRowKey,
+} from "@holdfast/engine";
+import {
+  type FailureKind,
+  formatLimitPattern,
+  MessageType,
+  OPEN_STATUSES,
+  type RepairOmission,
+  type RepairWork,
+  shellQuote,
+} from "@holdfast/protocol";
+
+import { failureKindOf, truncateForList } from "../../../base/index.ts";
+import { callAllPartitions, type EngineAccess, type Rpc, rpcToOwners } from "../../../runtime/index.ts";
+import type { RepairScope } from "../bulk/bulk-job.ts";
+import { matchingCalls } from "../invocations/invocation-search.ts";
+import { isPausedByOperator } from "../versions/unserved-invocations.ts";
+import {
+  type CaseQuestion,
+  type QuestionSubject,
+  type ResumeDoubt,
+  resumeQuestion,
+} from "./repair-questions.ts";
+
+export type CaseOmission = Pick<RepairOmission, "kind" | "reason" | "command">;
+
+/** The invocation that now does the work of a selected one: its newest restart, or the invocation itself. */
+export type RepairCase = QuestionSubject & {
+  readonly id: string;
+  readonly key: string;
+  /** A hash of the object key whose lock the invocation needs. */
+  readonly lock: number | undefined;
+  readonly state: RepairWork["action"] | "in-flight" | "succeeded";
+  readonly isRestart: boolean;
+  /** The time at which it failed or paused. */
+  readonly at: number;
+  readonly error: string;
+  readonly failure: FailureKind | undefined;
+  readonly needsAttention: boolean;
+  /** Set if a repair must leave it, regardless of any answer. */
+  readonly omission: CaseOmission | undefined;
+  /** The question that precedes a resumption. */
+  readonly question: CaseQuestion | undefined;
+  /** The calls that it is waiting for. */
+  readonly callees: readonly string[];
+};
+
+/** The number of invocations that are read with one request. */
+const BATCH = 200;
+
+export function shellCommand(...args: readonly string[]): string {
+  return ["holdfast", ...args].map(shellQuote).join(" ");
+}
+
+export function readRepairCase(tables: Tables, id: string): RepairCase | undefined {
+  const selected = tables.invocations.get(id);
+  if (selected === undefined) return undefined;
+  const row = newestSuccessor(tables, selected);
+  const { target, status } = row;
+  const state = stateOf(row);
+  const current = findCurrentFailure(row, () => tables.journalFromEnd(row));
+  const handler = `${target.service}/${target.handler}`;
+  const subject = { handler, round: status === "completed" ? restartCount(tables, row) : resumeCount(row) };
+  const doubt = state === "resume" || state === "retry" ? resumeDoubtOf(tables, row) : undefined;
+  const open = [...row.open.values()];
+  const steps = open.filter(({ kind }) => kind === "run").map(({ detail }) => detail);
+  return {
+    ...subject,
+    id: row.id,
+    key: target.key,
+    lock: target.kind === "exclusive" ? hashText(toObjectRowKey(target)) : undefined,
+    state,
+    isRestart: firstOfRestarts(tables, row) !== row,
+    at: failureTime(row),
+    error: truncateForList([current?.where, current?.message].filter(Boolean).join(": ")),
+    failure: current && failureKindOf(row, current),
+    needsAttention: state === "restart" && needsAttention(tables, row),
+    omission: omissionOf(tables, row),
+    question: doubt && resumeQuestion(subject, doubt, [...new Set(steps)].sort().join("` or `")),
+    callees: open.filter(({ kind }) => kind === "call").map(({ detail }) => detail),
+  };
+}
+
+function stateOf({ status, result }: Readonly<Invocation>): RepairCase["state"] {
+  if (status === "completed") return result?.kind === "failure" ? "restart" : "succeeded";
+  return status === "paused" ? "resume" : status === "backing-off" ? "retry" : "in-flight";
+}
+
+function failureTime(row: Readonly<Invocation>): number {
+  if (row.status === "completed") return row.completedAt;
+  const pause = row.status === "paused" ? row.events.findLast(({ kind }) => kind === "paused") : undefined;
+  return pause?.at ?? row.modifiedAt;
+}
+
+function restartCount(tables: Tables, row: Readonly<Invocation>): number {
+  let count = 0;
+  for (let each = originalOfRestart(tables, row); each !== undefined; each = originalOfRestart(tables, each))
+    count += 1;
+  return count;
+}
+
+function resumeCount({ events, journalLength }: Readonly<Invocation>): number {
+  return events.filter(({ kind, afterEntry }) => kind === "resumed" && afterEntry === journalLength).length;
+}
+
+function resumeDoubtOf(tables: Tables, row: Readonly<Invocation>): ResumeDoubt | undefined {
+  if (hasUnstoredResult(row)) return "unstored-result";
+  if (staysPausedAfterManualStep(tables, row)) return "manual-step";
+  const event =
+    row.status === "paused" ? row.events.findLast(({ kind }) => kind === "paused") : lastAttemptFailure(row);
+  return event?.code === "crash-loop" || event?.code === "journal-mismatch" ? event.code : undefined;
+}
+
+function omissionOf(tables: Tables, row: Readonly<Invocation>): CaseOmission | undefined {
+  if (openCommitQuestion(row) !== undefined)
+    return {
+      kind: "manual",
+      reason: "its transaction may have been committed before a restore, so it needs resolve-commit",
+      command: shellCommand("invocations", "describe", row.id),
+    };
+  if (isPausedByOperator(row))
+    return {
+      kind: "paused",
+      reason: "an operator has paused it",
+      command: shellCommand("invocations", "resume", row.id),
+    };
+  const [rule] = findPauseRules(tables, row.target);
+  if (rule === undefined) return undefined;
+  const name = formatLimitPattern(rule.pattern);
+  const isScope = name === rule.pattern;
+  const target = isScope ? name : name.replace(/^([^/]+)\/\*$/, "$1");
+  return {
+    kind: "paused",
+    reason: `an operator has paused ${isScope ? "the scope " : ""}${truncateForList(target)}`,
+    command: shellCommand("services", "resume", isScope ? `--scope=${target}` : target),
+  };
+}
+
+/** Returns true if an operator has supplied the result of a step during this pause, while other steps were open. */
+function staysPausedAfterManualStep(tables: Tables, row: Readonly<Invocation>): boolean {
+  if (row.status !== "paused") return false;
+  const pause = row.events.findLast(({ kind }) => kind === "paused");
+  let index = row.journalLength;
+  for (const { type, cause } of tables.journalFromEnd(row)) {
+    if (--index < (pause?.afterEntry ?? Infinity)) break;
+    if (type === MessageType.RunCompletion && cause === "admin") return true;
+  }
+  return false;
+}
+
+function isSelected(row: Readonly<Invocation>, scope: RepairScope): boolean {
+  const { since = 0, until = Infinity } = scope;
+  const isNamed = (["service", "handler", "key"] as const).every(
+    (name) => scope[name] === undefined || scope[name] === row.target[name],
+  );
+  const at = failureTime(row);
+  const state = stateOf(row);
+  // An invocation that is in flight can keep failing after the period, or wait for a callee that does.
+  const firstAt = state === "retry" || state === "in-flight" ? row.createdAt : at;
+  return isNamed && (at >= since || state === "in-flight") && firstAt <= until;
+}
+
+/** IDs and keys name pieces of work, so they include the calls that this work is waiting for. */
+function followsCallees({ ids, key }: RepairScope): boolean {
+  return ids !== undefined || key !== undefined;
+}
+
+export const FIND_REPAIR_CASES_RPC: Rpc<RepairScope, readonly string[]> = {
+  name: "admin.repair-matches",
+  async run(engine, scope) {
+    const { since = 0, until: _, ...names } = scope;
+    const filters =
+      scope.ids === undefined
+        ? [
+            {
+              ...names,
+              status: followsCallees(scope) ? OPEN_STATUSES : (["paused", "backing-off"] as const),
+            },
+            {
+              ...names,
+              status: ["completed"] as const,
+              result: "failure" as const,
+              completedAfter: since - 1,
+            },
+          ]
+        : [names];
+    const found: string[] = [];
+    for (const filter of filters)
+      for await (const matches of matchingCalls(engine, filter))
+        for (const { id } of matches) {
+          await engine.pause();
+          const row = engine.tables.invocations.get(id);
+          if (row !== undefined && isSelected(row, scope)) found.push(id);
+        }
+    return found;
+  },
+};
+
+export const READ_REPAIR_CASES_RPC: Rpc<
+  { readonly ids: readonly string[] },
+  ReadonlyMap<string, RepairCase | undefined>
+> = {
+  name: "admin.repair-cases",
+  async run(engine, { ids }) {
+    const cases = new Map<string, RepairCase | undefined>();
+    for (const id of ids) {
+      await engine.pause("urgent");
+      cases.set(id, readRepairCase(engine.tables, id));
+    }
+    return cases;
+  },
+};
+
+/** Returns each case once, although a failure and its restarts may all be selected. */
+export async function findRepairCases(engine: EngineAccess, scope: RepairScope): Promise<RepairCase[]> {
+  const seen = new Set((await callAllPartitions(engine, FIND_REPAIR_CASES_RPC, scope)).flat());
+  const queue = [...seen];
+  const cases = new Map<string, RepairCase>();
+  for (let next = 0; next < queue.length;) {
+    const batch = queue.slice(next, next + BATCH);
+    next += batch.length;
+    for (const found of (await rpcToOwners(engine, batch, READ_REPAIR_CASES_RPC, {})).values()) {
+      if (found === undefined) continue;
+      cases.set(found.id, found);
+      for (const callee of followsCallees(scope) ? found.callees : [])
+        if (seen.size < seen.add(callee).size) queue.push(callee);
+    }
+  }
+  return [...cases.values()];
+}

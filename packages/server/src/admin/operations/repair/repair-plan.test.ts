@@ -1,0 +1,280 @@
+/** Tests what a repair selects, what it asks, and to which invocations an answer applies. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { handler, object, PauseError, service, shared, TerminalError, workflow } from "@holdfast/sdk";
+
+import { Outage } from "../../../hosts/embedded/testing/outage.ts";
+import { request, rowOf, statusOf } from "../../../hosts/embedded/testing/semantics-harness.ts";
+import { runCallAction } from "../actions/invocation-actions.ts";
+import { expectedFailureChange } from "../incidents/expected-failures.ts";
+import { answerAll, omittedKinds, openKinds, repairsOf } from "./testing/repair-harness.ts";
+
+async function start(t, servicesOf) {
+  const outage = new Outage();
+  const services = servicesOf(outage);
+  const { engine, send } = await outage.start(t, Object.values(services));
+  return { outage, engine, send, ...services, ...repairsOf(engine) };
+}
+
+const plainShop = (outage) => ({
+  shop: service("shop", {
+    fail: async (ctx, name) => {
+      await ctx.run("reserve", () => void outage.done.push(`reserve ${name}`));
+      await outage.step(ctx, name);
+    },
+    failLater: (ctx, name) => ctx.sleep("2h").then(() => outage.step(ctx, name)),
+    retry: handler({ retry: { initial: "1d", max: "1d" } }, (ctx, name) =>
+      ctx.run("request", () => outage.retryable(name)),
+    ),
+    pause: handler({ retry: { attempts: 1, whenExhausted: "pause" } }, (ctx, name) =>
+      ctx.run("request", () => outage.retryable(name)),
+    ),
+  }),
+});
+
+it("resumes, retries and restarts after a plain outage, without a question and only once", async (t) => {
+  const { outage, send, shop, plan, apply } = await start(t, plainShop);
+  for (const name of ["fail", "retry", "pause"]) await send(shop[name], name);
+  outage.end();
+  const first = await plan();
+  assert.deepEqual(first.repair.work.map(({ action, handler: name }) => `${action} ${name}`).sort(), [
+    "restart shop/fail",
+    "resume shop/pause",
+    "retry shop/retry",
+  ]);
+  assert.deepEqual(outage.done, ["reserve fail"]);
+  const { resumed, restarted, outcome } = await apply(first);
+  assert.deepEqual([resumed, restarted, outcome], [2, 1, "complete"]);
+  assert.deepEqual(outage.done.toSorted(), ["fail", "pause", "reserve fail", "retry"]);
+  const { done, repair } = await plan();
+  assert.deepEqual([done, repair.omitted, repair.restarts], [0, [], { inFlight: 0, succeeded: 1 }]);
+});
+
+it("selects by the time of the failure, and follows a restart that fails after the period", async (t) => {
+  const { outage, engine, send, shop, repair } = await start(t, plainShop);
+  await send(shop.fail, "before");
+  await send(shop.pause, "paused before");
+  await send(shop.failLater, "within");
+  await engine.advance("1h");
+  const since = engine.clock.now();
+  await engine.advance("2h");
+  const period = { since, until: engine.clock.now() };
+  await engine.advance("1h");
+  await send(shop.fail, "after");
+  assert.equal((await repair({}, period)).restarted, 1);
+  outage.end();
+  assert.equal((await repair({}, period)).restarted, 1);
+  assert.deepEqual(outage.done, ["reserve before", "reserve after", "within"]);
+});
+
+it("leaves what an operator has paused or cancelled, even if the request names it", async (t) => {
+  const { outage, engine, send, shop, repair } = await start(t, plainShop);
+  const [paused, cancelled] = [await send(shop.retry, "a"), await send(shop.failLater, "b")];
+  await request(engine, { kind: "pause", id: paused });
+  await request(engine, { kind: "cancel", id: cancelled });
+  await engine.advance("1s");
+  outage.end();
+  const byPeriod = await repair();
+  assert.deepEqual([omittedKinds(byPeriod), byPeriod.outcome], [["paused 1", "excluded 1"], "complete"]);
+  assert.equal(byPeriod.omitted[0].command, `holdfast invocations resume ${paused}`);
+  const byId = await repair({}, { ids: [paused, cancelled] });
+  assert.deepEqual([omittedKinds(byId), byId.outcome], [["manual 1", "paused 1"], "incomplete"]);
+  assert.deepEqual([outage.done, statusOf(engine, paused)], [[], "paused"]);
+});
+
+it("asks before it runs the other open steps of an invocation whose step an operator has completed", async (t) => {
+  const { engine, send, shop, repair } = await start(t, () => {
+    const stuck = (ctx, name) => ctx.run(name, () => Promise.reject(new PauseError("no token")));
+    return { shop: service("shop", { order: (ctx) => Promise.all([stuck(ctx, "a"), stuck(ctx, "b")]) }) };
+  });
+  const id = await send(shop.order);
+  await runCallAction(engine.engine, rowOf(engine, id), { action: "complete-step", step: "a" });
+  assert.deepEqual(openKinds(await repair()), ["manual-step 1"]);
+});
+
+it("resumes the callee for which a named workflow is waiting", async (t) => {
+  const { outage, send, order, repair } = await start(t, (own) => {
+    const { shop } = plainShop(own);
+    return { shop, order: workflow("order", (ctx) => ctx.call(shop.pause, ctx.key)) };
+  });
+  const [, id] = [await send(order, "by key"), await send(order, "by ID"), await send(order, "other")];
+  outage.end();
+  await repair({}, { service: "order", key: "by key" });
+  await repair({}, { ids: [id] });
+  assert.deepEqual(outage.done, ["by key", "by ID"]);
+});
+
+it("asks before it repeats a step that has taken effect, and asks again if that did not help", async (t) => {
+  const { outage, send, invoices, plan, repair } = await start(t, (own) => ({
+    invoices: service("invoices", {
+      create: (ctx) => ctx.run("insert", () => (own.done.push("insert"), { toJSON: () => "9.90" })),
+    }),
+  }));
+  await send(invoices.create);
+  const asked = await repair();
+  assert.deepEqual([openKinds(asked), asked.outcome], [["unstored-result 1"], "needs-answers"]);
+  assert.equal((await repair(answerAll(asked, "skip"))).outcome, "complete");
+  assert.equal(outage.done.length, 1);
+  await repair(answerAll(asked, "resume"));
+  const repeated = await plan(answerAll(asked, "resume"));
+  assert.deepEqual([outage.done.length, repeated.done, repeated.repair.invalidAnswers], [2, 0, []]);
+  assert.deepEqual(openKinds(repeated.repair), ["unstored-result 1"]);
+});
+
+it("asks about failures that are marked as expected, even if their request has received them", async (t) => {
+  const { outage, engine, send, shop, repair } = await start(t, plainShop);
+  await send(shop.fail, "sent");
+  await assert.rejects(engine.call(shop.fail, "called"));
+  await send(shop.failLater, "unmarked");
+  await engine.advance("3h");
+  const mark = { id: "exp_1", service: "shop", handler: "fail", step: "request", code: "500", markedAt: "" };
+  await engine.engine.propose({ kind: "keep-documents" }, [expectedFailureChange(mark.id, mark)]);
+  outage.end();
+  const asked = await repair();
+  assert.deepEqual([openKinds(asked), outage.done.slice(2)], [["expected-failure 2"], ["unmarked"]]);
+  await repair(answerAll(asked, "restart"));
+  assert.deepEqual(outage.done.slice(3), ["sent", "called"]);
+});
+
+/** The handlers continue after the failure, so the planner asks about `notify`. */
+const notifyingShop = (outage) => {
+  const order = async (ctx, name) => {
+    await ctx.run("reserve", () => {});
+    try {
+      await outage.step(ctx, name);
+    } finally {
+      await ctx.run("notify", () => void outage.done.push(`notify ${name}`));
+    }
+  };
+  const pay = (ctx, name) => outage.step(ctx, name);
+  return { shop: service("shop", { order, refund: order }), cart: object("cart", { order, pay }) };
+};
+
+it("groups equal questions, and applies an answer only to its group", async (t) => {
+  const { outage, send, shop, plan, revise, apply } = await start(t, notifyingShop);
+  for (const name of ["a", "b"]) await send(shop.order, name);
+  await send(shop.refund, "c");
+  outage.end();
+  outage.done.length = 0;
+  const first = await plan();
+  assert.deepEqual((await plan()).repair.questions, first.repair.questions);
+  const question = (name, step) =>
+    first.repair.questions.find((each) => each.handler === name && each.step === step);
+  const notify = question("shop/order", "notify");
+  assert.deepEqual([notify.count, notify.answers.map(({ value }) => value)], [2, ["keep", "rerun", "skip"]]);
+  const partly = await revise(first, { [notify.id]: "rerun" });
+  assert.equal(partly.done, 0);
+  const answers = { [notify.id]: "rerun", [question("shop/order", "earlier steps").id]: "keep" };
+  const report = await apply(await revise(partly, answers));
+  assert.deepEqual(outage.done.toSorted(), ["a", "b", "notify a", "notify b"]);
+  assert.deepEqual([report.undecided, report.outcome], [1, "needs-answers"]);
+});
+
+it("rejects a plan with an answer that matches no question, or that its question does not allow", async (t) => {
+  const { send, shop, plan, apply } = await start(t, notifyingShop);
+  await send(shop.order, "a");
+  const [{ id }] = (await plan()).repair.questions;
+  const invalid = await plan({ [id]: "restart", q0000000: "keep" });
+  assert.deepEqual(invalid.repair.invalidAnswers, [id, "q0000000"]);
+  await assert.rejects(apply(invalid), { code: "request-invalid" });
+});
+
+it("lets the later calls of a key wait for an answer", async (t) => {
+  const { outage, send, cart, repair } = await start(t, notifyingShop);
+  await send(cart.order, "ada", "first");
+  await send(cart.pay, "ada", "second");
+  await send(cart.pay, "bob", "other");
+  outage.end();
+  const asked = await repair();
+  assert.deepEqual([omittedKinds(asked), outage.done], [["waiting 1"], ["notify first", "other"]]);
+  await repair(answerAll(asked, "keep"));
+  assert.deepEqual(outage.done.slice(2), ["first", "second"]);
+});
+
+it("asks about the state that its own restarts have changed", async (t) => {
+  const { outage, engine, send, account, repair, plan } = await start(t, (own) => ({
+    account: object("account", {
+      deposit: async (ctx, amount) => {
+        const balance = (await ctx.state.get("balance")) ?? 0;
+        await ctx.run("collect", () => {});
+        await own.step(ctx, amount);
+        ctx.state.set("balance", balance + amount);
+      },
+      read: (ctx) => ctx.state.get("balance"),
+    }),
+  }));
+  for (const amount of [1, 2, 4]) await send(account.deposit, "ada", amount);
+  outage.end();
+  await repair();
+  const { repair: asked } = await plan();
+  assert.deepEqual(openKinds(asked), ["state-changed 2"]);
+  assert.equal((await repair(answerAll(asked, "reread-state"))).restarted, 2);
+  assert.equal(await engine.call(account.read, "ada"), 7);
+});
+
+/** A switch fails during the outage, unless its image is "new". */
+const deployments = (outage) => {
+  const domain = object("domain", {
+    switch: handler({ onFailure: "report" }, async (ctx, image) => {
+      if (image === "new") return;
+      if (image === "stuck") await ctx.run("wait", () => Promise.reject(new PauseError("no token")));
+      await outage.step(ctx, image);
+    }),
+    report: async () => {},
+    read: shared(async () => {}),
+  });
+  const deploy = workflow("deploy", async (ctx, key) => {
+    await ctx.call(domain.switch, key, ctx.key);
+    await ctx.call(domain.report, key);
+  });
+  return { domain, deploy };
+};
+
+it("asks if a later call to the same key has succeeded, or would run first", async (t) => {
+  const { outage, send, domain, repair } = await start(t, deployments);
+  await send(domain.switch, "earlier", "new");
+  for (const key of ["succeeded", "paused", "read", "earlier"]) await send(domain.switch, key, key);
+  await send(domain.switch, "succeeded", "new");
+  await send(domain.switch, "paused", "stuck");
+  await send(domain.read, "read");
+  outage.end();
+  const { questions } = await repair();
+  assert.deepEqual(outage.done, ["read", "earlier"]);
+  assert.deepEqual(
+    questions.map(({ kind, examples }) => [kind, examples.map(({ key }) => key)]),
+    [["later-call", ["succeeded", "paused"]]],
+  );
+});
+
+it("asks if a later call has overtaken a callee that the restart would run", async (t) => {
+  const { outage, send, deploy, repair } = await start(t, deployments);
+  await send(deploy, "old", "www");
+  await send(deploy, "new", "www");
+  await send(deploy, "other", "api");
+  outage.end();
+  const asked = await repair();
+  assert.deepEqual([openKinds(asked), outage.done], [["later-call 1"], ["other"]]);
+  assert.match(asked.questions[0].text, /domain\/switch/);
+  await repair(answerAll(asked, "restart"));
+  assert.deepEqual(outage.done, ["other", "old"]);
+});
+
+it("does not count the restarts of earlier work as later calls", async (t) => {
+  const { outage, send, deploy, repair } = await start(t, deployments);
+  const first = await send(deploy, "first", "www");
+  await send(deploy, "second", "www");
+  outage.end();
+  await repair({}, { ids: [first] });
+  assert.equal((await repair()).outcome, "complete");
+  assert.deepEqual(outage.done, ["first", "second"]);
+});
+
+it("names a failure that it cannot restart", async (t) => {
+  const { engine, send, shop, repair } = await start(t, () => ({
+    shop: service("shop", { fail: () => Promise.reject(new TerminalError("no")) }),
+  }));
+  await request(engine, { kind: "purge", id: await send(shop.fail), journalOnly: true });
+  const report = await repair();
+  assert.deepEqual([omittedKinds(report), report.outcome], [["manual 1"], "incomplete"]);
+});

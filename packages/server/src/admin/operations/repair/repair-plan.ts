@@ -1,0 +1,281 @@
+/**
+ * Plans a repair without changing anything. Each selected invocation becomes a step of the plan, has an open question, or is
+ * omitted with a reason. The exclusions and the order of the restarts are those of a bulk restart.
+ */
+
+import { type RepairAnswers, type RestartTable, RestartTableBuilder } from "@holdfast/protocol";
+
+import { type EngineAccess, LONG_RPC_TIMEOUT, type Rpc, rpcToOwners } from "../../../runtime/index.ts";
+import type { RepairOrder, RepairStep } from "../bulk/bulk-job.ts";
+import { planBulkAction } from "../bulk/bulk-plan.ts";
+import { loadCallGraph } from "../bulk/call-graph.ts";
+import { readExpectedFailures } from "../incidents/expected-failures.ts";
+import { findOvertakenCalls, type KeyUse } from "./later-calls.ts";
+import {
+  type CaseOmission,
+  findRepairCases,
+  readRepairCase,
+  type RepairCase,
+  shellCommand,
+} from "./repair-cases.ts";
+import {
+  answerTo,
+  type CaseQuestion,
+  expectedFailureQuestion,
+  laterCallQuestion,
+  SKIP_ANSWER,
+} from "./repair-questions.ts";
+import { RepairReportBuilder } from "./repair-report.ts";
+import { findRepeatedCallees } from "./repeated-calls.ts";
+import { reviewRestart } from "./restart-review.ts";
+
+export type RepairPlan = {
+  /** The resumptions, followed by the restarts in their order. */
+  readonly steps: readonly RepairStep[];
+  readonly report: RepairReportBuilder;
+  readonly plannedAt: number;
+  readonly matched: number;
+  /** The combined plan of the restarts, and the explanations of their starting points with counts. */
+  readonly table: RestartTable;
+  readonly reasons: ReadonlyMap<string, number>;
+};
+
+export type RepairPlanOptions = {
+  /** If true, the repair has been applied, and work that is ready now was not part of its plan. */
+  readonly isApplied: boolean;
+  /** Called between batches with the number of cases. It throws to end the planning. */
+  readonly onProgress: (matched: number) => void;
+};
+
+type RestartPreview = {
+  readonly questions: readonly CaseQuestion[];
+  /** The message with which the planner rejects the restart, unless the questions are answered. */
+  readonly rejection: string | undefined;
+  readonly table: RestartTable | undefined;
+  readonly reason: string | undefined;
+  readonly uses: readonly KeyUse[];
+};
+
+/** The number of restarts that are previewed with one request. */
+const PREVIEWS = 20;
+const NEW_WORK: CaseOmission = { kind: "new", reason: "it failed or changed after the plan was made" };
+
+export const PREVIEW_REPAIR_RESTARTS_RPC: Rpc<
+  { readonly ids: readonly string[]; readonly answers: RepairAnswers },
+  ReadonlyMap<string, RestartPreview>
+> = {
+  name: "admin.repair-previews",
+  async run(engine, { ids, answers }) {
+    const previews = new Map<string, RestartPreview>();
+    for (const id of ids) {
+      const found = readRepairCase(engine.tables, id);
+      // It has been restarted or removed since the search.
+      if (found?.id !== id) continue;
+      const { questions, preview } = await reviewRestart(engine, found, answers);
+      const { error, table, reason } = preview;
+      const callees = table === undefined ? [] : await findRepeatedCallees(engine, id, table);
+      const uses = [...(found.key === "" ? [] : [{ id }]), ...callees].map((call) => ({ ...call, root: id }));
+      previews.set(id, { questions, rejection: error?.message, table, reason, uses });
+    }
+    return previews;
+  },
+};
+
+/** Returns the questions that the planner does not ask, by ID. See `findOvertakenCalls` for `assumesLater`. */
+export async function findRestartDoubts(
+  engine: EngineAccess,
+  cases: readonly RepairCase[],
+  uses: readonly KeyUse[],
+  assumesLater: boolean,
+): Promise<ReadonlyMap<string, readonly CaseQuestion[]>> {
+  const isExpected = await readExpectedFailures(engine);
+  const overtaken = await findOvertakenCalls(engine, uses, assumesLater);
+  const doubtsOf = (found: RepairCase): CaseQuestion[] => [
+    ...(found.failure !== undefined && isExpected(found.failure)
+      ? [expectedFailureQuestion(found, found.failure)]
+      : []),
+    ...[...(overtaken.get(found.id) ?? [])].map((callee) => laterCallQuestion(found, callee)),
+  ];
+  return new Map(cases.map((found) => [found.id, doubtsOf(found)]));
+}
+
+export async function planRepair(
+  engine: EngineAccess,
+  order: RepairOrder,
+  options: RepairPlanOptions,
+): Promise<RepairPlan> {
+  const cases = await findRepairCases(engine, order.scope);
+  const plannedAt = order.plannedAt ?? Math.max(engine.now(), engine.tables.meta.now);
+  const planner = new RepairPlanner(engine, { ...order, plannedAt }, options, cases.length);
+  for (const found of cases) {
+    await engine.pause();
+    if (found.state !== "restart") planner.addInFlight(found);
+  }
+  await planner.addFailures(cases.filter(({ state }) => state === "restart"));
+  const { steps, report, table, reasons } = planner;
+  return { steps, report, plannedAt, matched: cases.length, table: table.build(), reasons };
+}
+
+class RepairPlanner {
+  readonly steps: RepairStep[] = [];
+  readonly report: RepairReportBuilder;
+  readonly table = new RestartTableBuilder();
+  readonly reasons = new Map<string, number>();
+  readonly #engine: EngineAccess;
+  readonly #order: RepairOrder;
+  readonly #isApplied: boolean;
+  readonly #onProgress: () => void;
+  /** For each object key, the first failure that its later ones must not overtake. */
+  readonly #held = new Map<number | undefined, string>();
+
+  constructor(engine: EngineAccess, order: RepairOrder, options: RepairPlanOptions, matched: number) {
+    this.#engine = engine;
+    this.#order = order;
+    this.#isApplied = options.isApplied;
+    this.#onProgress = () => options.onProgress(matched);
+    this.report = new RepairReportBuilder(order);
+  }
+
+  addInFlight(found: RepairCase): void {
+    const { state, isRestart, question } = found;
+    if (state === "succeeded" && isRestart) this.report.restarts.succeeded += 1;
+    // An invocation that is backing off continues without another repair.
+    const isRetrying = state === "retry" && this.#isApplied && (question ?? found.omission) === undefined;
+    if ((state === "in-flight" || isRetrying) && isRestart) this.report.restarts.inFlight += 1;
+    if (state === "succeeded" || state === "in-flight" || isRetrying) return;
+    const omission = this.#omissionOf(found);
+    if (omission !== undefined) this.report.addOmission(found, omission);
+    else if (this.#isAnswered(found, question === undefined ? [] : [question]))
+      this.#addStep(found, question === undefined ? [] : [question], []);
+  }
+
+  async addFailures(failures: readonly RepairCase[]): Promise<void> {
+    const cases = await this.#withoutExcluded(failures);
+    const previews = await this.#preview(cases.filter((found) => this.#omissionOf(found) === undefined));
+    const uses = [...previews.values()].flatMap((preview) => preview.uses);
+    const doubts = await findRestartDoubts(this.#engine, cases, uses, true);
+    for (const found of cases) {
+      await this.#engine.pause();
+      const [omission, preview] = [this.#omissionOf(found), previews.get(found.id)];
+      if (omission !== undefined) {
+        this.report.addOmission(found, omission);
+        this.#hold(found);
+      } else if (preview !== undefined) this.#addRestart(found, preview, doubts.get(found.id) ?? []);
+    }
+  }
+
+  /** Returns the failures that need repair, in the order of their restarts. */
+  async #withoutExcluded(failures: readonly RepairCase[]): Promise<RepairCase[]> {
+    const engine = this.#engine;
+    const cases = new Map(failures.map((found) => [found.id, found]));
+    const ids = new Set(cases.keys());
+    const rules = {
+      engine,
+      action: "restart",
+      ignored: [],
+      keepsEarlierFailures: true,
+      keepsSends: true,
+    } as const;
+    this.#onProgress();
+    const { alone, leftOut, reviewCount } = await planBulkAction(ids, await loadCallGraph(ids, rules), {
+      ...rules,
+      repeat: false,
+      isRefused: () => Promise.resolve(false),
+      pause: () => engine.pause("urgent"),
+    });
+    const named = new Set(this.#order.selection.ids);
+    for (const [index, { id, reason }] of leftOut.entries()) {
+      await engine.pause();
+      const found = cases.get(id) as RepairCase;
+      // Only the operator can decide about work that an incident lists, or that the request names.
+      if (index < reviewCount && (found.needsAttention || named.has(id)))
+        this.report.addOmission(found, { kind: "manual", reason, command: restartPreviewCommand(id) });
+      else this.report.addOmission(found, { kind: "excluded", reason });
+    }
+    return alone.map((id) => cases.get(id) as RepairCase);
+  }
+
+  async #preview(cases: readonly RepairCase[]): Promise<ReadonlyMap<string, RestartPreview>> {
+    const previews = new Map<string, RestartPreview>();
+    /** Most restarts have the same table, and a copy for each would take too much memory. */
+    const tables = new Map<string, RestartTable | undefined>();
+    const query = { answers: this.#order.answers };
+    for (let next = 0; next < cases.length; next += PREVIEWS) {
+      this.#onProgress();
+      const ids = cases.slice(next, next + PREVIEWS).map(({ id }) => id);
+      const batch = await rpcToOwners(
+        this.#engine,
+        ids,
+        PREVIEW_REPAIR_RESTARTS_RPC,
+        query,
+        LONG_RPC_TIMEOUT,
+      );
+      for (const [id, preview] of batch) {
+        const text = JSON.stringify(preview.table ?? null);
+        if (!tables.has(text)) tables.set(text, preview.table);
+        previews.set(id, { ...preview, table: tables.get(text) });
+      }
+    }
+    return previews;
+  }
+
+  #addRestart(found: RepairCase, preview: RestartPreview, doubts: readonly CaseQuestion[]): void {
+    const { rejection, table, reason, uses } = preview;
+    const needsAnswer = preview.questions.some((question) =>
+      [undefined, SKIP_ANSWER].includes(answerTo(question, this.#order.answers)),
+    );
+    if (rejection !== undefined && !needsAnswer) {
+      for (const question of preview.questions) this.report.addQuestion(found, question);
+      const command = restartPreviewCommand(found.id);
+      return this.report.addOmission(found, { kind: "manual", reason: rejection, command });
+    }
+    const questions = [...doubts, ...preview.questions];
+    if (!this.#isAnswered(found, questions)) return;
+    const earlier = this.#held.get(found.lock);
+    if (earlier !== undefined) {
+      const waiting = `it follows ${earlier}, which has the same key and must be repaired or skipped first`;
+      return this.report.addOmission(found, { kind: "waiting", reason: waiting });
+    }
+    this.#addStep(found, questions, uses);
+    if (table !== undefined) this.table.addTable(table);
+    if (reason !== undefined) this.reasons.set(reason, (this.reasons.get(reason) ?? 0) + 1);
+  }
+
+  #omissionOf(found: RepairCase): CaseOmission | undefined {
+    const isNew = found.state !== "retry" && found.at > (this.#order.plannedAt ?? Infinity);
+    return found.omission ?? (isNew ? NEW_WORK : undefined);
+  }
+
+  /** Reports the questions of a case. Returns true if the answers let its repair proceed. */
+  #isAnswered(found: RepairCase, questions: readonly CaseQuestion[]): boolean {
+    const answers = questions.map((question) => answerTo(question, this.#order.answers));
+    const skipped = questions[answers.indexOf(SKIP_ANSWER)];
+    for (const [index, question] of questions.entries())
+      if (skipped === undefined || answers[index] !== undefined) this.report.addQuestion(found, question);
+    if (skipped !== undefined)
+      this.report.addOmission(found, { kind: "skipped", reason: "you chose to skip it" });
+    else if (answers.includes(undefined)) {
+      this.report.undecided += 1;
+      // An invocation that is in flight holds its lock, so later calls wait for it anyway.
+      if (found.state === "restart") this.#hold(found);
+    }
+    return skipped === undefined && !answers.includes(undefined);
+  }
+
+  #hold({ id, lock }: RepairCase): void {
+    if (lock !== undefined && !this.#held.has(lock)) this.#held.set(lock, id);
+  }
+
+  #addStep(found: RepairCase, questions: readonly CaseQuestion[], uses: readonly KeyUse[]): void {
+    if (this.#isApplied) return this.report.addOmission(found, NEW_WORK);
+    const { id, state, at, lock } = found;
+    const answered = questions.map((question) => question.id);
+    const action = state === "restart" || state === "retry" ? state : "resume";
+    this.steps.push({ id, action, at, lock, answered, calls: uses.map((use) => use.id) });
+    this.report.addWork(found, action);
+  }
+}
+
+function restartPreviewCommand(id: string): string {
+  return shellCommand("invocations", "restart", id, "--from", "failed", "--dry-run");
+}

@@ -1,0 +1,97 @@
+/**
+ * Performs steps of a repair in the partition of their invocations. Each invocation is examined again directly before its step,
+ * and only the answers that it had in the plan apply. If anything else is in doubt, the invocation is left.
+ */
+
+import { HoldfastError, readRestartQuestions, type AuditEntry, type RepairAnswers } from "@holdfast/protocol";
+
+import type { EngineAccess, Rpc } from "../../../runtime/index.ts";
+import type { RepairStep } from "../bulk/bulk-job.ts";
+import {
+  afterEarlierSlice,
+  type BulkItemResult,
+  type BulkStepGuard,
+  runBulkSlice,
+} from "../bulk/bulk-slice.ts";
+import { REPAIR_RESTART } from "../bulk/repair-order.ts";
+import { readRepairCase } from "./repair-cases.ts";
+import { answerTo } from "./repair-questions.ts";
+import { reviewRestart } from "./restart-review.ts";
+
+export type RepairSlice = {
+  /** Either all are restarts, or none is. */
+  readonly steps: readonly RepairStep[];
+  readonly answers: RepairAnswers;
+  readonly entry: AuditEntry;
+  /** The steps that must be left: they have a new doubt, or follow a step of their key that was left. */
+  readonly held: readonly string[];
+};
+
+/** The `skipped` of a step that later steps of its key must not overtake. */
+export const HELD = "it, or an earlier call of its key, has changed since the plan was made";
+const CHANGED = "it has completed or was restarted since the plan was made";
+
+export const RUN_REPAIR_SLICE_RPC: Rpc<RepairSlice, ReadonlyMap<string, BulkItemResult>> = {
+  name: "admin.repair-steps",
+  run: (engine, slice) => afterEarlierSlice(engine, slice.entry.id, () => runRepairSlice(engine, slice)),
+};
+
+export function runRepairSlice(
+  engine: EngineAccess,
+  { steps, answers, entry, held }: RepairSlice,
+  isStopped: () => boolean = () => false,
+): Promise<ReadonlyMap<string, BulkItemResult>> {
+  const byId = new Map(steps.map((step) => [step.id, step]));
+  const heldLocks = new Set<number | undefined>();
+  const guard: BulkStepGuard = async (id, perform) => {
+    const step = byId.get(id) as RepairStep;
+    const own = Object.fromEntries(step.answered.map((question) => [question, answers[question] ?? ""]));
+    if (step.action !== "restart") return resume(engine, id, own, perform);
+    const isHeld = held.includes(id) || heldLocks.has(step.lock);
+    const result = isHeld ? { skipped: HELD } : await restart(engine, step, own, perform);
+    if (result.skipped === HELD && step.lock !== undefined) heldLocks.add(step.lock);
+    return result;
+  };
+  const request = steps[0]?.action === "restart" ? REPAIR_RESTART : ({ action: "resume" } as const);
+  const slice = { ids: [...byId.keys()], request, entry, repeat: false, ignored: [] };
+  return runBulkSlice(engine, slice, { guard, isStopped });
+}
+
+type Perform = Parameters<BulkStepGuard>[1];
+
+/** Nothing is awaited between the check and the proposal, so no operator's pause can come between them. */
+function resume(
+  { tables }: EngineAccess,
+  id: string,
+  answers: RepairAnswers,
+  perform: Perform,
+): Promise<BulkItemResult> | BulkItemResult {
+  const found = readRepairCase(tables, id);
+  if (found?.id !== id || found.state === "restart") return { skipped: CHANGED };
+  // It has continued on its own.
+  if (found.state === "in-flight" || found.state === "succeeded") return {};
+  const isOpen = found.question !== undefined && answerTo(found.question, answers) === undefined;
+  return isOpen || found.omission !== undefined ? { skipped: HELD } : perform({ action: "resume" });
+}
+
+async function restart(
+  engine: EngineAccess,
+  { id, at }: RepairStep,
+  answers: RepairAnswers,
+  perform: Perform,
+): Promise<BulkItemResult> {
+  const found = readRepairCase(engine.tables, id);
+  // If another request has restarted it and that restart has failed, the key's later calls still wait for this work.
+  if (found?.id !== id || found.at !== at) return { skipped: found?.state === "restart" ? HELD : CHANGED };
+  if (found.omission !== undefined) return { skipped: HELD };
+  // Without answers, the planner rejects any question itself.
+  const review = Object.keys(answers).length === 0 ? undefined : await reviewRestart(engine, found, answers);
+  if (review?.questions.some((question) => answerTo(question, answers) === undefined))
+    return { skipped: HELD };
+  try {
+    return await perform(review?.request ?? REPAIR_RESTART);
+  } catch (error) {
+    if (error instanceof HoldfastError && readRestartQuestions(error).length > 0) return { skipped: HELD };
+    throw error;
+  }
+}

@@ -1,0 +1,84 @@
+/** Finds the calls to objects and workflows that a restart would run again. */
+
+import { newestSuccessor, type PausableWork, type Tables } from "@holdfast/engine";
+import { MessageType, type RestartTable } from "@holdfast/protocol";
+
+import { type EngineAccess, type Rpc, rpcToOwner } from "../../../runtime/index.ts";
+import { analyzeJournal, callFailureOf } from "../journal/command-history.ts";
+import { runYielding } from "../journal/cooperative-work.ts";
+import { isStepDone, keepOrRerunStepName } from "../journal/journal-step.ts";
+
+export type RepeatedCall = {
+  readonly id: string;
+  /** What the caller's journal has recorded. It stands in for a callee that is no longer retained. */
+  readonly command?: {
+    readonly service: string;
+    readonly handler: string;
+    readonly key: string;
+    readonly scope?: string;
+    readonly at: number;
+  };
+};
+
+/** `repeated` identifies the rows of the plan that run again. It is absent if the plan's table is incomplete. */
+type CalleeQuery = { readonly id: string; readonly repeated: readonly string[] | undefined };
+
+type Callees = {
+  /** The callees that have a key. */
+  readonly keyed: readonly RepeatedCall[];
+  /** The callees that did not succeed, whose own callees may run again too. */
+  readonly failed: readonly string[];
+};
+
+function rowIdentity(handler: string | undefined, name: string | undefined, isDone: boolean): string {
+  return JSON.stringify([handler, name, isDone]);
+}
+
+function* repeatedCallees(tables: Tables, { id, repeated }: CalleeQuery): PausableWork<Callees> {
+  const [keyed, failed]: [RepeatedCall[], string[]] = [[], []];
+  const known = tables.invocations.get(id);
+  const row = known && newestSuccessor(tables, known);
+  if (row === undefined || callFailureOf(row) === undefined) return { keyed, failed };
+  const caller = `${row.target.service}/${row.target.handler}`;
+  for (const step of (yield* analyzeJournal(tables, row)).work) {
+    const { command, callee } = step;
+    const isCall = command.type === MessageType.Call || command.type === MessageType.OneWayCall;
+    if (!isCall || callee === undefined) continue;
+    const isDone = isStepDone(step) && step.outcome !== "undone";
+    if (!(repeated?.includes(rowIdentity(caller, keepOrRerunStepName(step), isDone)) ?? !isDone)) continue;
+    const { service, handler, key, scope } = command;
+    if (key !== "")
+      keyed.push({
+        id: callee,
+        command: { service, handler, key, at: row.createdAt, ...(scope !== undefined && { scope }) },
+      });
+    if (!isDone) failed.push(callee);
+  }
+  return { keyed, failed };
+}
+
+export const READ_REPEATED_CALLEES_RPC: Rpc<CalleeQuery, Callees> = {
+  name: "admin.repair-callees",
+  run: async (engine, query) => runYielding(engine, () => repeatedCallees(engine.tables, query)),
+};
+
+/** Returns the callees that have a key, at any depth. `table` is the plan of the restart. */
+export async function findRepeatedCallees(
+  engine: EngineAccess,
+  rootId: string,
+  { rows, isTruncated }: RestartTable,
+): Promise<RepeatedCall[]> {
+  const repeated = isTruncated
+    ? undefined
+    : rows
+        .filter(({ actions }) => (actions.repeat ?? actions.retry ?? actions.resume) !== undefined)
+        .map(({ handler, name, outcome }) => rowIdentity(handler, name, outcome === "done"));
+  const calls: RepeatedCall[] = [];
+  const callers = new Set([rootId]);
+  for (const id of callers) {
+    const { keyed, failed } = await rpcToOwner(engine, id, READ_REPEATED_CALLEES_RPC, { id, repeated });
+    for (const call of keyed) calls.push(call);
+    for (const callee of failed) callers.add(callee);
+  }
+  return calls;
+}
