@@ -42,6 +42,8 @@ import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
 const RELEASE_COLUMN: CliListColumn<DeploymentInfo> = ["RELEASE", ({ release }) => release ?? ""];
 
+const UNREPAIRED_COLUMN: CliListColumn<DeploymentInfo> = ["UNREPAIRED", unrepairedCountText, "right"];
+
 export const list: CliCommand = defineCommand({
   options: connectFlags,
   examples: [
@@ -58,6 +60,7 @@ export const list: CliCommand = defineCommand({
       ["ID", ({ id }) => id],
       ["STATUS", deploymentStatusCell],
       ["ACTIVE", ({ activeInvocations }) => activeInvocations, "right"],
+      ...(deployments.some((each) => unrepairedCountText(each) !== "0") ? [UNREPAIRED_COLUMN] : []),
       ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
       ...(deployments.some(({ release }) => release !== undefined) ? [RELEASE_COLUMN] : []),
       ["URL", ({ url }) => url ?? "(in-process)", "shrinks"],
@@ -79,6 +82,9 @@ export const list: CliCommand = defineCommand({
           out.note(
             `${id} is draining: ${open} in-flight ${open === 1 ? "invocation still uses" : "invocations still use"} it.`,
           );
+      for (const deployment of deployments)
+        if (deployment.status !== "active" && deployment.unrepairedFailures !== undefined)
+          out.note(unrepairedWarning(deployment));
     });
   },
 });
@@ -287,7 +293,8 @@ export const remove: CliCommand = defineCommand({
   description:
     "Fails with exit code 4 unless the deployment is drained. With --force, new calls and triggers go to an older deployment " +
     "that has the service, if there is one. To prevent this, use services retire first. " +
-    "Pinned invocations pause at their next attempt. Resume them on another deployment.",
+    "Pinned invocations pause at their next attempt. Resume them on another deployment. " +
+    "If the deployment has unrepaired failures, the command warns first, and asks for confirmation in a terminal.",
   args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
   options: {
     force: {
@@ -307,7 +314,13 @@ export const remove: CliCommand = defineCommand({
   ],
   async run({ args, options, out, admin }) {
     const { deployments } = admin;
-    const { id, activeInvocations } = await deployments.get(args[0] ?? "");
+    const deployment = await deployments.get(args[0] ?? "");
+    const { id, activeInvocations, unrepairedFailures, hasUncountedFailures } = deployment;
+    if (unrepairedFailures !== undefined || hasUncountedFailures === true) {
+      out.note(unrepairedWarning(deployment));
+      const asks = out.isInteractive && !options.yes && (options.force || deployment.status === "drained");
+      if (asks && !(await out.confirm("Remove it before they are repaired?"))) return ExitCode.failed;
+    }
     // Scripts need --yes if invocations are still pinned to the deployment. If the deployment is in use only because it
     // receives new calls, --force is enough.
     const prompts = options.force && !options.yes && (activeInvocations > 0 || out.isInteractive);
@@ -337,6 +350,16 @@ async function removeUnforced(
   }
 }
 
+function unrepairedCountText({ unrepairedFailures = 0, hasUncountedFailures }: DeploymentInfo): string {
+  return `${unrepairedFailures}${hasUncountedFailures === true ? "+" : ""}`;
+}
+
+function unrepairedWarning({ id, unrepairedFailures = 0, hasUncountedFailures }: DeploymentInfo): string {
+  const count = `${hasUncountedFailures === true ? "at least " : ""}${countNoun(unrepairedFailures, "unrepaired failure")}`;
+  const fact = unrepairedFailures === 0 ? "may have unrepaired failures" : `has ${count}`;
+  return `${id} ${fact}. A restart needs this deployment if newer code cannot replay the failed invocation.`;
+}
+
 function deploymentStatusCell({ status, reachability }: DeploymentInfo): CliCell {
   if (reachability.status === "unreachable") return { text: `${status}, unreachable`, style: "red" };
   if (status === "active") return { text: status, style: "green" };
@@ -351,6 +374,10 @@ function showDeployment(deployment: DeploymentInfo, out: CliOutput): void {
     ["Status", deploymentStatusCell(deployment)],
     ["Active invocations", String(activeInvocations)],
     ["Waiting calls and batches", deployment.waitingCalls?.toString()],
+    [
+      "Unrepaired failures",
+      unrepairedCountText(deployment) === "0" ? undefined : unrepairedCountText(deployment),
+    ],
     ["Last error", reachability.lastError],
     ["Release", deployment.release],
     ["Created", formatTimeWithRelative(createdAt, out.now)],

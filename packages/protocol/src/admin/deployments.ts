@@ -37,6 +37,13 @@ export type DeploymentInfo = {
   readonly activeInvocations: number;
   /** The number of calls and open batches that have not started and need the deployment. Absent if there are none. */
   readonly waitingCalls?: number;
+  /**
+   * The number of failures on this deployment that still need repair. Their restarts use it if the newest deployment cannot replay
+   * them. They do not prevent a removal. Absent if there are none, and in the response to a registration.
+   */
+  readonly unrepairedFailures?: number;
+  /** Set if not all of the deployment's failures were examined, so `unrepairedFailures` is a lower bound. */
+  readonly hasUncountedFailures?: true;
   readonly reachability: DeploymentReachability;
   /** The names of the additional headers sent with every request to the deployment. Their values are never returned. */
   readonly additionalHeaders?: readonly string[];

@@ -10,6 +10,12 @@ import { type EngineAccess, type PartitionJob, tryPartitionJob } from "../../../
 import type { ReleaseDataSource } from "../history/release-health.ts";
 import { allDeployments } from "../registry/deployment-lookup.ts";
 import { formerNameConflictReason } from "../triggers/rename-warnings.ts";
+import {
+  countUnrepairedFailures,
+  findUnrepairedFailures,
+  type PartitionFailures,
+  type UnrepairedFailureFields,
+} from "./unrepaired-failures.ts";
 import { countWaitingCalls, deploymentsAwaitingCheck } from "./waiting-calls.ts";
 
 /** How long a removal waits for the check of waiting calls, and how often it counts them, in ms. */
@@ -27,6 +33,7 @@ type PartitionUsage = WaitingUsage & {
   readonly away: ReadonlySet<string>;
   readonly releases: ReadonlyMap<string, readonly StoredRelease[]>;
   readonly groups: readonly InvocationCount[];
+  readonly failures?: PartitionFailures;
 };
 
 /** The parts of the usage that are read only on request. */
@@ -35,6 +42,8 @@ type UsageDetails = {
   readonly withReleases?: boolean;
   /** The calls that have not started. The status of a deployment depends on them. */
   readonly withWaiting?: boolean;
+  /** The failures that need repair. A partition that runs release 0.6 ignores this. */
+  readonly withFailures?: boolean;
 };
 
 /** A partition that runs release 0.5 sends only the value of `withReleases`. */
@@ -52,11 +61,15 @@ export async function localDeploymentUsage(
   unreachable: ReadonlySet<string> | undefined,
   details: UsageDetails | boolean,
 ): Promise<PartitionUsage> {
-  const { withReleases = false, withWaiting = false } =
-    typeof details === "boolean" ? { withReleases: details } : details;
+  const {
+    withReleases = false,
+    withWaiting = false,
+    withFailures = false,
+  } = typeof details === "boolean" ? { withReleases: details } : details;
   const { tables, store } = engine;
   const services = withReleases ? [...tables.services.keys()] : [];
   const usage = {
+    ...(withFailures && { failures: await findUnrepairedFailures(engine) }),
     // Count these first, so that a call that is pinned in between is not missed.
     ...(withWaiting && (await localWaitingUsage(engine))),
     live: new Map(allDeployments(tables).map(({ id, live }) => [id, live])),
@@ -76,6 +89,8 @@ export class DeploymentUsage implements ReleaseDataSource {
   readonly health: EngineAccess["health"];
   /** The partitions that did not respond. */
   readonly unavailable: readonly number[];
+  /** Returns no fields without `withFailures`. */
+  readonly failuresOf: (deployment: string) => UnrepairedFailureFields;
   readonly #waiting: readonly WaitingUsage[];
   readonly #others: readonly PartitionUsage[];
 
@@ -84,6 +99,7 @@ export class DeploymentUsage implements ReleaseDataSource {
     engine: EngineAccess,
     waiting: WaitingUsage,
     responses: ReadonlyArray<PartitionUsage | undefined>,
+    failures?: PartitionFailures,
   ) {
     const others = responses.filter((usage) => usage !== undefined);
     this.tables = engine.tables;
@@ -92,6 +108,10 @@ export class DeploymentUsage implements ReleaseDataSource {
     };
     this.unavailable = engine.tables.partitions.others.filter((_, index) => responses[index] === undefined);
     this.health = () => engine.health();
+    this.failuresOf =
+      failures === undefined
+        ? () => ({})
+        : countUnrepairedFailures([failures, ...responses.map((usage) => usage?.failures)]);
     this.#waiting = [waiting, ...others];
     this.#others = others;
   }
@@ -143,11 +163,12 @@ export async function loadDeploymentUsage(
   details: UsageDetails = {},
 ): Promise<DeploymentUsage> {
   const { others } = engine.tables.partitions;
+  const failures = details.withFailures === true ? await findUnrepairedFailures(engine) : undefined;
   const waiting = details.withWaiting === true ? await localWaitingUsage(engine) : {};
   const responses = others.map((each) =>
     tryPartitionJob(engine, each, DEPLOYMENT_USAGE_PARTITION_JOB, details),
   );
-  return new DeploymentUsage(engine, waiting, await Promise.all(responses));
+  return new DeploymentUsage(engine, waiting, await Promise.all(responses), failures);
 }
 
 /**

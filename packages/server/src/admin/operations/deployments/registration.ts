@@ -210,6 +210,7 @@ export function deploymentInfo(
     })),
     activeInvocations: usage.live(row),
     ...(usage.waiting(row) > 0 && { waitingCalls: usage.waiting(row) }),
+    ...usage.failuresOf(row.id),
     reachability: {
       status: unreachable.has(row.id) || usage.isUnreachableElsewhere(row.id) ? "unreachable" : "reachable",
     },

@@ -35,9 +35,11 @@ import {
   readQuery,
 } from "../request-context.ts";
 
+const USAGE_DETAILS = { withWaiting: true, withFailures: true } as const;
+
 export async function listDeploymentsRoute(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
-  const usage = (await loadDeploymentUsage(exchange.engine, { withWaiting: true })).requireComplete();
+  const usage = (await loadDeploymentUsage(exchange.engine, USAGE_DETAILS)).requireComplete();
   const rows = allDeployments(exchange.engine.tables);
   const unreachable = exchange.settings.versions?.away();
   const items = rows.map((row) => deploymentInfo(usage, row, unreachable));
@@ -46,7 +48,7 @@ export async function listDeploymentsRoute(exchange: AdminRequest): Promise<Admi
 
 export async function getDeploymentRoute(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
-  const usage = (await loadDeploymentUsage(exchange.engine, { withWaiting: true })).requireComplete();
+  const usage = (await loadDeploymentUsage(exchange.engine, USAGE_DETAILS)).requireComplete();
   const row = requireDeployment(exchange.engine.tables, pathParam(exchange, "id"));
   const info = deploymentInfo(usage, row, exchange.settings.versions?.away());
   return { body: { ...toRestateDeployment(row), ...info } };
