@@ -84,6 +84,7 @@ export type {
   RestartQuestionCount,
   RestartRow,
   RestartRowQuestion,
+  RestartDeployment,
   RestartStep,
   RestartTable,
   InvocationCounts,

@@ -9,6 +9,7 @@ export type {
   RestartQuestionCount,
   RestartRow,
   RestartRowQuestion,
+  RestartDeployment,
   RestartStep,
   RestartStepCount,
   RestartTable,

@@ -28,6 +28,14 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   "state-write": { keep: "The write is not applied again.", rerun: "The write is applied." },
   "cannot-keep": {},
   "changed-input": { keep: "Its input stays the same. Otherwise, it runs again." },
+  "changed-code": {
+    keep: "The restart uses the original's deployment.",
+    rerun: "The changed steps and calls are different work. The restart continues, and runs them.",
+  },
+  "unchecked-code": {
+    keep: "The restart uses the original's deployment.",
+    rerun: "The code has the same steps and calls. The restart continues without a check.",
+  },
   "same-uuid": { rerun: "It does not use UUIDs as idempotency keys, and runs again." },
   "undo-failed": { keep: "The step is still in effect.", rerun: "The step was reversed, and runs again." },
   "reused-key": {

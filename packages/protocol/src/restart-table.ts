@@ -1,5 +1,11 @@
 /** Merges and describes the tables of restart plans, for the server, the CLI and the console. */
-import type { RestartQuestion, RestartRow, RestartRowQuestion, RestartTable } from "./admin/actions.ts";
+import type {
+  RestartDeployment,
+  RestartQuestion,
+  RestartRow,
+  RestartRowQuestion,
+  RestartTable,
+} from "./admin/actions.ts";
 
 /** The lists of a request that name steps. */
 export const RESTART_CHOICE_LISTS = ["keep", "rerun", "repeatSteps", "undone"] as const;
@@ -29,6 +35,7 @@ export class RestartTableBuilder {
   readonly #rows = new Map<string, RestartRow>();
   readonly #counts = { question: 0, done: 0, other: 0 };
   readonly #warnings = new Set<string>();
+  readonly #deployments = new Map<string, RestartDeployment>();
 
   addRow(row: RestartRow): void {
     const key = restartRowKey(row);
@@ -43,10 +50,19 @@ export class RestartTableBuilder {
     if (this.#warnings.size < WARNINGS_MAX) this.#warnings.add(warning);
   }
 
+  addDeployment(added: RestartDeployment): void {
+    const key = `${added.original} ${added.replay} ${added.reason}`;
+    const known = this.#deployments.get(key);
+    if (known !== undefined) this.#deployments.set(key, { ...known, count: known.count + added.count });
+    else if (this.#deployments.size < ROWS_MAX) this.#deployments.set(key, added);
+    else this.#isTruncated = true;
+  }
+
   /** Adds the table of another invocation, whose command numbers do not apply here. `depth` is its depth in the call tree. */
-  addTable({ rows, warnings, readsState, isTruncated }: RestartTable, depth = 0): void {
+  addTable({ rows, warnings, readsState, isTruncated, deployments = [] }: RestartTable, depth = 0): void {
     for (const { commandIndex: _, ...row } of rows) this.addRow({ ...row, depth: row.depth + depth });
     for (const warning of warnings) this.addWarning(warning);
+    for (const deployment of deployments) this.addDeployment(deployment);
     this.readsState ||= readsState;
     this.#isTruncated ||= isTruncated;
   }
@@ -61,6 +77,7 @@ export class RestartTableBuilder {
       warnings: [...this.#warnings],
       readsState: this.readsState,
       isTruncated: this.#isTruncated,
+      ...(this.#deployments.size > 0 && { deployments: [...this.#deployments.values()] }),
     };
   }
 }

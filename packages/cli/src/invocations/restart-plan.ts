@@ -26,7 +26,7 @@ const TABLE_WIDTH = 120;
 /** Omits the warnings that `printedReason` already contains. */
 export function restartTableLines(table: RestartTable, printedReason = ""): string[] {
   const { rows, isTruncated, warnings } = table;
-  if (rows.length === 0) return [];
+  if (rows.length === 0) return deploymentLines(table, printedReason);
   const hasHandlers = new Set(rows.flatMap(({ handler }) => handler ?? [])).size > 1;
   const hasCounts = rows.some((row) => restartRowCount(row) > 1);
   const columns = [
@@ -44,6 +44,7 @@ export function restartTableLines(table: RestartTable, printedReason = ""): stri
     header,
     ...rows.flatMap((row, at) => [lines[at] ?? "", ...detailLines(row, rowArgument(row, table))]),
     ...(isTruncated ? ["… and more steps"] : []),
+    ...deploymentLines(table, printedReason),
     ...warnings
       .filter((text) => !printedReason.includes(text))
       .map((text) => `Warning: ${escapeLine(text)}.`),
@@ -54,6 +55,27 @@ export function restartTableLines(table: RestartTable, printedReason = ""): stri
         ]
       : []),
   ];
+}
+
+/** Omits a restart that stays on its original's deployment, and the reasons that are printed as questions or warnings. */
+function deploymentLines(
+  { deployments = [], rows, warnings }: RestartTable,
+  printedReason: string,
+): string[] {
+  const asked = rows.flatMap(({ questions }) =>
+    questions.filter(({ isOpen }) => isOpen).map(({ reason }) => reason),
+  );
+  const printed = [printedReason, ...warnings, ...asked];
+  return deployments
+    .filter(
+      ({ choice, original, replay }) =>
+        choice === "original" || original !== undefined || replay === "incompatible",
+    )
+    .filter(({ reason }) => !printed.some((text) => text.includes(reason)))
+    .map(
+      ({ reason, count }) =>
+        `Deployment: ${escapeLine(reason)}${count > 1 ? ` (${count} invocations)` : ""}.`,
+    );
 }
 
 function nameText({ name, commandIndex }: RestartRow): string {

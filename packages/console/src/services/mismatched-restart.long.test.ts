@@ -8,10 +8,10 @@ import { until } from "@holdfast/testkit";
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 
-const shop = (hasScan: boolean) =>
+const shop = (hasScan: () => boolean) =>
   service("shop", {
     async order(ctx) {
-      if (hasScan) await ctx.run("scan", () => {});
+      if (hasScan()) await ctx.run("scan", () => {});
       await ctx.run("reserve", () => {});
       await ctx.run("charge", () => {
         throw new TerminalError("declined");
@@ -20,13 +20,15 @@ const shop = (hasScan: boolean) =>
   });
 
 describe("a mismatched restart in the console", IN_BROWSER, () => {
-  const harness = new ConsoleHarness([shop(false)]);
+  const harness = new ConsoleHarness([shop(() => false)]);
 
   test("the service is not unavailable, and the step has not started", async () => {
     const { admin } = harness.holdfast;
     const original = await harness.send(["shop", "order"]);
     await harness.reaches("shop", "order", ({ status }) => status === "completed");
-    await harness.deploy([shop(true)]);
+    // The code changes after the replay check of the restart.
+    let replays = 0;
+    await harness.deploy([shop(() => replays++ > 0)]);
     await admin.invocations.act(original, "restart", { fromCommand: "failed" });
     await until(async () => (await admin.deployments.unserved()).total === 1);
     await until(async () => (await admin.incidents()).open.some(({ kind }) => kind === "unserved"));

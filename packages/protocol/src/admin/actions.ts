@@ -68,6 +68,8 @@ export type RestartQuestion = {
     | "old-state"
     | "own-write"
     | "unchecked-callee"
+    | "changed-code"
+    | "unchecked-code"
     | "undone";
   /** A clause that names the step. */
   readonly reason: string;
@@ -91,6 +93,29 @@ export type RestartTable = {
   readonly readsState: boolean;
   /** True if there are more than 100 rows with questions, 100 other successful rows, or 100 remaining rows. */
   readonly isTruncated: boolean;
+  /** The deployments of the restart and its callees. Limited to the first 100 groups. Absent in the responses of older servers. */
+  readonly deployments?: readonly RestartDeployment[];
+};
+
+/** The restarts of one handler that use the same deployment for the same reason. */
+export type RestartDeployment = {
+  /** "service/handler". */
+  readonly handler: string;
+  readonly deployment: string;
+  /** `original`: the newest deployment cannot replay the kept work, or the operator has answered a question with "keep". */
+  readonly choice: "newest" | "requested" | "original";
+  /** The deployment on which the originals ran, if it is a different one. */
+  readonly original?: string;
+  /**
+   * The result of the replay check. `not-needed`: nothing is kept. `differs`: the code differs after the copied part of the journal.
+   * `incompatible`: the restart is rejected, unless the answers to its open questions make it keep less.
+   */
+  readonly replay: "compatible" | "not-needed" | "differs" | "unchecked" | "incompatible";
+  /** Set if a restart warns about the deployment, and a repair asks. */
+  readonly isDoubtful?: true;
+  /** A clause that names the handler and the deployment, and explains the choice. */
+  readonly reason: string;
+  readonly count: number;
 };
 
 /**

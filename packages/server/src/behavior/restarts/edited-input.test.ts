@@ -151,7 +151,7 @@ test("calls that differ only in their inputs are not given different inputs", as
   );
 });
 
-test("a kept command with the old value is rejected, and one with a computed value pauses before anything runs", async (t) => {
+test("a kept command with the old value is rejected, and so is one with a computed value", async (t) => {
   const plain = await ran(t, WAYS["a call that succeeded with the old input"]);
   await assert.rejects(
     plain.again(plain.id, { ...CORRECTED_ZIP, fromCommand: 1 }),
@@ -166,7 +166,7 @@ test("a kept command with the old value is rejected, and one with a computed val
           await ship(ctx, address),
         ],
   );
-  assert.match(await computed.again(computed.id, CORRECTED_ZIP), /paused|backing-off/);
+  await assert.rejects(computed.again(computed.id, CORRECTED_ZIP), /cannot replay .* different arguments/);
   assert.deepEqual([computed.bank.asked, computed.shipped], [["ada"], []]);
 });
 

@@ -27,7 +27,10 @@ const NOT_A_TIME = {
 async function started(t: TestContext, read: (ctx: Context) => Promise<unknown>, codec?: ValueCodec) {
   const seen: unknown[] = [];
   const shop = service("shop", {
-    run: async (ctx) => void seen.push(await read(ctx).catch((error: unknown) => error)),
+    async run(ctx) {
+      const result = await read(ctx).catch((error: unknown) => error);
+      await ctx.run("observe", () => void seen.push(result));
+    },
   });
   const endpoints = new Map([
     ["embedded", inProcessEndpoint([shop], { log: () => {}, ...(codec && { codec }) })],
@@ -99,7 +102,7 @@ for (const [name, codec] of Object.entries(CODECS)) {
     const { engine, seen, edit } = await started(t, (ctx) => ctx.date.now(), {
       decode: (bytes, place) => codec.decode(bytes, place),
       encode(value, root, place) {
-        if (place.kind === "step") stepPlace = place;
+        if (place.kind === "step") stepPlace ??= place;
         return codec.encode(value, root, place);
       },
     });

@@ -273,14 +273,16 @@ export class BulkJobManager {
     const executor = new PartitionedBulkJob(this.#engine, job, this.#deps.checkMoves);
     let steps: BulkTargets = { alone: [], through: [] };
     try {
-      const repair = this.#repairRunner(job, executor);
-      if (repair !== undefined && order.dryRun) await this.#planRepair(job, repair);
-      else {
-        steps = await this.#stepsOf(job, executor);
-        if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
-        else await this.#follow(job, repair?.executorOf(steps) ?? executor, steps);
-        await repair?.reportRemainder();
-      }
+      await executor.replays.whileOpen(async () => {
+        const repair = this.#repairRunner(job, executor);
+        if (repair !== undefined && order.dryRun) await this.#planRepair(job, repair);
+        else {
+          steps = await this.#stepsOf(job, executor);
+          if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
+          else await this.#follow(job, repair?.executorOf(steps) ?? executor, steps);
+          await repair?.reportRemainder();
+        }
+      });
     } catch (error) {
       // The next server process resumes the job.
       if (isShutdown(error)) return;
@@ -398,6 +400,7 @@ export class BulkJobManager {
     const undecided = new Set<string>();
     const plan = await planBulkAction(ids, graph, {
       ...options,
+      startPreview: (id) => executor.startPreview(id),
       isRefused: async (id) => {
         const wasOpen = found.get(id) !== "completed";
         const result = await executor.preview(id);

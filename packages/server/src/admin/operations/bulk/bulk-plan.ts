@@ -36,6 +36,8 @@ export type BulkPlanOptions = CallGraphOptions & {
   readonly repeat: boolean;
   /** Returns true if the action would be rejected, and records the reason. */
   readonly isRefused: (id: string) => Promise<boolean>;
+  /** Announces a restart that `isRefused` will be asked about. */
+  readonly startPreview?: (id: string) => void;
   /** Returns true if a rejected restart only needs an operator's choice. */
   readonly needsChoice?: (id: string) => boolean;
   /** Called after each invocation, to let other work run. */
@@ -48,20 +50,17 @@ export async function planBulkAction(
   graph: BulkCallGraph,
   options: BulkPlanOptions,
 ): Promise<BulkPlan> {
-  const { engine, action, isRefused, pause } = options;
+  const { action, isRefused } = options;
   const plan: Omit<BulkPlan, "reviewCount"> = { alone: [], through: [], leftOut: [] };
   const joined: string[] = [];
   const routineSkips: BulkPlan["leftOut"] = [];
   const reached = await reachedThrough(ids, graph, options);
   /** For each object key, the first restart that needs a choice. Later ones must not overtake it. */
   const undecided = new Map<string | undefined, string>();
-  for (const id of action === "restart" ? inAcceptanceOrder(ids, graph) : ids) {
-    await pause();
+  for await (const { id, skip } of withSkips(ids, graph, options)) {
     const lock = graph.node(id)?.lock;
     const earlier = undecided.get(lock);
     const top = reached.get(id);
-    const skip =
-      action === "restart" ? await runYielding(engine, () => findSkip(options, graph, ids, id)) : undefined;
     if (skip !== undefined)
       (skip.kind === "routine" ? routineSkips : plan.leftOut).push({ id, reason: skip.reason });
     else if (await isRefused(id)) {
@@ -82,6 +81,28 @@ export async function planBulkAction(
     leftOut: [...plan.leftOut, ...routineSkips],
     reviewCount: plan.leftOut.length,
   };
+}
+
+/** The number of restarts that are previewed concurrently, because each one waits for its replay checks. */
+const CONCURRENT_PREVIEWS = 16;
+
+/** Yields the invocations in the order of the plan. The previews of restarts start a few positions earlier. */
+async function* withSkips(
+  ids: ReadonlySet<string>,
+  graph: BulkCallGraph,
+  options: BulkPlanOptions,
+): AsyncGenerator<{ readonly id: string; readonly skip: Skip | undefined }, void, void> {
+  const isRestart = options.action === "restart";
+  const ahead: Array<{ readonly id: string; readonly skip: Skip | undefined }> = [];
+  for (const id of isRestart ? inAcceptanceOrder(ids, graph) : ids) {
+    await options.pause();
+    const skip = isRestart
+      ? await runYielding(options.engine, () => findSkip(options, graph, ids, id))
+      : undefined;
+    if (isRestart && skip === undefined) options.startPreview?.(id);
+    if (ahead.push({ id, skip }) === CONCURRENT_PREVIEWS || !isRestart) yield* ahead.splice(0, 1);
+  }
+  yield* ahead;
 }
 
 // -- restarting ------------------------------------------------------------------------------------------------------

@@ -27,6 +27,7 @@ import type { ActionRequest, ReplayVerdicts } from "../invocations/action-reques
 import { matchingCalls, type InvocationMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
 import { filterRestartChoices, stepsNamedInRestart } from "../restart/operator-choices.ts";
 import { checkRestart, performRestart, type RestartOptions } from "../restart/perform-restart.ts";
+import { RestartReplays } from "../restart/restart-replays.ts";
 import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import { currentExclusionReason } from "./bulk-plan.ts";
 import type { SendsCache, IgnoredExclusions } from "./call-graph.ts";
@@ -89,6 +90,8 @@ export type BulkSlice = {
   /** Absent in previews, and in slices from older servers. */
   readonly repeat?: boolean;
   readonly ignored?: IgnoredExclusions;
+  /** The ID of the job's `RestartReplays`. Absent in slices from older servers. */
+  readonly replaysId?: string;
 };
 
 /** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
@@ -129,6 +132,7 @@ export type BulkSliceOptions = {
   readonly verdicts?: ReplayVerdicts;
   readonly checkMoves?: typeof addMoveVerdicts | undefined;
   readonly isStopped?: () => boolean;
+  readonly replays?: RestartReplays;
   /** Unlike the other options, this one is available in every partition. */
   readonly guard?: BulkStepGuard;
 };
@@ -136,8 +140,14 @@ export type BulkSliceOptions = {
 /** Returns the results in the order of the slice. No step is still running when it returns or throws. */
 export async function runBulkSlice(
   engine: EngineAccess,
-  { ids, request: input, entry, repeat = true, ignored = "all" }: BulkSlice,
-  { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped, guard }: BulkSliceOptions = {},
+  { ids, request: input, entry, repeat = true, ignored = "all", replaysId }: BulkSlice,
+  {
+    verdicts = new Map(),
+    checkMoves = addMoveVerdicts,
+    isStopped,
+    guard,
+    replays = RestartReplays.shared(engine, replaysId),
+  }: BulkSliceOptions = {},
 ): Promise<ReadonlyMap<string, BulkItemResult>> {
   if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
   const request = input.action === "move" ? { ...input, verdicts } : input;
@@ -152,9 +162,10 @@ export async function runBulkSlice(
   const run = async (id: string, onProposed?: () => void): Promise<[string, BulkItemResult]> => {
     const before = entry === undefined ? { hasGoneOn: isResumeObsolete(engine, request, id) } : {};
     try {
-      if (entry === undefined) return [id, { ...before, ...(await previewStep(engine, id, request)) }];
+      if (entry === undefined)
+        return [id, { ...before, ...(await previewStep(engine, id, request, replays)) }];
       const performWith = (own: ActionRequest): Promise<BulkItemResult> =>
-        perform(engine, id, own, entry, { whyExcluded, mustBeWanted, onProposed });
+        perform(engine, id, own, entry, { whyExcluded, mustBeWanted, onProposed, replays });
       const isGuarded =
         guard !== undefined && readInvocationAuditLink(engine.tables, entry, id) === undefined;
       const result = await (isGuarded ? guard(id, performWith) : performWith(request));
@@ -191,6 +202,7 @@ async function previewStep(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
+  replays: RestartReplays,
 ): Promise<BulkItemResult> {
   const row = rowOf(engine, id);
   const { action } = request;
@@ -198,7 +210,7 @@ async function previewStep(
     const { reason } = previewInvocationAction(engine, row, { ...request, action });
     return { reason, skipped: whySkipped(engine, row, request) };
   }
-  const { choices, respond } = await checkRestart(engine, id, request);
+  const { choices, respond } = await checkRestart(engine, id, request, { replays });
   const matchedSteps = stepsNamedInRestart(request).filter((name) => !choices.unused.has(name));
   try {
     const { reason, plan } = respond();
@@ -231,7 +243,7 @@ async function perform(
       await runCallAction(engine, row, request, documents);
     return { skipped };
   }
-  const own = await withOwnChoices(engine, id, request);
+  const own = await withOwnChoices(engine, id, request, options.replays);
   const { outcome, newInvocationId, reason, skippedCallees } = await performRestart(engine, id, own, {
     ...options,
     documents,
@@ -282,9 +294,10 @@ async function withOwnChoices(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
+  replays: RestartReplays | undefined,
 ): Promise<ActionRequest> {
   if (stepsNamedInRestart(request).length === 0) return request;
-  const { choices } = await checkRestart(engine, id, { ...request, dryRun: false });
+  const { choices } = await checkRestart(engine, id, { ...request, dryRun: false }, { replays });
   return { ...request, ...filterRestartChoices(request, (name) => !choices.unused.has(name)) };
 }
 

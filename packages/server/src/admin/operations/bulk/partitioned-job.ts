@@ -12,6 +12,7 @@ import {
   SHORT_RPC_TIMEOUT,
 } from "../../../runtime/index.ts";
 import { compareStrings } from "../pagination/merge-pages.ts";
+import { RestartReplays } from "../restart/restart-replays.ts";
 import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import type { BulkJob } from "./bulk-job.ts";
 import { ignoredExclusions } from "./bulk-plan.ts";
@@ -35,17 +36,25 @@ export type BulkSliceResults = {
 };
 
 export class PartitionedBulkJob {
+  readonly replays: RestartReplays;
   readonly #engine: EngineAccess;
   readonly #job: BulkJob;
   readonly #steps: typeof RUN_BULK_SLICE_RPC;
   #previews: ReadonlyMap<string, BulkItemResult> = new Map();
+  readonly #startedPreviews = new Map<string, Promise<BulkItemResult>>();
   /** The matches that have not been previewed yet, oldest first. */
   #ahead: Iterator<string, undefined> = [].values();
 
   constructor(engine: EngineAccess, job: BulkJob, checkMoves: BulkSliceOptions["checkMoves"]) {
     this.#engine = engine;
     this.#job = job;
-    const options = { verdicts: new Map(), checkMoves, isStopped: () => job.progress.stopped !== undefined };
+    this.replays = RestartReplays.shared(engine, job.progress.id);
+    const options = {
+      verdicts: new Map(),
+      checkMoves,
+      replays: this.replays,
+      isStopped: () => job.progress.stopped !== undefined,
+    };
     this.#steps = { ...RUN_BULK_SLICE_RPC, run: (_, slice) => runBulkSlice(engine, slice, options) };
   }
 
@@ -70,8 +79,19 @@ export class PartitionedBulkJob {
     return found;
   }
 
+  /** Starts the preview of a restart that `preview` will be asked for, so that several replay checks run concurrently. */
+  startPreview(id: string): void {
+    const preview = this.preview(id);
+    // An earlier error can end the planning before this result is read.
+    preview.catch(() => {});
+    this.#startedPreviews.set(id, preview);
+  }
+
   /** Previews the matches in batches, so they must be requested in order. */
   async preview(id: string): Promise<BulkItemResult> {
+    const started = this.#startedPreviews.get(id);
+    this.#startedPreviews.delete(id);
+    if (started !== undefined) return started;
     const request = { ...this.#job.order.request, dryRun: this.#job.order.dryRun };
     // A batch includes matches that the plan leaves out, and previewing a restart costs more than a request.
     if (request.action === "restart") return (await this.#runAtOwner([id], { request })).get(id) ?? {};
@@ -122,9 +142,10 @@ export class PartitionedBulkJob {
     steps: Omit<BulkSlice, "ids">,
   ): Promise<ReadonlyMap<string, BulkItemResult>> {
     const [first = ""] = ids;
+    const replays = steps.request.action === "restart" && { replaysId: this.replays.id };
     return this.retrying(async () => {
       await rpcToOwner(this.#engine, first, PING_RPC, undefined, SHORT_RPC_TIMEOUT);
-      return rpcToOwner(this.#engine, first, this.#steps, { ...steps, ids }, LONG_RPC_TIMEOUT);
+      return rpcToOwner(this.#engine, first, this.#steps, { ...steps, ...replays, ids }, LONG_RPC_TIMEOUT);
     });
   }
 

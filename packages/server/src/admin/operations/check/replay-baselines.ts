@@ -32,9 +32,12 @@ export class ReplayBaselines {
   }
 
   /** Extracts the baseline from a verdict of the current code. */
-  from(replayCase: ReplayCase, verdict: Verdict): ReplayBaseline | undefined {
+  from({ subject, current, createdAt }: ReplayCase, verdict: Verdict): ReplayBaseline | undefined {
     const { outlook } = verdict;
-    if (outlook === undefined || !wasReplaced(this.#engine.tables, replayCase))
+    if (
+      outlook === undefined ||
+      !wasCodeReplacedSince(this.#engine.tables, subject.service, current, createdAt)
+    )
       return toReplayBaseline(verdict);
     return { ...outlook, isReplacement: true };
   }
@@ -49,8 +52,14 @@ export class ReplayBaselines {
   }
 }
 
-function wasReplaced(tables: Tables, { subject, current, createdAt }: ReplayCase): boolean {
-  const releases = releaseHistory(tables, subject.service)?.releases ?? [];
+/** Returns true if other code has been registered at the deployment's address since the time `at`. */
+export function wasCodeReplacedSince(
+  tables: Tables,
+  service: string,
+  current: string | undefined,
+  at: number,
+): boolean {
+  const releases = releaseHistory(tables, service)?.releases ?? [];
   const [, ...replacements] = releases.filter(({ deployment }) => deployment === current);
-  return replacements.some(({ registeredAt }) => registeredAt >= createdAt);
+  return replacements.some(({ registeredAt }) => registeredAt >= at);
 }

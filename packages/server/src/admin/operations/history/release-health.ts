@@ -8,6 +8,7 @@ import {
   type ReleaseOutcomeCounts,
   type ReleaseHistoryRow,
   type StoredRelease,
+  type Tables,
 } from "@holdfast/engine";
 import { countNoun, formatNumber, toReleaseId, type ReleaseInfo } from "@holdfast/protocol";
 
@@ -91,6 +92,14 @@ export function serviceReleases(engine: ReleaseDataSource, service: string): Ser
     releases.find(({ stored }) => stored.number === changes.at(index)?.release),
   );
   return current && { service, releases, changes, current, previous, isRolledBack };
+}
+
+export function isDeploymentRolledBack(tables: Tables, service: string, deployment: string): boolean {
+  const history = releaseHistory(tables, service);
+  const release = deployedRelease(history, deployment);
+  return (
+    history !== undefined && release !== undefined && findRollbacks(history).rolledBack.has(release.number)
+  );
 }
 
 /**

@@ -66,7 +66,9 @@ export class RepairJob implements RepairRunner {
       if (progress.stopped !== undefined)
         throw new HoldfastError("request-invalid", {}, { message: progress.stopped });
     };
-    return this.#executor.retrying(() => planRepair(this.#engine, this.#order, { isApplied, onProgress }));
+    return this.#executor.retrying(() =>
+      planRepair(this.#engine, this.#order, { isApplied, onProgress, replaysId: progress.id }),
+    );
   }
 
   executorOf({ repair = [] }: BulkTargets): Pick<PartitionedBulkJob, "perform"> {
@@ -122,7 +124,7 @@ export class RepairJob implements RepairRunner {
     const held = steps
       .filter(({ id, lock }) => doubted.has(id) || (lock !== undefined && heldLocks.includes(lock)))
       .map(({ id }) => id);
-    const slice = { steps, answers: this.#order.answers, entry, held };
+    const slice = { steps, answers: this.#order.answers, entry, held, replaysId: progress.id };
     const procedure: typeof RUN_REPAIR_SLICE_RPC = {
       ...RUN_REPAIR_SLICE_RPC,
       run: (engine) => runRepairSlice(engine, slice, () => progress.stopped !== undefined),

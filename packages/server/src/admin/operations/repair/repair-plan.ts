@@ -45,6 +45,8 @@ export type RepairPlanOptions = {
   readonly isApplied: boolean;
   /** Called between batches with the number of cases. It throws to end the planning. */
   readonly onProgress: (matched: number) => void;
+  /** The ID of the job's `RestartReplays`. */
+  readonly replaysId: string;
 };
 
 type RestartPreview = {
@@ -61,17 +63,24 @@ const PREVIEWS = 20;
 const NEW_WORK: CaseOmission = { kind: "new", reason: "it failed or changed after the plan was made" };
 
 export const PREVIEW_REPAIR_RESTARTS_RPC: Rpc<
-  { readonly ids: readonly string[]; readonly answers: RepairAnswers },
+  { readonly ids: readonly string[]; readonly answers: RepairAnswers; readonly replaysId: string },
   ReadonlyMap<string, RestartPreview>
 > = {
   name: "admin.repair-previews",
-  async run(engine, { ids, answers }) {
+  async run(engine, { ids, answers, replaysId }) {
     const previews = new Map<string, RestartPreview>();
-    for (const id of ids) {
+    // The others have been restarted or removed since the search.
+    const cases = ids.flatMap((id) => {
       const found = readRepairCase(engine.tables, id);
-      // It has been restarted or removed since the search.
-      if (found?.id !== id) continue;
-      const { questions, preview } = await reviewRestart(engine, found, answers);
+      return found?.id === id ? [found] : [];
+    });
+    // Each review waits for its replay checks, so they run concurrently.
+    const reviews = cases.map(async (found) => ({
+      found,
+      ...(await reviewRestart(engine, found, answers, replaysId)),
+    }));
+    for (const { found, questions, preview } of await Promise.all(reviews)) {
+      const { id } = found;
       const { error, table, reason } = preview;
       const callees = table === undefined ? [] : await findRepeatedCallees(engine, id, table);
       const uses = [...(found.key === "" ? [] : [{ id }]), ...callees].map((call) => ({ ...call, root: id }));
@@ -124,6 +133,7 @@ class RepairPlanner {
   readonly #engine: EngineAccess;
   readonly #order: RepairOrder;
   readonly #isApplied: boolean;
+  readonly #replaysId: string;
   readonly #onProgress: () => void;
   /** For each object key, the first failure that its later ones must not overtake. */
   readonly #held = new Map<number | undefined, string>();
@@ -132,6 +142,7 @@ class RepairPlanner {
     this.#engine = engine;
     this.#order = order;
     this.#isApplied = options.isApplied;
+    this.#replaysId = options.replaysId;
     this.#onProgress = () => options.onProgress(matched);
     this.report = new RepairReportBuilder(order);
   }
@@ -199,7 +210,7 @@ class RepairPlanner {
     const previews = new Map<string, RestartPreview>();
     /** Most restarts have the same table, and a copy for each would take too much memory. */
     const tables = new Map<string, RestartTable | undefined>();
-    const query = { answers: this.#order.answers };
+    const query = { answers: this.#order.answers, replaysId: this.#replaysId };
     for (let next = 0; next < cases.length; next += PREVIEWS) {
       this.#onProgress();
       const ids = cases.slice(next, next + PREVIEWS).map(({ id }) => id);

@@ -25,6 +25,8 @@ export type RepairSlice = {
   readonly entry: AuditEntry;
   /** The steps that must be left: they have a new doubt, or follow a step of their key that was left. */
   readonly held: readonly string[];
+  /** The ID of the job's `RestartReplays`. */
+  readonly replaysId: string;
 };
 
 /** The `skipped` of a step that later steps of its key must not overtake. */
@@ -38,7 +40,7 @@ export const RUN_REPAIR_SLICE_RPC: Rpc<RepairSlice, ReadonlyMap<string, BulkItem
 
 export function runRepairSlice(
   engine: EngineAccess,
-  { steps, answers, entry, held }: RepairSlice,
+  { steps, answers, entry, held, replaysId }: RepairSlice,
   isStopped: () => boolean = () => false,
 ): Promise<ReadonlyMap<string, BulkItemResult>> {
   const byId = new Map(steps.map((step) => [step.id, step]));
@@ -48,12 +50,12 @@ export function runRepairSlice(
     const own = Object.fromEntries(step.answered.map((question) => [question, answers[question] ?? ""]));
     if (step.action !== "restart") return resume(engine, id, own, perform);
     const isHeld = held.includes(id) || heldLocks.has(step.lock);
-    const result = isHeld ? { skipped: HELD } : await restart(engine, step, own, perform);
+    const result = isHeld ? { skipped: HELD } : await restart(engine, step, own, perform, replaysId);
     if (result.skipped === HELD && step.lock !== undefined) heldLocks.add(step.lock);
     return result;
   };
   const request = steps[0]?.action === "restart" ? REPAIR_RESTART : ({ action: "resume" } as const);
-  const slice = { ids: [...byId.keys()], request, entry, repeat: false, ignored: [] };
+  const slice = { ids: [...byId.keys()], request, entry, repeat: false, ignored: [], replaysId };
   return runBulkSlice(engine, slice, { guard, isStopped });
 }
 
@@ -79,13 +81,15 @@ async function restart(
   { id, at }: RepairStep,
   answers: RepairAnswers,
   perform: Perform,
+  replaysId: string,
 ): Promise<BulkItemResult> {
   const found = readRepairCase(engine.tables, id);
   // If another request has restarted it and that restart has failed, the key's later calls still wait for this work.
   if (found?.id !== id || found.at !== at) return { skipped: found?.state === "restart" ? HELD : CHANGED };
   if (found.omission !== undefined) return { skipped: HELD };
   // Without answers, the planner rejects any question itself.
-  const review = Object.keys(answers).length === 0 ? undefined : await reviewRestart(engine, found, answers);
+  const review =
+    Object.keys(answers).length === 0 ? undefined : await reviewRestart(engine, found, answers, replaysId);
   if (review?.questions.some((question) => answerTo(question, answers) === undefined))
     return { skipped: HELD };
   try {

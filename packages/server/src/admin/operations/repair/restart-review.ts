@@ -37,12 +37,17 @@ export async function reviewRestart(
   engine: EngineAccess,
   subject: QuestionSubject & { readonly id: string },
   answers: RepairAnswers,
+  replaysId: string,
 ): Promise<RestartReviewResult> {
   const answered: CaseQuestion[] = [];
   const covered = new Set<string>();
   const choices = new Map<string | number, string>();
   for (let request = REPAIR_RESTART; ;) {
-    const previews = await runBulkSlice(engine, { ids: [subject.id], request: { ...request, dryRun: true } });
+    const previews = await runBulkSlice(engine, {
+      ids: [subject.id],
+      request: { ...request, dryRun: true },
+      replaysId,
+    });
     const preview = previews.get(subject.id) ?? {};
     const open: CaseQuestion[] = [];
     const coveredBefore = covered.size;

@@ -45,6 +45,7 @@ import {
   type RestartCutoff,
 } from "./collect-inherited.ts";
 import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
+import { keptWorkOf } from "./kept-work.ts";
 import { doubtComputedInputs, doubtKeptWork, doubtState } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
@@ -311,6 +312,7 @@ function* inheritedCall(
     );
   const state = yield* planRestartState(tables, inner, true);
   const planned = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
+  choices.keptWork.push(keptWorkOf(tables, inner.history, undefined, planned.keptLater));
   const change = yield* planRandomValueChange(tables, inner, 1);
   const inherited = { ...planned.inherited, ...inheritNewSeeds(callee, change) };
   const warning = doubtRandomValues(inner, change);

@@ -11,6 +11,7 @@ import {
 
 import { truncateForList } from "../../../base/index.ts";
 import { UnsafeRestart } from "../journal/command-history.ts";
+import type { KeptWork } from "./kept-work.ts";
 
 const QUESTIONS_MAX = 100;
 /** An answer to these questions states a fact about the handler's code, so `others` does not give it. */
@@ -47,6 +48,8 @@ export type RestartReview = {
 
 export class RestartAnswers {
   readonly table = new RestartTableBuilder();
+  /** What the plan keeps of each invocation, for the replay checks. */
+  readonly keptWork: KeptWork[] = [];
   /** True if a recorded step, call or wait runs again. */
   runsRecordedWork = false;
   questionCount = 0;

@@ -14,6 +14,7 @@ import {
   MessageType,
   StepKeyGenerator,
   type JournalEntryInfo,
+  type RestartDeployment,
   type RestartPlan,
   type RestartStep,
   HoldfastError,
@@ -30,8 +31,9 @@ import { type JournalAnalysis, UnsafeRestart } from "../journal/command-history.
 import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
 import { keepOrRerunStepName } from "../journal/journal-step.ts";
 import { JournalPageBuilder } from "../journal/journal-view.ts";
+import { RestartDeployments } from "./choose-deployments.ts";
 import { restartChoicesForCallees, RestartAnswers } from "./operator-choices.ts";
-import { keptPromiseResultWarning, otherDeploymentWarning } from "./plan-warnings.ts";
+import { keptPromiseResultWarning } from "./plan-warnings.ts";
 import { acceptedRestartTree, prepareRestart, type PreparedRestart } from "./prepare-restart.ts";
 import {
   RESTART_CALLEE_RPC,
@@ -40,6 +42,7 @@ import {
   type CalleeRestartRequest,
 } from "./remote-callees.ts";
 import type { RestartSpec } from "./restart-records.ts";
+import { RestartReplays } from "./restart-replays.ts";
 import { restartsWithPreconditions } from "./restart-tree.ts";
 import { finishRestart } from "./sliced-restart.ts";
 
@@ -48,6 +51,7 @@ const PLANS_MAX = 5;
 /** How long a request waits for an earlier cancellation or kill to reach all callees. After that, it is rejected. */
 const STOP_WAIT_MS = 60_000;
 const POLL_MS = 20;
+const DEPLOYMENT_REASONS_MAX = 10;
 
 export type RestartOptions = {
   /** The documents to store with the record that creates the new invocation. */
@@ -60,6 +64,8 @@ export type RestartOptions = {
   readonly mustBeWanted?: boolean;
   /** Set if another partition requests the restart, for one of its callers. */
   readonly callers?: readonly string[];
+  /** Set if the restart is one of several that share their replay checks. */
+  readonly replays?: RestartReplays | undefined;
 };
 
 /**
@@ -73,10 +79,11 @@ export async function performRestart(
   options: RestartOptions,
 ): Promise<InvocationActionResponse> {
   if (hasPendingStop(engine.tables, id)) await awaitStopPropagation(engine, id);
-  const started = await startRestart(engine, id, request, options);
+  const { replays = new RestartReplays(engine) } = options;
+  const started = await replays.whileOpen(() => startRestart(engine, id, request, options, replays));
   if ("outcome" in started) return started;
   const { newInvocationId, reason, mayHaveSlices } = started;
-  const skipped = mayHaveSlices ? await awaitSlices(engine, newInvocationId) : 0;
+  const skipped = mayHaveSlices ? await awaitSlices(engine, newInvocationId, replays) : 0;
   return {
     id,
     action: "restart",
@@ -100,32 +107,44 @@ async function startRestart(
   id: string,
   request: ActionRequest,
   options: RestartOptions,
+  replays: RestartReplays,
 ): Promise<Started | InvocationActionResponse> {
   const { whyExcluded, documents, onProposed } = options;
   let hasRestartedCallees = false;
-  for (let plans = 0; plans < PLANS_MAX; plans++) {
+  /** The deployments of the whole tree. A plan no longer includes the callees in other partitions once they are restarted. */
+  let deployments: readonly RestartDeployment[] = [];
+  for (let plans = 0, plansMax = PLANS_MAX; plans < plansMax; plans++) {
     const checked = latestRestartOf(engine.tables, id);
     const reason = whyExcluded && (await whyExcluded(id));
     if (reason !== undefined) return { id, action: "restart", outcome: "unchanged", reason };
-    const preparing = planWithRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
-    const prepared = preparing instanceof Promise ? await preparing : preparing;
+    const { prepared, isStale } = await planAndReplay(engine, id, request, { replays });
     if ("outcome" in prepared) return prepared;
+    // A replay can take seconds, and the preconditions do not cover a rollback, a release or an exclusion during that time.
+    if (isStale && plansMax === PLANS_MAX) {
+      plansMax += 1;
+      continue;
+    }
     const [remote, { choices }] = [remoteCalleesOf(prepared), prepared];
     // The outermost caller checks the whole tree, so that a rejection changes nothing.
     const checksTree = options.callers === undefined && !hasRestartedCallees;
     if (checksTree && remote.length > 0)
-      await restartCallees(engine, remote, forCallees(id, choices, true), choices);
+      await restartCallees(engine, remote, forCallees(id, choices, replays, true), choices);
     const tree = acceptedRestartTree(prepared);
     if (checksTree) rejectUnused(id, choices.unused);
+    const planned = choices.table.build().deployments ?? [];
+    deployments = hasRestartedCallees ? [...deployments, ...planned] : planned;
     if (remote.length > 0 && !hasRestartedCallees) {
-      await restartCallees(engine, remote, forCallees(id, choices, false, options.callers));
+      await restartCallees(engine, remote, forCallees(id, choices, replays, false, options.callers));
       hasRestartedCallees = true;
       continue;
     }
     const restarts = restartsWithPreconditions(engine.tables, tree, choices, options.mustBeWanted);
     // The preconditions name the latest restart as of this check, so the state machine rejects the slice if another one follows.
     if (restarts === undefined || latestRestartOf(engine.tables, id) !== checked) continue;
-    const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root, choices) };
+    const started = {
+      newInvocationId: tree.root.record.newId,
+      reason: explanationOf(tree.root, choices, deployments),
+    };
     const proposal = engine.propose({ kind: "restart-slice", restarts }, documents);
     if (!tree.isLarge) onProposed?.();
     const first = await proposal;
@@ -145,6 +164,49 @@ async function startRestart(
   );
 }
 
+type PlanOptions = {
+  readonly replays: RestartReplays;
+  /** True for the check of a callee whose caller is in another partition. */
+  readonly isCallee?: boolean;
+  readonly listsSteps?: boolean;
+};
+
+type ReplayedPlan = {
+  readonly prepared: PreparedRestart | InvocationActionResponse;
+  readonly lists?: RestartPlan | undefined;
+  /** True if records were applied during the replay checks. */
+  readonly isStale?: boolean;
+};
+
+/** Plans the restart in this partition and replays the work that it keeps, until the plan and its deployments agree. */
+async function planAndReplay(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+  { replays, isCallee = false, listsSteps = false }: PlanOptions,
+): Promise<ReplayedPlan> {
+  const deployments = new RestartDeployments(engine, replays, request.deployment !== undefined);
+  for (let unused: ReadonlySet<string | number> | undefined; ;) {
+    const { prepared, lists } = await planWithRemoteCallees(engine, function* (planner) {
+      const result = yield* prepareRestart(planner, id, request, { deployments, isCallee });
+      const root = "outcome" in result || result.plan instanceof UnsafeRestart ? undefined : result.plan.root;
+      return { prepared: result, lists: root && listsSteps ? yield* describeRestartPlan(root) : undefined };
+    });
+    if ("outcome" in prepared) return { prepared };
+    const choices: RestartAnswers = prepared.choices;
+    // The answer to a question that arises only on the newest deployment is not a misspelled name.
+    if (unused !== undefined) choices.retainUnused([...unused]);
+    unused = choices.unused;
+    const position = engine.health().appliedPosition;
+    if (await deployments.check(choices)) continue;
+    const incompatibility = choices.keptWork
+      .map(({ row }) => deployments.rejectionOf(row.id))
+      .find((each) => each !== undefined);
+    const isStale = engine.health().appliedPosition !== position;
+    return { prepared: { ...prepared, incompatibility }, lists, isStale };
+  }
+}
+
 function remoteCalleesOf({ plan }: PreparedRestart): readonly string[] {
   return plan instanceof UnsafeRestart ? [] : plan.remote;
 }
@@ -152,6 +214,7 @@ function remoteCalleesOf({ plan }: PreparedRestart): readonly string[] {
 function forCallees(
   id: string,
   { given, takesAll }: RestartAnswers,
+  replays: RestartReplays,
   isCheck: boolean,
   callers: readonly string[] = [],
 ): Omit<CalleeRestartRequest, "id"> {
@@ -160,17 +223,19 @@ function forCallees(
     choices: restartChoicesForCallees(given),
     callers: [...callers, id],
     isCheck,
+    replaysId: replays.id,
   };
 }
 
 export function serveCalleeRestarts(engine: EngineAccess): void {
   engine.partitions?.serve(
     RESTART_CALLEE_RPC,
-    async ({ id, fromCommand, choices, callers, isCheck, wantsReview }) => {
+    async ({ id, fromCommand, choices, callers, isCheck, wantsReview, replaysId }) => {
       const request = { action: "restart", fromCommand, ...choices } as const;
       await awaitStopPropagation(engine, id);
-      if (!isCheck) return void (await performRestart(engine, id, request, { callers }));
-      const { choices: checked, respond } = await checkRestart(engine, id, request, callers);
+      const options = { callers, replays: RestartReplays.shared(engine, replaysId) };
+      if (!isCheck) return void (await performRestart(engine, id, request, options));
+      const { choices: checked, respond } = await checkRestart(engine, id, request, options);
       if (wantsReview !== true || checked.questionCount === 0) respond();
       return wantsReview === true ? checked.review : [...checked.unused].map(String);
     },
@@ -183,9 +248,13 @@ async function awaitStopPropagation(engine: EngineAccess, id: string): Promise<v
 }
 
 /** Runs the slices that follow a durable first slice. Returns the number of callees that could not be restarted. */
-async function awaitSlices(engine: EngineAccess, newInvocationId: string): Promise<number> {
+async function awaitSlices(
+  engine: EngineAccess,
+  newInvocationId: string,
+  replays: RestartReplays,
+): Promise<number> {
   try {
-    return await finishRestart(unauditedEngine(engine), newInvocationId);
+    return await finishRestart(unauditedEngine(engine), newInvocationId, replays);
   } catch (error) {
     if (!(error instanceof HoldfastError && error.code === "shutting-down")) throw error;
     // Clients resend a request after `shutting-down`, which could restart the invocation a second time.
@@ -231,35 +300,26 @@ export async function checkRestart(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
-  callers?: readonly string[],
+  { callers, replays = new RestartReplays(engine) }: Pick<RestartOptions, "callers" | "replays"> = {},
 ): Promise<RestartCheck> {
-  const { prepared, lists } = await planWithRemoteCallees(engine, function* (planner) {
-    const result = yield* prepareRestart(planner, id, request, { isCallee: callers !== undefined });
-    const root = "outcome" in result || result.plan instanceof UnsafeRestart ? undefined : result.plan.root;
-    return {
-      prepared: result,
-      lists: root && request.dryRun === true ? yield* describeRestartPlan(root) : undefined,
-    };
-  });
+  const options = { replays, isCallee: callers !== undefined, listsSteps: request.dryRun === true };
+  const { prepared, lists } = await replays.whileOpen(() => planAndReplay(engine, id, request, options));
   if ("outcome" in prepared) return { choices: new RestartAnswers(request, false), respond: () => prepared };
   const { choices, changes } = prepared;
-  await restartCallees(engine, remoteCalleesOf(prepared), forCallees(id, choices, true, callers), choices);
+  const remote = remoteCalleesOf(prepared);
+  if (remote.length > 0)
+    await restartCallees(engine, remote, forCallees(id, choices, replays, true, callers), choices);
   const respond = (): InvocationActionResponse => {
     const { root } = acceptedRestartTree(prepared);
     const response = {
       id,
       action: "restart",
       outcome: "done",
-      ...reasonOf(explanationOf(root, choices)),
+      ...reasonOf(explanationOf(root, choices, choices.table.build().deployments)),
     } as const;
     if (lists === undefined) return response;
-    const { history, record, keptLater } = root;
-    const warnings = [
-      keptPromiseResultWarning(history, record),
-      request.deployment === undefined ? otherDeploymentWarning(history, record, keptLater) : undefined,
-    ];
-    for (const warning of warnings)
-      if (warning !== undefined) choices.table.addWarning(truncateForList(warning));
+    const warning = keptPromiseResultWarning(root.history, root.record);
+    if (warning !== undefined) choices.table.addWarning(truncateForList(warning));
     const plan = { ...lists, table: choices.table.build(), ...(changes && { changes }) };
     return { ...response, outcome: "unchanged", dryRun: true, plan };
   };
@@ -275,11 +335,20 @@ function rejectUnused(invocationId: string, [name]: ReadonlySet<string | number>
   throw new HoldfastError("restart-point-invalid", { invocationId }, { message, hint });
 }
 
-function explanationOf(restart: RestartSpec, choices: RestartAnswers): string | undefined {
+function explanationOf(
+  restart: RestartSpec,
+  choices: RestartAnswers,
+  deployments: readonly RestartDeployment[] = [],
+): string | undefined {
   const warning = keptPromiseResultWarning(restart.history, restart.record);
   const reused = choices.table.build().rows.find((row) => row.reusesKeyAfterUndo);
+  const aboutDeployments = deployments.flatMap(({ choice, isDoubtful, reason }) => {
+    if (isDoubtful === true) return `Warning: ${reason}`;
+    return choice === "original" ? reason : [];
+  });
   const parts = [
     restart.reason,
+    ...[...new Set(aboutDeployments)].slice(0, DEPLOYMENT_REASONS_MAX),
     warning && `Warning: ${warning}`,
     reused && `Warning: step \`${reused.name}\` ${REUSED_KEY_WARNING}`,
   ].filter((part) => part !== undefined);

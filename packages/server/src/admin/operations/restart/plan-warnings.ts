@@ -110,14 +110,3 @@ export function keptPromiseResultWarning(
     ? `the wait for ${stepLabel(promise)} remains expired. ${consequence}: restart from the beginning`
     : undefined;
 }
-
-/** Returns a warning if other code will replay the kept commands. The text is the same for all invocations of a bulk restart. */
-export function otherDeploymentWarning(
-  { row }: JournalAnalysis,
-  { deployment, fromCommand }: RestartRecord,
-  keptLater: ReadonlySet<Step> | undefined,
-): string | undefined {
-  const keepsCommands = fromCommand > 0 || (keptLater?.size ?? 0) > 0;
-  if (!keepsCommands || row.deployment === undefined || row.deployment === deployment) return undefined;
-  return `the original ran on deployment ${row.deployment}, but the restart runs on ${deployment}. If that code has different steps, the restart can stop with a journal mismatch. To choose the deployment, use the CLI option --on`;
-}

@@ -26,6 +26,7 @@ import {
 } from "../journal/command-history.ts";
 import { resolveDeployment } from "../registry/deployment-lookup.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
+import { fallbackForRemovedHandler, type RestartDeployments } from "./choose-deployments.ts";
 import { planWithAllQuestions } from "./collect-questions.ts";
 import { RestartInputEdit } from "./input-edit.ts";
 import { RestartAnswers } from "./operator-choices.ts";
@@ -45,6 +46,9 @@ const HOW_TO_ANSWER =
   "If error handling has reversed a step, add --undone STEP. " +
   "If a step after the failure was a fallback for the failed step, --keep the failed step. " +
   "Alternatively, holdfast invocations restart <id> --from <n> keeps the journal up to that command and repeats the rest.";
+const HOW_TO_REPLAY =
+  "Nothing was changed. Start or register code that can replay the kept work, and select it with --on DEPLOYMENT. " +
+  "Alternatively, --from N with a command before the difference keeps less, and repeats everything after that command.";
 const HOW_TO_REREAD =
   "Nothing was changed. If the kept results do not depend on the changed state, restart with --from failed --reread-state. " +
   "Otherwise, choose a command before the read with --from N.";
@@ -54,6 +58,8 @@ export type PreparedRestart = {
   readonly plan: RestartTree | UnsafeRestart;
   readonly changes: readonly RestartInputChange[] | undefined;
   readonly choices: RestartAnswers;
+  /** Set if no deployment can replay the kept work of the invocation or of a callee. */
+  readonly incompatibility?: UnsafeRestart | undefined;
 };
 
 /** Returns the plan, or the response if there is nothing to do. Throws if no choice can make the restart possible. */
@@ -61,7 +67,7 @@ export function* prepareRestart(
   engine: RestartEngineAccess,
   id: string,
   request: ActionRequest,
-  { isCallee = false }: { readonly isCallee?: boolean } = {},
+  { deployments, isCallee }: { readonly deployments: RestartDeployments; readonly isCallee: boolean },
 ): PausableWork<PreparedRestart | InvocationActionResponse> {
   const { tables } = engine;
   const found = tables.invocations.get(id);
@@ -69,8 +75,14 @@ export function* prepareRestart(
   const original = restartOriginal(tables, found);
   const done = restartedBefore(tables, original, request);
   if (done !== undefined) return { ...done, id };
-  const deployment = resolveDeployment(tables, original, request.deployment ?? "latest");
+  const requested = resolveDeployment(tables, original, request.deployment ?? "latest");
   const row = typeof request.fromCommand === "string" ? toContinue(tables, original, request) : original;
+  const mayKeepWork = (request.fromCommand ?? 0) !== 0 || request.result !== undefined;
+  const fallback =
+    request.deployment === undefined && mayKeepWork
+      ? (deployments.fallbackOf(row.id) ?? fallbackForRemovedHandler(tables, row, requested ?? ""))
+      : undefined;
+  const deployment = fallback ?? requested;
   requireRestartable(tables, row, deployment);
   const edit = RestartInputEdit.of(tables, row, request, deployment, original);
   if (edit === undefined && typeof request.fromCommand === "string" && request.repeat !== true)
@@ -83,15 +95,20 @@ export function* prepareRestart(
   const planned = yield* planWithAllQuestions((answers) => {
     // The caller's partition plans the call to this invocation, and that call runs again.
     answers.runsRecordedWork = isCallee;
-    return planRestart(engine, row, request, { deployment, edit, choices: answers });
+    return planRestart(engine, row, request, { deployment, edit, choices: answers }, deployments);
   }, choices);
   return { ...planned, changes: edit?.changes };
 }
 
 /** Throws if the restart is rejected. Open questions take precedence, because their answers can remove another reason. */
-export function acceptedRestartTree({ plan, choices }: PreparedRestart): RestartTree {
+export function acceptedRestartTree({ plan, choices, incompatibility }: PreparedRestart): RestartTree {
   const { rootId: invocationId, questions, questionCount, summary: reason } = choices;
   if (reason === undefined) {
+    if (incompatibility !== undefined) {
+      const details = { invocationId, reason: incompatibility.message };
+      const message = `Invocation "${invocationId}" cannot be restarted, because ${details.reason}`;
+      throw new HoldfastError("restart-unsafe", details, { message, hint: HOW_TO_REPLAY });
+    }
     if (plan instanceof UnsafeRestart)
       throw new HoldfastError("restart-unsafe", { invocationId, reason: plan.message });
     return plan;
@@ -111,8 +128,9 @@ function* planRestart(
   row: Readonly<Invocation>,
   { fromCommand = 0, result, repeat }: ActionRequest,
   how: RestartOverrides & { readonly choices: RestartAnswers },
+  deployments: RestartDeployments,
 ): PausableWork<RestartTree> {
-  const planner = new RestartTreePlanner(engine, how.choices);
+  const planner = new RestartTreePlanner(engine, how.choices, deployments);
   if (result !== undefined) {
     const { json, oversized } = toEncodedValue(result.value);
     const edited = { kind: "value", value: json } as const;

@@ -79,6 +79,8 @@ export type CalleeRestartRequest = {
   readonly isCheck: boolean;
   /** If true, a check returns its open questions instead of throwing. Older servers neither set nor read this field. */
   readonly wantsReview?: boolean;
+  /** The ID of the request's `RestartReplays`. */
+  readonly replaysId?: string;
 };
 
 /** A check returns a review, or else the names in `choices` that match nothing. */

@@ -15,7 +15,9 @@ import {
 import { callFailureOf, throwIfRestartRemoved, UnsafeRestart } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
 import { stepLabel } from "../journal/journal-step.ts";
+import type { RestartDeployments } from "./choose-deployments.ts";
 import { changedStateKeys } from "./journaled-state-accesses.ts";
+import { keptWorkOf } from "./kept-work.ts";
 import { restartChoicesForCallees, type RestartAnswers } from "./operator-choices.ts";
 import {
   type RestartSpec,
@@ -56,6 +58,7 @@ export function weightedJournalLength({ journalLength, journalBytes }: Readonly<
 export class RestartTreePlanner {
   readonly #engine: RestartEngineAccess;
   readonly #choices: RestartAnswers;
+  readonly #deployments: RestartDeployments;
   readonly #preceding: PrecedingRestarts | undefined;
   readonly #newIds = new Map<string, string>();
   readonly #locks = new Set<string>();
@@ -64,9 +67,15 @@ export class RestartTreePlanner {
   #count = 0;
   #size = 0;
 
-  constructor(engine: RestartEngineAccess, choices: RestartAnswers, preceding?: PrecedingRestarts) {
+  constructor(
+    engine: RestartEngineAccess,
+    choices: RestartAnswers,
+    deployments: RestartDeployments,
+    preceding?: PrecedingRestarts,
+  ) {
     this.#engine = engine;
     this.#choices = choices;
+    this.#deployments = deployments;
     this.#preceding = preceding;
   }
 
@@ -78,6 +87,7 @@ export class RestartTreePlanner {
   /** Adds the failed callees to a restart. Throws like `plan`. */
   *planCallees(own: RestartSpec): PausableWork<RestartTree> {
     this.#size = weightedJournalLength(own.row);
+    this.#addKeptWork(own);
     const root = own.calls.length === 0 ? own : yield* this.#withCallees(own, 0);
     // A slice cannot ask. A request first adds the questions of the callees in other partitions.
     if (this.#preceding !== undefined) this.#choices.requireAnswers();
@@ -109,8 +119,23 @@ export class RestartTreePlanner {
     const key = row.target.kind === "exclusive" ? toObjectRowKey(row.target) : undefined;
     const isClaimed = key !== undefined && (this.#locks.has(key) || this.#preceding?.locks.has(key) === true);
     if (key !== undefined) this.#locks.add(key);
-    const options = { ...how, choices: this.#choices, depth, isClaimed, sharesLock: this.#sharesLock(row) };
+    // A request reports the rejection after it has found all questions.
+    const rejection = this.#preceding && this.#deployments.rejectionOf(row.id);
+    if (rejection !== undefined) throw rejection;
+    const deployment = how.deployment ?? this.#deployments.fallbackOf(row.id);
+    const options = {
+      ...how,
+      deployment,
+      choices: this.#choices,
+      depth,
+      isClaimed,
+      sharesLock: this.#sharesLock(row),
+    };
     return yield* planRestartFromFailure(this.#engine, row, options);
+  }
+
+  #addKeptWork({ history, record, keptLater }: RestartSpec): void {
+    this.#choices.keptWork.push(keptWorkOf(this.#engine.tables, history, record, keptLater));
   }
 
   #sharesLock({ target }: Readonly<Invocation>): boolean {
@@ -147,7 +172,9 @@ export class RestartTreePlanner {
     this.#count += 1;
     this.#size += weightedJournalLength(row);
     if (this.#stops) return row.id;
-    const restart = yield* this.#withCallees(yield* this.#planOne(row, {}, depth), depth);
+    const own = yield* this.#planOne(row, {}, depth);
+    this.#addKeptWork(own);
+    const restart = yield* this.#withCallees(own, depth);
     if (!this.#isLarge) this.#callees.push(restart);
     this.#newIds.set(row.id, restart.record.newId);
     return restart.record.newId;

@@ -24,9 +24,12 @@ import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { UnsafeRestart } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, readJournal, runYielding } from "../journal/cooperative-work.ts";
+import { RestartDeployments } from "./choose-deployments.ts";
+import type { KeptWork } from "./kept-work.ts";
 import { RestartAnswers } from "./operator-choices.ts";
 import { planWithRemoteCallees } from "./remote-callees.ts";
 import type { RestartEngineAccess } from "./restart-records.ts";
+import { RestartReplays } from "./restart-replays.ts";
 import {
   ENTRIES_PER_WORK_UNIT,
   weightedJournalLength,
@@ -72,6 +75,8 @@ type Slice = {
   readonly trees: RestartTree[];
   readonly newIds: Map<string, string>;
   readonly locks: Set<string>;
+  /** Includes the callees that were skipped, because a plan for another deployment may succeed. */
+  readonly keptWork: KeptWork[];
   units: number;
   skipped: number;
 };
@@ -82,7 +87,7 @@ type Planned = { readonly slice: Slice; readonly part: RestartJournalPart };
 export function resumeRestarts(engine: EngineAccess, onInternalError: (error: unknown) => void): void {
   engine.whenActive(() => {
     for (const id of engine.tables.restarts.ids)
-      finishRestart(engine, id).catch((error: unknown) => {
+      finishRestart(engine, id, new RestartReplays(engine)).catch((error: unknown) => {
         if (!isShutdown(error)) onInternalError(error);
       });
   });
@@ -93,14 +98,21 @@ export function isShutdown(error: unknown): boolean {
 }
 
 /** Runs the remaining slices. Returns the number of callees that could not be restarted. */
-export function finishRestart(engine: EngineAccess, id: string, created?: Created): Promise<number> {
+export function finishRestart(
+  engine: EngineAccess,
+  id: string,
+  replays: RestartReplays,
+  created?: Created,
+): Promise<number> {
   const { tables } = engine;
   const own = running.get(tables) ?? new Map<string, Promise<number>>();
   running.set(tables, own);
   const after = tables.invocations.get(id)?.createdAt ?? 0;
   const done =
     own.get(id) ??
-    new SlicedRestart(engine, id, created ?? { ids: new Set(), after }).run().finally(() => own.delete(id));
+    replays
+      .whileOpen(() => new SlicedRestart(engine, id, replays, created ?? { ids: new Set(), after }).run())
+      .finally(() => own.delete(id));
   own.set(id, done);
   return done;
 }
@@ -109,11 +121,15 @@ class SlicedRestart {
   readonly #engine: EngineAccess;
   readonly #id: string;
   readonly #created: Created;
+  readonly #replays: RestartReplays;
+  readonly #deployments: RestartDeployments;
   #skipped = 0;
 
-  constructor(engine: EngineAccess, id: string, created: Created) {
+  constructor(engine: EngineAccess, id: string, replays: RestartReplays, created: Created) {
     this.#engine = engine;
     this.#id = id;
+    this.#replays = replays;
+    this.#deployments = new RestartDeployments(engine, replays, false);
     this.#created = created;
   }
 
@@ -183,7 +199,7 @@ class SlicedRestart {
     for (const { record, sliced } of restarts) {
       this.#created.ids.add(record.newId);
       if (sliced !== undefined)
-        this.#skipped += await finishRestart(this.#engine, record.newId, this.#created);
+        this.#skipped += await finishRestart(this.#engine, record.newId, this.#replays, this.#created);
     }
     return true;
   }
@@ -191,9 +207,14 @@ class SlicedRestart {
   /** Returns undefined, after a delay, if the partition of a callee is unavailable. */
   async #plan(source: Source, position: number, units: number): Promise<Planned | undefined> {
     try {
-      return await planWithRemoteCallees(this.#engine, (planner) =>
-        this.#planSlice(planner, source, position, units),
-      );
+      for (;;) {
+        const planned = await planWithRemoteCallees(this.#engine, (planner) =>
+          this.#planSlice(planner, source, position, units),
+        );
+        // A slice cannot ask, so it ignores a doubt that has arisen since the request.
+        const choices = new RestartAnswers(source.given, source.takesAll);
+        if (!(await this.#deployments.check(choices, planned.slice.keptWork))) return planned;
+      }
     } catch (error) {
       if (!(error instanceof HoldfastError && REMOTE_DELAYS.has(error.code))) throw error;
       // The proposal fails if this server is stopping, which ends the retries.
@@ -209,7 +230,14 @@ class SlicedRestart {
     position: number,
     units: number,
   ): PausableWork<Planned> {
-    const slice: Slice = { trees: [], newIds: new Map(), locks: new Set(), units: 0, skipped: 0 };
+    const slice: Slice = {
+      trees: [],
+      newIds: new Map(),
+      locks: new Set(),
+      keptWork: [],
+      units: 0,
+      skipped: 0,
+    };
     const entries: JournalEntry[] = [];
     const calls: Array<readonly [number, string]> = [];
     const waits: number[] = [];
@@ -253,13 +281,15 @@ class SlicedRestart {
     const { ids, after } = this.#created;
     const isNew = ({ id, createdAt }: Readonly<Invocation>): boolean => ids.has(id) || createdAt > after;
     const choices = new RestartAnswers(source.given, source.takesAll);
-    const planner = new RestartTreePlanner(engine, choices, { ...slice, isNew });
+    const planner = new RestartTreePlanner(engine, choices, this.#deployments, { ...slice, isNew });
     try {
       return planner.successorOf(newest) ?? addTree(slice, yield* planner.plan(newest, {}));
     } catch (error) {
       if (!(error instanceof UnsafeRestart || error instanceof HoldfastError)) throw error;
       slice.skipped += 1;
       return newest.id;
+    } finally {
+      for (const work of choices.keptWork) slice.keptWork.push(work);
     }
   }
 

@@ -1,0 +1,102 @@
+/** Tests the replay check of restarts in a test engine, and the questions that it raises in a repair. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { readRestartQuestions } from "@holdfast/protocol";
+import { aesGcmCodec, inProcessEndpoint, service, TerminalError } from "@holdfast/sdk";
+
+import {
+  countUnrepairedFailures,
+  findUnrepairedFailures,
+} from "../../admin/operations/deployments/unrepaired-failures.ts";
+import { TestEngine } from "../../hosts/embedded/test-engine.ts";
+import { FROM_FAILED, restart } from "../../hosts/embedded/testing/bank.ts";
+import { rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { ReplayChecker } from "../../runtime/invoker/replay-checker.ts";
+
+const REPAIR = { ...FROM_FAILED, isRepair: true };
+
+/** Runs `before` and then a step that fails. `release.isNew` becomes true afterward. */
+async function failed(t, before, { codec, manifest = {} } = {}) {
+  const release = { isNew: false };
+  const shop = service("shop", {
+    async run(ctx, input) {
+      await before(ctx, release.isNew, input);
+      await ctx.run("ship", () => (release.isNew ? 1 : Promise.reject(new TerminalError("no"))));
+    },
+  });
+  const endpoint = inProcessEndpoint([shop], { log: () => {}, ...(codec && { codec }) });
+  Object.assign(endpoint.manifest, manifest);
+  const engine = await TestEngine.open(
+    { services: [], log: () => {} },
+    { endpoints: new Map([["embedded", endpoint]]) },
+  );
+  t.after(() => engine.close());
+  const fail = async () => {
+    const { invocationId } = await engine.send(shop.run, { item: "a" });
+    await engine.advance("1m");
+    return invocationId;
+  };
+  const [id] = [await fail(), await fail()];
+  release.isNew = true;
+  const questions = (request) =>
+    restart(engine, id, request).then(
+      () => assert.fail("the restart was accepted"),
+      (error) => readRestartQuestions(error).map(({ kind, name, answers }) => [kind, name, answers]),
+    );
+  return { engine, id, questions, resultOf: (each) => rowOf(engine, each).result?.kind };
+}
+
+const charge = (ctx) => ctx.run("charge", () => 1);
+const codec = aesGcmCodec({ keys: { a: new Uint8Array(32).fill(7) }, current: "a", acceptPlain: ["input"] });
+
+for (const [name, options] of Object.entries({ plain: {}, encrypted: { codec } }))
+  test(`a restart replays a journal with ${name} values against the engine's own code`, async (t) => {
+    const changed = await failed(
+      t,
+      async (ctx, isNew) => [await charge(ctx), isNew && (await ctx.sleep("1s"))],
+      options,
+    );
+    await assert.rejects(restart(changed.engine, changed.id), {
+      code: "restart-unsafe",
+      message: /cannot replay/,
+    });
+    const { engine, id, resultOf } = await failed(t, charge, options);
+    assert.equal(resultOf(await restart(engine, id, REPAIR)), "value");
+  });
+
+test("a repair asks about a step after the copied part whose name is computed from an edited value", async (t) => {
+  const { questions } = await failed(t, async (ctx, _, { item }) => {
+    await ctx.run("hold", () => {}, { undo() {} });
+    await ctx.run(`pay ${item.codePointAt(0)}`, () => {});
+  });
+  const asked = await questions({ ...REPAIR, patch: { item: "b" }, others: "keep" });
+  assert.deepEqual(asked.at(-1), ["changed-code", "changed code of shop/run", ["rerun"]]);
+});
+
+test("a repair asks if an edit cannot be checked, and accepts the answer after the deployment is back", async (t) => {
+  const { engine, id, questions, resultOf } = await failed(t, charge);
+  const down = () => new ReplayChecker(undefined, { after: () => () => {}, soon: setImmediate });
+  const { mock } = t.mock.method(engine.engine, "openReplayChecker", down);
+  const request = { ...REPAIR, patch: { item: "b" } };
+  const name = "unchecked code of shop/run";
+  assert.deepEqual(await questions({ ...request, others: "rerun" }), [["unchecked-code", name, ["rerun"]]]);
+  mock.restore();
+  assert.equal(resultOf(await restart(engine, id, { ...request, rerun: [name] })), "value");
+});
+
+test("a restart sends no check to an SDK that does not support it", async (t) => {
+  const { engine, id, resultOf } = await failed(t, charge, { manifest: { judges: undefined } });
+  const { mock } = t.mock.method(engine.engine, "openReplayChecker");
+  assert.deepEqual([resultOf(await restart(engine, id, REPAIR)), mock.callCount()], ["value", 0]);
+});
+
+test("the count of unrepaired failures is a lower bound beyond its limits, or if a partition is older", async (t) => {
+  const { engine, id } = await failed(t, charge);
+  const count = (...partitions) => countUnrepairedFailures(partitions)(rowOf(engine, id).deployment);
+  const all = await findUnrepairedFailures(engine.engine);
+  assert.deepEqual(count(all), { unrepairedFailures: 2 });
+  assert.deepEqual(count(all, undefined), { unrepairedFailures: 2, hasUncountedFailures: true });
+  const some = await findUnrepairedFailures(engine.engine, { matches: 10, rows: 10, rowsPerDeployment: 1 });
+  assert.deepEqual(count(some), { unrepairedFailures: 1, hasUncountedFailures: true });
+});
