@@ -124,13 +124,13 @@ test("a step that starts after a concurrent step has failed is shown as executed
   assert.deepEqual((await stepsOf(run.invocationId)).at(-1).slice(2), [1, undefined]);
 });
 
-/** Fails an order in `charge`, and restarts it on a release that has an additional first step. */
+/** Fails an order in `charge`, and restarts it on a release that gains an additional first step after the replay check. */
 async function mismatchedRestart(t, charge) {
   const stack = new AsyncDisposableStack();
   t.after(() => stack.disposeAsync());
   const release = async (isChanged) => {
     const order = async (ctx) => {
-      if (isChanged) await ctx.run("scan", () => {});
+      if (isChanged()) await ctx.run("scan", () => {});
       await ctx.run("reserve", () => {});
       await ctx.run("charge", charge, { retry: { attempts: 2, ...QUICK } });
     };
@@ -141,11 +141,15 @@ async function mismatchedRestart(t, charge) {
   const { admin } = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });
   const variables = { HOLDFAST_INGRESS_URL: server.ingressUrl, HOLDFAST_ADMIN_URL: server.adminUrl };
   const cli = async (...args) => (await runInProcess(args, { variables })).stdout;
-  await release(false);
+  await release(() => false);
   await cli("call", "shop/order");
   const [original] = (await admin.invocations.list({})).items;
-  await release(true);
+  let isChecked = false;
+  await release(() => isChecked);
+  await cli("services", "pause", "shop");
   await cli("invocations", "restart", original.id, "--from", "failed", "--yes");
+  isChecked = true;
+  await cli("services", "resume", "shop");
   const { restartedAs: id } = await admin.invocations.get(original.id);
   await until(async () => (await admin.invocations.get(id)).status === "paused");
   return { admin, cli, id, original };

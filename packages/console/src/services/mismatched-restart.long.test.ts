@@ -27,9 +27,12 @@ describe("a mismatched restart in the console", IN_BROWSER, () => {
     const original = await harness.send(["shop", "order"]);
     await harness.reaches("shop", "order", ({ status }) => status === "completed");
     // The code changes after the replay check of the restart.
-    let replays = 0;
-    await harness.deploy([shop(() => replays++ > 0)]);
+    let isChecked = false;
+    await harness.deploy([shop(() => isChecked)]);
+    await admin.limitRules.pause({ handler: "shop/*", because: "release" });
     await admin.invocations.act(original, "restart", { fromCommand: "failed" });
+    isChecked = true;
+    await admin.limitRules.resume("handler:shop/*");
     await until(async () => (await admin.deployments.unserved()).total === 1);
     await until(async () => (await admin.incidents()).open.some(({ kind }) => kind === "unserved"));
 
