@@ -107,7 +107,9 @@ it("reads the remote callees of all kept calls with one request", async (t) => {
   const calls = t.mock.method(engine.partitions, "call");
   const { outcome } = await post(`${adminUrl}/invocations/${id}/restart`, { fromCommand: 10 });
   const reads = calls.mock.calls.filter(({ arguments: [, { name }] }) => name === "read-invocations");
-  assert.deepEqual([outcome, reads.length], ["done", 1]);
+  // The restart is planned again if records were applied during its replay check.
+  const sizes = new Set(reads.map(({ arguments: [, , { ids }] }) => ids.length));
+  assert.deepEqual([outcome, [...sizes], reads.length <= 2], ["done", [10], true]);
 });
 
 for (const partition of [0, 1])
