@@ -66,6 +66,8 @@ export interface SdkNativeConnectionOptions {
    * have not been detected as broken yet.
    */
   readonly openElsewhere?: readonly string[];
+  /** Resolves in a later event-loop iteration, in the order of the calls. The simulator replaces the real event loop with it. */
+  readonly waitForTick?: () => Promise<void>;
   /** Called with the reason when the connection is dropped because of a problem. */
   readonly onProblem: (message: string) => void;
 }
@@ -106,7 +108,7 @@ export class SdkNativeConnection {
    * Spreads replay checks over event-loop ticks. Hundreds can arrive in one read, and running them together would block real
    * attempts for seconds.
    */
-  readonly #waitForTick = createTickWaiter();
+  readonly #waitForTick: () => Promise<void>;
   /** The payload of the most recent unanswered ping. Only one is kept, so that a ping flood uses no additional memory. */
   #owedPong: Uint8Array | undefined = undefined;
   #isWriteScheduled = false;
@@ -120,6 +122,7 @@ export class SdkNativeConnection {
 
   constructor(options: SdkNativeConnectionOptions) {
     this.#options = options;
+    this.#waitForTick = options.waitForTick ?? createTickWaiter();
     this.#creditBytes = options.creditBytes ?? INITIAL_SESSION_CREDIT_BYTES;
     this.#decoder = new FrameDecoder({ maxBodyBytes: options.frameBytesMax });
     this.#writer = new FrameWriter({ maxBodyBytes: options.frameBytesMax });

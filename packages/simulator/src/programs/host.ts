@@ -47,10 +47,10 @@ export interface ProgramHost {
   /** Returns the value that the first execution of this step reported to the outside world. */
   firstReported(invocation: string, place: string, reported: string): string;
   /**
-   * Reports that a handler observed an invariant violation: state that differs from its own writes, signals out of order, or
-   * a changed default.
+   * Reports that a handler observed an invariant violation: state that differs from its own writes, signals out of order,
+   * a changed default, or a side effect of a replay check.
    */
-  violated(id: "KEY-3" | "SIG-3" | "SDK-1", invocation: string, problem: string): void;
+  violated(id: "KEY-3" | "SIG-3" | "SDK-1" | "SDK-7", invocation: string, problem: string): void;
   /**
    * Asks an external client to settle an awakeable or promise. This is called from a step, so it can be repeated. Settling
    * twice is harmless. The client might never respond, so the handler waits with a timeout.

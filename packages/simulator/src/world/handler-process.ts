@@ -6,7 +6,6 @@ import {
   toRuntimeDefinitions,
   endpointManifest,
   SdkNativeConnection,
-  HandlerRegistry,
   pickDeferFunction,
   OrphanedExecutions,
   defaultSessionEnvironment,
@@ -16,6 +15,7 @@ import {
 import type { Lifetime } from "./lifetime.ts";
 import type { Network } from "./network.ts";
 import { processClock, type WallClock } from "./process-clock.ts";
+import { ObservedRegistry, type ReplayCheckSetup } from "./replay-checks.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { SimSocket } from "./sim-socket.ts";
 import { DRAIN_MS } from "./tuning.ts";
@@ -32,6 +32,7 @@ export type HandlerMachine = {
   /** Distinguishes this process from its replicas and predecessors at the same address. */
   readonly number: number;
   readonly services: readonly Servable[];
+  readonly replayChecks: ReplayCheckSetup;
   readonly sessionsMax: number;
   readonly creditBytes: number;
   readonly takesPassed: boolean;
@@ -58,7 +59,7 @@ export class HandlerProcess {
   readonly number: number;
   readonly manifest: EndpointManifest;
   readonly #machine: HandlerMachine;
-  readonly #programs: HandlerRegistry;
+  readonly #programs: ObservedRegistry;
   readonly #connections = new Map<SdkNativeConnection, Peer>();
   #isStopping = false;
   readonly #terms = new LeaderEpochTracker();
@@ -74,7 +75,7 @@ export class HandlerProcess {
     // the runs of seeds that do not use `ctx.since`. No simulated handler needs `takesFailures`.
     const { takesPassed: _, takesFailures: _unused, ...manifest } = endpointManifest(definitions, ["native"]);
     this.manifest = machine.takesPassed ? { ...manifest, takesPassed: true } : manifest;
-    this.#programs = new HandlerRegistry(definitions);
+    this.#programs = new ObservedRegistry(definitions, machine.replayChecks);
     const clock = processClock(scheduler, wall, this.lifetime);
     this.#environment = defaultSessionEnvironment(
       { log: () => {} },
@@ -138,6 +139,7 @@ export class HandlerProcess {
       openElsewhere: [...this.#connections].flatMap(([other, peer]) =>
         peer.engine === engine ? [] : other.invocationIds,
       ),
+      waitForTick: () => new Promise((resolve) => void this.lifetime.after(0, resolve)),
       onProblem: () => {},
     });
     this.#connections.set(connection, { engine, term, socket });

@@ -50,6 +50,8 @@ export class ObservedTransport implements DeploymentLink {
     listener: SessionListener,
     restate: RestateAttemptInfo,
   ): SdkSession {
+    // The replay check before a restart is not an attempt, so no record starts it. `replay-checks.ts` observes it.
+    if (start.isTrial === true) return this.#transport.open(start, journal, listener, restate);
     const invocation = start.invocationId;
     const attempt = this.#attemptOf(invocation);
     const of = { life: this.#life, invocation, attempt };

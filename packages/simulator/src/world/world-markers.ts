@@ -7,6 +7,7 @@ export const WORLD_MARKERS = [
   "log: batches not proven durable were rewritten",
   "log: not enough disk space to start",
   "store: a checkpoint was lost in a crash",
+  "handler: a replay check returned a verdict",
   "cluster: a replaced leader sent a message to a handler",
   "cluster: a server started to lead after it had been replaced",
   "cluster: a server resumed from another server's checkpoint",

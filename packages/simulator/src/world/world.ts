@@ -25,6 +25,7 @@ import { Network } from "./network.ts";
 import { patchState, setLimit, setRule } from "./operator.ts";
 import { layoutOf, PartitionNetwork } from "./partitions/partition-network.ts";
 import { WallClock } from "./process-clock.ts";
+import { replayCheckHost } from "./replay-checks.ts";
 import { Scheduler } from "./scheduler.ts";
 import { StreamClients } from "./stream-clients.ts";
 import type { ClusterTuning, PartitionTuning, Tuning } from "./tuning.ts";
@@ -224,13 +225,19 @@ export class World {
     this.#handlerProcesses += 1;
     const number = this.#handlerProcesses;
     lifetime.onEnd(() => this.emit({ kind: "handlers-died", process: number }));
+    const host = this.#host(lifetime, number);
     const process = new HandlerProcess({
       scheduler: this.scheduler,
       network: this.network,
       wall: this.wall,
       address: `handlers-${version}:9080`,
       number,
-      services: services(this.#host(lifetime, number), version),
+      services: services(host, version),
+      replayChecks: {
+        services: services(replayCheckHost(host), version),
+        violated: (id, invocation, problem) => host.violated(id, invocation, problem),
+        onVerdict: () => this.seen.add("handler: a replay check returned a verdict"),
+      },
       sessionsMax: tuning.sessionsMax,
       creditBytes: tuning.creditBytes,
       takesPassed: tuning.takesPassed === true,
