@@ -14,6 +14,7 @@ import { describeFailure } from "../../base/index.ts";
 import { type ExpiredFailureRecord, type FailedKey, KEYS_SHOWN } from "./expired-failure-records.ts";
 import { formatHandler, consoleHref, type Finding, type HandlerName } from "./finding.ts";
 import { affectedTags, tenantPhrase, type IncidentCall, type ScannedCall } from "./invocation-scan.ts";
+import { RESTART_PREVIEW_LABEL } from "./repair-suggestion.ts";
 import { inspectCallLink, callListLink, suggestPage, toCliArguments } from "./suggested-actions.ts";
 
 /** The number of failures of a handler that a finding lists. */
@@ -71,7 +72,7 @@ function suggestRestartPreview(
 ): IncidentAction {
   const args = ["invocations", "restart", ...toCliArguments(filter), "--from", "failed", "--dry-run"];
   return {
-    ...suggestPage("Preview a restart", consoleHref(["invocations"], filter), ...args),
+    ...suggestPage(RESTART_PREVIEW_LABEL, consoleHref(["invocations"], filter), ...args),
     caution: `${isInputRejected ? "Correct the schema or the input" : "Fix the cause"} first. The preview also includes the handler's other failures. To apply it, replace --dry-run with --yes.`,
   };
 }

@@ -44,6 +44,7 @@ import {
   incidentRemovalChange,
   type StoredIncident,
 } from "./ledger-entry.ts";
+import { withRepairSuggestion } from "./repair-suggestion.ts";
 import { ackTimelineEvent, storedIncidentEvents, addTimelineEvent, severityEvent } from "./timeline.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
@@ -473,7 +474,7 @@ export class IncidentLedger {
       const { severity: _severity, calls: _calls, at, ...who } = acknowledgement;
       incident = { ...incident, acknowledged: { at: toIso(at), ...who } };
     }
-    if (healedAt === undefined) return incident;
+    if (healedAt === undefined) return withRepairSuggestion(this.#tables, incident);
     const { outlook: _outlook, ...past } = incident;
     return {
       ...past,

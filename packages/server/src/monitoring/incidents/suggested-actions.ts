@@ -1,7 +1,7 @@
 /**
  * Builds the actions that incidents suggest. An action never selects invocations outside its incident. It never reruns a
- * completed invocation or a schedule occurrence, because only a person can know whether repeating the side effects is safe.
- * If an action can lose work or affect healthy calls, its `caution` field says so.
+ * completed invocation or a schedule occurrence without a plan, because only a person can know whether repeating the side
+ * effects is safe. If an action can lose work or affect healthy calls, its `caution` field says so.
  */
 
 import { findPauseRules, queueOptionsOf, type Invocation, type Tables } from "@holdfast/engine";

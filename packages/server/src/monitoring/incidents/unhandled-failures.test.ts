@@ -148,7 +148,7 @@ for (const batch of [undefined, { size: 2, within: "1s" }]) {
     await harness.release("corrected", mail(z.string()));
     const [{ severity, calls, actions }] = (await harness.after(1)).failed;
     assert.deepEqual([severity, calls], ["ticket", 2]);
-    assert.match(actions[0].command, /^holdfast invocations restart --service mail .* --dry-run$/);
+    assert.equal(actions[0].kind, "repair");
   });
 }
 

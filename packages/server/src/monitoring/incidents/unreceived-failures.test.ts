@@ -65,7 +65,7 @@ test("one failed workflow sends an alert with its key, although a client attache
   assert.deepEqual([incident.invocationKeys, others], [{ [id]: "web-13" }, []]);
   assert.deepEqual(await harness.sent(1), ["began failed ticket"]);
   assert.match(harness.taken[0].text, /\(key web-13\)\nno capacity/);
-  assert.match(incident.actions[0].command, /^holdfast invocations restart .* --from failed --dry-run$/);
+  assert.equal(incident.actions[0].dryRunCommand, `holdfast repair --incident ${incident.id} --dry-run`);
 
   world.error = undefined;
   const { engine } = harness.past;
@@ -361,7 +361,7 @@ test("the alert for a failure that a bulk restart skips suggests a restart by ID
     ({ severity }) => severity === "ticket",
   );
   assert.deepEqual(
-    actions.map(({ command }) => command).filter((command) => command?.includes(" restart ")),
+    actions.map(({ command }) => command).filter((command) => / (restart|repair) /.test(command)),
     [`holdfast invocations restart ${invocations[0]} --from failed --dry-run`],
   );
   assert.match(outlook, /A bulk restart skips 1 call/);
