@@ -77,6 +77,10 @@ test("an operator compares and answers, and nothing else shows the payloads", as
   for (const view of ["sys_invocation", "sys_journal", "sys_retained_data"])
     visible.push(await output("viewer", "sql", `SELECT * FROM ${view}`, "--json"));
 
+  assert.match((await cli("viewer", "repair", id, "--dry-run")).stderr, /operator/);
+  const repair = await cli("admin", "repair", "--since", "2020-01-01T00:00:00Z", "--yes");
+  assert.deepEqual([repair.code, /Needs you.*resolve-commit/s.test(repair.stdout)], [1, true]);
+
   const reuseFirst = commands[0].split(" ");
   assert.notEqual((await cli("viewer", ...reuseFirst)).code, 0);
   await output("admin", ...reuseFirst);

@@ -118,9 +118,10 @@ test("it leaves a paused service, and names the command that resumes it", async 
   await send("completed", shop.order, "failed");
   await send("paused", shop.sync, "paused");
   await op.text("services", "pause", "shop", "--reason", "outage");
+  await send("ready", shop.order, "held");
   outage.end();
   const output = await op.text(...PERIOD, "--yes");
-  assert.match(output, /Left paused: 2 invocations.*\n.*\n +To resume: holdfast services resume shop\n/);
+  assert.match(output, /Left paused: 3 invocations.*\n.*\n +To resume: holdfast services resume shop\n/);
   assert.deepEqual(await op.json("jobs", "list"), []);
 });
 

@@ -183,28 +183,22 @@ function followsCallees({ ids, key }: RepairScope): boolean {
 export const FIND_REPAIR_CASES_RPC: Rpc<RepairScope, readonly string[]> = {
   name: "admin.repair-matches",
   async run(engine, scope) {
+    const { tables } = engine;
     const { since = 0, until: _, ...names } = scope;
-    const filters =
-      scope.ids === undefined
-        ? [
-            {
-              ...names,
-              status: followsCallees(scope) ? OPEN_STATUSES : (["paused", "backing-off"] as const),
-            },
-            {
-              ...names,
-              status: ["completed"] as const,
-              result: "failure" as const,
-              completedAfter: since - 1,
-            },
-          ]
-        : [names];
+    // The calls that a paused service holds are ready. A repair leaves them, but must say so.
+    const stopped = [
+      "paused",
+      "backing-off",
+      ...(tables.limits.hasPauses ? ["ready" as const] : []),
+    ] as const;
+    const failed = { status: ["completed"], result: "failure", completedAfter: since - 1 } as const;
+    const open = { status: followsCallees(scope) ? OPEN_STATUSES : stopped };
     const found: string[] = [];
-    for (const filter of filters)
-      for await (const matches of matchingCalls(engine, filter))
+    for (const conditions of scope.ids === undefined ? [open, failed] : [{}])
+      for await (const matches of matchingCalls(engine, { ...names, ...conditions }))
         for (const { id } of matches) {
           await engine.pause();
-          const row = engine.tables.invocations.get(id);
+          const row = tables.invocations.get(id);
           if (row !== undefined && isSelected(row, scope)) found.push(id);
         }
     return found;

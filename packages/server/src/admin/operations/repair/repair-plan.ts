@@ -149,15 +149,15 @@ class RepairPlanner {
 
   addInFlight(found: RepairCase): void {
     const { state, isRestart, question } = found;
-    if (state === "succeeded" && isRestart) this.report.restarts.succeeded += 1;
+    const questions = question === undefined ? [] : [question];
     // An invocation that is backing off continues without another repair.
-    const isRetrying = state === "retry" && this.#isApplied && (question ?? found.omission) === undefined;
-    if ((state === "in-flight" || isRetrying) && isRestart) this.report.restarts.inFlight += 1;
-    if (state === "succeeded" || state === "in-flight" || isRetrying) return;
-    const omission = this.#omissionOf(found);
-    if (omission !== undefined) this.report.addOmission(found, omission);
-    else if (this.#isAnswered(found, question === undefined ? [] : [question]))
-      this.#addStep(found, question === undefined ? [] : [question], []);
+    const continues =
+      state === "in-flight" || (state === "retry" && this.#isApplied && question === undefined);
+    const omission = continues ? found.omission : this.#omissionOf(found);
+    if (state === "succeeded") this.report.restarts.succeeded += Number(isRestart);
+    else if (omission !== undefined) this.report.addOmission(found, omission);
+    else if (continues) this.report.restarts.inFlight += Number(isRestart);
+    else if (this.#isAnswered(found, questions)) this.#addStep(found, questions, []);
   }
 
   async addFailures(failures: readonly RepairCase[]): Promise<void> {

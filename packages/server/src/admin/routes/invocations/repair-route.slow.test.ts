@@ -6,6 +6,7 @@ import { handler, object, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { Outage } from "../../../hosts/embedded/testing/outage.ts";
+import { serveAdmin } from "../../../monitoring/incidents/testing/harness-admin.ts";
 import { QueryHarness } from "../../../sql/testing/query-harness.ts";
 import { answerAll, openKinds } from "../../operations/repair/testing/repair-harness.ts";
 import { partitionedAdmin } from "../../testing/partitioned-admin.ts";
@@ -76,4 +77,16 @@ it("rejects a request without a selection, and one that would change something w
   ];
   for (const [status, body] of rejections)
     assert.equal((await harness.post(body, {}, "/invocations/repair")).status, status, JSON.stringify(body));
+});
+
+it("rejects a repair while the data has the format of the previous release", async (t) => {
+  const { engine } = await new Outage().start(t, [], { edition: 9 });
+  const { url, token } = await serveAdmin(t, { past: engine });
+  const response = await fetch(`${url}/invocations/repair`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+    body: JSON.stringify({ since: SINCE, dryRun: true }),
+  });
+  assert.equal(response.status, 409);
+  assert.match(await response.text(), /upgrade-unfinished.*finish-upgrade/);
 });
