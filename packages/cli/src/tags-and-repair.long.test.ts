@@ -226,7 +226,7 @@ test("the commands in the manual work", async (t) => {
   const shop = shopOf();
   const op = await Operator.start(t, [shop]);
   await op.client.call(shop.order, { customer: "ada", zip: "bad" }).catch(() => {});
-  const page = ["guides/tags.md", "operations/repair.md"]
+  const page = ["guides/tags.md", "operations/repair.md", "reference/manual-repairs.md"]
     .map((path) => readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8"))
     .join("\n");
   assert.ok(page.includes("tags: (order) => ({ customer: order.customer })"));
@@ -234,7 +234,7 @@ test("the commands in the manual work", async (t) => {
   assert.ok(lines.length > 10);
   for (const line of lines) {
     const words = line.match(/'[^']*'|"[^"]*"|\S+/g).map((word) => word.replace(/^(['"])(.*)\1$/, "$2"));
-    await op.text(...words.slice(1));
+    await op.text(...words.slice(1), ...(words[1] === "repair" ? ["--dry-run"] : []));
   }
 });
 

@@ -42,7 +42,7 @@ export type RepairWork = RepairGroup & {
 };
 
 export type RepairQuestion = RepairGroup & {
-  /** The same in every plan that has this question, such as "q4k7xm2". */
+  /** The same in every plan that has this question, such as "q4k7xm2b". */
   readonly id: string;
   /**
    * "expected-failure", "later-call", "unstored-result", "manual-step", "crash-loop", "journal-mismatch", or the kind of a
