@@ -67,7 +67,23 @@ func (s *session) decryptResult(op *operation) ([]byte, error) {
 	if s.keyring == nil || op.result.Kind != wire.ResultValue {
 		return op.result.Value, nil
 	}
-	return s.decrypt(op.result.Value, s.resultPlace(op))
+	place := s.resultPlace(op)
+	data, err := s.decrypt(op.result.Value, place)
+	if err == nil || place.Kind != encryption.Signal && place.Kind != encryption.Awakeable {
+		return data, err
+	}
+	// A restart receives the messages that were addressed to its originals.
+	for _, id := range s.start.EarlierIDs {
+		if place.Kind == encryption.Signal {
+			place.InvocationID = id
+		} else if raw, ok := wire.ParseInvocationID(id); ok {
+			place = encryption.AwakeablePlace(awakeableID(raw, op.key.id))
+		}
+		if data, err := s.decrypt(op.result.Value, place); err == nil {
+			return data, nil
+		}
+	}
+	return nil, err
 }
 
 // decrypt returns an error that pauses the invocation. It needs no lock.
@@ -87,7 +103,7 @@ func (s *session) resultPlace(op *operation) encryption.Place {
 	case op.signal != nil:
 		return encryption.Place{Kind: encryption.Signal, InvocationID: s.start.InvocationID, Name: op.signal.name}
 	case c == nil:
-		return encryption.AwakeablePlace(s.awakeableID(op.key.id))
+		return encryption.AwakeablePlace(awakeableID(s.start.RawID, op.key.id))
 	case c.Type == wire.TypeRun:
 		return s.stepPlace(c.CompletionID)
 	case c.Type == wire.TypeGetEagerState || c.Type == wire.TypeGetLazyState:

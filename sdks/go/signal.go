@@ -118,11 +118,11 @@ func NewAwakeable[T any](ctx Context) (id string, future *Future[T]) {
 		s.usage.awakeables++
 		s.register(op)
 	})
-	return s.awakeableID(op.key.id), &Future[T]{op}
+	return awakeableID(s.start.RawID, op.key.id), &Future[T]{op}
 }
 
-func (s *session) awakeableID(index uint32) string {
-	raw := binary.BigEndian.AppendUint32(slices.Clip(s.start.RawID), index)
+func awakeableID(rawInvocationID []byte, index uint32) string {
+	raw := binary.BigEndian.AppendUint32(slices.Clip(rawInvocationID), index)
 	return awakeablePrefix + base64.RawURLEncoding.EncodeToString(raw)
 }
 

@@ -276,6 +276,7 @@ const start = fc.record(
     failedEntries: id,
     lostEntries: uint32,
     firstAwakeable: id,
+    earlierIds: fc.array(text, { minLength: 1, maxLength: 2 }),
     passedEntries: id,
     givenEntries: id,
     newSeeds: fc.array(

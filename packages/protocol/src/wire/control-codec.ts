@@ -220,6 +220,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.kept !== undefined) writer.string(111, JSON.stringify(start.kept));
   writer.uint32(112, start.failedEntries ?? 0);
   if (start.lostEntries !== undefined) writer.presentUint32(113, start.lostEntries);
+  for (const id of start.earlierIds ?? []) writer.presentString(119, id);
   writer.string(105, start.recordedOn);
   writer.string(106, start.deployment);
   if (start.fence !== undefined) writer.presentUint64(107, start.fence);
@@ -279,6 +280,7 @@ function readStart(reader: ProtobufReader): StartMessage {
   let id: Uint8Array = EMPTY_BYTES;
   let checkEntries = 0;
   let reseededHandler: string | undefined;
+  const earlierIds: string[] = [];
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) id = reader.bytes();
     else if (field === 2) start.invocationId = reader.string();
@@ -302,6 +304,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 111) start.kept = readInheritedCommands(reader);
     else if (field === 112) start.failedEntries = reader.uint32();
     else if (field === 113) start.lostEntries = reader.uint32();
+    else if (field === 119) earlierIds.push(reader.string());
     else if (field === 105) start.recordedOn = reader.string();
     else if (field === 106) start.deployment = reader.string();
     else if (field === 107) start.fence = reader.uint64();
@@ -322,6 +325,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 150) start.trace = readAttemptTrace(reader);
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }
+  if (earlierIds.length > 0) start.earlierIds = earlierIds;
   start.invocationId = checkInvocationId(id, start.invocationId);
   if (reseededHandler !== undefined) start.handler = reseededHandler;
   if (start.knownEntries === 0) Object.assign(start, { isTrial: true, knownEntries: checkEntries });

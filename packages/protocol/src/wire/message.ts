@@ -161,6 +161,8 @@ export type StartMessage = FlowControl & {
   lostEntries?: number;
   /** Index of the first awakeable, if it is not `FIRST_AWAKEABLE_INDEX`. */
   firstAwakeable?: number;
+  /** For a restart, the IDs of its originals. A signal or awakeable result may have been encrypted for one of them. */
+  earlierIds?: readonly string[];
   /** The deployment that recorded the earlier entries, or "" if it is the current one. Used in mismatch reports. */
   readonly recordedOn: string;
   readonly deployment: string;

@@ -2,6 +2,8 @@
 import {
   decodeValue,
   findRoundedInteger,
+  formatAwakeableId,
+  parseAwakeableId,
   precisionLossMessage,
   ValueDecodeError,
   withInstancesRejected,
@@ -83,7 +85,7 @@ export class SessionSerde {
     try {
       if (codec.decode === decodeValue && location.kind !== "step")
         this.#warnOfRounding(bytes, location.kind);
-      const value = codec.decode(bytes, location);
+      const value = this.#decodeForAnyAddressee(bytes, location);
       if (isFingerprinted) this.#session.received?.addDecoded(value);
       return value;
     } catch (error) {
@@ -96,6 +98,23 @@ export class SessionSerde {
       if (!(error instanceof PauseError)) throw error;
       this.#session.failWith(error);
       throw new AttemptOver();
+    }
+  }
+
+  /** A restart receives the messages that were addressed to its originals, and a codec may have bound them to those IDs. */
+  #decodeForAnyAddressee(bytes: Uint8Array, location: ValuePlace): unknown {
+    const { codec } = this.#environment;
+    try {
+      return codec.decode(bytes, location);
+    } catch (error) {
+      for (const earlier of earlierLocations(location, this.#start)) {
+        try {
+          return codec.decode(bytes, earlier);
+        } catch {
+          // The error for the current location is reported.
+        }
+      }
+      throw error;
     }
   }
 
@@ -136,6 +155,18 @@ export class SessionSerde {
     const { service, key } = this.#start;
     return { kind, service, key, name, ...optionalScopeField(this.#start) };
   }
+}
+
+/** Returns the locations that a signal or awakeable of this invocation had in the invocations that it was restarted from. */
+function earlierLocations(
+  location: ValuePlace,
+  { invocationId, earlierIds = [] }: StartMessage,
+): readonly ValuePlace[] {
+  if (location.kind === "signal" && location.invocationId === invocationId)
+    return earlierIds.map((id) => ({ ...location, invocationId: id }));
+  const awakeable = location.kind === "awakeable" ? parseAwakeableId(location.id) : undefined;
+  if (awakeable?.invocationId !== invocationId) return [];
+  return earlierIds.map((id) => ({ kind: "awakeable", id: formatAwakeableId(id, awakeable.signalIndex) }));
 }
 
 export function optionalScopeField({ scope }: FlowControl): { readonly scope?: string } {

@@ -132,3 +132,35 @@ func TestNewCallDoesNotTakeCiphertextOfKeptCall(t *testing.T) {
 		})
 	}
 }
+
+func TestRestartDecryptsMessagesAddressedToItsOriginals(t *testing.T) {
+	approval := hf.NewSignal[string]("approval")
+	approve := hf.NewHandler[string, hf.Void]("clerk", "approve")
+	confirm := hf.NewHandler[string, hf.Void]("clerk", "confirm")
+	var isFixed atomic.Bool
+	s := hftest.Start(t,
+		hf.Encrypt(keyring("old", hf.PlainInput)),
+		approve.Handle(func(ctx hf.Context, id string) (hf.Void, error) { return hf.Void{}, approval.Send(ctx, id, "approved") }),
+		confirm.Handle(func(ctx hf.Context, id string) (hf.Void, error) {
+			return hf.Void{}, hf.ResolveAwakeable(ctx, id, "paid")
+		}),
+		order.Handle(func(ctx hf.Context, _ string) (string, error) {
+			awakeable, callback := hf.NewAwakeable[string](ctx)
+			must(confirm.Send(ctx, must(hf.Go(ctx, "ask", func(context.Context) (string, error) { return awakeable, nil }).Get(ctx))))
+			received := must(callback.Get(ctx)) + " " + must(approval.Get(ctx))
+			return hf.Go(ctx, "ship", func(context.Context) (string, error) {
+				if !isFixed.Load() {
+					return "", hf.NewError("no address")
+				}
+				return received, nil
+			}).Get(ctx)
+		}),
+	)
+	id := must(ingress.Workflow(plainClient(s), order, "1").Submit(t.Context(), "")).ID
+	must(ingress.Service(plainClient(s), approve).Send(t.Context(), id))
+	s.Settle()
+	id = act(t, s, id, "restart", map[string]any{"fromCommand": "failed"})
+	s.Settle()
+	isFixed.Store(true)
+	wantResult(t, s, act(t, s, id, "restart", map[string]any{"fromCommand": "failed"}), "paid approved")
+}

@@ -26,6 +26,7 @@ type Start struct {
 	KeptKeys       *KeptKeys        // set if some step keys do not start with InvocationID
 	Kept           string           // a JSON array of the commands that a restart keeps beyond its journal
 	FirstAwakeable uint32           // 0 means FirstAwakeableIndex
+	EarlierIDs     []string         // for a restart, the IDs of its originals
 	FailedEntries  uint32           // the journal's length when an attempt last ended without a suspension
 	LostEntries    Opt[uint32]      // the journal's length when an attempt was last lost
 	PassedEntries  uint32           // the entries that the handler had received when it last suspended
