@@ -56,6 +56,9 @@ export {
   cancelOnFilterOf,
   chainPrincipalOf,
   commitQuestionOf,
+  firstLateSignalIndex,
+  lateSignalsOf,
+  undoneEventsOf,
   deadlineTimerOf,
   eventsAfterOf,
   failureHandlerIdOf,
@@ -212,7 +215,16 @@ export {
   NEXT_RUN_ID_PROMISE,
   runReservationId,
 } from "./rules/journal/durable-promises.ts";
-export { type EventWaiterFields, findRetainedEvent } from "./rules/journal/event-waits.ts";
+export {
+  earliestEventPosition,
+  type EventWaiterFields,
+  findRetainedEvent,
+  findUnconfirmedEvent,
+} from "./rules/journal/event-waits.ts";
+export { rejectCompleted } from "./rules/core/rejections.ts";
+export { lateSignalsVersion } from "./rules/core/late-signal-fields.ts";
+export { openEventQuestion, withEventAnswer } from "./rules/events/undone-events.ts";
+export type { UndoneEvents } from "./restart-inheritance.ts";
 export { isNamedUndoStep, isUndoing, pendingStepNames } from "./rules/journal/journal-limits.ts";
 export { rejectIfRepliesPending } from "./rules/journal/late-partition-replies.ts";
 export { SDK_REPORTED_CODES } from "./rules/dispatch/interrupted-attempts.ts";
@@ -267,6 +279,7 @@ export {
 export {
   restartCallIdentity,
   inheritedStepKeys,
+  firstAwakeableIndex,
   restartSpecificIds,
   stableCallFingerprint,
   structCallFingerprint,

@@ -16,6 +16,7 @@ import type {
 
 import type { CancelOnFilter } from "./cancel-on-key.ts";
 import type { BacklogPosition } from "./dispatch-backlog-rows.ts";
+import type { UndoneEvents } from "./restart-inheritance.ts";
 import type { WrittenStreamRef } from "./stream-list-rows.ts";
 
 export type InvocationExtras = OptionalCallFields &
@@ -46,7 +47,9 @@ export type InvocationExtras = OptionalCallFields &
   StreamFields &
   ListFields &
   AliasFields &
-  LateReplyFields;
+  LateReplyFields &
+  LateSignalFields &
+  UndoneEventFields;
 
 /**
  * Optional call fields. The `invoke` record stores them as one JSON object, and `submit` copies them to the invocation.
@@ -298,6 +301,31 @@ type AliasFields = {
 type LateReplyFields = {
   /** Set while requests to other partitions lack a reply after completion. `first` is the lowest request number. */
   readonly unconfirmed?: { readonly count: number; readonly first: number };
+};
+
+/** Written by `rules/core/late-signal-fields.ts`. */
+type LateSignalFields = {
+  /** Set on a failure since the tenth edition, while it has a journal. The signals from this index on arrived after the failure. */
+  readonly lateSignalsFrom?: number;
+  /** Set once such a signal has arrived. `indexes` are those of the awakeables. `isIncomplete` means that one exceeded the limits. */
+  readonly lateSignals?: {
+    readonly count: number;
+    readonly bytes: number;
+    readonly indexes: readonly number[];
+    readonly isIncomplete?: true;
+  };
+};
+
+/** Written by `rules/events/undone-events.ts`. */
+type UndoneEventFields = {
+  /** Set on a restart after an undo, and on the invocations that it starts. */
+  readonly undoneEvents?: UndoneEvents;
+  /** The name of the event that has paused the attempt, and the undone steps to which it may be a response. */
+  readonly eventQuestion?: {
+    readonly event: string;
+    readonly labels: readonly string[];
+    readonly attempt: number;
+  };
 };
 
 /** The wait of a failed invocation for its callees. See `lifecycle/wait-for-callees-on-failure.ts`. */

@@ -16,6 +16,7 @@ import type { DeadlockCandidate } from "./deferred-task-rows.ts";
 import type { EventPointer, EventInput, EventRecipient } from "./event-rows.ts";
 import type { CountRunningRecord } from "./partition-limit-permit-rows.ts";
 import type { PartitionMessagesRecord, SetPlacementRecord } from "./partition-rows.ts";
+import type { UndoneEvents } from "./restart-inheritance.ts";
 import type { TriggerStop } from "./routing-rows.ts";
 import type {
   OptionalCallFields,
@@ -254,6 +255,8 @@ export type PlannedRestart = {
   readonly sliced?: SlicedRestartPlan;
   /** Set for a restart from the failed step. */
   readonly continuation?: RestartContinuation;
+  /** Includes the periods of the original's own restart. */
+  readonly undoneEvents?: UndoneEvents;
 };
 
 export type RestartContinuation = {
@@ -271,6 +274,8 @@ export type RestartPreconditions = {
   readonly stateVersion?: number;
   /** The original invocation's `extras.outcomesVersion` when its journal was read. Absent if it had none. */
   readonly outcomesVersion?: number | undefined;
+  /** The original invocation's `lateSignalsVersion` when its journal was read. */
+  readonly lateSignalsVersion?: number | undefined;
   readonly needsLock: boolean;
   /** Set if no cancellation, `cancelOn` event or replacement may have overtaken the original invocation. */
   readonly isStillWanted?: true;
@@ -495,6 +500,14 @@ export type DropEmptyObjectsRecord = {
 /** Records that the request that started an invocation has received its failure. */
 export type FailureReceiptRecord = { readonly kind: "failure-receipt"; readonly id: string };
 
+/** Answers the question that has paused a repaired invocation, for all events of this name. See `events/undone-events.ts`. */
+export type AnswerEventQuestionRecord = {
+  readonly kind: "answer-event-question";
+  readonly id: string;
+  readonly event: string;
+  readonly answer: "keep" | "rerun";
+};
+
 /** Starts one subscriber for a retained event. Unless `again` is set, the event must be known not to have reached it. */
 export type RedeliverEventRecord = {
   readonly kind: "redeliver-event";
@@ -553,6 +566,7 @@ type OtherRecord =
   | DeleteEventsRecord
   | DropEventMarkersRecord
   | DropEmptyObjectsRecord
+  | AnswerEventQuestionRecord
   | FailureReceiptRecord
   | BreakDeadlockRecord
   | RedeliverEventRecord

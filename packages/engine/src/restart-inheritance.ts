@@ -70,3 +70,21 @@ export type InheritedStateRead =
   /** The ID 0 matches every list. A list that does not exist has the length 0. */
   | { readonly kind: "list"; readonly name: string; readonly id: number; readonly length: number }
   | { readonly kind: "keys"; readonly name: ""; readonly digest: string };
+
+/** The events that may be responses to undone work. See `events/undone-events.ts`. */
+export type UndoneEvents = {
+  readonly periods: readonly UndoneEventPeriod[];
+  /** Set by a repair. A wait that finds an event without an answer then pauses the invocation, instead of receiving it. */
+  readonly asks?: true;
+};
+
+/** The events with the positions after < n <= until arrived between the start of undone work and its restart. */
+export type UndoneEventPeriod = {
+  readonly after: number;
+  readonly until: number;
+  /** The undone steps, as a question names them. */
+  readonly labels: readonly string[];
+  /** The names of the events that still apply, and of those that waits skip. */
+  readonly keep: readonly string[];
+  readonly rerun: readonly string[];
+};

@@ -15,6 +15,7 @@ import { applyCountInFlight } from "./records/count-in-flight.ts";
 import { applyDropEmptyObjects } from "./records/drop-empty-objects.ts";
 import { applyEmitRecord } from "./records/emit-event.ts";
 import { applyEngineStarted } from "./records/engine-started.ts";
+import { applyEventAnswer } from "./records/event-questions.ts";
 import { applyInvoke } from "./records/invoke.ts";
 import { moveInvocation } from "./records/move-invocation.ts";
 import { applyAdminAction } from "./records/operator-actions.ts";
@@ -138,6 +139,8 @@ function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
       return applyDropEmptyObjects(context, body);
     case "failure-receipt":
       return applyFailureReceipt(context, body.id);
+    case "answer-event-question":
+      return applyEventAnswer(context, body);
     case "forget-events":
       return dropExpiredEventMarkers(context, body);
     case "redeliver-event":

@@ -146,6 +146,10 @@ const BEHAVIORS = {
   missedDespiteNewSubscriber: 10,
   /** A bulk job can be a repair, and every member asks where a restart only warns. */
   repairs: 10,
+  /** A restart stores which events may be responses to undone work. See `events/undone-events.ts`. */
+  undoneEvents: 10,
+  /** A failure keeps the signals that arrive before its restart. See `journal/late-signals.ts`. */
+  lateSignals: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

@@ -945,6 +945,12 @@ export const errorCatalogue = {
     message: "A step has run, but its result could not be stored",
     hint: "A step has run without a stored result, and resuming would run it again. Fix the cause, and supply the result with the action complete-step (Set step result in the console).",
   },
+  "event-unconfirmed": {
+    status: 500,
+    source: "invocation",
+    message: "The handler waits for an event that may be a response to undone work",
+    hint: "The event arrived after an undone step had started, and before the repair. Run holdfast repair, which asks whether to use the event or to wait for a new one.",
+  },
   "step-exhausted": {
     status: 500,
     source: "invocation",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { object, service, TerminalError } from "@holdfast/sdk";
+import { event, object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { connectPartitions } from "../testing/partitions.ts";
@@ -114,10 +114,11 @@ it("reads the remote callees of all kept calls with one request", async (t) => {
 
 for (const partition of [0, 1])
   it(`shows the warnings of a callee in ${partition === 0 ? "the same" : "another"} partition`, async (t) => {
+    let awakeable;
     const bank = object("bank", {
       pay: async (ctx) => {
         const { id } = ctx.awakeable("approval");
-        await ctx.run("ask", () => id);
+        awakeable = await ctx.run("ask", () => id);
         throw new TerminalError("declined");
       },
     });
@@ -125,11 +126,43 @@ for (const partition of [0, 1])
     const { adminUrl, clients, keyIn, servers } = await connectPartitions(t, [bank, shop]);
     const { invocationId: id } = await clients[0].send(shop.buy, keyIn(0), keyIn(partition));
     await until(() => servers[0].engine.tables.invocations.get(id).result);
+    assert.equal(await clients[0].resolveAwakeable(awakeable, true), false);
     const { plan } = await post(`${adminUrl}/invocations/${id}/restart`, {
       fromCommand: "failed",
       dryRun: true,
     });
     assert.deepEqual(plan.table.warnings, [
-      "signals and awakeable results that arrived after the failure were not delivered. If any were sent, send them again after the restart",
+      "the result of awakeable 1 arrived after the failure, and is not delivered. Send it again after the restart, or use holdfast repair instead",
     ]);
+  });
+
+for (const undoneIn of ["caller", "callee"])
+  it(`skips the event of work that the ${undoneIn} has undone, for a wait in another partition`, async (t) => {
+    const debited = event("debited");
+    let [debits, isBroken] = [0, true];
+    const debit = async (ctx) => {
+      // The provider confirms the debit before the step has returned.
+      await ctx.run("debit", () => clients[0].emit(debited, ++debits, { key: "1" }).then(() => {}), {
+        undo() {},
+      });
+      await ctx.run("reserve", () => (isBroken ? Promise.reject(new TerminalError("closed")) : undefined));
+    };
+    const confirm = (ctx) => ctx.waitFor(debited, "1", { lookBack: "1h" });
+    const bank = object("bank", { debit, confirm });
+    const shop = object("shop", {
+      caller: async (ctx, key: string) => (await debit(ctx), await ctx.call(bank.confirm, key)),
+      callee: async (ctx, key: string) => (await ctx.call(bank.debit, key), await confirm(ctx)),
+    });
+    const { adminUrl, clients, keyIn, servers } = await connectPartitions(t, [bank, shop]);
+    const { events, invocations } = servers[1].engine.tables;
+    const { invocationId: id } = await clients[0].send(shop[undoneIn], keyIn(1), keyIn(2));
+    await until(() => invocations.get(id).result);
+    await until(() => events.log.position > 0 && servers[2].engine.tables.events.log.position > 0);
+    isBroken = false;
+    const { newInvocationId } = await post(`${adminUrl}/invocations/${id}/restart`, {
+      fromCommand: "failed",
+      rerun: ["received event debited"],
+    });
+    const { value } = await until(() => invocations.get(newInvocationId).result);
+    assert.equal(Buffer.from(value).toString(), "2");
   });

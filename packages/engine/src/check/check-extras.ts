@@ -66,6 +66,21 @@ const RULES: readonly Rule[] = [
     violation: "is not a restart from the failed step",
   },
   {
+    fields: ["lateSignalsFrom"],
+    requires: ({ result, journalLength }) => result?.kind === "failure" && journalLength > 0,
+    violation: "is not a failure with a journal",
+  },
+  {
+    fields: ["lateSignals"],
+    requires: ({ extras }) => extras?.lateSignalsFrom !== undefined,
+    violation: "keeps no late signals",
+  },
+  {
+    fields: ["eventQuestion"],
+    requires: ({ extras }) => extras?.undoneEvents?.asks === true,
+    violation: "is not part of a repair",
+  },
+  {
     fields: ["isAwaitedDelay"],
     requires: ({ status }) => status === "scheduled",
     violation: "is not scheduled",

@@ -498,6 +498,7 @@ const SAMPLES: readonly Sample[] = [
   ),
   recordSample({ kind: "drop-empty-objects", keys: ["cart\u0000ada"], isLast: true }, 0),
   recordSample({ kind: "failure-receipt", id: "inv_1" }, 0),
+  recordSample({ kind: "answer-event-question", id: "inv_1", event: "paid", answer: "rerun" }, 0),
   recordSample({ kind: "forget-events", events: [["topics/ paid k", 7]] }, 0),
   recordSample(
     {

@@ -104,6 +104,7 @@ const OTHER_CODES = {
   "count-in-flight": 39,
   "retire-service": 41,
   "failure-receipt": 43,
+  "answer-event-question": 44,
 } as const satisfies Readonly<Record<Exclude<RecordBody, OperatorRecord>["kind"], number>>;
 
 export const RECORD_KIND_CODES = {
@@ -287,15 +288,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       writer.bool(body.budget);
       return;
     case "register-deployment":
-      writer.string(body.id);
-      writer.string(body.url);
-      writer.json(body.manifest);
-      writer.json(body.metadata);
-      writer.json(body.headers);
-      writer.bool(body.force);
-      writer.bool(body.breaking);
-      writer.bool(body.dryRun);
-      return;
+      return writeRegistration(writer, body);
     case "remove-deployment":
       writer.string(body.id);
       writer.bool(body.force);
@@ -335,6 +328,7 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "forget-events":
     case "drop-empty-objects":
     case "failure-receipt":
+    case "answer-event-question":
     case "break-deadlock":
     case "trim-streams":
     case "count-running":
@@ -349,6 +343,20 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     default:
       writeActionRecord(writer, body);
   }
+}
+
+function writeRegistration(
+  writer: BinaryWriter,
+  body: Extract<RecordBody, { kind: "register-deployment" }>,
+): void {
+  writer.string(body.id);
+  writer.string(body.url);
+  writer.json(body.manifest);
+  writer.json(body.metadata);
+  writer.json(body.headers);
+  writer.bool(body.force);
+  writer.bool(body.breaking);
+  writer.bool(body.dryRun);
 }
 
 function writeDocuments(writer: BinaryWriter, documents: readonly DocumentChange[]): void {
@@ -551,6 +559,7 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "forget-events":
     case "drop-empty-objects":
     case "failure-receipt":
+    case "answer-event-question":
     case "break-deadlock":
     case "trim-streams":
     case "count-running":

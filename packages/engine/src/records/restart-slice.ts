@@ -17,6 +17,7 @@ import type { ApplyOutcome } from "../effect.ts";
 import { withMember } from "../empty-collections.ts";
 import type { PlannedRestart, RestartJournalPart, RestartSliceRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { lateSignalsVersion } from "../rules/core/late-signal-fields.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { workBudgetPerRecord } from "../rules/core/work-budget.ts";
 import { restartBlocker } from "../rules/dispatch/held-restarts.ts";
@@ -87,6 +88,7 @@ function isApplicable(
   if (known?.createdAt !== expected.createdAt || (latestRestartId(known) ?? "") !== expected.restart)
     return false;
   if (known.extras?.outcomesVersion !== expected.outcomesVersion) return false;
+  if (lateSignalsVersion(known) !== expected.lateSignalsVersion) return false;
   const object = known.target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(known.target));
   if (expected.stateVersion !== undefined && expected.stateVersion !== (object?.stateVersion ?? 0))
     return false;
@@ -102,10 +104,10 @@ function isApplicable(
 }
 
 function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
-  const { record, sliced, continuation } = restart;
+  const { record, sliced } = restart;
   if (sliced === undefined) {
     assert(
-      applyRestartRecord(context, record, continuation).ok,
+      applyRestartRecord(context, record, restart).ok,
       `the checked restart of ${record.id} was rejected`,
     );
     return;
@@ -114,7 +116,7 @@ function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
   const input = must(context.tables.journalPart(known, 0).entries[0], "input");
   context.tables.restarts.add(restart);
   const kept = { entries: [input], unanswered: new Map() };
-  const row = createRestartedCall(context, known, record, kept, { isPartial: true, continuation });
+  const row = createRestartedCall(context, known, record, kept, { ...restart, isPartial: true });
   for (const index of sliced.signals) row.settledSignals = withMember(row.settledSignals, index);
 }
 

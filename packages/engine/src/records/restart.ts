@@ -8,7 +8,7 @@ import { decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import type { RestartRecord, RestartContinuation } from "../log-record.ts";
+import type { PlannedRestart, RestartRecord } from "../log-record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { isDetachedInvocation } from "../rules/calls/call-cancellation-modes.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
@@ -25,6 +25,7 @@ import { pinInvocation } from "../rules/dispatch/attempt-start.ts";
 import { rejectWrongPartition } from "../rules/dispatch/call-partitioning.ts";
 import { editObject } from "../rules/dispatch/object-locks.ts";
 import { pinToRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
+import { setUndoneEvents } from "../rules/events/undone-events.ts";
 import { countCancelSignal, isCancelSignal } from "../rules/journal/cancel-signal.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { callEventsStartPosition } from "../rules/journal/event-waits.ts";
@@ -48,16 +49,18 @@ import { isRestartFromBeginning, buildRestartJournal, type RestartJournal } from
 import { canRestartReopenWait, reopenWaitForRestart } from "./restart-pending-commands.ts";
 import { inheritSignals } from "./restart-signals.ts";
 
+type RestartPlanFields = Pick<PlannedRestart, "continuation" | "undoneEvents">;
+
 export function applyRestartRecord(
   context: ApplyContext,
   record: RestartRecord,
-  continuation?: RestartContinuation,
+  planned: RestartPlanFields = {},
 ): ApplyOutcome {
   const known = context.tables.invocations.get(record.id);
   const kept =
     known === undefined ? rejectNoSuchCall(record.id) : initialJournal(context.tables, known, record);
   if (known === undefined || "ok" in kept) return kept as ApplyOutcome;
-  createRestartedCall(context, known, record, kept, { continuation });
+  createRestartedCall(context, known, record, kept, planned);
   return { ok: true, detail: { id: record.newId } };
 }
 
@@ -67,10 +70,7 @@ export function createRestartedCall(
   known: Readonly<Invocation>,
   record: RestartRecord,
   kept: RestartJournal,
-  {
-    isPartial = false,
-    continuation,
-  }: { readonly isPartial?: boolean; readonly continuation: RestartContinuation | undefined },
+  { isPartial = false, continuation, undoneEvents }: RestartPlanFields & { readonly isPartial?: boolean },
 ): Invocation {
   const entries = record.input === undefined ? kept.entries : withInput(context, known, kept, record.input);
   const row: Invocation = {
@@ -92,6 +92,7 @@ export function createRestartedCall(
   extractTags(context.tables, row, must(entries[0], "input").body, tags);
   context.tables.invocations.insert(record.newId, row, true);
   inheritOptions(context, known, row, record);
+  if (undoneEvents !== undefined) setUndoneEvents(row, undoneEvents);
   if (continuation !== undefined) continueOriginal(context, known, row, continuation);
   context.watcher?.created(row);
   unmarkOutdatedRestart(context, known);

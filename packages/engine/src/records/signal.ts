@@ -1,5 +1,11 @@
 /** Delivers signals: awakeable outcomes, named signals, and cancellations, which use signal index 1. */
-import { CANCEL_SIGNAL_INDEX, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
+import {
+  CANCEL_SIGNAL_INDEX,
+  FIRST_AWAKEABLE_INDEX,
+  MessageType,
+  type Result,
+  type SignalNotification,
+} from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { Invocation } from "../rows.ts";
@@ -7,13 +13,21 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNoSuchCall, rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { journalLimits, mayJournalBeFull } from "../rules/journal/journal-limits.ts";
 import { appendNotification, markSignalInRow } from "../rules/journal/journal.ts";
-import { currentRestartOrSelf, inFlightContinuation } from "../rules/restarts/restart-chain.ts";
+import { keepLateSignal } from "../rules/journal/late-signals.ts";
+import {
+  currentRestartOrSelf,
+  findSuccessorRestartId,
+  inFlightContinuation,
+  lastAwakeableOwner,
+  newestContinuation,
+} from "../rules/restarts/restart-chain.ts";
 import { cancelInvocation } from "./cancel-kill.ts";
 
 export type SignalAddress = {
   readonly id: string;
   readonly index: number | undefined;
   readonly name: string | undefined;
+  readonly isFromHandler?: true;
 };
 
 /** Delivers a signal. An awakeable can be settled only once, so a second outcome changes nothing. */
@@ -35,7 +49,7 @@ export function sendSignal(
       known,
     );
     return successor === undefined
-      ? rejectCompleted(to.id)
+      ? signalCompleted(context, known, to, result, cause)
       : sendSignal(context, { ...to, id: successor.id }, result, cause);
   }
   // Check for a duplicate before checking the journal limit, so that a retried request succeeds even if the journal is now
@@ -44,16 +58,43 @@ export function sendSignal(
   const full = rejectFullJournal(context, known);
   if (full !== undefined) return full;
   const row = context.tables.invocations.edit(to.id);
-  if (to.index !== undefined) {
-    deliver(context, row, { type: MessageType.Signal, index: to.index, result }, cause);
-  } else if (to.name !== undefined) {
-    const signal = { type: MessageType.Signal, signalName: to.name, result } as const;
-    deliver(context, row, sendsSignalsToNewest(context, row) ? { ...signal, toNewest: true } : signal, cause);
-  }
+  deliver(context, row, toNotification(context, row, to, result), cause);
   return { ok: true };
 }
 
-function sendsSignalsToNewest({ tables }: ApplyContext, { deployment }: Invocation): boolean {
+/**
+ * The newest failure of a chain of restarts keeps the signal for its repair. A client's named signal is not kept, because the
+ * client sees the error, and sends it again.
+ */
+function signalCompleted(
+  context: ApplyContext,
+  known: Readonly<Invocation>,
+  to: SignalAddress,
+  result: Result,
+  cause: string,
+): ApplyOutcome {
+  const { tables } = context;
+  const isWanted = to.index === undefined ? to.isFromHandler === true : to.index >= FIRST_AWAKEABLE_INDEX;
+  if (!isWanted || !tables.hasBehavior("lateSignals")) return rejectCompleted(to.id);
+  const failure = (to.index === undefined ? newestContinuation : lastAwakeableOwner)(tables, known);
+  const isKept =
+    findSuccessorRestartId(tables, failure) === undefined &&
+    keepLateSignal(context, failure, toNotification(context, failure, to, result), cause);
+  return isKept ? { ok: true, detail: { isLate: true } } : rejectCompleted(to.id);
+}
+
+function toNotification(
+  context: ApplyContext,
+  row: Readonly<Invocation>,
+  { index, name: signalName = "" }: SignalAddress,
+  result: Result,
+): SignalNotification {
+  if (index !== undefined) return { type: MessageType.Signal, index, result };
+  const signal = { type: MessageType.Signal, signalName, result } as const;
+  return sendsSignalsToNewest(context, row) ? { ...signal, toNewest: true } : signal;
+}
+
+function sendsSignalsToNewest({ tables }: ApplyContext, { deployment }: Readonly<Invocation>): boolean {
   return deployment !== undefined && tables.deployments.get(deployment)?.manifest.signalsToNewest === true;
 }
 

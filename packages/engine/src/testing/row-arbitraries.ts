@@ -409,6 +409,7 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("break-deadlock", { wait: anyWait, next: anyText }),
   body("drop-empty-objects", { keys: fc.array(anyText, { maxLength: 3 }), isLast: fc.boolean() }),
   body("failure-receipt", { id: anyText }),
+  body("answer-event-question", { id: anyText, event: anyText, answer: fc.constantFrom("keep", "rerun") }),
   body("forget-events", { events: eventPointers }),
   body("redeliver-event", { event: fc.tuple(anyText, fc.nat()), recipient, again: fc.boolean() }),
   body("emit-event", { event: newEvent, recipients: fc.array(recipient, { maxLength: 3 }) }),

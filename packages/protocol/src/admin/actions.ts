@@ -53,6 +53,7 @@ export type RestartQuestion = {
     | "at-most-once"
     | "old-value"
     | "old-signal"
+    | "late-signal"
     | "state-changed"
     | "state-write"
     | "cannot-keep"

@@ -28,6 +28,7 @@ const parsing = z.string().transform((text) => JSON.parse(text));
 const throwing = (value: unknown) => Promise.reject(value);
 
 let attempts = 0;
+let failedId = "";
 /** Issues a command with another value in each attempt. */
 function mismatching(issue, options = {}) {
   return handler(options, async (ctx, marker: string) => {
@@ -90,9 +91,11 @@ const shop = service("shop", {
   old: async (_ctx, marker) => {
     throw new Error(oldMismatch(marker));
   },
-  oldKilled: async (_ctx, marker) => {
+  oldKilled: async (ctx, marker) => {
+    failedId = ctx.invocationId;
     throw new TerminalError(oldMismatch(marker), { status: 570 });
   },
+  lateSignal: async (ctx, marker) => (ctx.sendSignal(failedId, "note", marker), throwing([marker])),
 });
 const cart = object("cart", {
   state: mismatching((ctx, value) => ctx.state.set("note", value)),
@@ -145,7 +148,7 @@ test("no error takes a payload to a log, an alert, a trace or a viewer", async (
   const handlers =
     "parameter callStrict strict header callKilled wrapped output stepOutput unstorable awakeable old oldKilled " +
     "unstorableField unstorableEntry unstorableLong parsedInput parsedOutput parsedStep thrownObject thrownArray exhausted " +
-    "objectCause sleepUntil sleep options awakeableId";
+    "objectCause sleepUntil sleep options awakeableId lateSignal";
   for (const name of handlers.split(" ")) await search.provoke(`/shop/${name}`);
   for (const path of [
     "/cart/ada/state",

@@ -68,7 +68,7 @@ function sendSignal(
         sendError(res, error, context.source, context.onInternalError);
         return;
       }
-      const isIgnored = !outcome.ok || outcome.detail?.unchanged === true;
+      const isIgnored = !outcome.ok || outcome.detail?.unchanged === true || outcome.detail?.isLate === true;
       const response: CompleteAwakeableResponse = { status: isIgnored ? "ignored" : "accepted" };
       sendJson(res, 202, response);
     },

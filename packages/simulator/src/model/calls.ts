@@ -142,7 +142,7 @@ function submitCall(
   const submission = { id, target, idempotencyKey, inputHash, startAt, source, sentBy };
   const cancelKey = cancelKeyOfCallee(state, target, queueing?.group, caller, command);
   const origin = inheritedOrigin(state, caller, command.fingerprint ?? id);
-  const own = { ...(queueing && { queueing }), ...(cancelKey && { cancelKey }), ...(origin && { origin }) };
+  const own = definedFields({ queueing, cancelKey, origin, undoneEvents: caller.undoneEvents });
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {
     record();
@@ -185,6 +185,11 @@ function submitCall(
   }
   if (isCancelled && hasRule) cancelCall(state, caller, completionId, "caller");
   else if (isCancelled && pendingCommands(caller).has(completionId)) cancel(state, callee);
+}
+
+function definedFields<Fields extends object>(fields: Fields) {
+  const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(entries) as { [Name in keyof Fields]?: NonNullable<Fields[Name]> };
 }
 
 /** Returns the fields of an `invoke` message whose call is already cancelled. */

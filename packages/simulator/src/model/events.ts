@@ -40,6 +40,7 @@ import { entryOf } from "./journal.ts";
 import { completeCommand } from "./lifecycle.ts";
 import { otherPartitions, remoteOwnerOf, send } from "./links.ts";
 import {
+  Unacceptable,
   clampDueTime,
   Refused,
   violation,
@@ -302,19 +303,35 @@ export function requestEvent(
   state: ModelState,
   invocation: ModelInvocation,
   { event: name, key, scope, after, lookBackMs, completionId, reportsExpiry }: WaitForEventCommand,
-  record: () => void = () => {},
+  record?: () => void,
 ): void {
   if (!isValid({ name, key, scope: scope || undefined })) throw violation();
-  record();
   const topic = topicName(name, key, scope);
+  const { periods = [], asks = false } = invocation.undoneEvents ?? {};
+  const periodsAt = (position: number) =>
+    periods.filter((each) => position > each.after && position <= each.until);
+  const isSkipped = (position: number): boolean =>
+    periodsAt(position).some(({ rerun }) => rerun.includes(name));
+  const from = after === 0 ? invocation.eventsAfter - lookBackMs * POSITIONS_PER_MS : after;
+  const event = state.events.find(
+    (each) => each.topic === topic && each.position > from && !isSkipped(each.position),
+  );
+  // A repair pauses before a new wait receives an event that may be a response to undone work.
+  if (
+    asks &&
+    record !== undefined &&
+    periodsAt(event?.position ?? 0).some(({ keep }) => !keep.includes(name))
+  ) {
+    invocation.eventQuestion = { event: name, attempt: invocation.attempt };
+    throw new Unacceptable("event-unconfirmed", true);
+  }
+  record?.();
   const expired = state.expiredEvents.get(topic) ?? 0;
-  if (reportsExpiry === true && expired > Math.max(after, invocation.eventsAfter))
+  if (reportsExpiry === true && expired > Math.max(after, invocation.eventsAfter) && !isSkipped(expired))
     return completeCommand(state, invocation, completionId, {
       kind: "failure",
       failure: expiredEventFailure(name, expired),
     });
-  const from = after === 0 ? invocation.eventsAfter - lookBackMs * POSITIONS_PER_MS : after;
-  const event = state.events.find((each) => each.topic === topic && each.position > from);
   if (event !== undefined) return deliver(state, invocation, completionId, event);
   useTopic(state, topic);
   state.eventWaits.push({ topic, id: invocation.id, completionId });

@@ -269,6 +269,8 @@ function recordOutcome(
   defer(state, leaves);
   invocation.awaiting = undefined;
   invocation.result = result;
+  if (result.kind === "failure" && state.settings.edition >= 10)
+    invocation.lateSignals = { count: 0, bytes: 0, isIncomplete: false };
   if (result.kind === "failure")
     invocation.handledBy = invocation.waiters.find(({ kind }) => kind === "call")?.id;
   if (result.kind === "failure") startFailureHandler(state, invocation, result.failure);

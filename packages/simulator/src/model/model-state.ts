@@ -4,6 +4,7 @@
  */
 
 import {
+  type UndoneEvents,
   type CancelOnFilter,
   defaultApplySettings,
   type AwaitedIds,
@@ -170,6 +171,11 @@ export type ModelInvocation = {
   readonly lists: Set<ModelList>;
   /** The position after which the invocation sees events. */
   readonly eventsAfter: number;
+  undoneEvents?: UndoneEvents | undefined;
+  /** The event that has paused an attempt. See `events.ts`. */
+  eventQuestion?: { readonly event: string; readonly attempt: number } | undefined;
+  /** Set on a failure that keeps late signals. See `signals.ts`. */
+  lateSignals?: { count: number; bytes: number; isIncomplete: boolean };
   result: Result | undefined;
   /** Set with the result. See `endings.ts`. */
   endedAs?: InvocationEnding;

@@ -22,7 +22,7 @@ import { completeCommand, cancel, complete, startAttempt, startReady } from "./l
 import { payDebt, setTimers } from "./limit-buckets.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
-import { applyAction, expireAll, move, restartInOneSlice } from "./operators.ts";
+import { answerEventQuestion, applyAction, expireAll, move, restartInOneSlice } from "./operators.ts";
 import { completePromise } from "./promises.ts";
 import { receive } from "./receive.ts";
 import { changeSchedule, syncDeclaredSchedules, tick } from "./schedules.ts";
@@ -59,6 +59,13 @@ export class Model {
     }
   }
 }
+
+const UNCOVERED = {
+  "count-running": "limit rules that span partitions",
+  "break-deadlock": "deadlocks that span partitions",
+  "delete-events": "an operator's changes to events",
+  "redeliver-event": "an operator's changes to events",
+} as const;
 
 function applyBody(state: ModelState, body: RecordBody): Detail | undefined | void {
   switch (body.kind) {
@@ -98,8 +105,9 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "change-schedule":
       return changeSchedule(state, body);
     case "schedules-due":
-      for (const each of body.ticks) tick(state, each);
-      return;
+      return body.ticks.forEach((each) => tick(state, each));
+    case "answer-event-question":
+      return answerEventQuestion(state, body);
     case "failure-receipt":
     case "keep-documents":
       return;
@@ -113,17 +121,15 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "count-in-flight":
       countInFlightRecord(state, body);
       return startReady(state);
-    case "count-running":
-      throw new Error("The model does not cover limit rules that span partitions");
-    case "break-deadlock":
-      throw new Error("The model does not cover deadlocks that span partitions");
     case "drop-empty-objects":
       return dropEmptyObjects(state, body.keys);
     case "forget-events":
       return dropEventMarkers(state, body.events);
+    case "count-running":
+    case "break-deadlock":
     case "delete-events":
     case "redeliver-event":
-      throw new Error("The model does not cover an operator's changes to events");
+      throw new Error(`The model does not cover ${UNCOVERED[body.kind]}`);
     case "restart-slice":
       return restartInOneSlice(state, body);
     default:

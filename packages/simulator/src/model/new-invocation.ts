@@ -25,6 +25,7 @@ export type Submission = {
   readonly restateVersion?: number;
   readonly deployment?: string | undefined;
   readonly eventsAfter?: number;
+  readonly undoneEvents?: ModelInvocation["undoneEvents"];
   readonly lists?: ReadonlySet<ModelList>;
   /** Called before the invocation starts. */
   readonly prepare?: (invocation: ModelInvocation) => void;
@@ -69,6 +70,7 @@ export function newInvocation(state: ModelState, submission: Submission): ModelI
     streams: [],
     lists: new Set(submission.lists),
     eventsAfter: submission.eventsAfter ?? Math.max(state.eventPosition, state.now * POSITIONS_PER_MS - 1),
+    undoneEvents: submission.undoneEvents,
     result: undefined,
     journalUntil: 0,
     keptUntil: 0,

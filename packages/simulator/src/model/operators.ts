@@ -105,6 +105,24 @@ function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
   return undefined;
 }
 
+/** Answers the question about an event that may belong to undone work, and resumes the invocation. */
+export function answerEventQuestion(
+  state: ModelState,
+  { id, event, answer }: RecordOf<"answer-event-question">,
+) {
+  const invocation = state.live(id);
+  const { status, attempt, eventQuestion: question, undoneEvents } = invocation;
+  if (status !== "paused" || question?.attempt !== attempt || question.event !== event)
+    throw new Refused("invocation-not-paused");
+  const periods = (undoneEvents?.periods ?? []).map((period) =>
+    [...period.keep, ...period.rerun].includes(event)
+      ? period
+      : { ...period, [answer]: [...period[answer], event] },
+  );
+  invocation.undoneEvents = { periods, asks: true };
+  return resume(state, { kind: "resume", id, deployment: undefined });
+}
+
 /** Answers the question that has paused an invocation, and resumes the invocation. */
 function resolveCommit(state: ModelState, { id, fingerprint, answer }: RecordOf<"resolve-commit">) {
   const invocation = state.live(id);
@@ -166,6 +184,8 @@ export function restartInOneSlice(state: ModelState, { restarts, part }: RecordO
   const isCurrent = restarts.every(({ record, expected, continuation }) => {
     const old = state.invocations.get(record.id);
     if (old === undefined || (old.restartedAs ?? "") !== expected.restart) return false;
+    const { count = 0, isIncomplete = false } = old.lateSignals ?? {};
+    if (count + Number(isIncomplete) !== (expected.lateSignalsVersion ?? 0)) return false;
     if (expected.isStillWanted === true && isOvertaken(state, old)) return false;
     if (expected.needsLock && continuation !== undefined && isBlocked(state, old)) return false;
     if (old.target.kind === "plain") return true;
@@ -174,7 +194,7 @@ export function restartInOneSlice(state: ModelState, { restarts, part }: RecordO
   });
   if (!isCurrent) throw new Refused("state-version-conflict");
   try {
-    for (const { record, continuation } of restarts) restart(state, record, continuation);
+    for (const planned of restarts) restart(state, planned.record, planned);
   } catch (error) {
     throw error instanceof Refused ? new Refused("state-version-conflict") : error;
   }
@@ -188,7 +208,7 @@ export function restartInOneSlice(state: ModelState, { restarts, part }: RecordO
 function restart(
   state: ModelState,
   record: RecordOf<"restart">,
-  continuation?: PlannedRestart["continuation"],
+  { continuation, undoneEvents }: Pick<PlannedRestart, "continuation" | "undoneEvents"> = {},
 ) {
   const { newId, fromCommand, carryOver } = record;
   const old = state.invocation(record.id);
@@ -219,11 +239,7 @@ function restart(
     recorded === undefined || record.result === undefined ? recorded : withResult(recorded, record.result);
   if (prefix === undefined) throw new Refused("restart-point-invalid");
   const { entries, unanswered } = prefix;
-  const isLost = (command: JournalMessage): boolean =>
-    command.type === MessageType.Call
-      ? !state.invocations.has(calleeOf(entries, command) ?? "")
-      : !WAITS_AGAIN.has(command.type);
-  if ([...unanswered.values()].some(isLost)) throw new Refused("restart-point-invalid");
+  for (const command of unanswered.values()) requireResumable(state, entries, command);
   submit(state, {
     id: newId,
     target: old.target,
@@ -248,6 +264,7 @@ function restart(
     restateVersion,
     cancelKey: cancelKeyFor(state, old.target, old.cancelKey?.key ?? old.queueing.group),
     eventsAfter: old.eventsAfter,
+    undoneEvents,
     lists: old.lists,
   });
   if (outdated !== undefined && carryOver?.inherited.takesSignals === true)
@@ -270,6 +287,18 @@ const WAITS_AGAIN: ReadonlySet<number> = new Set([
   MessageType.GetPromise,
   MessageType.RequestEvent,
 ]);
+
+function requireResumable(
+  state: ModelState,
+  entries: ModelInvocation["journal"],
+  command: JournalMessage,
+): void {
+  const isLost =
+    command.type === MessageType.Call
+      ? !state.invocations.has(calleeOf(entries, command) ?? "")
+      : !WAITS_AGAIN.has(command.type);
+  if (isLost) throw new Refused("restart-point-invalid");
+}
 
 function reissueCommand(
   state: ModelState,

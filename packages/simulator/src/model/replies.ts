@@ -37,6 +37,7 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
       cancelKey: message.extras?.cancelKey,
       queueing: message.extras?.queueing,
       origin: message.extras?.origin,
+      undoneEvents: message.extras?.undoneEvents,
     });
   state.affected.add(callee.id);
   if (known === undefined) callee.isSent = message.extras?.isSent === true;

@@ -1,21 +1,31 @@
 /**
  * Models signals: cancellation (index 1), awakeables (index 17 and up, where the first outcome is final) and named signals,
  * which are delivered each time they are sent. A signal to an unknown invocation is rejected if it comes from a client, and
- * dropped if it comes from a handler. The corresponding engine test is `records/signal.test.ts`.
+ * dropped if it comes from a handler. A failure keeps late signals for its repair.
+ * The corresponding engine test is `records/signal.test.ts`.
  */
 
 import type { RecordBody } from "@holdfast/engine";
-import { CANCEL_SIGNAL_INDEX, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
+import {
+  CANCEL_SIGNAL_INDEX,
+  encodeMessage,
+  FIRST_AWAKEABLE_INDEX,
+  MessageType,
+  type Result,
+  type SignalNotification,
+} from "@holdfast/protocol";
 
 import { continuedAs, findContinuation } from "./continuations.ts";
 import { summarizeEnding } from "./endings.ts";
 import { findSuccessor } from "./inheritance.ts";
 import { remainingCapacity } from "./journal-limits.ts";
-import { hasSignal } from "./journal.ts";
+import { entryOf, hasSignal } from "./journal.ts";
 import { cancel, notify } from "./lifecycle.ts";
 import { remoteOwnerOf, send } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import type { MessageOf } from "./partition-state.ts";
+
+const [LATE_SIGNALS_MAX, LATE_SIGNAL_BYTES_MAX] = [100, 4 * 2 ** 20];
 
 type SignalRecord = Extract<RecordBody, { readonly kind: "signal" }>;
 
@@ -45,8 +55,41 @@ export function applySignal(state: ModelState, message: MessageOf<"signal">): vo
     if (state.invocation(id).handledBy === sender && target.status === "completed") return;
     if (target.status === "completed") cancelFailure(target);
     else if (!isPassedOn(message, state.invocation(id))) cancel(state, target, sender);
-  } else if (target.status !== "completed" && !isFull(state, target))
-    deliverSignal(state, target, index, name, result, sender);
+  } else if (target.status === "completed") keepLateSignal(state, { id, index, name, result }, sender);
+  else if (!isFull(state, target)) deliverSignal(state, target, index, name, result, sender);
+}
+
+/**
+ * Appends a signal to the journal of the newest failure that continues its addressee, unless that failure has been restarted.
+ * Returns false if nothing changes.
+ */
+function keepLateSignal(
+  state: ModelState,
+  { id, index, name, result }: Pick<SignalRecord, "id" | "index" | "name" | "result">,
+  cause: string,
+): boolean {
+  if (index !== undefined && index < FIRST_AWAKEABLE_INDEX) return false;
+  let failure = state.invocation(id);
+  while (failure.restartedAs !== failure.outdatedRestart) {
+    const next = state.invocations.get(failure.restartedAs ?? "");
+    const continues = (index === undefined && next?.isContinuation) || next?.inherited?.takesSignals;
+    if (next === undefined || continues !== true) return false;
+    failure = next;
+  }
+  const { lateSignals: kept, journal, isOutdated, source } = failure;
+  if (kept === undefined || kept.isIncomplete || journal.length === 0) return false;
+  if (
+    (isOutdated === true && source.kind === "restart") ||
+    (index !== undefined && hasSignal(failure, index))
+  )
+    return false;
+  const message = toNotification(state, failure, index, name, result);
+  const bytes = kept.bytes + encodeMessage(message).length;
+  kept.isIncomplete = kept.count === LATE_SIGNALS_MAX || bytes > LATE_SIGNAL_BYTES_MAX;
+  if (kept.isIncomplete) return true;
+  [kept.count, kept.bytes] = [kept.count + 1, bytes];
+  journal.push(entryOf(message, failure.attempt, { cause }));
+  return true;
 }
 
 /** Sends the signals that an outdated restart received to the restart `id`, which replaces it. */
@@ -92,11 +135,19 @@ function deliverSignal(
   cause: string,
 ): void {
   if (index !== undefined && hasSignal(target, index)) return;
-  const message: SignalNotification =
-    index === undefined
-      ? { type: MessageType.Signal, signalName: name ?? "", result, ...toNewest(state, target) }
-      : { type: MessageType.Signal, index, result };
-  notify(state, target, message, cause);
+  notify(state, target, toNotification(state, target, index, name, result), cause);
+}
+
+function toNotification(
+  state: ModelState,
+  target: ModelInvocation,
+  index: number | undefined,
+  name: string | undefined,
+  result: Result,
+): SignalNotification {
+  return index === undefined
+    ? { type: MessageType.Signal, signalName: name ?? "", result, ...toNewest(state, target) }
+    : { type: MessageType.Signal, index, result };
 }
 
 /** Marks the signal for delivery to the newest wait, if the deployment's SDK supports that. */
@@ -124,7 +175,11 @@ export function signal(state: ModelState, record: SignalRecord) {
   const { id, index, name, result, cause } = record;
   if (index === CANCEL_SIGNAL_INDEX) return cancelOne(state, id, cause);
   if (index === 0) throw new Refused("awakeable-id-invalid");
-  const target = state.live(receiverOf(state, id, index));
+  const receiver = receiverOf(state, id, index);
+  const hasCompleted = state.invocations.get(receiver)?.status === "completed";
+  if (hasCompleted && index !== undefined && keepLateSignal(state, record, cause))
+    return { isLate: true as const };
+  const target = state.live(receiver);
   if (index !== undefined && hasSignal(target, index)) return { unchanged: true };
   if (isFull(state, target)) throw new Refused("limit-exceeded");
   deliverSignal(state, target, index, name, result, cause);

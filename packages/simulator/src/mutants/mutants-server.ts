@@ -110,8 +110,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "failed-step-kept",
     breaks: "A restart from the failed step keeps its failure, and fails again.",
     file: `${RESTART}restart-point.ts`,
-    find: "...results,\n      ...signalsToDrop(decisions),",
-    replace: "...signalsToDrop(decisions),",
+    find: "...results,\n      ...decisions.messages.dropped,",
+    replace: "...decisions.messages.dropped,",
   },
   {
     name: "undone-step-kept",

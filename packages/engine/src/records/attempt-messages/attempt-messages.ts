@@ -36,6 +36,7 @@ import { recordTimePlus } from "../../rules/core/timers.ts";
 import { needlessSuspensionText } from "../../rules/core/versioned-error-texts.ts";
 import { recordBreakerResponse } from "../../rules/deployments/circuit-breaker.ts";
 import { uncountStalledOnRelease, countStalledOnRelease } from "../../rules/deployments/release-outcomes.ts";
+import { EVENT_UNCONFIRMED } from "../../rules/events/undone-events.ts";
 import {
   journalLimitsDuringCleanup,
   exceedsJournalLimits,
@@ -331,6 +332,7 @@ function rejectLongJournal(
 /** Rejections that a retry cannot resolve, because the same code would be rejected again. */
 const PERMANENT_REJECTIONS = new Set([
   "event-invalid",
+  EVENT_UNCONFIRMED,
   "journal-too-long",
   "message-too-large",
   "state-not-allowed",
@@ -358,6 +360,7 @@ function rejectMessage(context: ApplyContext, row: Invocation, rejection: Reject
         : ErrorBehavior.Retry,
     retryDelayMs: -1,
     counted: true,
+    isQuestion: rejection.code === EVENT_UNCONFIRMED,
   });
 }
 

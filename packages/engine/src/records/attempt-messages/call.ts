@@ -26,6 +26,7 @@ import { failureOfCode } from "../../rules/core/rejections.ts";
 import { keyTooLongText } from "../../rules/core/versioned-error-texts.ts";
 import { rejectSplitCallGroup } from "../../rules/dispatch/call-partitioning.ts";
 import { withCancelOnKey } from "../../rules/events/cancel-on-filters.ts";
+import { withCallerUndoneEvents } from "../../rules/events/undone-events.ts";
 import { wasIssuedBeforeCancel } from "../../rules/journal/cancel-signal.ts";
 import { completeCommand } from "../../rules/journal/journal.ts";
 import { cancelOpenCall, cancelCallTree } from "../../rules/lifecycle/cancel-tree.ts";
@@ -197,7 +198,7 @@ function calleeExtras(
     target,
     row,
     callee,
-    inheritedExtras(tables, row, queueing && { queueing }),
+    withCallerUndoneEvents(row, inheritedExtras(tables, row, queueing && { queueing })),
   );
   const isJoinable = callee.idempotencyKey !== undefined || target.kind === "run";
   const isSent = isJoinable && callee.type === MessageType.OneWayCall && tables.hasBehavior("callOwnership");

@@ -12,7 +12,8 @@ import type { Rejection } from "../../rules/core/apply-context.ts";
 import { activeRestoreWindowMs, childOrigin } from "../../rules/core/origins.ts";
 import { inheritableCancelOn } from "../../rules/events/cancel-on-filters.ts";
 import { handlersCancelledBy } from "../../rules/events/event-topics.ts";
-import { waitForNextEvent } from "../../rules/journal/event-waits.ts";
+import { askAboutEvent } from "../../rules/events/undone-events.ts";
+import { findUnconfirmedEvent, waitForNextEvent } from "../../rules/journal/event-waits.ts";
 import { advanceCancelClock } from "../../rules/partitions/cancel-event-vector-clock.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { acceptEvent, planEventDelivery } from "../emit-event.ts";
@@ -68,6 +69,10 @@ export function applyAwaitEvent(
   if (problem !== undefined) return { code: "protocol-violation", message: problem };
   const rejection = rejectReusedOpId(row, command.completionId);
   if (rejection !== undefined) return rejection;
+  const { periods = [], asks = false } = row.extras?.undoneEvents ?? {};
+  // The plan has already asked about a wait that the restart has copied.
+  const unconfirmed = asks && attempt.entry && findUnconfirmedEvent(context.tables, row, periods, command);
+  if (unconfirmed) return askAboutEvent(row, topic.name, unconfirmed);
   appendCommandToJournal(attempt);
   waitForNextEvent(context, row, topic, command);
   context.watcher?.eventAwaited?.(topic.name);

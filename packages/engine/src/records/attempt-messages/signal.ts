@@ -15,7 +15,7 @@ import { inFlightContinuation } from "../../rules/restarts/restart-chain.ts";
 import { sendSignal } from "../signal.ts";
 import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 
-/** Sends a signal. If the target is unknown or has completed, the signal is dropped and the sender is unaffected. */
+/** Sends a signal. The sender is unaffected if the target is unknown or has completed. */
 export function applySendSignal(attempt: CommandContext, command: SendSignalCommand): undefined {
   const { context, row } = attempt;
   appendCommandToJournal(attempt);
@@ -45,7 +45,8 @@ function signal(context: ApplyContext, message: RemoteSignal): void {
 export function applyRemoteSignalMessage(context: ApplyContext, message: RemoteSignal): void {
   const { id, index, name, result, sender } = message;
   if (index === CANCEL_SIGNAL_INDEX && isFailedCallee(context, message)) return;
-  if (!wasForwarded(context, message)) sendSignal(context, { id, index, name }, result, sender);
+  if (!wasForwarded(context, message))
+    sendSignal(context, { id, index, name, isFromHandler: true }, result, sender);
 }
 
 /** A caller that cancels its failed callee while it cleans up has not withdrawn the work, but does stop a restart. */

@@ -10,6 +10,7 @@ import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { deferTasks } from "../core/deferred-tasks.ts";
+import { forgetLateSignals } from "../core/late-signal-fields.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
 import { setRestartableUntil } from "../restarts/failure-retention.ts";
 import { clearOperatorOutcomes } from "../restarts/operator-outcomes.ts";
@@ -84,6 +85,7 @@ export function removeJournal(context: ApplyContext, id: string): void {
   finishKillJournalScan(context, id);
   dropInvocationListRefs(context, id);
   context.tables.removeJournal(id);
+  forgetLateSignals(row);
   clearOperatorOutcomes(row);
   setRestartableUntil(row, undefined);
   unmarkUnhandledFailure(row);

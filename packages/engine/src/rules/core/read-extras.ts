@@ -86,6 +86,18 @@ export function operatorOutcomesVersion(row: Row): InvocationExtras["outcomesVer
   return row.extras?.outcomesVersion;
 }
 
+export function undoneEventsOf(row: Row): InvocationExtras["undoneEvents"] {
+  return row.extras?.undoneEvents;
+}
+
+export function firstLateSignalIndex(row: Row): InvocationExtras["lateSignalsFrom"] {
+  return row.extras?.lateSignalsFrom;
+}
+
+export function lateSignalsOf(row: Row): InvocationExtras["lateSignals"] {
+  return row.extras?.lateSignals;
+}
+
 export function commitQuestionOf(row: Row): InvocationExtras["commitQuestion"] {
   return row.extras?.commitQuestion;
 }

@@ -36,7 +36,11 @@ export function startAdmittedAttempt(context: ApplyContext, row: Invocation): vo
     setDeadline(context, row, context.tables.invocationSettings(row).manifest?.timeoutMs);
   countBreakerAttempt(context.tables, row.deployment ?? "");
   row.restateVersion = selectRestateVersion(context, row);
-  const start = addStepKeysToStartMessage(withLostAttempts(startMessage(context, row), row), row);
+  const start = addStepKeysToStartMessage(
+    context.tables,
+    withLostAttempts(startMessage(context, row), row),
+    row,
+  );
   context.effects.push({
     kind: "start-attempt",
     id: row.id,
@@ -67,7 +71,7 @@ export function replayCheckStartMessage(
   journal: readonly JournalEntry[],
   at: number,
 ): StartMessage {
-  const start = addStepKeysToStartMessage(startMessage({ tables, at }, row), row);
+  const start = addStepKeysToStartMessage(tables, startMessage({ tables, at }, row), row);
   if (row.attempt > 0) addProgressToStartMessage(start, row, journal);
   const { awaiting } = row;
   return {

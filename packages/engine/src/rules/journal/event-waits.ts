@@ -12,11 +12,13 @@ import {
 } from "@holdfast/protocol";
 
 import type { EventRow, EventWaiterRow, EventTopicId } from "../../event-rows.ts";
+import type { UndoneEventPeriod } from "../../restart-inheritance.ts";
 import type { Invocation } from "../../rows.ts";
 import { BUCKET_SKIPS_PER_WORK_UNIT } from "../../settings.ts";
 import {
   EXPIRED_EVENT_PREFIX,
   EVENT_POSITIONS_PER_MS,
+  splitTopicKey,
   topicKey,
   eventWaiterKey,
 } from "../../tables/event-tables.ts";
@@ -24,7 +26,10 @@ import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { scheduleWorkSlice, spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { dropEmptyTopic, editTopic, firstEventAfter, eventAtOffset } from "../events/event-topics.ts";
+import { skippedPeriod, unansweredPeriod } from "../events/undone-events.ts";
 import { completeCommand } from "./journal.ts";
+
+const NO_PERIODS: readonly UndoneEventPeriod[] = [];
 
 /** The fields of an invocation that determine which events its waits can receive. */
 export type EventWaiterFields = Pick<Readonly<Invocation>, "extras" | "createdAt">;
@@ -49,8 +54,46 @@ export function findRetainedEvent(
   name: EventTopicId,
   request: Cursor,
 ): Readonly<EventRow> | undefined {
-  const known = tables.events.topics.get(topicKey(name));
-  return known && firstEventAfter(tables, known, requestPosition(tables, row, request));
+  return nextEvent(tables, periodsOf(row), topicKey(name), requestPosition(tables, row, request));
+}
+
+/** If the request would receive an event that may belong to undone work, and that has no answer, returns its period. */
+export function findUnconfirmedEvent(
+  tables: Tables,
+  row: EventWaiterFields,
+  periods: readonly UndoneEventPeriod[],
+  request: WaitForEventCommand,
+): UndoneEventPeriod | undefined {
+  const key = topicKey({ name: request.event, key: request.key, scope: request.scope });
+  const event = nextEvent(tables, periods, key, requestPosition(tables, row, request));
+  return event && unansweredPeriod(periods, request.event, event.position);
+}
+
+/**
+ * Returns a position that precedes every event that arrived at or after a time of this invocation. The clock of another partition
+ * can differ from the one that positions follow, so only the invocation's creation is a certain bound there.
+ */
+export function earliestEventPosition(tables: Tables, row: EventWaiterFields, time: number): number {
+  const position = time * EVENT_POSITIONS_PER_MS - 1;
+  return Math.min(position, row.extras?.eventsSeen ?? tables.events.log.sharedAfter ?? position);
+}
+
+function periodsOf({ extras }: EventWaiterFields): readonly UndoneEventPeriod[] {
+  return extras?.undoneEvents?.periods ?? NO_PERIODS;
+}
+
+/** Each iteration passes one period, so the number of periods bounds the work. */
+function nextEvent(
+  tables: Tables,
+  periods: readonly UndoneEventPeriod[],
+  key: string,
+  after: number,
+): Readonly<EventRow> | undefined {
+  const topic = tables.events.topics.get(key);
+  const event = topic && firstEventAfter(tables, topic, after);
+  if (event === undefined || periods.length === 0) return event;
+  const skipped = skippedPeriod(periods, splitTopicKey(key).name, event.position);
+  return skipped === undefined ? event : nextEvent(tables, periods, key, skipped.until);
 }
 
 /** Completes a request with the next event, either immediately or when that event arrives. */
@@ -66,7 +109,11 @@ export function waitForNextEvent(
   const expired =
     request.reportsExpiry === true ? tables.events.expired.get(EXPIRED_EVENT_PREFIX + key) : undefined;
   // An expired event from before the invocation is ignored, because its marker may or may not have been removed.
-  if (expired === undefined || expired.position <= Math.max(request.after, callEventsStartPosition(row)))
+  if (
+    expired === undefined ||
+    expired.position <= Math.max(request.after, callEventsStartPosition(row)) ||
+    skippedPeriod(periodsOf(row), name.name, expired.position) !== undefined
+  )
     return waitAfter(context, row, key, completionId, requestPosition(tables, row, request));
   const failure = expiredEventFailure(name.name, expired.position);
   completeCommand(context, row, MessageType.RequestEventCompletion, completionId, {
@@ -83,8 +130,7 @@ function waitAfter(
   after: number,
 ): void {
   const { tables } = context;
-  const known = tables.events.topics.get(key);
-  const event = known === undefined ? undefined : firstEventAfter(tables, known, after);
+  const event = nextEvent(tables, periodsOf(row), key, after);
   if (event !== undefined) return complete(context, row, completionId, event);
   const topic = editTopic(tables, key);
   const waiter = eventWaiterKey(topic, topic.tail);

@@ -62,6 +62,8 @@ export type AttemptFailureDetails = {
   readonly sawCancel?: boolean;
   /** True if the deployment rejected the attempt and its breaker has tripped. The retry then waits in the backlog. */
   readonly isThrottled?: boolean;
+  /** True if the attempt ends with a question for an operator, which does not count against the release. */
+  readonly isQuestion?: boolean;
 };
 
 /** Ends the running attempt without an outcome. The policy decides whether the invocation is retried, pauses or fails. */
@@ -78,7 +80,7 @@ export function failAttempt(context: ApplyContext, row: Invocation, failure: Att
     row.lastFailure = { ...event, count: countRepeats(row.lastFailure, event) + 1 };
   row.modifiedAt = context.at;
   addInvocationEvent(row, event);
-  if (failure.counted) countStalledOnRelease(context, row);
+  if (failure.counted && failure.isQuestion !== true) countStalledOnRelease(context, row);
   if (failure.behavior === ErrorBehavior.Fail) {
     failAfterCallees(context, row, { code: failure.status, message: failure.message });
     return;

@@ -16,6 +16,7 @@ import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
 import { clearCancelSignals } from "../core/cancellation-fields.ts";
 import { clearCommitQuestions } from "../core/commit-question-fields.ts";
 import { deferTasks, isResultDeliveryTask } from "../core/deferred-tasks.ts";
+import { acceptLateSignals } from "../core/late-signal-fields.ts";
 import { retainStructInputHash } from "../core/struct-inputs.ts";
 import { clearQueueExpiryTimer, clearRowTimer, clearTimer, recordTimePlus } from "../core/timers.ts";
 import { spendWorkBudget } from "../core/work-budget.ts";
@@ -127,6 +128,7 @@ export function recordOutcome(
   context.effects.push({ kind: "completed", id: row.id, result });
   sendResultToWaiters(context, deliveries, result);
   if (row.source.kind === "schedule") endScheduledRun(context, row);
+  if (result.kind === "failure") acceptLateSignals(context.tables, row);
   retain(context, row);
 }
 

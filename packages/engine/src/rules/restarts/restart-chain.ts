@@ -49,6 +49,15 @@ export function currentRestartOrSelf(
   return last.status === "completed" ? undefined : last;
 }
 
+/** Returns the last invocation that has the awakeables of `row`, even if it has completed. An aborted restart has none. */
+export function lastAwakeableOwner(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+  return followRestarts(
+    tables,
+    row,
+    (restart, original) => inheritsAwakeables(restart, original) && wasNotAborted(restart),
+  );
+}
+
 function inheritsAwakeables(restart: Readonly<Invocation>, original: Readonly<Invocation>): boolean {
   return (
     original.status === "completed" &&
@@ -147,4 +156,18 @@ export function firstOfRestarts(tables: Tables, row: Readonly<Invocation>): Read
     if (original === undefined) return current;
     current = original;
   }
+}
+
+/** The number of direct originals that a restart's Start message lists. */
+const EARLIER_IDS_MAX = 30;
+
+/** Returns the IDs of the invocations from which this one was restarted, newest first. The last one may no longer be retained. */
+export function earlierRestartIds(tables: Tables, row: Readonly<Invocation>): readonly string[] {
+  const ids: string[] = [];
+  let current: Readonly<Invocation> | undefined = row;
+  while (current?.source.kind === "restart" && ids.length < EARLIER_IDS_MAX) {
+    ids.push(current.source.id);
+    current = originalOfRestart(tables, current);
+  }
+  return ids;
 }

@@ -25,6 +25,7 @@ import type { Tables } from "../../tables/tables.ts";
 import { cachedInputDigest } from "../core/input-digest.ts";
 import { currentStructSchema } from "../core/struct-inputs.ts";
 import { inheritedCommands } from "./inherited-state.ts";
+import { earlierRestartIds } from "./restart-chain.ts";
 
 const SUFFIX_MARK = ".";
 /**
@@ -76,7 +77,11 @@ export function inheritedStepKeys({
     : undefined;
 }
 
-export function addStepKeysToStartMessage(start: StartMessage, row: Readonly<Invocation>): StartMessage {
+export function addStepKeysToStartMessage(
+  tables: Tables,
+  start: StartMessage,
+  row: Readonly<Invocation>,
+): StartMessage {
   const keptKeys = inheritedStepKeys(row);
   if (keptKeys !== undefined) start.keptKeys = keptKeys;
   const kept = row.inherited && inheritedCommands(row.inherited);
@@ -87,9 +92,16 @@ export function addStepKeysToStartMessage(start: StartMessage, row: Readonly<Inv
       after,
       randomSeed: deriveRandomSeed(seedId),
     }));
-  if (row.seedId.includes(SUFFIX_MARK))
-    start.firstAwakeable = FIRST_AWAKEABLE_INDEX + (hashText(row.seedId) % AWAKEABLE_OFFSETS);
+  if (row.seedId.includes(SUFFIX_MARK)) start.firstAwakeable = firstAwakeableIndex(row.seedId);
+  if (row.source.kind === "restart") {
+    const ids = new Set([...earlierRestartIds(tables, row), seedInvocationId(row.seedId)]);
+    start.earlierIds = [...ids].filter((id) => id !== row.id);
+  }
   return start;
+}
+
+export function firstAwakeableIndex(seedId: string): number {
+  return FIRST_AWAKEABLE_INDEX + (seedId.includes(SUFFIX_MARK) ? hashText(seedId) % AWAKEABLE_OFFSETS : 0);
 }
 
 export function restartCallIdentity(

@@ -366,7 +366,7 @@ const QUESTIONS = {
     await pay("backup");
     await pay("b");
   },
-  "old-signal: received signals": CASES["an answered request before a step that is undone"].body,
+  "old-signal: received awakeable 1": CASES["an answered request before a step that is undone"].body,
   "undo-unknown: charge a": CASES["an undo that may have taken effect, and did not"].body,
   "at-most-once: publish": ({ ctx }) =>
     ctx.run("publish", () => Promise.reject(new Error("timeout")), { atMostOnce: true }),
@@ -386,7 +386,7 @@ const OTHER_QUESTIONS: Record<string, string[]> = {
   "changed-input: payments/order": ["charge c", "charge d", "payments/order"].map(
     (name) => `after-undo: ${name}`,
   ),
-  "old-signal: received signals": ["after-undo: awakeable"],
+  "old-signal: received awakeable 1": ["after-undo: awakeable"],
 };
 
 describe("a restart from the failed step", () => {

@@ -13,13 +13,13 @@ const ship = (ctx) => ctx.run("ship", () => Promise.reject(new TerminalError("th
 const reserve = (ctx, id) => ctx.run("reserve", () => id, { undo() {} });
 
 /** Runs `before` and a step that fails. Returns the warnings of a dry run, joined into one string. */
-async function warningsAfter(before, { inCallee = false } = {}): Promise<string> {
+async function warningsAfter(before, { inCallee = false, settings = {} } = {}): Promise<string> {
   const shop = service("shop", {
     order: async (ctx) => (await before(ctx), await ship(ctx)),
     // The undone step makes the restart issue the call again.
     checkout: async (ctx) => (await reserve(ctx, "cart"), await ctx.call(shop.order)),
   });
-  await using engine = await createTestEngine({ services: [shop], log: () => {} });
+  await using engine = await createTestEngine({ services: [shop], log: () => {}, settings });
   const { invocationId } = await engine.send(inCallee ? shop.checkout : shop.order);
   await engine.advance("1m");
   const request = { ...FROM_FAILED, others: "keep", dryRun: true };
@@ -46,15 +46,18 @@ test("a restart does not warn about UUIDs that are new, or that followed the und
   );
 });
 
-test("a restart warns that it may have missed an awakeable's result or a signal", async () => {
+/** Since the tenth edition, a failure records the messages that it has missed. */
+const BEFORE_UPGRADE = { settings: { edition: 9 } };
+
+test("a restart of an older failure warns that it may have missed an awakeable's result or a signal", async () => {
   const warning = /were not delivered.*send them again after the restart/;
   const ask = async (ctx) => {
     const { id } = ctx.awakeable("approval");
     await ctx.run("ask", () => id);
   };
-  assert.match(await warningsAfter(ask), warning);
+  assert.match(await warningsAfter(ask, BEFORE_UPGRADE), warning);
   const receive = async (ctx) => (ctx.sendSignal(ctx.invocationId, "item", 1), await ctx.signal("item"));
-  assert.match(await warningsAfter(receive), warning);
+  assert.match(await warningsAfter(receive, BEFORE_UPGRADE), warning);
 });
 
 test("a restart does not warn about an awakeable that has its result", async () => {
@@ -64,7 +67,7 @@ test("a restart does not warn about an awakeable that has its result", async () 
     ctx.resolveAwakeable(id, true);
     await promise;
   };
-  assert.equal(await warningsAfter(approve), "");
+  assert.equal(await warningsAfter(approve, BEFORE_UPGRADE), "");
 });
 
 test("a warning with a callee's command number names the callee", async () => {

@@ -4,6 +4,7 @@
  */
 
 import {
+  rejectCompleted,
   type ApplyOutcome,
   declaredPromises,
   type LimitRuleChange,
@@ -317,7 +318,8 @@ async function settleAwakeable(
   if (result.kind === "value" && recorded.length === 0)
     checkEncodedInput(result.value, awakeableInputCheck(engine.tables, awakeableId, address));
   const { invocationId: id, signalIndex: index } = address;
-  const outcome = await propose({ kind: "signal", id, index, name: undefined, result, cause: "ingress" });
+  const applied = await propose({ kind: "signal", id, index, name: undefined, result, cause: "ingress" });
+  const outcome = applied.ok && applied.detail?.isLate === true ? rejectCompleted(id) : applied;
   if (outcome.ok) return outcome.detail?.unchanged !== true;
   // A duplicate delivery is not an error, even if the invocation has completed.
   if (engine.tables.invocations.get(id)?.settledSignals.has(index) === true) return false;

@@ -65,11 +65,8 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
       return stateEntry(tables, body);
     case "trim-streams":
       return body.cause === "operator" ? streamsEntry(tables, body) : undefined;
-    case "invoke": {
-      const when = body.startAt > 0 && `starts at ${toIso(body.startAt)}`;
-      const described = { action: "send", target: targetText(body.target), invocationId: body.id };
-      return { ...described, ...detail(inScope(body.target), when) };
-    }
+    case "invoke":
+      return sendEntry(body);
     case "register-deployment":
     case "update-deployment":
     case "remove-deployment":
@@ -87,6 +84,8 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
         ...invocationEntry(tables, "move", body.id),
         ...detail(movedTo(tables, body.id, body.deployment)),
       };
+    case "answer-event-question":
+      return eventAnswerEntry(tables, body);
     case "change-schedule":
       return scheduleEntry(body);
     case "schedules-due":
@@ -111,6 +110,19 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
     default:
       return actionEntry(tables, body);
   }
+}
+
+function sendEntry(body: Extract<RecordBody, { kind: "invoke" }>): AuditActionFields {
+  const when = body.startAt > 0 && `starts at ${toIso(body.startAt)}`;
+  const described = { action: "send", target: targetText(body.target), invocationId: body.id };
+  return { ...described, ...detail(inScope(body.target), when) };
+}
+
+function eventAnswerEntry(
+  tables: Tables,
+  { id, event, answer }: Extract<RecordBody, { kind: "answer-event-question" }>,
+): AuditActionFields {
+  return { ...invocationEntry(tables, "resume", id), ...detail(`${answer} received event ${event}`) };
 }
 
 export function describeBulkOptions({

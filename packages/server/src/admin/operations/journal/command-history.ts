@@ -1,5 +1,6 @@
 /** Reads the journal of a completed invocation as a list of commands, each with its outcome. */
 import {
+  firstLateSignalIndex,
   inheritedStepKeys,
   latestRestartId,
   ROW_READ_COST,
@@ -47,6 +48,8 @@ export type JournalAnalysis = {
   readonly cancels: readonly number[];
   /** The positions of the signals and awakeable results that other parties sent. */
   readonly signals: readonly number[];
+  /** The positions of those that arrived after the failure. `signals` does not include them. */
+  readonly lateSignals: readonly number[];
   /** The commands with which the handler cancelled other invocations, by invocation id. */
   readonly cancelled: ReadonlyMap<string, Step>;
 };
@@ -106,9 +109,18 @@ export function* analyzeJournal(
   const ending = steps.find(endsCalls);
   const work = steps.slice(0, steps.findLastIndex((step) => !isPartOfUndo(step) && !endsCalls(step)) + 1);
   yield* annotateStepOutcomes(row, steps, work.length);
-  const history = { row, journal, steps, work, isEndedByHandler, ending, cancels, signals, cancelled };
+  const received = splitLateSignals(row, signals);
+  const history = { row, journal, steps, work, isEndedByHandler, ending, cancels, ...received, cancelled };
   yield* markStopped(tables, history, waiting);
   return history;
+}
+
+function splitLateSignals(
+  row: Readonly<Invocation>,
+  positions: readonly number[],
+): Pick<JournalAnalysis, "signals" | "lateSignals"> {
+  const from = firstLateSignalIndex(row) ?? Infinity;
+  return { signals: positions.filter((at) => at < from), lateSignals: positions.filter((at) => at >= from) };
 }
 
 function newStep(

@@ -79,7 +79,7 @@ export function* collectInheritedCommands(
   const counts = new Map<string, number>();
   // The SDK also counts rejected signals and awakeables. Counting too many only extends the check.
   let failures = (yield* filterCooperatively(
-    history.signals,
+    [...history.signals, ...history.lateSignals],
     1,
     (at) => resultAt(history, at)?.kind === "failure",
   )).length;

@@ -6,6 +6,7 @@ import type { PausableWork } from "@holdfast/engine";
 import type { RestartChoices } from "@holdfast/protocol";
 
 import { UnsafeRestart } from "../journal/command-history.ts";
+import { groupOfMessage } from "./message-questions.ts";
 import { narrowRestartAnswers, RestartAnswers, stepsNamedInRestart } from "./operator-choices.ts";
 
 type Planner<Plan> = (choices: RestartAnswers) => PausableWork<Plan>;
@@ -32,7 +33,8 @@ export function* planWithAllQuestions<Plan>(
     isRepair: given.isRepair === true,
   });
   for (const { name, selector = name, questions } of unanswered.table.build().rows)
-    if (questions.length > 0) for (const each of [name, selector]) unused.delete(each);
+    if (questions.length > 0)
+      for (const each of [name, selector, groupOfMessage(name) ?? name]) unused.delete(each);
   return attempt;
 }
 

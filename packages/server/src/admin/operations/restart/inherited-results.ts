@@ -49,7 +49,7 @@ import { keptWorkOf } from "./kept-work.ts";
 import { doubtComputedInputs, doubtKeptWork, doubtState } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
-import { signalsToDrop } from "./restart-point.ts";
+import { withRestartMessages, type RestartDecisions } from "./restart-messages.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
   askAboutUndoneWorkflows,
@@ -80,7 +80,7 @@ export type InheritedWork = { readonly inherited: RestartInheritance; readonly k
 /** Computes the inheritance for a restart from the failed step. Throws UnsafeRestart. */
 export function* planRestartInheritance(
   tables: Tables,
-  decisions: RestartPlanContext,
+  decisions: RestartDecisions,
   state: RestartStatePlan,
   cut: RestartCutoff,
 ): PausableWork<InheritedWork> {
@@ -110,6 +110,8 @@ export function* planRestartInheritance(
   doubtComputedInputs(decisions, keptLater, isOrdered);
   doubtKeptWork(decisions, keptLater, cut.before);
   const fateOf = (step: Step): RestartStepFate => {
+    const answer = decisions.messages.waits.get(step);
+    if (answer !== undefined) return answer === "keep" ? "keep" : "repeat";
     if (step.index >= cut.before)
       return keepOrRerunStepName(step) === undefined ? "repeat" : (fates.get(step) ?? "repeat");
     return fates.get(step) ?? (step.doneAt < Infinity ? "keep" : "retry");
@@ -298,13 +300,14 @@ function* inheritedCall(
   if (depth >= CALL_DEPTH_MAX)
     throw new UnsafeRestart(`its calls are nested more than ${CALL_DEPTH_MAX} levels deep`);
   const options = { choices, edit, depth: depth + 1, undoneInCaller: undoneStepBefore(decisions, step) };
-  const inner = yield* decideRestartSteps(tables, yield* analyzeJournal(tables, callee), options);
+  const steps = yield* decideRestartSteps(tables, yield* analyzeJournal(tables, callee), options);
+  const inner = yield* withRestartMessages(tables, steps);
   // A new callee has new awakeable IDs, and an empty queue of signals.
   const hasAwakeable = inner.history.work.some(
     (each) =>
       inner.fates.get(each) !== "repeat" && each.command.positions?.some(([key]) => key === "awakeable"),
   );
-  if (hasAwakeable || inner.history.signals.length > signalsToDrop(inner).length)
+  if (hasAwakeable || inner.messages.keepsSignals)
     cannotKeep(
       decisions,
       step,

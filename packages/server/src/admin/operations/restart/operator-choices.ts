@@ -12,6 +12,7 @@ import {
 import { truncateForList } from "../../../base/index.ts";
 import { UnsafeRestart } from "../journal/command-history.ts";
 import type { KeptWork } from "./kept-work.ts";
+import type { UndoneWork } from "./undone-work.ts";
 
 const QUESTIONS_MAX = 100;
 /** An answer to these questions states a fact about the handler's code, so `others` does not give it. */
@@ -29,6 +30,9 @@ type StepName = string | number;
 export type RestartQuestionCommand = Pick<RestartQuestion, "invocationId" | "commandIndex" | "name"> & {
   readonly row?: RestartRow;
 };
+
+/** The operator's choices, and what the plan of a caller passes to the plans of its callees. */
+export type PlanChoices = RestartChoices & { readonly undoneWork?: UndoneWork };
 
 export type RestartDoubt = Pick<RestartQuestion, "kind" | "reason" | "answers"> & {
   readonly assumed: Answer;
@@ -55,7 +59,8 @@ export class RestartAnswers {
   questionCount = 0;
   /** The names and numbers that have matched no subject so far. */
   readonly unused: Set<StepName>;
-  readonly given: RestartChoices;
+  /** Changed only by `extend`. */
+  given: PlanChoices;
   /** True if every failed step runs again, and the work after a failure is regular work. */
   readonly takesAll: boolean;
   /** The invocation to which command numbers refer. */
@@ -75,6 +80,11 @@ export class RestartAnswers {
       for (const step of given[answer] ?? []) this.#answers.set(step, answer);
     [this.#repeated, this.#undone] = [new Set(given.repeatSteps), new Set(given.undone)];
     this.unused = new Set(stepsNamedInRestart(given));
+  }
+
+  /** Records what the plan has found about messages. It applies to the callees that are planned later, in any partition. */
+  extend(found: Pick<PlanChoices, "undoneWork" | "keep" | "rerun">): void {
+    this.given = { ...this.given, ...found };
   }
 
   /** The first open questions. */
@@ -258,13 +268,14 @@ export function filterRestartChoices(
 }
 
 /** Returns the answers that apply to callees. Command numbers refer only to the restarted invocation. */
-export function restartChoicesForCallees(choices: RestartChoices): RestartChoices {
-  const { others, rereadState, isRepair } = choices;
+export function restartChoicesForCallees(choices: PlanChoices): PlanChoices {
+  const { others, rereadState, isRepair, undoneWork } = choices;
   return {
     ...filterRestartChoices(choices, (name) => typeof name === "string"),
     ...(others && { others }),
     ...(rereadState && { rereadState }),
     ...(isRepair && { isRepair }),
+    ...(undoneWork && { undoneWork }),
   };
 }
 

@@ -1,5 +1,5 @@
 /** Names what a restart may get wrong although it follows the rules. A warning never changes the plan. See also `plan-doubts.ts`. */
-import type { RestartInheritance, RestartRecord } from "@holdfast/engine";
+import { firstLateSignalIndex, type RestartInheritance, type RestartRecord } from "@holdfast/engine";
 import { FIRST_AWAKEABLE_INDEX, MessageType } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
@@ -71,8 +71,9 @@ export function addRestartPlanWarnings(
   return [...others, ...aboutKept.map((warning) => `${warning}. To repeat a step, use --repeat-step`)];
 }
 
-/** A failed invocation accepts no signals and records none, so the journal shows only that some may have been sent. */
+/** A failure from before the tenth edition has recorded no late signals, so the journal shows only that some may have been sent. */
 function missedSignalWarning({ history: { row, work }, fates }: RestartPlanContext): string | undefined {
+  if (firstLateSignalIndex(row) !== undefined) return undefined;
   const lastKept = work.findLast((step) => mayOverrideEffect(step) && fates.get(step) !== "repeat");
   const settled = [...row.settledSignals].filter((index) => index >= FIRST_AWAKEABLE_INDEX).length;
   const hasOpenAwakeable = lastKept !== undefined && callsBefore(lastKept, "awakeable") > settled;

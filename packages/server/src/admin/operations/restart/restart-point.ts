@@ -14,16 +14,10 @@ import { MessageType } from "@holdfast/protocol";
 
 import { callFailureOf, isDeduplicatedByKey, type JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, findCooperatively, journalScanCost } from "../journal/cooperative-work.ts";
-import {
-  mayOverrideEffect,
-  isStepDone,
-  isObsoleteFailure,
-  stepLabel,
-  type Step,
-} from "../journal/journal-step.ts";
+import { isStepDone, isObsoleteFailure, stepLabel, type Step } from "../journal/journal-step.ts";
 import { cleanupStartIndex } from "./failure-cause.ts";
+import type { RestartDecisions } from "./restart-messages.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
-import type { RestartPlanContext } from "./step-decisions.ts";
 
 export type RestartPoint = {
   /** The index of the first command that is not copied. */
@@ -41,7 +35,7 @@ export type RestartPoint = {
  */
 export function* planRestartPoint(
   tables: Tables,
-  decisions: RestartPlanContext,
+  decisions: RestartDecisions,
   state: RestartStatePlan,
   isLocked: boolean,
   afterNewValue?: Step,
@@ -99,50 +93,13 @@ export function* planRestartPoint(
     before,
     dropped: [
       ...results,
-      ...signalsToDrop(decisions),
+      ...decisions.messages.dropped,
       ...cancels,
       ...kept.flatMap(({ stoppedAt }) => stoppedAt ?? []),
     ],
     calls: [...calls].filter(({ index }) => index < before),
     reason: reason + limit,
   };
-}
-
-/**
- * Returns the signals that the restart waits for again, because they may be responses to a step whose effect is gone. Asks if
- * kept work may have requested them instead, because that work will not request them again.
- */
-export function signalsToDrop({ history, cause, fates, choices }: RestartPlanContext): readonly number[] {
-  const { row, work, signals } = history;
-  const gone = work.find(
-    (step) =>
-      fates.get(step) === "repeat" &&
-      step.index < cause.end &&
-      mayOverrideEffect(step) &&
-      (isStepDone(step) || step.outcome === "undone"),
-  );
-  if (gone === undefined) return [];
-  const ask = (name: string, what: string, answers: ReadonlyArray<"keep" | "rerun">): string =>
-    choices.ask(
-      { invocationId: row.id, commandIndex: gone.index, name },
-      "old-signal",
-      `${what} may be a response to ${stepLabel(gone)}, which runs again`,
-      answers,
-    );
-  // A restart sees the same events as its original.
-  const event = work.find(
-    ({ command, doneAt }) =>
-      command.type === MessageType.RequestEvent && doneAt > gone.at && doneAt < Infinity,
-  );
-  if (event !== undefined) ask("received events", stepLabel(event), ["keep"]);
-  const stale = signals.filter((at) => at > gone.issuedAt);
-  const isRequested = work.some(
-    (step) => mayOverrideEffect(step) && fates.get(step) !== "repeat" && step.issuedAt < (stale.at(-1) ?? 0),
-  );
-  return isRequested &&
-    ask("received signals", "a signal or an awakeable result", ["keep", "rerun"]) === "keep"
-    ? []
-    : stale;
 }
 
 /** Among the kept commands that need a result, finds the calls whose callees failed, and the first command that is lost. */

@@ -47,6 +47,8 @@ import { planContinuation } from "./plan-continuation.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { addRestartPlanWarnings } from "./plan-warnings.ts";
 import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
+import { undoneEventsToStore } from "./restart-events.ts";
+import { planMessagesFromCommand, withRestartMessages, type RestartDecisions } from "./restart-messages.ts";
 import { firstStepContainingId, idsChangedByRestart, planRestartPoint } from "./restart-point.ts";
 import { restartStateToValidate, planRestartState } from "./state-plan.ts";
 import {
@@ -77,6 +79,7 @@ export type RestartSpec = {
   /** True if the plan assumes that the new invocation gets its lock immediately. */
   readonly needsLock: boolean;
   readonly continuation?: PlannedRestart["continuation"];
+  readonly undoneEvents?: PlannedRestart["undoneEvents"];
 };
 
 export type RestartOverrides = {
@@ -202,6 +205,7 @@ export function* planRestartFromCommand(
     throw error instanceof UnsafeRestart ? rejection(error.message) : error;
   }
   const context = { choices, history, depth: 0 };
+  const messages = yield* planMessagesFromCommand(tables, context, fromCommand + 1);
   yield* addPlanRows(context, (step) => fateFromCommand(step, options));
   askAboutUndone(context, result === undefined ? kept : kept.slice(0, fromCommand));
   const state =
@@ -216,14 +220,16 @@ export function* planRestartFromCommand(
       fromCommand < (history.ending?.index ?? Infinity) &&
       (result === undefined || index < fromCommand),
   );
-  if (inherited === undefined && stopped.length === 0) return yield* checked(tables, history, record);
-  const dropped = stopped.flatMap(({ stoppedAt }) => stoppedAt ?? []);
+  const dropped = [...stopped.flatMap(({ stoppedAt }) => stoppedAt ?? []), ...messages];
+  const undoneEvents = undoneEventsToStore(tables, row, choices);
+  if (inherited === undefined && dropped.length === 0)
+    return { ...(yield* checked(tables, history, record)), undoneEvents };
   const carryOver = { dropped, callees: [], inherited: inherited ?? NOTHING_INHERITED };
   const calls = yield* filterCooperatively(stopped, ROW_READ_COST, ({ callee = "" }) => {
     const called = tables.invocations.get(callee);
     return called !== undefined && callFailureOf(called) !== undefined;
   });
-  return { ...(yield* checked(tables, history, { ...record, carryOver })), calls };
+  return { ...(yield* checked(tables, history, { ...record, carryOver })), calls, undoneEvents };
 }
 
 function fateFromCommand(step: Step, { fromCommand, result }: CommandOptions): RestartStepFate | "replace" {
@@ -254,14 +260,12 @@ export function* planRestartFromFailure(
   const record = fromInput(engine, row, options);
   const continuation = planContinuation(tables, row);
   const history = yield* analyzeJournal(tables, row);
-  if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
-    return {
-      ...(yield* checked(tables, history, record)),
-      previous,
-      continuation,
-      reason: "the invocation had not started",
-    };
-  const decisions = yield* decideRestartSteps(tables, history, options);
+  if (needsOnlyInput(history, options.choices)) {
+    const undoneEvents = undoneEventsToStore(tables, row, options.choices);
+    const reason = "the invocation had not started";
+    return { ...(yield* checked(tables, history, record)), previous, continuation, undoneEvents, reason };
+  }
+  const decisions = yield* withRestartMessages(tables, yield* decideRestartSteps(tables, history, options));
   const isExclusive = row.target.kind === "exclusive";
   const isHeld = (continuation.startsAfter ?? restartBlocker(tables, row)) !== undefined;
   const isLocked =
@@ -303,6 +307,7 @@ export function* planRestartFromFailure(
     ...(yield* checked(tables, history, { ...record, fromCommand: before - 1, carryOver })),
     previous,
     continuation,
+    undoneEvents: undoneEventsToStore(tables, row, options.choices),
     state,
     needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
     calls,
@@ -312,6 +317,12 @@ export function* planRestartFromFailure(
       ...addRestartPlanWarnings(decisions, state, carryOver.inherited, keptLater, { before, uuidWarning }),
     ].join(". Warning: "),
   };
+}
+
+/** Returns true for an invocation that had not started, unless a repair must ask about its late signals. */
+function needsOnlyInput({ row, lateSignals }: JournalAnalysis, { given }: RestartAnswers): boolean {
+  const isUnstarted = row.attempt === 0 && row.inherited === undefined && row.commandCount === 1;
+  return isUnstarted && (lateSignals.length === 0 || given.isRepair !== true);
 }
 
 /** Restate's SDKs give steps no key, so handlers use UUIDs instead. A provider would repeat its old response for such a key. */
@@ -327,9 +338,15 @@ function askAboutUuids(decisions: RestartPlanContext): void {
  * Returns true if every step of the invocation either failed without effect or was undone. The restart then starts from
  * scratch with new random numbers, so any key that the handler derives from them is also new.
  */
-function hasLeftNothing({ history: { row, work, signals }, cause, fates }: RestartPlanContext): boolean {
+function hasLeftNothing({
+  history: { row, work, signals },
+  cause,
+  fates,
+  messages,
+}: RestartDecisions): boolean {
   const { inherited } = row;
   if (
+    messages.keepsLateSignals ||
     inherited?.seedId !== undefined ||
     inheritsResults(inherited) ||
     (inherited?.keys.bases.length ?? 0) + (inherited?.keys.steps.length ?? 0) > 0

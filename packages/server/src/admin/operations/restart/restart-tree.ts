@@ -1,5 +1,6 @@
 /** Plans the restart of an invocation together with its failed callees, and decides whether it fits into one slice. */
 import {
+  lateSignalsVersion,
   newestSuccessor,
   operatorOutcomesVersion,
   type Invocation,
@@ -194,16 +195,18 @@ export function restartsWithPreconditions(
   mustBeWanted = false,
 ): readonly PlannedRestart[] | undefined {
   const planned: PlannedRestart[] = [];
-  const choices = restartChoicesForCallees(given);
+  const { undoneWork, ...answers } = restartChoicesForCallees(given);
+  const choices = undoneWork && tables.hasBehavior("undoneEvents") ? { ...answers, undoneWork } : answers;
   for (const restart of [...callees, root]) {
     const expected = preconditionsOf(tables, restart);
     if (expected === undefined) return undefined;
-    const { record, calls, signals, continuation } = restart;
+    const { record, calls, signals, continuation, undoneEvents } = restart;
     const sliced = { calls: calls.map(({ index }) => index), takesAll, choices, signals };
     planned.push({
       record,
       expected: mustBeWanted ? { ...expected, isStillWanted: true } : expected,
       ...(continuation && { continuation }),
+      ...(undoneEvents && { undoneEvents }),
       ...(isLarge && { sliced }),
     });
   }
@@ -218,6 +221,8 @@ function preconditionsOf(
   if (row?.createdAt !== createdAt || row.journalLength === 0) return undefined;
   const outcomesVersion = operatorOutcomesVersion(history.row);
   if (operatorOutcomesVersion(row) !== outcomesVersion) return undefined;
+  const lateVersion = lateSignalsVersion(history.row);
+  if (lateSignalsVersion(row) !== lateVersion) return undefined;
   const restart = latestRestartId(row) ?? "";
   if (previous !== undefined && previous !== restart) return undefined;
   const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(target));
@@ -227,6 +232,7 @@ function preconditionsOf(
     restart,
     needsLock,
     ...(outcomesVersion !== undefined && { outcomesVersion }),
+    ...(lateVersion !== undefined && { lateSignalsVersion: lateVersion }),
   };
   // A restart that waits for its lock validates its state when it gets the lock.
   if (state === undefined || state.expected.size === 0 || object?.holder !== undefined) return expected;
