@@ -112,7 +112,7 @@ class LaterCallSearch {
         const isLater = (chain: readonly CallLineage[]): boolean =>
           overtakes(chain, order, root, use.id !== use.root);
         const isAssumed = assumesLater && history.laterThanAll >= CALLS_MAX;
-        results.push(isAssumed || history.calls.values().some(isLater) ? handler : undefined);
+        results.push(isAssumed || [...history.calls.values()].some(isLater) ? handler : undefined);
       }
     }
     return results;
@@ -144,7 +144,7 @@ class LaterCallSearch {
   async #readMemory(): Promise<void> {
     if (this.#histories.size === 0) return;
     const { invocations } = this.#engine.tables;
-    const keys = new Set(this.#histories.values().map(({ key }) => key));
+    const keys = new Set(Array.from(this.#histories.values(), ({ key }) => key));
     const ids: string[] = [];
     const steps = invocations.inSteps((id, columns) => {
       const key = columns?.key ?? invocations.peek(id)?.target.key;

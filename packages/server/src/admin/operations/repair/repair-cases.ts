@@ -29,9 +29,11 @@ import { failureKindOf, truncateForList } from "../../../base/index.ts";
 import { callAllPartitions, type EngineAccess, type Rpc, rpcToOwners } from "../../../runtime/index.ts";
 import type { RepairScope } from "../bulk/bulk-job.ts";
 import { matchingCalls } from "../invocations/invocation-search.ts";
+import { pendingEventQuestion } from "../restart/event-question.ts";
 import { isPausedByOperator } from "../versions/unserved-invocations.ts";
 import {
   type CaseQuestion,
+  pausedRestartQuestion,
   type QuestionSubject,
   type ResumeDoubt,
   resumeQuestion,
@@ -56,6 +58,8 @@ export type RepairCase = QuestionSubject & {
   readonly omission: CaseOmission | undefined;
   /** The question that precedes a resumption. */
   readonly question: CaseQuestion | undefined;
+  /** Set if that question concerns an event. It is the name under which the answer is stored. */
+  readonly eventQuestion: string | undefined;
   /** The calls that it is waiting for. */
   readonly callees: readonly string[];
 };
@@ -75,7 +79,11 @@ export function readRepairCase(tables: Tables, id: string): RepairCase | undefin
   const state = stateOf(row);
   const current = findCurrentFailure(row, () => tables.journalFromEnd(row));
   const handler = `${target.service}/${target.handler}`;
-  const subject = { handler, round: status === "completed" ? restartCount(tables, row) : resumeCount(row) };
+  const subject = {
+    handler,
+    round: restartCount(tables, row) + (status === "completed" ? 0 : resumeCount(row)),
+  };
+  const event = pendingEventQuestion(row);
   const doubt = state === "resume" || state === "retry" ? resumeDoubtOf(tables, row) : undefined;
   const open = [...row.open.values()];
   const steps = open.filter(({ kind }) => kind === "run").map(({ detail }) => detail);
@@ -91,7 +99,11 @@ export function readRepairCase(tables: Tables, id: string): RepairCase | undefin
     failure: current && failureKindOf(row, current),
     needsAttention: state === "restart" && needsAttention(tables, row),
     omission: omissionOf(tables, row),
-    question: doubt && resumeQuestion(subject, doubt, [...new Set(steps)].sort().join("` or `")),
+    question:
+      event === undefined
+        ? doubt && resumeQuestion(subject, doubt, [...new Set(steps)].sort().join("` or `"))
+        : pausedRestartQuestion(subject, event.row),
+    eventQuestion: event?.question.name,
     callees: open.filter(({ kind }) => kind === "call").map(({ detail }) => detail),
   };
 }

@@ -45,7 +45,9 @@ export class RepairJob implements RepairRunner {
       leftOutCount: report.omittedCount + report.undecided,
     });
     progress.repair = report.build(plannedAt, applied);
-    if (table.rows.length > 0) progress.table = table;
+    // These fields invite choices that only a manual restart accepts.
+    const rows = table.rows.map(({ reusesKeyAfterUndo: _, ...row }) => ({ ...row, changes: [] }));
+    if (rows.length > 0) progress.table = { ...table, rows };
     if (reasons.size > 0) progress.reasons = topBulkReasons(reasons);
     return steps;
   }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { handler, object, PauseError, service, shared, TerminalError, workflow } from "@holdfast/sdk";
+import { event, handler, object, PauseError, service, shared, TerminalError, workflow } from "@holdfast/sdk";
 
 import { Outage } from "../../../hosts/embedded/testing/outage.ts";
 import { request, rowOf, statusOf } from "../../../hosts/embedded/testing/semantics-harness.ts";
@@ -278,3 +278,28 @@ it("names a failure that it cannot restart", async (t) => {
   const report = await repair();
   assert.deepEqual([omittedKinds(report), report.outcome], [["manual 1"], "incomplete"]);
 });
+
+for (const [answer, confirmation] of Object.entries({ keep: "old", rerun: "new" }))
+  it(`passes the answer "${answer}" to a restart that has paused with a question about an event`, async (t) => {
+    const debited = event("debited");
+    const { outage, engine, send, order, repair } = await start(t, (own) => ({
+      order: workflow("order", async (ctx) => {
+        await ctx.run("debit", () => {}, { undo() {} });
+        await ctx.sleep("1m");
+        await own.step(ctx, "reserve");
+        own.done.push(await ctx.waitFor(debited, ctx.key));
+      }),
+    }));
+    const scope = { ids: [await send(order, "1")] };
+    await engine.emit(debited, "old", { key: "1" });
+    await engine.advance("2m");
+    outage.end();
+    assert.equal((await repair({}, scope)).restarted, 1);
+    await engine.advance("2m");
+    const asked = await repair({}, scope);
+    assert.deepEqual([openKinds(asked), outage.done], [["old-signal 1"], ["reserve"]]);
+    assert.equal((await repair(answerAll(asked, answer), scope)).resumed, 1);
+    await engine.emit(debited, "new", { key: "1" });
+    await engine.advance("1s");
+    assert.deepEqual(outage.done, ["reserve", confirmation]);
+  });

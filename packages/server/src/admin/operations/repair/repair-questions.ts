@@ -128,6 +128,16 @@ export function restartRowQuestion(
   return questionOf(subject, wording, selector);
 }
 
+/** Words the question with which a restart has paused. Its ID differs from that of the same question in a plan. */
+export function pausedRestartQuestion(
+  { handler, round }: QuestionSubject,
+  row: RestartRow,
+): CaseQuestion | undefined {
+  const [question] = row.questions;
+  const selector = `paused ${round} ${row.name}`;
+  return question && restartRowQuestion({ handler, round: 0 }, { ...row, selector }, [question]);
+}
+
 export function sharedAnswers(questions: readonly RestartRowQuestion[]): RestartRowQuestion["answers"] {
   const { answers = [] } = questions[0] ?? {};
   return answers.filter((answer) => questions.every((each) => each.answers.includes(answer)));

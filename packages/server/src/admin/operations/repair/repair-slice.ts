@@ -6,6 +6,7 @@
 import { HoldfastError, readRestartQuestions, type AuditEntry, type RepairAnswers } from "@holdfast/protocol";
 
 import type { EngineAccess, Rpc } from "../../../runtime/index.ts";
+import { auditLinkDocument } from "../audit/invocation-audit-links.ts";
 import type { RepairStep } from "../bulk/bulk-job.ts";
 import {
   afterEarlierSlice,
@@ -14,6 +15,7 @@ import {
   runBulkSlice,
 } from "../bulk/bulk-slice.ts";
 import { REPAIR_RESTART } from "../bulk/repair-order.ts";
+import { answerEventQuestion } from "../restart/event-question.ts";
 import { readRepairCase } from "./repair-cases.ts";
 import { answerTo } from "./repair-questions.ts";
 import { reviewRestart } from "./restart-review.ts";
@@ -48,7 +50,7 @@ export function runRepairSlice(
   const guard: BulkStepGuard = async (id, perform) => {
     const step = byId.get(id) as RepairStep;
     const own = Object.fromEntries(step.answered.map((question) => [question, answers[question] ?? ""]));
-    if (step.action !== "restart") return resume(engine, id, own, perform);
+    if (step.action !== "restart") return resume(engine, id, own, perform, entry);
     const isHeld = held.includes(id) || heldLocks.has(step.lock);
     const result = isHeld ? { skipped: HELD } : await restart(engine, step, own, perform, replaysId);
     if (result.skipped === HELD && step.lock !== undefined) heldLocks.add(step.lock);
@@ -62,18 +64,24 @@ export function runRepairSlice(
 type Perform = Parameters<BulkStepGuard>[1];
 
 /** Nothing is awaited between the check and the proposal, so no operator's pause can come between them. */
-function resume(
-  { tables }: EngineAccess,
+async function resume(
+  engine: EngineAccess,
   id: string,
   answers: RepairAnswers,
   perform: Perform,
-): Promise<BulkItemResult> | BulkItemResult {
-  const found = readRepairCase(tables, id);
+  entry: AuditEntry,
+): Promise<BulkItemResult> {
+  const found = readRepairCase(engine.tables, id);
   if (found?.id !== id || found.state === "restart") return { skipped: CHANGED };
+  const { state, question, eventQuestion, omission } = found;
   // It has continued on its own.
-  if (found.state === "in-flight" || found.state === "succeeded") return {};
-  const isOpen = found.question !== undefined && answerTo(found.question, answers) === undefined;
-  return isOpen || found.omission !== undefined ? { skipped: HELD } : perform({ action: "resume" });
+  if (state === "in-flight" || state === "succeeded") return {};
+  const answer = question && answerTo(question, answers);
+  if (omission !== undefined || (question !== undefined && answer === undefined)) return { skipped: HELD };
+  if (eventQuestion === undefined) return perform({ action: "resume" });
+  const choice = answer === "keep" ? "keep" : "rerun";
+  await answerEventQuestion(engine, id, eventQuestion, choice, [auditLinkDocument(entry, id)]);
+  return {};
 }
 
 async function restart(

@@ -1,5 +1,5 @@
 /** Lists and answers the question with which a repaired invocation pauses if it finds an event that may belong to undone work. */
-import { openEventQuestion, type Invocation } from "@holdfast/engine";
+import { openEventQuestion, type DocumentChange, type Invocation } from "@holdfast/engine";
 import type { RestartQuestion, RestartRow } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
@@ -30,8 +30,9 @@ export async function answerEventQuestion(
   id: string,
   name: string,
   answer: MessageAnswer,
+  documents?: readonly DocumentChange[],
 ): Promise<void> {
   const event = name.slice(RECEIVED_EVENT_PREFIX.length);
-  const outcome = await engine.propose({ kind: "answer-event-question", id, event, answer });
+  const outcome = await engine.propose({ kind: "answer-event-question", id, event, answer }, documents);
   if (!outcome.ok) throw rejectionToError(outcome, { invocationId: id });
 }
