@@ -1,17 +1,20 @@
-/** Draws the axes and the lines of a chart with uPlot. `chart.tsx` adds the markers, the tooltip and the interaction. */
-import { DAY, MINUTE } from "@holdfast/protocol";
+/** Draws the axes and the lines of a chart. `chart.tsx` adds the markers, the tooltip and the interaction. */
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import uPlot from "uplot";
 
 import { useTheme } from "../browser/theme.tsx";
-import { formatTimeOfDay, formatDay } from "../text/format-time.ts";
+import { useMediaQuery } from "../browser/use-media.ts";
 import { axisTicks } from "./axis-ticks.ts";
 import { formatChartValue, type ChartLine, type ChartSpec } from "./chart-spec.ts";
-import { intervalCount, unelapsedFraction, type TimeBuckets, type IntervalValues } from "./intervals.ts";
+import { intervalCount, unelapsedFraction, type TimeBuckets } from "./intervals.ts";
+import { timeTicks } from "./time-ticks.ts";
 
 /** The space around the plot area, in pixels. */
 export const PLOT_INSET = { top: 20, right: 8, bottom: 24, left: 62 } as const;
+/** The minimum distance between two time labels, and between a label and the plot area, in pixels. */
+const LABEL_SPACING = 64;
+const LABEL_GAP = 6;
+const DOT_RADIUS = 2;
 
 type CanvasProps = {
   readonly spec: ChartSpec;
@@ -21,122 +24,121 @@ type CanvasProps = {
 };
 
 export function ChartCanvas({ spec, intervals, width }: CanvasProps): JSX.Element {
-  const box = useRef<HTMLDivElement>(null);
+  const canvas = useRef<HTMLCanvasElement>(null);
   const theme = useTheme();
+  // The pixel ratio changes when the user zooms, or moves the window to another screen.
+  useMediaQuery(`(resolution: ${devicePixelRatio}dppx)`);
   const { from, to, stepMs } = intervals;
+  const content = JSON.stringify([spec.lines, spec.quantity, spec.unit]);
   useLayoutEffect(() => {
-    if (box.current === null || width === 0) return undefined;
-    const plot = draw(box.current, spec, intervals);
-    return () => plot.destroy();
-  }, [JSON.stringify([spec.lines, spec.quantity, spec.unit]), from, to, stepMs, width, theme]);
-  return <div class="canvas" ref={box} aria-hidden="true" />;
+    const context = canvas.current?.getContext("2d");
+    if (context && width > PLOT_INSET.left + PLOT_INSET.right) draw(context, spec, intervals);
+  }, [content, from, to, stepMs, width, theme, devicePixelRatio]);
+  return <canvas class="canvas" ref={canvas} aria-hidden="true" />;
 }
 
 /** Resolves a CSS variable to "rgb(…)", because a canvas cannot use variables. */
-function resolveColor(box: HTMLElement, variable: string): string {
-  box.style.color = `var(--${variable})`;
-  return getComputedStyle(box).color;
+function resolveColor({ canvas }: CanvasRenderingContext2D, variable: string): string {
+  canvas.style.color = `var(--${variable})`;
+  return getComputedStyle(canvas).color;
 }
 
-function draw(box: HTMLElement, spec: ChartSpec, intervals: TimeBuckets): uPlot {
-  const { lines, quantity } = spec;
-  const { from, stepMs } = intervals;
-  const count = intervalCount(intervals);
+function draw(context: CanvasRenderingContext2D, spec: ChartSpec, intervals: TimeBuckets): void {
+  const { canvas } = context;
+  const { clientWidth: width, clientHeight: height } = canvas;
+  // Setting the size also clears the canvas, and resets its context.
+  canvas.width = Math.round(width * devicePixelRatio);
+  canvas.height = Math.round(height * devicePixelRatio);
+  context.scale(devicePixelRatio, devicePixelRatio);
+
+  const { top, right, bottom, left } = PLOT_INSET;
+  const [plotWidth, baseline] = [width - left - right, height - bottom];
   const ticks = axisTicks(
-    quantity,
-    lines.flatMap(({ values }) => values.filter((value) => value !== undefined)),
+    spec.quantity,
+    spec.lines.flatMap(({ values }) => values.filter((value) => value !== undefined)),
   );
   const [low = 0, high = 1] = [ticks.values[0], ticks.values.at(-1)];
-  const axis = {
-    stroke: resolveColor(box, "soft"),
-    font: `11px ${getComputedStyle(box).fontFamily}`,
-    ticks: { show: false },
-    gap: 6,
-  };
-  // The first line is the most important one, so it is drawn last.
-  const parts = lines
-    .toReversed()
-    .flatMap((line) =>
-      splitLine(line, resolveColor(box, strokeColor(line)), unelapsedFraction(intervals) > 0),
-    );
-  const options: uPlot.Options = {
-    width: box.clientWidth,
-    height: box.clientHeight,
-    ms: 1,
-    padding: [PLOT_INSET.top, PLOT_INSET.right, 0, 0],
-    legend: { show: false },
-    cursor: { show: false },
-    scales: {
-      x: { range: () => [from, from + count * stepMs] },
-      y: { range: () => [low, high], ...(ticks.isLogarithmic ? { distr: 3 } : {}) },
-    },
-    axes: [
-      { ...axis, size: PLOT_INSET.bottom, space: 64, grid: { show: false }, values: timeLabels },
-      {
-        ...axis,
-        size: PLOT_INSET.left,
-        grid: { stroke: resolveColor(box, "line"), width: 1 },
-        splits: () => [...ticks.values],
-        filter: (_, values) => values,
-        values: (_, values) => values.map((value) => (value === 0 ? "0" : formatChartValue(spec, value))),
-      },
-    ],
-    series: [{}, ...parts.map(({ series }) => series)],
-  };
-  // Each value is drawn in the middle of its interval.
-  const times = Array.from({ length: count }, (_, index) => from + (index + 0.5) * stepMs);
-  const data = parts.map(({ values }) =>
-    values.map((value) => (value === undefined ? null : Math.max(low, value))),
-  );
-  return new uPlot(options, [times, ...data], box);
-}
+  const scale = ticks.isLogarithmic ? Math.log : (value: number): number => value;
+  const yOf = (value: number): number =>
+    baseline - ((baseline - top) * (scale(Math.max(low, value)) - scale(low))) / (scale(high) - scale(low));
+  const { from, stepMs } = intervals;
+  const count = intervalCount(intervals);
+  const xOf = (interval: number): number => left + (plotWidth * interval) / count;
 
-type Segment = { readonly series: uPlot.Series; readonly values: IntervalValues };
+  context.fillStyle = resolveColor(context, "line");
+  for (const value of ticks.values) context.fillRect(left, Math.round(yOf(value)), plotWidth, 1);
+  context.fillStyle = resolveColor(context, "soft");
+  context.font = `11px ${getComputedStyle(canvas).fontFamily}`;
+  context.textAlign = "right";
+  context.textBaseline = "middle";
+  for (const value of ticks.values)
+    context.fillText(value === 0 ? "0" : formatChartValue(spec, value), left - LABEL_GAP, yOf(value));
+  context.textAlign = "center";
+  context.textBaseline = "top";
+  for (const { time, label } of timeTicks(from, from + count * stepMs, plotWidth / LABEL_SPACING)) {
+    const x = xOf((time - from) / stepMs);
+    // Omit a label that the edge of the canvas would cut off.
+    if (x + context.measureText(label).width / 2 <= width) context.fillText(label, x, baseline + LABEL_GAP);
+  }
+
+  // The first line is the most important one, so it is drawn last.
+  for (const line of spec.lines.toReversed()) {
+    // Each value is drawn in the middle of its interval.
+    const points = line.values.map((value, index) =>
+      value === undefined ? undefined : { x: xOf(index + 0.5), y: yOf(value) },
+    );
+    context.fillStyle = context.strokeStyle = resolveColor(context, strokeColor(line));
+    if (line.isFilled === true) fillBelow(context, points, baseline);
+    strokeLine(context, points, unelapsedFraction(intervals) > 0);
+  }
+}
 
 /** A line that is zero throughout is gray, so that the absence of failures is not red. */
 function strokeColor({ color, values }: ChartLine): string {
   return color !== "blue" && values.every((value = 0) => value === 0) ? "chart-gray" : `chart-${color}`;
 }
 
-/** Splits a line into a solid part and, if the last interval is unfinished, a dashed segment that leads to it. */
-function splitLine(
-  { values, isFilled }: ChartLine,
-  stroke: string,
-  isUnfinished: boolean,
-): readonly Segment[] {
-  const last = values.length - 1;
-  const fill = isFilled === true ? { fill: stroke.replace(/^rgb\((.*)\)$/, "rgba($1, 0.12)") } : {};
-  // A line ends at an interval without a value. A dot shows the value at each such end, and a value that has no neighbors.
-  const isMissing = (index: number): boolean => index >= 0 && index <= last && values[index] === undefined;
-  const dots = [...values.keys()].filter(
-    (index) => last === 0 || isMissing(index - 1) || isMissing(index + 1),
-  );
-  const series = {
-    stroke,
-    width: 1.75,
-    ...fill,
-    points: { show: false, size: 4, fill: stroke, filter: dots },
-  };
-  if (!isUnfinished) return [{ series, values }];
-  return [
-    { series, values: values.map((value, index) => (index < last ? value : undefined)) },
-    {
-      series: { ...series, dash: [3, 3] },
-      values: values.map((value, index) => (index < last - 1 ? undefined : value)),
-    },
-  ];
+/** One point for each interval. An interval without a value interrupts the line. */
+type Points = ReadonlyArray<{ readonly x: number; readonly y: number } | undefined>;
+
+function fillBelow(context: CanvasRenderingContext2D, points: Points, baseline: number): void {
+  context.beginPath();
+  for (const [index, point] of points.entries()) {
+    if (point === undefined) continue;
+    if (points[index - 1] === undefined) context.moveTo(point.x, baseline);
+    context.lineTo(point.x, point.y);
+    if (points[index + 1] === undefined) context.lineTo(point.x, baseline);
+  }
+  context.globalAlpha = 0.12;
+  context.fill();
+  context.globalAlpha = 1;
 }
 
-/** Half the width of a time label, in pixels. */
-const LABEL_REACH = 22;
-
-function timeLabels(plot: uPlot, times: number[], _axis: number, _space: number, stepMs: number): string[] {
-  const { min = 0, max = 1 } = plot.scales["x"] ?? {};
-  const msPerPixel = (max - min) / (plot.width - PLOT_INSET.left - PLOT_INSET.right);
-  return times.map((time) => {
-    // The edge of the canvas would cut off this label.
-    if ((max - time) / msPerPixel + PLOT_INSET.right < LABEL_REACH) return "";
-    const clock = formatTimeOfDay(time, stepMs < MINUTE);
-    return stepMs >= DAY || clock === "00:00" ? formatDay(time) : clock;
-  });
+/** If the last interval is unfinished, the segment that leads to it is dashed. */
+function strokeLine(context: CanvasRenderingContext2D, points: Points, isUnfinished: boolean): void {
+  const [solid, dashed, dots] = [new Path2D(), new Path2D(), new Path2D()];
+  const last = points.length - 1;
+  const isGap = (index: number): boolean => index >= 0 && index <= last && points[index] === undefined;
+  for (const [index, point] of points.entries()) {
+    if (point === undefined) continue;
+    const { x, y } = point;
+    const previous = points[index - 1];
+    if (previous === undefined) solid.moveTo(x, y);
+    else if (isUnfinished && index === last) {
+      dashed.moveTo(previous.x, previous.y);
+      dashed.lineTo(x, y);
+    } else solid.lineTo(x, y);
+    // A dot shows the value next to each gap, and a value that has no neighbors.
+    if (last === 0 || isGap(index - 1) || isGap(index + 1)) {
+      dots.moveTo(x, y);
+      dots.arc(x, y, DOT_RADIUS, 0, 2 * Math.PI);
+    }
+  }
+  context.lineWidth = 1.75;
+  context.lineJoin = "round";
+  context.stroke(solid);
+  context.setLineDash([3, 3]);
+  context.stroke(dashed);
+  context.setLineDash([]);
+  context.fill(dots);
 }
