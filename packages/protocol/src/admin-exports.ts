@@ -182,7 +182,12 @@ export {
   type AlertTestResponse,
   type AlertTestResult,
 } from "./admin/alerts.ts";
-export { type ExpectedFailure, type FailureKind, failureKindText } from "./admin/expected-failures.ts";
+export {
+  describeFailureKind,
+  type ExpectedFailure,
+  type FailureKind,
+  failureKindText,
+} from "./admin/expected-failures.ts";
 export {
   acknowledgementText,
   type AcknowledgeIncidentRequest,

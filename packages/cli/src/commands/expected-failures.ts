@@ -1,14 +1,10 @@
 /** The commands for the marks of expected failures. */
 
-import { escapeLine, type ExpectedFailure, failureKindText } from "@holdfast/protocol";
+import { describeFailureKind, escapeLine } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import { type CliCommand, connectFlags, defineCommand, mutationFlags, stringFlag } from "../command.ts";
 import { relativeTime } from "../output/format-time.ts";
-
-function describeMark(mark: ExpectedFailure): string {
-  return escapeLine(`${mark.service}/${mark.handler}, ${failureKindText(mark)}`);
-}
 
 export const list: CliCommand = defineCommand({
   options: connectFlags,
@@ -61,7 +57,9 @@ export const add: CliCommand = defineCommand({
       code,
       ...(step !== undefined && { step }),
     });
-    out.result(mark, () => out.print(`Marked as expected (${mark.id}): ${describeMark(mark)}`));
+    out.result(mark, () =>
+      out.print(`Marked as expected (${mark.id}): ${escapeLine(describeFailureKind(mark))}`),
+    );
   },
 });
 
@@ -74,7 +72,7 @@ const remove: CliCommand = defineCommand({
   ],
   async run({ args: [id = ""], out, admin }) {
     const mark = await admin.expectedFailures.delete(id);
-    out.result(mark, () => out.print(`No longer expected: ${describeMark(mark)}`));
+    out.result(mark, () => out.print(`No longer expected: ${escapeLine(describeFailureKind(mark))}`));
   },
 });
 export { remove as delete };

@@ -1,5 +1,5 @@
 /** Lists the marks of expected failures, and confirms the mark that an incident's suggested action links to. */
-import { type FailureKind, failureKindText } from "@holdfast/protocol";
+import { describeFailureKind, type FailureKind } from "@holdfast/protocol";
 import { ConfirmDialog, errorText, hrefTo, SafeText, Section, type UiRoute } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -12,10 +12,6 @@ const EVERY_MS = 5_000;
 
 function kindIn({ service, handler, step, code }: UiRoute["query"]): FailureKind | undefined {
   return service && handler && code ? { service, handler, code, ...(step && { step }) } : undefined;
-}
-
-function describeKind(kind: FailureKind): string {
-  return `${kind.service}/${kind.handler}, ${failureKindText(kind)}`;
 }
 
 export function ExpectedFailures({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
@@ -39,7 +35,7 @@ export function ExpectedFailures({ query }: { readonly query: UiRoute["query"] }
             {marks.map((mark) => (
               <li key={mark.id}>
                 <span>
-                  <SafeText>{describeKind(mark)}</SafeText>{" "}
+                  <SafeText>{describeFailureKind(mark)}</SafeText>{" "}
                   <small>
                     <TimestampLabel at={mark.markedAt} now={at} />
                     {mark.markedBy !== undefined && <SafeText>{` · ${mark.markedBy}`}</SafeText>}
@@ -63,7 +59,7 @@ export function ExpectedFailures({ query }: { readonly query: UiRoute["query"] }
           title="Mark this failure as expected?"
           subject={
             <p class="subject">
-              <SafeText>{describeKind(proposed)}</SafeText>
+              <SafeText>{describeFailureKind(proposed)}</SafeText>
             </p>
           }
           yes="Mark as expected"

@@ -18,6 +18,11 @@ export type ExpectedFailure = FailureKind & {
   readonly markedBy?: string;
 };
 
+/** Returns text such as "billing/pay, code 402 in charge". The names are not escaped. */
+export function describeFailureKind(kind: FailureKind): string {
+  return `${kind.service}/${kind.handler}, ${failureKindText(kind)}`;
+}
+
 /** Returns text such as "code 402 in charge". */
 export function failureKindText({ step, code }: Pick<FailureKind, "step" | "code">): string {
   return `code ${code} ${step === undefined ? "outside any step" : `in ${step}`}`;
