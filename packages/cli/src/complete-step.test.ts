@@ -183,6 +183,7 @@ test("the CLI completes a step of an encrypting handler while a newer deployment
     });
 
   assert.match((await give()).stderr, /requires --value/);
+  assert.match((await give("--skip-undo", "2")).stderr, /is not an undo step/);
   assert.match((await give("--value", "[1e999]")).stderr, /number that is too large/);
   const refused = await client.admin.invocations.completeStep(id, { value: "r-17" }).catch((error) => error);
   assert.match(refused.message, /the handler encrypts its values/);
@@ -201,4 +202,39 @@ test("the CLI completes a step of an encrypting handler while a newer deployment
     items.map(({ action, detail, value, reason }) => [action, detail, value, reason]),
     [["complete-step", "charge", sealed, "charged by phone"]],
   );
+});
+
+/** Returns a run that is paused in the undo of "charge", which is command 3. The undo of "reserve" follows it. */
+async function pausedInUndo(t) {
+  const executed = [];
+  const started = await paused(t, async (ctx) => {
+    await ctx.run("reserve", () => {}, { undo: () => void executed.push("release") });
+    await ctx.run("charge", () => void executed.push("charge"), { undo: down });
+    throw new TerminalError("out of stock");
+  });
+  return { ...started, executed, handle: started.engine.handle(started.run.invocationId) };
+}
+
+test("a skipped undo fails, the remaining undos run, and a restart asks before it repeats the step", async (t) => {
+  const { engine, run, executed, handle } = await pausedInUndo(t);
+  await assert.rejects(handle.act("complete-step", { skipUndo: 2 }), { code: "step-not-open" });
+  await assert.rejects(handle.act("complete-step", { skipUndo: 3, value: null }), /not both/);
+  await assert.rejects(handle.act("complete-step", {}), /"value"/);
+  await handle.act("complete-step", { skipUndo: 3 });
+  await assert.rejects(run.attach(), /out of stock/);
+  await assert.rejects(handle.act("restart", { fromCommand: "failed" }), /charge/);
+  await engine.settle();
+  assert.deepEqual(executed, ["charge", "release"]);
+});
+
+test("a value for an undo reports that a restart repeats the original step", async (t) => {
+  const { handle } = await pausedInUndo(t);
+  const { reason } = await handle.act("complete-step", { value: null });
+  assert.match(reason, /counts as undone, so a restart repeats it$/);
+});
+
+test("only an undo can be skipped, regardless of the step's name", async (t) => {
+  const { engine, run } = await paused(t, (ctx) => ctx.run("undo charge", down));
+  const skipped = engine.handle(run.invocationId).act("complete-step", { skipUndo: 1 });
+  await assert.rejects(skipped, /is not an undo step/);
 });

@@ -78,14 +78,16 @@ export async function parseActionFlags(
   for (const [index, { name, kind }] of positionalActionFields(action).entries())
     if (kind !== "flag")
       fields[name] = await READERS[kind].read(texts[index] ?? "", name, { ...provided, args: [id] });
-  for (const { name, option, kind, help, isRequired = false } of withOption(action)) {
+  for (const { name, option, kind, help, isRequired = false, replacedBy = "" } of withOption(action)) {
     const text = provided.options[option];
     if (text === true) fields[name] = true;
     else if (Array.isArray(text) && text.length > 0)
       fields[name] = text.map((each: string) => readStep(each, `--${option}`, provided));
     else if (typeof text === "string" && kind !== "flag")
       fields[name] = await READERS[kind].read(text, `--${option}`, provided);
-    if (isRequired && fields[name] === undefined)
+    const isReplaced =
+      provided.options[callActionInfo(action).fields[replacedBy]?.option ?? ""] !== undefined;
+    if (isRequired && !isReplaced && fields[name] === undefined)
       throw usageError(`holdfast invocations ${action} requires --${option}`, {
         hint: `--${option}: ${help}.`,
       });

@@ -46,8 +46,12 @@ test("docs/reference/http-api.md lists the actions and their fields", () => {
   const rows = CALL_ACTION_NAMES.map((action) => {
     const { summary } = INVOCATION_ACTION_HELP[action];
     const { fields } = callActionInfo(action);
-    const body = Object.entries(fields).map(([name, { kind, help, only, isRequired }]) => {
-      const notes = [TYPES[kind] ?? kind, isRequired && "required", ONLY[only]];
+    const body = Object.entries(fields).map(([name, { kind, help, only, isRequired, replacedBy }]) => {
+      const notes = [
+        TYPES[kind] ?? kind,
+        isRequired && `required${replacedBy ? ` without \`${replacedBy}\`` : ""}`,
+        ONLY[only],
+      ];
       return `\`${name}\` (${notes.filter(Boolean).join("; ")}): ${help}`;
     });
     return [`\`${action}\``, sentence(summary), appliesTo(action), body.join("<br>")];

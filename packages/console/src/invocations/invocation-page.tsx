@@ -56,6 +56,7 @@ import { CommitQuestionPanel } from "./commit-question.tsx";
 import { isFailingStep } from "./journal-rows.ts";
 import { StepExecutionsNote, JournalPanel } from "./journal.tsx";
 import { RestartDialog, type RestartDialogInput } from "./restart-dialog.tsx";
+import { SkipUndoPanel } from "./skip-undo.tsx";
 import { useJournalEntries } from "./use-journal-entries.ts";
 
 /** The refresh interval. It is short so that the user can watch the invocation make progress. */
@@ -102,6 +103,7 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
       )}
       <CommitQuestionPanel detail={value} now={at} onDone={refetch} />
       <Failure detail={value} />
+      <SkipUndoPanel key={`undo ${value.id}`} detail={value} onDone={refetch} />
       <InvocationInputOutputView key={value.id} detail={value} />
       <InvocationPromisesPanel decisions={value.decisions ?? []} invocation={value} onDone={refetch} />
       {value.blockedBy !== undefined && <BlockingChainView by={value.blockedBy} />}

@@ -106,6 +106,7 @@ export const INVOCATION_ACTION_HELP: Readonly<Record<InvocationAction, ActionHel
       "result, the invocation stays paused until you complete them or resume it.",
     examples: [
       [`inv_1bcDe --step charge --value '{"receipt":"r-17"}'`, "record a payment that was taken by phone"],
+      ["inv_1bcDe --skip-undo 7", "skip a stuck undo step, and run the remaining undos"],
       ["inv_1bcDe --value @result.json --dry-run", "show which step would receive the result"],
     ],
   },

@@ -42,6 +42,8 @@ export type CallActionParamSpec = {
   /** True if the CLI takes the field as a positional argument after the invocation ID. Not for bulk actions. */
   readonly isArgument?: true;
   readonly isRequired?: boolean;
+  /** The name of another field that makes this required field unnecessary. */
+  readonly replacedBy?: string;
   /** Set if the field applies only to single-invocation requests, or only to bulk requests. */
   readonly only?: "one" | "many";
 };
@@ -351,6 +353,7 @@ const INVOCATION_ACTIONS = {
         kind: "value",
         option: "value",
         isRequired: true,
+        replacedBy: "skipUndo",
         help: "result of the step; use null if the step returns nothing",
       },
       step: {
@@ -359,6 +362,11 @@ const INVOCATION_ACTIONS = {
         help: "name of the step; defaults to the only step without a result",
       },
       command: { kind: "count", option: "command", help: "command number of the step, as shown by describe" },
+      skipUndo: {
+        kind: "count",
+        option: "skip-undo",
+        help: "instead of setting a value, record the undo step with this command number as failed; the effect of its step stays",
+      },
       unencrypted: UNENCRYPTED,
       dryRun: { kind: "flag", option: "dry-run", help: "only report which step would receive the result" },
     },
@@ -375,7 +383,7 @@ const INVOCATION_ACTIONS = {
         done: "Step result saved.",
         question: {
           title: "Set the step's result?",
-          text: "Use this if the step has already run, or if you have done its work manually. The step is not executed again, and the result cannot be changed afterwards.",
+          text: "Use this if the step has already run, or if you have done its work manually. The step is not executed again, and the result cannot be changed afterwards. A result for an undo declares that the original step is reversed, so a restart repeats that step.",
           yes: "Set result",
           no: "Cancel",
           inputs: { value: "Result (JSON)", step: "Step name (required if several steps have no result)" },

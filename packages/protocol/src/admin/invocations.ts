@@ -313,6 +313,8 @@ export type CommitQuestionInfo = {
 
 export type InvocationDetail = InvocationSummary & {
   readonly commitQuestion?: CommitQuestionInfo;
+  /** The undo step that has started and has no result, with the number of its failed executions. `skipUndo` skips it. */
+  readonly pendingUndo?: { readonly commandIndex: number; readonly name: string; readonly failures: number };
   /** The name of the release that runs or ran the invocation, if it has one. */
   readonly release?: string;
   /** The result of an invocation that succeeded. It remains available after the journal has been removed. */

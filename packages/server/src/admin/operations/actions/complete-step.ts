@@ -13,7 +13,14 @@ import {
   deriveRandomSeed,
   type JournalEntry,
 } from "@holdfast/engine";
-import { HoldfastError, MessageType, type Result, type RunCommand, isEncrypted } from "@holdfast/protocol";
+import {
+  HoldfastError,
+  MessageType,
+  type Result,
+  type RunCommand,
+  isEncrypted,
+  STEP_OUTCOME_KEY,
+} from "@holdfast/protocol";
 
 import { required, toEncodedValue, truncateForList, invalidRequest } from "../../../base/index.ts";
 import { rejectionToError } from "../../../ingress/index.ts";
@@ -28,13 +35,31 @@ import { checkLargeNumbers } from "../values/large-numbers.ts";
 const VALUE_BYTES_MAX = 32 * 1024 * 1024 - 1024;
 const STEPS_NAMED_MAX = 10;
 
+/**
+ * A skipped undo fails terminally, so the SDK runs the remaining undos and reports this one. A value would record its step as
+ * undone, and a restart would repeat that step. The outcome is unknown, because a failed execution may have taken effect.
+ */
+const SKIPPED_UNDO: Result = {
+  kind: "failure",
+  failure: {
+    code: 500,
+    message: "an operator skipped the undo",
+    metadata: [
+      ["holdfast.name", "TerminalError"],
+      [STEP_OUTCOME_KEY, "unknown"],
+    ],
+  },
+};
+
 type RunStep = Step & { readonly command: RunCommand };
+type PreparedStep = { readonly record: OperatorRecords["complete-step"]; readonly reason?: string };
 
 export function prepareCompleteStep(
   { tables }: { readonly tables: Tables },
   row: Readonly<Invocation>,
   request: ActionRequest,
-): { readonly record: OperatorRecords["complete-step"]; readonly reason?: string } {
+): PreparedStep {
+  if (request.skipUndo !== undefined) return prepareSkipUndo(tables, row, request.skipUndo, request);
   const { json: value, oversized } = request.encodedValue ?? toEncodedValue(request.value);
   checkLargeNumbers(tables, row.target.service, oversized);
   const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
@@ -62,9 +87,37 @@ export function prepareCompleteStep(
     others.length === 0
       ? "the invocation resumes"
       : `the invocation stays paused until you resume it or set a result for ${formatStepNames(others)}`;
+  const undone = step.role === "undo" ? "; the original step counts as undone, so a restart repeats it" : "";
   return {
     record: { ...record, completionId: step.command.completionId, staysPaused: others.length > 0 },
-    reason: `${formatStepNames([step])}; ${next}`,
+    reason: `${formatStepNames([step])}; ${next}${undone}`,
+  };
+}
+
+function prepareSkipUndo(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  command: number,
+  request: ActionRequest,
+): PreparedStep {
+  const other = (["value", "step", "command"] as const).find((name) => request[name] !== undefined);
+  if (other !== undefined)
+    throw invalidRequest(`specify "skipUndo" or "${other}", not both`, { field: other });
+  const record = { kind: "complete-step", id: row.id, result: SKIPPED_UNDO, staysPaused: false } as const;
+  // The state machine rejects this record and reports the reason.
+  if (row.status !== "paused") return { record: { ...record, completionId: 0 } };
+
+  const { steps } = runToCompletion(analyzeJournal(tables, row));
+  const open = steps.filter(isOpenStep);
+  const step = stepOf(steps, open, { ...request, command });
+  if (step.command.undoes === undefined)
+    throw new HoldfastError("step-not-open", {
+      reason: `The ${formatStepNames([step])} is not an undo step`,
+      open: formatStepNames(open),
+    });
+  return {
+    record: { ...record, completionId: step.command.completionId },
+    reason: `${formatStepNames([step])} is skipped, and the effect of its step stays; the invocation resumes`,
   };
 }
 

@@ -174,7 +174,10 @@ function actionEntry(tables: Tables, body: OperatorRecord): AuditActionFields {
   const result = fields.find(({ type }) => type === "result")?.value as Result | undefined;
   return {
     ...invocationEntry(tables, ACTION_RECORDS[body.kind].action, id),
-    ...detail(...fields.map(({ type, name, value }) => formatters[type](value as never, name))),
+    ...detail(
+      ...fields.map(({ type, name, value }) => formatters[type](value as never, name)),
+      body.kind === "complete-step" && body.result.kind === "failure" && "skipped",
+    ),
     ...(result?.kind === "value" ? { value: valuePrefix(result.value) } : {}),
   };
 }

@@ -123,13 +123,13 @@ export function parseCallAction(action: InvocationAction, body: unknown): Action
   oneOf(...CALL_ACTION_NAMES)(action, "action");
   const read = readFields(body, actionFieldParsers(action, "one"));
   const request: Record<string, unknown> = { action };
-  for (const [name, { kind, isRequired = false }] of callActionFields(action, "one")) {
+  for (const [name, { kind, isRequired = false, replacedBy = "" }] of callActionFields(action, "one")) {
     const input = (body as Record<string, unknown> | undefined)?.[name];
     // A "value" field accepts null, which other fields treat as absent. Reject a null patch, so that this mistake does not
     // restart the invocation with unchanged input.
     if (kind === "patch" && input === null) throw notPatch(name);
     const value = kind === "value" ? input : read[name];
-    if (isRequired) required(value, name);
+    if (isRequired && read[replacedBy] === undefined) required(value, name);
     if (value !== undefined) request[kind === "duration" ? `${name}Ms` : name] = value;
   }
   const [one = "", other = "", why] = callActionInfo(action).notBoth ?? [];

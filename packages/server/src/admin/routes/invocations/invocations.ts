@@ -63,6 +63,7 @@ import {
 import { STEP_OUTPUT_RPC } from "../../operations/invocations/step-output.ts";
 import { extensionEntryPayload } from "../../operations/journal/extension-command-view.ts";
 import { journalPage, JOURNAL_PAGE_MAX } from "../../operations/journal/journal-page.ts";
+import { pendingUndoField } from "../../operations/journal/pending-undo.ts";
 import {
   type PartitionPage,
   mergePartitionPages,
@@ -134,6 +135,7 @@ export async function getInvocationRoute(exchange: AdminRequest): Promise<AdminR
   // Read the row again, because it may have changed in the meantime.
   const row = requireInvocation(engine, id);
   const decisions = awaitedInputDetailFields(context, row);
+  const pendingUndo = pendingUndoField(engine.tables, row);
   const body: InvocationDetail = {
     ...redactInvocationDetail(exchange.operator, await invocationDetail(engine, context, row)),
     ...(blocked === undefined ? {} : { blockedBy: blocked }),
@@ -141,6 +143,7 @@ export async function getInvocationRoute(exchange: AdminRequest): Promise<AdminR
       ? {}
       : { slotHolders: holders.map((holder) => redactPayloads(exchange.operator, holder)) }),
     ...decisions,
+    ...pendingUndo,
   };
   return { body };
 }
