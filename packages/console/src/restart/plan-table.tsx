@@ -34,14 +34,24 @@ const MARKS: Readonly<Record<RestartRowOutcome, BadgeState["mark"]>> = {
   unfinished: "stopped",
 };
 
-type PlanTableProps = RestartChoiceProps & { readonly table: RestartTable | undefined };
+type PlanTableProps = RestartChoiceProps & {
+  readonly table: RestartTable | undefined;
+  /** True if the last dry run failed, so `table` is from an earlier one. */
+  readonly isOutdated?: boolean;
+};
 
-export function RestartPlanTable({ table: newest, ...choice }: PlanTableProps): JSX.Element | null {
+export function RestartPlanTable({
+  table: newest,
+  isOutdated = false,
+  ...choice
+}: PlanTableProps): JSX.Element | null {
   // A choice can cause every restart to be rejected. Its row must stay, so that the operator can revert it.
   const last = useRef(newest);
   const table = (last.current = newest ?? last.current);
-  if (table === undefined || table.rows.length === 0) return null;
+  if (table === undefined) return null;
   const { rows, warnings, isTruncated } = table;
+  const deployments = newest === undefined || isOutdated ? null : <PlanDeployments table={newest} />;
+  if (rows.length === 0) return deployments;
   const showsHandler = new Set(rows.flatMap(({ handler }) => handler ?? [])).size > 1;
   return (
     <>
@@ -60,12 +70,33 @@ export function RestartPlanTable({ table: newest, ...choice }: PlanTableProps): 
         </tbody>
       </table>
       {isTruncated && <p class="more">The table shows only the first steps.</p>}
+      {deployments}
       <PlanOptions table={table} {...choice} />
       {warnings.map((warning) => (
         <p key={warning} class="restart-warning">
           <StatusIcon mark="warn" /> <SafeText>{restartSentence(warning)}</SafeText>
         </p>
       ))}
+    </>
+  );
+}
+
+/** Omits the reasons that appear as warnings. */
+function PlanDeployments({
+  table: { deployments = [], warnings },
+}: {
+  readonly table: RestartTable;
+}): JSX.Element {
+  return (
+    <>
+      {deployments
+        .filter(({ reason }) => !warnings.some((warning) => warning.includes(reason)))
+        .map(({ reason, count }, index) => (
+          <p key={index} class="restart-warning">
+            <b>Deployment:</b> <SafeText>{reason}</SafeText>
+            {count > 1 && ` (${countNoun(count, "invocation")})`}.
+          </p>
+        ))}
     </>
   );
 }

@@ -8,6 +8,7 @@ import { useState } from "preact/hooks";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { RollbackButton } from "../remediation/remediation-buttons.tsx";
 import { useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
+import { unrepairedFailuresText } from "./unrepaired-failures.ts";
 
 type DeploymentActionsProps = {
   readonly deployment: DeploymentInfo;
@@ -35,10 +36,17 @@ export function EndpointActionButtons({
       setPrompt(typeof response === "string" ? undefined : response);
       if (typeof response === "string") onDone(response);
     });
+  const unrepaired = unrepairedFailuresText(deployment);
   const confirmRemoval = (): void =>
     ask({
       title: `Remove deployment ${release ?? id}?`,
       text: "You can no longer roll back to a removed deployment. If it is still in use, you are asked again.",
+      details: unrepaired !== undefined && (
+        <p class="notice retry">
+          This deployment has {unrepaired}. Run a repair first, because a restart needs this deployment if
+          newer code cannot replay the failed invocation.
+        </p>
+      ),
       yes: "Remove",
       onYes: () => void go(() => remove(admin, id)),
     });

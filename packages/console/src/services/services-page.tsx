@@ -28,6 +28,7 @@ import { EndpointActionButtons } from "./deployment-actions.tsx";
 import { RegisterDeploymentForm } from "./register-form.tsx";
 import { RetiredServiceList } from "./retirement.tsx";
 import { ServicesEmptyState, ServiceListPanel } from "./service-table.tsx";
+import { unrepairedFailuresText } from "./unrepaired-failures.ts";
 
 const EVERY_MS = 5_000;
 
@@ -126,6 +127,7 @@ type DeploymentProps = {
 function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX.Element {
   const { id, url, services, sdk, runtime, createdAt, status, activeInvocations, reachability } = deployment;
   const isUnreachable = reachability.status === "unreachable";
+  const unrepaired = unrepairedFailuresText(deployment);
   return (
     <li>
       <Badge {...(isUnreachable ? UNREACHABLE : STATES[status])} />
@@ -140,7 +142,7 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
         <TimestampLabel at={createdAt} now={now} /> · <SafeText>{`${sdk}, ${runtime}`}</SafeText>
       </span>
       <span class="more">
-        {STATES[status].meaning}
+        {status === "drained" && unrepaired !== undefined ? "No work in flight" : STATES[status].meaning}
         {isUnreachable && reachability.lastError !== undefined && (
           <b>, but is unreachable: {reachability.lastError}</b>
         )}
@@ -150,6 +152,12 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
             <a href={hrefTo(["invocations"], { deployment: id, status: OPEN_STATUSES.join(",") })}>
               {formatCount(activeInvocations)} in flight
             </a>
+          </>
+        )}
+        {unrepaired !== undefined && (
+          <>
+            {", "}
+            <a href={hrefTo(["invocations"], { deployment: id, result: "failure" })}>{unrepaired}</a>
           </>
         )}
       </span>
