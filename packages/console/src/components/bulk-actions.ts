@@ -55,6 +55,12 @@ export const BULK_RESUME: BulkActionSpec = {
   toDo: (what) => `Resume ${what}`,
   done: "resumed",
 };
+const BULK_RESUME_ON_DEPLOYMENT: BulkActionSpec = {
+  ...BULK_RESUME,
+  name: "Resume on deployment",
+  warning:
+    "The journals are not checked against another deployment's code. To check them first, move the invocations, and then resume them.",
+};
 export const BULK_CANCEL: BulkActionSpec = {
   name: "Cancel",
   request: { action: "cancel" },
@@ -81,7 +87,7 @@ export const BULK_RESTART: BulkActionSpec = {
   toDo: (what) => `Restart ${what}`,
   done: "restarted",
   warning:
-    "New invocations on the latest deployment repeat all steps, including those that succeeded. The original invocations are not changed.",
+    "New invocations repeat all steps, including those that succeeded. The original invocations are not changed.",
 };
 
 export const BULK_RESTART_ACTION_SPEC: BulkActionSpec = {
@@ -89,16 +95,16 @@ export const BULK_RESTART_ACTION_SPEC: BulkActionSpec = {
   name: "Restart from failed step",
   request: { ...BULK_RESTART.request, fromCommand: "failed" },
   warning:
-    "New invocations on the latest deployment keep the steps that succeeded and run the remaining steps. The original invocations are not changed.",
+    "New invocations keep the steps that succeeded and run the remaining steps. The original invocations are not changed.",
 };
 export const BULK_MOVE: BulkActionSpec = {
-  name: "Move to latest deployment",
+  name: "Move to deployment",
   request: { action: "move" },
   statuses: callActionInfo("move").appliesTo,
   toDo: (what) => `Move ${what}`,
   done: "moved",
   warning:
-    "Each journal is replayed against the latest code, without executing any step. Incompatible invocations stay on their current deployment.",
+    "Each journal is replayed against the chosen deployment's code, without executing any step. Incompatible invocations stay on their current deployment.",
 };
 
 /**
@@ -106,7 +112,7 @@ export const BULK_MOVE: BulkActionSpec = {
  * new one is not forgotten.
  */
 const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkActionSpec[]>> = {
-  resume: [BULK_RETRY, BULK_RESUME],
+  resume: [BULK_RETRY, BULK_RESUME, BULK_RESUME_ON_DEPLOYMENT],
   reschedule: [BULK_START, BULK_RESCHEDULE],
   pause: [BULK_PAUSE],
   move: [BULK_MOVE],

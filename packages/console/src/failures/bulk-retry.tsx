@@ -87,10 +87,7 @@ function RetryDialog({ filter, onConfirm, onClose }: RetryDialogProps): JSX.Elem
           </p>
         )}
         {total > resumes && (
-          <p>
-            {countNoun(total - resumes, "failed invocation")} will restart from the failed step on the latest
-            deployment.
-          </p>
+          <p>{countNoun(total - resumes, "failed invocation")} will restart from the failed step.</p>
         )}
         {restart !== undefined && <BulkRestartPlan plan={restart} choices={choices} onChange={setChoices} />}
         <ErrorAlert text={problem} />

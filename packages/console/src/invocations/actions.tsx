@@ -5,6 +5,7 @@ import { ConfirmDialog, errorText, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { DeploymentField } from "../components/deployment-field.tsx";
 import { InvocationSubject } from "../components/dialog-subjects.tsx";
 import { parseJsonInput, formatJson } from "../components/format-value.ts";
 import { useAdminIdentity, useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
@@ -129,16 +130,26 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
           }}
         >
           <p>{requested.question.text}</p>
-          {Object.entries(requested.question.inputs ?? {}).map(([name, label]) => (
-            <label key={name} class="why-field">
-              {label}
-              <TextInput
-                name={name}
-                required={callActionInfo(requested.action).fields[name]?.isRequired === true}
-                onInput={({ currentTarget }) => setTyped({ ...typed, [name]: currentTarget.value })}
+          {Object.entries(requested.question.inputs ?? {}).map(([name, label]) =>
+            name === "deployment" ? (
+              <DeploymentField
+                key={name}
+                action={requested.action}
+                service={detail.service}
+                value={typed[name]}
+                onChange={(deployment = "") => setTyped({ ...typed, deployment })}
               />
-            </label>
-          ))}
+            ) : (
+              <label key={name} class="why-field">
+                {label}
+                <TextInput
+                  name={name}
+                  required={callActionInfo(requested.action).fields[name]?.isRequired === true}
+                  onInput={({ currentTarget }) => setTyped({ ...typed, [name]: currentTarget.value })}
+                />
+              </label>
+            ),
+          )}
         </ConfirmDialog>
       )}
     </div>

@@ -28,6 +28,7 @@ import {
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
+import { DeploymentField, withDeployment } from "../components/deployment-field.tsx";
 import { InvocationSubject } from "../components/dialog-subjects.tsx";
 import { parseJsonInput } from "../components/format-value.ts";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
@@ -59,20 +60,39 @@ type Preview = Pick<RestartPlan, "table" | "changes"> & {
   readonly isRestarted?: true;
 };
 
+/** Holds the operator's choices, and previews the restart whenever they change. */
+function usePlan(id: string, { fromCommand, choices: initial = {} }: RestartDialogInput) {
+  const { admin } = useSession();
+  const [choices, setChoices] = useState(initial);
+  const [deployment, setDeployment] = useState<string>();
+  const [options, setOptions] = useState<RestartOptions>({ fromCommand });
+  const request = useMemo(
+    () => withDeployment({ ...options, ...choices, dryRun: true }, deployment),
+    [options, choices, deployment],
+  );
+  const dryRun = useDryRun(request, () =>
+    admin.invocations
+      .restart(id, request)
+      .then(({ plan }): Preview => plan ?? { isRestarted: true }, previewOfRejection),
+  );
+  const chooseDeployment = (chosen: string | undefined): void => {
+    // Another deployment can have other questions, and the server rejects a choice without a row.
+    setChoices(initial);
+    setDeployment(chosen);
+  };
+  return { choices, setChoices, deployment, chooseDeployment, setOptions, dryRun };
+}
+
 export function RestartDialog({ detail, requested, onClose }: RestartDialogProps): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, setProblem, submitting } = useAsyncAction();
-  const { title, fromCommand, result, input } = requested;
-  const [choices, setChoices] = useState(requested.choices ?? {});
-  const [options, setOptions] = useState<RestartOptions>({ fromCommand });
+  const { title, result, input } = requested;
+  const { choices, setChoices, deployment, chooseDeployment, setOptions, dryRun } = usePlan(
+    detail.id,
+    requested,
+  );
   // The input determines which steps are kept, so an edit is previewed before the restart.
   const [isTyped, setIsTyped] = useState(false);
-  const request = useMemo(() => ({ ...options, ...choices, dryRun: true }), [options, choices]);
-  const dryRun = useDryRun(request, () =>
-    admin.invocations
-      .restart(detail.id, request)
-      .then(({ plan }): Preview => plan ?? { isRestarted: true }, previewOfRejection),
-  );
   const { table, changes, needsChoice, isRestarted } = dryRun.result ?? {};
 
   const submit = submitting(async (event) => {
@@ -81,10 +101,10 @@ export function RestartDialog({ detail, requested, onClose }: RestartDialogProps
     if (isTyped) return setOptions(entered);
     try {
       const { invocations } = withAuditReason(admin, formValue(event, REASON_KEY));
-      const { newInvocationId = detail.id } = await invocations.restart(detail.id, {
-        ...entered,
-        ...choices,
-      });
+      const { newInvocationId = detail.id } = await invocations.restart(
+        detail.id,
+        withDeployment({ ...entered, ...choices }, deployment),
+      );
       onClose();
       navigate(["invocations", newInvocationId]);
     } catch (error) {
@@ -104,8 +124,15 @@ export function RestartDialog({ detail, requested, onClose }: RestartDialogProps
         {result !== undefined && <ValueEditor what="Result" before={result} />}
         {input !== undefined && <ValueEditor what="Input" before={input} onInput={() => setIsTyped(true)} />}
         <InputChanges changes={changes} />
+        <DeploymentField
+          action="restart"
+          service={detail.service}
+          value={deployment}
+          onChange={chooseDeployment}
+        />
         <RestartPlanTable
           table={table && withEditedResult(table, requested)}
+          isOutdated={dryRun.problem !== undefined}
           choices={choices}
           onChange={setChoices}
         />
@@ -155,9 +182,7 @@ function Consequences({ ending, cancelRequested }: InvocationDetail): JSX.Elemen
   return (
     <>
       {warning !== undefined && <p class="notice retry">{warning}</p>}
-      <p>
-        A restart creates a new invocation on the latest deployment. The original invocation is not changed.
-      </p>
+      <p>A restart creates a new invocation. The original invocation is not changed.</p>
     </>
   );
 }

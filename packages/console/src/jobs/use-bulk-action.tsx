@@ -20,6 +20,7 @@ import { useState } from "preact/hooks";
 
 import { type BulkActionSpec, limitToDryRunMatches, toBulkRequest } from "../components/bulk-actions.ts";
 import { bulkRestartWarningText } from "../components/bulk-job-labels.ts";
+import { DeploymentField, withDeployment } from "../components/deployment-field.tsx";
 import { FilterSubject } from "../components/dialog-subjects.tsx";
 import { BulkRejectionList } from "../components/inline-labels.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
@@ -86,6 +87,8 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkActio
     setIsOpen(true);
     if (request.action !== "restart") ask(offer, request);
   };
+  const chooseDeployment = ({ offer, request }: Job, deployment: string | undefined): void =>
+    ask(offer, withDeployment(toBulkRequest(offer, request.filter), deployment));
   const leave = (): void => {
     setIsOpen(false);
     setJob(undefined);
@@ -98,7 +101,14 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkActio
     jobId: progress?.id,
     view: (
       <>
-        {isOpen && job !== undefined && <ConfirmationDialog job={job} onYes={run} onClose={leave} />}
+        {isOpen && job !== undefined && (
+          <ConfirmationDialog
+            job={job}
+            onYes={run}
+            onDeployment={(deployment) => chooseDeployment(job, deployment)}
+            onClose={leave}
+          />
+        )}
         {job !== undefined && progress !== undefined && (
           <Progress offer={job.offer} progress={progress} hasProblem={problem !== undefined} />
         )}
@@ -116,10 +126,11 @@ const withDelay = (job: Job, delay: string | undefined): Job =>
 type DialogProps = {
   readonly job: Job;
   readonly onYes: (job: Job, reason: string) => Promise<void>;
+  readonly onDeployment: (deployment: string | undefined) => void;
   readonly onClose: () => void;
 };
 
-function ConfirmationDialog({ job, onYes, onClose }: DialogProps): JSX.Element {
+function ConfirmationDialog({ job, onYes, onDeployment, onClose }: DialogProps): JSX.Element {
   const { offer } = job;
   return job.request.action === "restart" ? (
     <BulkRestartDialog
@@ -130,18 +141,25 @@ function ConfirmationDialog({ job, onYes, onClose }: DialogProps): JSX.Element {
     />
   ) : (
     <Dialog isFinal aria-labelledby="bulk-question" onClose={onClose}>
-      <Confirmation job={job} onYes={(reason, delay) => void onYes(withDelay(job, delay), reason)} />
+      <Confirmation
+        job={job}
+        onDeployment={onDeployment}
+        onYes={(reason, delay) => void onYes(withDelay(job, delay), reason)}
+      />
     </Dialog>
   );
 }
 
-type ConfirmationProps = {
-  readonly job: Job;
+type ConfirmationProps = Pick<DialogProps, "job" | "onDeployment"> & {
   /** Called on confirmation. `delay` is the new start delay for invocations that have not started. */
   readonly onYes: (reason: string, delay: string | undefined) => void;
 };
 
-function Confirmation({ job: { offer, request, plan, problem }, onYes }: ConfirmationProps): JSX.Element {
+function Confirmation({
+  job: { offer, request, plan, problem },
+  onYes,
+  onDeployment,
+}: ConfirmationProps): JSX.Element {
   const [delay, setDelay] = useState(request.delay);
   const isNoTime = delay !== undefined && parseDuration(delay) === undefined;
   const count = plan?.finished === true ? plan.done : undefined;
@@ -155,6 +173,14 @@ function Confirmation({ job: { offer, request, plan, problem }, onYes }: Confirm
       <ErrorAlert text={problem ?? plan?.stopped} />
       {count !== 0 && offer.warning !== undefined && <p>{offer.warning}</p>}
       {count !== 0 && delay !== undefined && <DelayField delay={delay} onChange={setDelay} />}
+      {offer.warning !== undefined && (
+        <DeploymentField
+          action={request.action}
+          service={request.filter.service}
+          value={request.deployment}
+          onChange={onDeployment}
+        />
+      )}
       {offer.request.action === "move" && <MoveDetails plan={plan} />}
       {plan?.finished === true && <UnchangedList progress={plan} />}
       <Form onSubmit={(event) => onYes(formValue(event, REASON_KEY), delay)}>

@@ -6,6 +6,7 @@ import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
 import type { BulkActionSpec } from "../components/bulk-actions.ts";
+import { DeploymentField, withDeployment } from "../components/deployment-field.tsx";
 import { FilterSubject } from "../components/dialog-subjects.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
 import { BulkConfirmationButtons, useBulkDryRun } from "./bulk-confirmation.tsx";
@@ -31,10 +32,16 @@ export function BulkRestartDialog({
   const [isTyped, setIsTyped] = useState(false);
   const [edit, setEdit] = useState<RestartInputOrResultEdit>({});
   const [choices, setChoices] = useState<BulkRestartChoices>({});
-  const request = { ...withEdit(initial, edit), ...choices };
-  const dryRun = useBulkDryRun(useMemo(() => [request], [initial, edit, choices]));
+  const [deployment, setDeployment] = useState<string>();
+  const request = withDeployment({ ...withEdit(initial, edit), ...choices }, deployment);
+  const dryRun = useBulkDryRun(useMemo(() => [request], [initial, edit, choices, deployment]));
   const { plans, total, problem } = dryRun;
   const [plan] = plans;
+  const chooseDeployment = (chosen: string | undefined): void => {
+    // Another deployment can have other questions, and the server rejects a choice without a row.
+    setChoices({});
+    setDeployment(chosen);
+  };
   const onEdit = (typed: RestartInputOrResultEdit): void => {
     // With an edited result, the restart has other rows.
     if (typed.result !== undefined || edit.result !== undefined) setChoices({});
@@ -50,6 +57,12 @@ export function BulkRestartDialog({
       </h2>
       <FilterSubject filter={request.filter} />
       <p>{edit.result === undefined ? offer.warning : EDITED_RESULT_WARNING}</p>
+      <DeploymentField
+        action="restart"
+        service={request.filter.service}
+        value={deployment}
+        onChange={chooseDeployment}
+      />
       {plan !== undefined && <BulkRestartPlan plan={plan} choices={choices} onChange={setChoices} />}
       <RestartEditForm onTyped={() => setIsTyped(true)} onEdit={onEdit} />
       <ErrorAlert text={problem} />

@@ -204,6 +204,19 @@ const INVOCATION_ACTIONS = {
           no: "Cancel",
         },
       },
+      {
+        name: "Resume on deployment…",
+        statuses: ["paused"],
+        when: ({ hasUnstoredResult, hasCommitQuestion }) => (hasUnstoredResult ?? hasCommitQuestion) !== true,
+        done: "Resumed.",
+        question: {
+          title: "Resume this invocation on another deployment?",
+          text: "The journal is not checked against that deployment's code. To check it first, move the invocation, and then resume it.",
+          yes: "Resume invocation",
+          no: "Cancel",
+          inputs: { deployment: "Deployment" },
+        },
+      },
       { name: "Retry now", statuses: ["backing-off"], look: "main", done: "Retry started." },
     ],
   },
@@ -414,14 +427,15 @@ const INVOCATION_ACTIONS = {
     sample: {},
     offers: [
       {
-        name: "Move to latest deployment…",
+        name: "Move to deployment…",
         statuses: ["backing-off", "suspended", "paused"],
         done: "Moved.",
         question: {
-          title: "Move this invocation to the latest deployment?",
-          text: "If its journal is compatible, the invocation runs its remaining steps with the latest code.",
+          title: "Move this invocation to another deployment?",
+          text: "If its journal is compatible, the invocation runs its remaining steps with that deployment's code.",
           yes: "Move invocation",
           no: "Cancel",
+          inputs: { deployment: "Deployment" },
         },
       },
     ],
