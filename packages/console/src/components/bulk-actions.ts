@@ -1,4 +1,4 @@
-import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
+import type { BulkProgress, BulkRequest, InvocationFilter, InvocationSummary } from "@holdfast/client";
 import { callActionInfo, type InvocationAction, type InvocationStatus } from "@holdfast/protocol";
 
 export type BulkActionSpec = {
@@ -127,6 +127,11 @@ const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkActionSpec[]>> =
 };
 
 export const BULK_ACTIONS: readonly BulkActionSpec[] = Object.values(BY_ACTION).flat();
+
+/** Returns true if the console offers a repair. The repair's plan decides whether the invocation needs one. */
+export function mayNeedRepair({ status, result, endedBy }: InvocationSummary): boolean {
+  return status === "paused" || (result === "failure" && endedBy === undefined);
+}
 
 /**
  * Builds the bulk request. Its filter is restricted to the statuses that the action applies to. Without that restriction,

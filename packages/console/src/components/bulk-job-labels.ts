@@ -1,11 +1,16 @@
-import type { BulkProgress } from "@holdfast/client";
+import type { BulkProgress, RepairReport } from "@holdfast/client";
 import { callActionInfo, countNoun } from "@holdfast/protocol";
 import { formatCount, type BadgeState } from "@holdfast/ui";
 
 import type { BarSegment } from "./stacked-bar.tsx";
 
-export function jobHeading({ action, matched }: BulkProgress): string {
-  return `${callActionInfo(action).title} ${countNoun(matched, "invocation")}`;
+export function jobHeading({ action, matched, repair }: BulkProgress): string {
+  return `${repair === undefined ? callActionInfo(action).title : "Repair"} ${countNoun(matched, "invocation")}`;
+}
+
+export function repairResultText({ resumed, restarted, undecided }: RepairReport): string {
+  const open = undecided === 0 ? "" : `, ${formatCount(undecided)} left with open questions`;
+  return `${formatCount(resumed)} resumed, ${formatCount(restarted)} restarted${open}`;
 }
 
 export function jobProgressText({ finished, stopped, failedCount, done, matched }: BulkProgress): string {
@@ -14,10 +19,11 @@ export function jobProgressText({ finished, stopped, failedCount, done, matched 
   return finished ? `${progress}. Ended early: ${stopped}` : `${progress}. Stopping`;
 }
 
-export function jobBadge({ finished, stopped, failedCount }: BulkProgress): BadgeState {
+export function jobBadge({ finished, stopped, failedCount, repair }: BulkProgress): BadgeState {
   if (!finished) return { word: "Running", mark: "run" };
   if (stopped !== undefined) return { word: "Stopped", mark: "stopped" };
-  return failedCount === 0 ? { word: "Completed", mark: "done" } : { word: "Incomplete", mark: "warn" };
+  const isComplete = repair === undefined ? failedCount === 0 : repair.outcome === "complete";
+  return isComplete ? { word: "Completed", mark: "done" } : { word: "Incomplete", mark: "warn" };
 }
 
 export function bulkJobRequesterName({ by }: BulkProgress): string {

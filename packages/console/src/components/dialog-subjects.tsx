@@ -1,7 +1,7 @@
 /** The line below a confirmation's heading that names the affected invocations. */
-import type { InvocationSummary } from "@holdfast/client";
+import type { InvocationSummary, RepairSelection } from "@holdfast/client";
 import { formatTagFilter, type CallFilterName, type InvocationFilter, type Tags } from "@holdfast/protocol";
-import { formatCount, SafeText } from "@holdfast/ui";
+import { formatCount, formatTime, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { FILTER_LABELS } from "./filter-labels.ts";
@@ -28,6 +28,25 @@ export function FilterSubject({ filter }: { readonly filter: InvocationFilter })
   return (
     <p class="subject">
       <SafeText>{ids === undefined ? conditions.join(" · ") || "All invocations" : formatIds(ids)}</SafeText>
+    </p>
+  );
+}
+
+export function RepairSubject({ selection }: { readonly selection: RepairSelection }): JSX.Element {
+  const { ids, incident, service, handler, key, since, until } = selection;
+  const time = (at: string | undefined): string | undefined => at && formatTime(Date.parse(at), Date.now());
+  const conditions = Object.entries({
+    Invocations: ids && formatIds(ids),
+    Incident: incident,
+    Service: service,
+    Handler: handler,
+    Key: key,
+    Since: time(since),
+    Until: time(until),
+  }).flatMap(([label, value]) => (value === undefined ? [] : [`${label}: ${value}`]));
+  return (
+    <p class="subject">
+      <SafeText>{conditions.join(" · ")}</SafeText>
     </p>
   );
 }

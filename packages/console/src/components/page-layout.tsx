@@ -58,20 +58,23 @@ export function loadingPage({ error, isSlow }: FetchState<unknown>, words: Place
   );
 }
 
+/** Returns the shell command with these arguments, addressed to this server. */
+export function holdfastCommand(args: readonly string[]): string {
+  const address = UI_BASE_URL === CLI_ADDRESS ? [] : ["--admin-url", UI_BASE_URL];
+  return ["holdfast", ...args, ...address].map(shellQuote).join(" ");
+}
+
 function toCommands(
   { cli, path, body, sql }: CliAndApiEquivalentSpec,
   hasToken: boolean,
 ): readonly CliEquivalentSpec[] {
-  const address = UI_BASE_URL === CLI_ADDRESS ? [] : ["--admin-url", UI_BASE_URL];
-  const holdfast = (words: readonly string[]): string =>
-    ["holdfast", ...words, ...address].map(shellQuote).join(" ");
   const token = hasToken ? ' --header "authorization: Bearer $HOLDFAST_TOKEN"' : "";
   const posted = body === undefined ? "" : ` --json ${shellQuote(JSON.stringify(body))}`;
   return [
-    ...(cli === undefined ? [] : [{ name: "CLI", command: holdfast(cli) }]),
+    ...(cli === undefined ? [] : [{ name: "CLI", command: holdfastCommand(cli) }]),
     ...(sql === undefined
       ? []
-      : [{ name: "SQL", command: holdfast(["sql", sql]), href: hrefTo(["sql"], { q: sql }) }]),
+      : [{ name: "SQL", command: holdfastCommand(["sql", sql]), href: hrefTo(["sql"], { q: sql }) }]),
     { name: "curl", command: `curl${token} ${shellQuote(`${UI_BASE_URL}${path}`)}${posted}` },
   ];
 }

@@ -10,7 +10,7 @@ import { press } from "../../../ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER, launch } from "../../../ui/src/testing/browser.ts";
 
 test(
-  "the incident of one failed workflow names its key, and offers a mark and a restart",
+  "the incident of one failed workflow names its key, and offers a mark and a repair",
   IN_BROWSER,
   async () => {
     // The server serves the most recent build of the console.
@@ -55,8 +55,10 @@ test(
 
     isDown = false;
     await incident.click();
-    await press(page, "Restart the listed calls from the failed step…");
-    await page.getByRole("button", { name: /^Restart 1/ }).click();
+    await press(page, "Repair…");
+    await press(page, "Repair 1");
+    await page.getByText("0 resumed, 1 restarted.").waitFor();
+    await press(page, "Close");
     await page.getByRole("heading", { name: "Calls to deploy/run failed permanently" }).waitFor();
   },
 );

@@ -4,23 +4,16 @@ import { CopyableCommand, Icon, SafeText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import {
-  BULK_CANCEL,
-  BULK_RESUME,
-  BULK_MOVE,
-  BULK_RESTART_ACTION_SPEC,
-  BULK_RETRY,
-} from "../components/bulk-actions.ts";
+import { BULK_CANCEL, BULK_RESUME, BULK_MOVE, BULK_RETRY } from "../components/bulk-actions.ts";
 import { useBulkAction, type BulkActionState } from "../jobs/use-bulk-action.tsx";
-import { PauseServiceButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
+import { PauseServiceButton, RepairButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
 
 const OFFERS = { retry: BULK_RETRY, resume: BULK_RESUME, move: BULK_MOVE, cancel: BULK_CANCEL };
 
 type IncidentActionsProps = { readonly incident: Incident; readonly onChange: () => void };
 
 export function IncidentActions({ incident, onChange }: IncidentActionsProps): JSX.Element {
-  const { kind, actions, invocations: ids } = incident;
-  const suggestsRestart = actions.some(({ command }) => command?.startsWith("holdfast invocations restart "));
+  const { actions } = incident;
   // The progress of a bulk action stays visible after the action has resolved the incident.
   const bulk = useBulkAction(onChange);
   return (
@@ -28,18 +21,8 @@ export function IncidentActions({ incident, onChange }: IncidentActionsProps): J
       {actions.length > 0 && (
         <Section title="Suggested actions" note="most likely fix first">
           <ul class="lines incident-actions">
-            {kind === "failed" && suggestsRestart && ids !== undefined && bulk.isAllowed && (
-              <li>
-                <button
-                  disabled={bulk.isBusy}
-                  onClick={() => bulk.begin(BULK_RESTART_ACTION_SPEC, { ids }, true)}
-                >
-                  Restart the listed calls from the failed step…
-                </button>
-              </li>
-            )}
             {actions.map((action) => (
-              <Action key={action.label} action={action} bulk={bulk} />
+              <Action key={action.label} action={action} bulk={bulk} onChange={onChange} />
             ))}
           </ul>
         </Section>
@@ -49,13 +32,18 @@ export function IncidentActions({ incident, onChange }: IncidentActionsProps): J
   );
 }
 
-type ActionProps = { readonly action: IncidentAction; readonly bulk: BulkActionState };
+type ActionProps = {
+  readonly action: IncidentAction;
+  readonly bulk: BulkActionState;
+  readonly onChange: () => void;
+};
 
-function Action({ action, bulk }: ActionProps): JSX.Element {
+function Action(props: ActionProps): JSX.Element {
+  const { action } = props;
   const [showsCommand, setShowsCommand] = useState(false);
   return (
     <li>
-      <ActionButton action={action} bulk={bulk} />
+      <ActionButton {...props} />
       <button
         class="plain"
         aria-label={`CLI command: ${action.label}`}
@@ -74,7 +62,15 @@ function Action({ action, bulk }: ActionProps): JSX.Element {
   );
 }
 
-function ActionButton({ action, bulk }: ActionProps): JSX.Element {
+function ActionButton({ action, bulk, onChange }: ActionProps): JSX.Element {
+  if (action.kind === "repair")
+    return bulk.isAllowed ? (
+      <RepairButton selection={action.selection} onDone={onChange}>
+        {action.label}…
+      </RepairButton>
+    ) : (
+      <span>{action.label}</span>
+    );
   if (action.kind === "roll-back" && bulk.isAllowed)
     return (
       <RollbackButton service={action.service} to={action.to}>

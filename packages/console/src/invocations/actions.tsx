@@ -5,9 +5,11 @@ import { ConfirmDialog, errorText, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { mayNeedRepair } from "../components/bulk-actions.ts";
 import { DeploymentField } from "../components/deployment-field.tsx";
 import { InvocationSubject } from "../components/dialog-subjects.tsx";
 import { parseJsonInput, formatJson } from "../components/format-value.ts";
+import { RepairButton } from "../remediation/remediation-buttons.tsx";
 import { useAdminIdentity, useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 import type { RestartDialogInput } from "./restart-dialog.tsx";
 
@@ -105,6 +107,7 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
   };
   return (
     <div class="actions">
+      <Repair detail={detail} onDone={onDone} />
       {offers.map((offer) => (
         <button
           key={offer.name}
@@ -130,34 +133,60 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
           }}
         >
           <p>{requested.question.text}</p>
-          {Object.entries(requested.question.inputs ?? {}).map(([name, label]) =>
-            name === "deployment" ? (
-              <DeploymentField
-                key={name}
-                action={requested.action}
-                service={detail.service}
-                value={typed[name]}
-                onChange={(deployment = "") => setTyped({ ...typed, deployment })}
-              />
-            ) : (
-              <label key={name} class="why-field">
-                {label}
-                <TextInput
-                  name={name}
-                  required={callActionInfo(requested.action).fields[name]?.isRequired === true}
-                  onInput={({ currentTarget }) => setTyped({ ...typed, [name]: currentTarget.value })}
-                />
-              </label>
-            ),
-          )}
+          <ActionInputs requested={requested} service={detail.service} typed={typed} onChange={setTyped} />
         </ConfirmDialog>
       )}
     </div>
   );
 }
 
+type InputsProps = {
+  readonly requested: ActionSpec;
+  readonly service: string;
+  readonly typed: Readonly<Record<string, string>>;
+  readonly onChange: (typed: Readonly<Record<string, string>>) => void;
+};
+
+function ActionInputs({ requested, service, typed, onChange }: InputsProps): JSX.Element {
+  return (
+    <>
+      {Object.entries(requested.question?.inputs ?? {}).map(([name, label]) =>
+        name === "deployment" ? (
+          <DeploymentField
+            key={name}
+            action={requested.action}
+            service={service}
+            value={typed[name]}
+            onChange={(deployment = "") => onChange({ ...typed, deployment })}
+          />
+        ) : (
+          <label key={name} class="why-field">
+            {label}
+            <TextInput
+              name={name}
+              required={callActionInfo(requested.action).fields[name]?.isRequired === true}
+              onInput={({ currentTarget }) => onChange({ ...typed, [name]: currentTarget.value })}
+            />
+          </label>
+        ),
+      )}
+    </>
+  );
+}
+
+function Repair({ detail, onDone }: Omit<ActionsProps, "onRestart">): JSX.Element | null {
+  const { id, result, restartedAs, cancelRequested } = detail;
+  if (!mayNeedRepair(detail)) return null;
+  const isMain = result === "failure" && restartedAs === undefined && cancelRequested !== true;
+  return (
+    <RepairButton selection={{ ids: [id] }} isMain={isMain} onDone={onDone}>
+      Repair…
+    </RepairButton>
+  );
+}
+
 function Restarts({
-  detail: { status, result, journalKept, restartedAs, journal, endedBy, cancelRequested, attempt, failure },
+  detail: { status, result, journalKept, journal, endedBy, attempt, failure },
   onRestart,
 }: Omit<ActionsProps, "onDone">): JSX.Element | null {
   if (status !== "completed" || !journalKept) return null;
@@ -176,12 +205,7 @@ function Restarts({
         <button onClick={() => onRestart(FROM_STOP)}>Restart where it stopped…</button>
       )}
       {result === "failure" && endedBy === undefined && (
-        <button
-          class={restartedAs === undefined && cancelRequested !== true ? "main" : undefined}
-          onClick={() => onRestart(FROM_FAILED)}
-        >
-          Restart from failed step…
-        </button>
+        <button onClick={() => onRestart(FROM_FAILED)}>Restart from failed step…</button>
       )}
       <button onClick={() => onRestart(FROM_INPUT)}>Restart…</button>
       <button onClick={() => onRestart(editing)}>Edit input and restart…</button>

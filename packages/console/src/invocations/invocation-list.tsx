@@ -33,6 +33,7 @@ import { ConsolePage } from "../components/page-layout.tsx";
 import { TagLink, TopTagValuesList } from "../components/tags.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../jobs/use-bulk-action.tsx";
+import { RepairButton } from "../remediation/remediation-buttons.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch, type FetchState } from "../session/use-fetch.ts";
 import { FilterBar } from "./filter-bar.tsx";
@@ -124,7 +125,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
     <ConsolePage
       title="Invocations"
       summary={summarize(total, isCounting)}
-      actions={<Refresh page={page} onRefresh={refresh} />}
+      actions={<ListActions filters={filters} page={page} onRefresh={refresh} />}
       commands={{
         cli: callListCliArgs(list),
         path: toInvocationListApiPath(list, Date.now()),
@@ -160,6 +161,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
         total={total}
         filter={toApiCallFilter(status === undefined ? filters : { ...filters, status }, Date.now())}
         bulk={bulk}
+        onRepaired={refresh}
       />
       {bulk.view}
       <PageLinks
@@ -187,6 +189,26 @@ function PageLinks({ first, next }: PageLinksProps): JSX.Element {
         </a>
       )}
     </p>
+  );
+}
+
+type ListActionsProps = RefreshProps & { readonly filters: CallListFilters };
+
+function ListActions({ filters, page, onRefresh }: ListActionsProps): JSX.Element {
+  // A repair supports only these filters. Its dialog lists the ones that apply.
+  const { service, handler, key, createdAfter: since = "1h", createdBefore: until = "" } = filters;
+  const selection = {
+    ...(service && { service }),
+    ...(handler && { handler }),
+    ...(key !== undefined && { key }),
+  };
+  return (
+    <>
+      <RepairButton selection={selection} period={{ since, until }} onDone={onRefresh}>
+        Repair a period…
+      </RepairButton>
+      <Refresh page={page} onRefresh={onRefresh} />
+    </>
   );
 }
 

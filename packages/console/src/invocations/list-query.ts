@@ -4,7 +4,6 @@ import {
   INVOCATION_FILTERS,
   INVOCATION_SORTS,
   parseDuration,
-  parseInstant,
   parseTagFilter,
   splitTag,
   formatTags,
@@ -16,6 +15,8 @@ import {
   type SortDirection,
   defaultSortDirection,
 } from "@holdfast/protocol";
+
+import { parseTime } from "../components/parse-time.ts";
 
 /** Filter values as the user typed them. Times may be relative, as in the CLI, so that a saved link stays current. */
 export type CallListFilters = Readonly<Partial<Record<CallFilterName, string>>>;
@@ -126,11 +127,4 @@ export function toInvocationListApiPath(query: CallListQuery, now: number): stri
   );
   const text = new URLSearchParams([...filter, ...provided] as string[][]).toString();
   return `/invocations${text === "" ? "" : `?${text}`}`;
-}
-
-function parseTime(value: string, now: number): string | undefined {
-  const ago = parseDuration(value);
-  if (ago !== undefined) return new Date(now - ago).toISOString();
-  const instant = parseInstant(value);
-  return instant === undefined ? undefined : new Date(instant).toISOString();
 }

@@ -3,8 +3,9 @@ import type { InvocationFilter, InvocationSummary } from "@holdfast/client";
 import { formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { BULK_ACTIONS } from "../components/bulk-actions.ts";
+import { BULK_ACTIONS, mayNeedRepair } from "../components/bulk-actions.ts";
 import type { BulkActionState } from "../jobs/use-bulk-action.tsx";
+import { RepairButton } from "../remediation/remediation-buttons.tsx";
 
 /** The selected ids, or "all" for every invocation that matches the list's filters. */
 export type RowSelection = ReadonlySet<string> | "all";
@@ -17,10 +18,11 @@ type SelectionBarProps = {
   readonly total: number | undefined;
   readonly filter: InvocationFilter;
   readonly bulk: BulkActionState;
+  readonly onRepaired: () => void;
 };
 
 export function BulkSelectionBar(props: SelectionBarProps): JSX.Element | null {
-  const { selection, onChange, items, total, filter, bulk } = props;
+  const { selection, onChange, items, total, filter, bulk, onRepaired } = props;
   const isAll = selection === "all";
   if ((!isAll && selection.size === 0) || !bulk.isAllowed) return null;
   const statuses = new Set(items.flatMap(({ id, status }) => (isAll || selection.has(id) ? [status] : [])));
@@ -44,6 +46,17 @@ export function BulkSelectionBar(props: SelectionBarProps): JSX.Element | null {
         </button>
       </span>
       <div>
+        {!isAll && items.some((item) => selection.has(item.id) && mayNeedRepair(item)) && (
+          <RepairButton
+            selection={{ ids: [...selection] }}
+            onDone={() => {
+              onChange(new Set());
+              onRepaired();
+            }}
+          >
+            Repair…
+          </RepairButton>
+        )}
         {offers.map((offer) => {
           const confirms = isAll || offer.warning !== undefined;
           return (

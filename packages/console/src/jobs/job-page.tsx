@@ -16,6 +16,7 @@ import {
 import { InvocationLink, BulkRejectionList, TimestampLabel } from "../components/inline-labels.tsx";
 import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { BarWithLegend } from "../components/stacked-bar.tsx";
+import { RepairRemainder } from "../repair/repair-report.tsx";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
@@ -47,6 +48,7 @@ export function BulkJobPage({ id }: { readonly id: string }): JSX.Element {
       {!job.finished && <StopButton job={job} onDone={refetch} />}
       {remarks !== "" && <p>{remarks}</p>}
       <DetailList rows={detailRows(job, at)} />
+      {job.finished && job.repair !== undefined && <RepairRemainder report={job.repair} heading="h2" />}
       <Rejections job={job} />
       <Restarted job={job} />
     </ConsolePage>
