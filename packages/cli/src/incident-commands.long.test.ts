@@ -165,7 +165,9 @@ test("every command of every kind of incident works, and none repeats a side eff
     assert.ok(lines.length > 0, text);
     for (const line of lines) {
       const { code, stdout, stderr } = await shell(line.replace(/ VALUE$/, " true"));
-      if (code !== 0) rejected.push(`${kind}: ${line}: ${stdout}${stderr}`);
+      // The undo of these bookings has failed, so their repair must ask.
+      const asks = line.startsWith("holdfast repair ") && text.includes("bookings/rejected");
+      if (code !== (asks ? 6 : 0)) rejected.push(`${kind}: ${line}: ${stdout}${stderr}`);
       await harness.past.advanceTo(harness.past.clock.now());
     }
   }
@@ -283,7 +285,7 @@ test("the command for missed events delivers each of them once", async (t) => {
   );
 });
 
-test("the restart that is suggested after a schema was corrected runs each rejected event once", async (t) => {
+test("the repair that is suggested after a schema was corrected runs each rejected event once", async (t) => {
   const thanked: string[] = [];
   const mail = (schema) => [
     service("mail", {
@@ -298,7 +300,7 @@ test("the restart that is suggested after a schema was corrected runs each rejec
   await harness.release("corrected", mail(z.string()));
   const shell = await shellOf(t, harness);
   const { code, stdout } = await shell("holdfast incidents");
-  const [preview] = /holdfast invocations restart .*/.exec(stdout);
+  const [preview] = /holdfast repair .*/.exec(stdout);
   assert.deepEqual([code, (await shell(preview)).code, thanked], [1, 0, []]);
   assert.equal((await shell(preview.replace("--dry-run", "--yes"))).code, 0);
   assert.deepEqual((await harness.after(1)).failed, []);
