@@ -8,7 +8,10 @@ export type CliOutputStream = {
   readonly columns?: number;
 };
 
-export type CliInputStream = NodeJS.ReadableStream & { readonly isTTY?: boolean };
+export type CliInputStream = NodeJS.ReadableStream & {
+  readonly isTTY?: boolean;
+  readonly readableEnded?: boolean;
+};
 
 export type CliEnv = {
   readonly variables: Readonly<Record<string, string | undefined>>;

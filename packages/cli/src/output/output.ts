@@ -194,7 +194,7 @@ export class CliOutput {
   async ask(prompt: string): Promise<string> {
     const { stdin, stderr } = this.#environment;
     stderr.write(safeLine(`${prompt} `));
-    if (stdin.readableEnded) return "";
+    if (stdin.readableEnded === true) return "";
     const readline = createInterface({ input: stdin, terminal: false });
     const answer = await new Promise<string>((resolve) => {
       readline.once("close", () => resolve(""));

@@ -5,7 +5,12 @@
  */
 
 import type { DocumentChange } from "@holdfast/engine";
-import { RestartTableBuilder, HoldfastError, type BulkProgress } from "@holdfast/protocol";
+import {
+  RestartTableBuilder,
+  HoldfastError,
+  type BulkProgress,
+  type RepairAnswers,
+} from "@holdfast/protocol";
 
 import { invalidRequest, toIso } from "../../../base/index.ts";
 import { auditEntryWrite, type EngineAccess } from "../../../runtime/index.ts";
@@ -316,7 +321,7 @@ export class BulkJobManager {
 
   async #planRepair({ progress, order }: BulkJob, repair: RepairRunner): Promise<void> {
     const applied = [...this.#jobs.values()].filter((job) => !job.order.dryRun);
-    const steps = await repair.plan(applied.flatMap((job) => job.order.repair?.answers ?? []));
+    const steps = await repair.plan(applied.map((job): RepairAnswers => job.order.repair?.answers ?? {}));
     if (order.repair === undefined || progress.repair === undefined || progress.stopped !== undefined) return;
     const plannedAt = Date.parse(progress.repair.plannedAt);
     this.#repairPlans.set(progress.id, { progress, order: { ...order.repair, plannedAt }, steps });

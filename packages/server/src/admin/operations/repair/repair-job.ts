@@ -46,7 +46,10 @@ export class RepairJob implements RepairRunner {
     });
     progress.repair = report.build(plannedAt, applied);
     // These fields invite choices that only a manual restart accepts.
-    const rows = table.rows.map(({ reusesKeyAfterUndo: _, ...row }) => ({ ...row, changes: [] }));
+    const rows = table.rows.map((row) => {
+      const { reusesKeyAfterUndo: _reused, ...rest } = row;
+      return { ...rest, changes: [] };
+    });
     if (rows.length > 0) progress.table = { ...table, rows };
     if (reasons.size > 0) progress.reasons = topBulkReasons(reasons);
     return steps;
