@@ -15,11 +15,12 @@ async function serveSubscriber(t: TestContext, validPayload: () => string) {
     () => {},
   );
   const harness = await QueryHarness.start(t, [service("credits", { grant })]);
-  const run = (line: string) => runInProcess([...line.split(" "), "--admin-url", harness.server.adminUrl]);
+  const run = (line: string) =>
+    runInProcess([...line.split(" "), "--admin-url", harness.server.adminUrl], { now: Date.now });
   return { harness, run };
 }
 
-test("a redelivery directs the operator to restart a failed delivery", async (t) => {
+test("a redelivery directs the operator to repair a failed delivery", async (t) => {
   let valid = "old";
   const { harness, run } = await serveSubscriber(t, () => valid);
   await harness.call("/restate/events/paid", "new");
@@ -29,11 +30,11 @@ test("a redelivery directs the operator to restart a failed delivery", async (t)
   valid = "new";
   const { stderr } = await run("events redeliver paid credits/grant -y");
   assert.doesNotMatch(stderr, /--again/);
-  const restart = "invocations restart --service credits --handler grant --result failure";
+  const restart = "repair --service credits --handler grant --since 7d";
   assert.ok(stderr.includes(`holdfast ${restart}`), stderr);
   assert.match(
     (await run("events redeliver paid credits/grant --again")).stderr,
-    /--again does not repair a failed invocation.*invocations restart.*Confirmation required/s,
+    /--again does not repair a failed invocation.*holdfast repair.*Confirmation required/s,
   );
   assert.equal((await run(`${restart} -y`)).code, 0);
   await until(() => hasResult("success"));

@@ -175,7 +175,7 @@ export const redeliver: CliCommand = defineCommand({
     const { events } = admin;
     const request = { ...readEventFilter(options, out.now), name, service, handler, again: options.again };
     const dryRun = options["dry-run"];
-    const restartHint = `To repair failed deliveries, run: holdfast invocations restart --service ${service} --handler ${handler} --result failure`;
+    const restartHint = `To repair failed deliveries, run: holdfast repair --service ${service} --handler ${handler} --since 7d`;
     // The warning must precede the confirmation.
     if (options.again) out.note(`${AGAIN_WARNING}\n${restartHint}`);
     let result = await events.redeliver({ ...request, dryRun: dryRun || !options.yes });
