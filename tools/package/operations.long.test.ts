@@ -220,7 +220,7 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
     );
     await machine.run("touch /run/bank");
     for (const commands of page.take("Recover after an outage"))
-      await machine.run(commands.replaceAll(" shop", " orders"));
+      await machine.run(commands.replaceAll(" shop", " orders").replace(/holdfast repair .*/, "$& --yes"));
     await until(async () => (await statuses())["completed"] === 5);
   });
 
@@ -332,12 +332,14 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
     await until(async () => (await show(paused)).status === "paused");
 
     await machine.run("touch /run/bank");
-    await holdfast(page.single("resume ID", "ID", paused));
+    const left = await holdfast(`${page.single("repair ID", "ID", paused)} --yes 2>&1`);
+    assert.equal((await show(paused)).status, "paused");
+    await holdfast(/holdfast invocations resume \w+/.exec(left)?.[0] ?? assert.fail(left));
     await until(async () => (await show(paused)).status === "completed");
     const refunds = async () =>
       Number(await holdfast("holdfast invocations list orders/refund --result success --json | wc --lines"));
     const earlier = await refunds();
-    await holdfast(page.single("restart ID", "ID", failed));
+    await holdfast(`${page.single("repair ID", "ID", failed)} --yes`);
     await until(async () => (await refunds()) === earlier + 1);
   });
 
