@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { IN_PROCESS_SCHEME } from "@holdfast/engine";
 import { readRestartQuestions } from "@holdfast/protocol";
 import { aesGcmCodec, inProcessEndpoint, service, TerminalError } from "@holdfast/sdk";
 
@@ -11,7 +12,7 @@ import {
 } from "../../admin/operations/deployments/unrepaired-failures.ts";
 import { TestEngine } from "../../hosts/embedded/test-engine.ts";
 import { FROM_FAILED, restart } from "../../hosts/embedded/testing/bank.ts";
-import { rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
+import { request, rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 import { ReplayChecker } from "../../runtime/invoker/replay-checker.ts";
 
 const REPAIR = { ...FROM_FAILED, isRepair: true };
@@ -39,8 +40,8 @@ async function failed(t, before, { codec, manifest = {} } = {}) {
   };
   const [id] = [await fail(), await fail()];
   release.isNew = true;
-  const questions = (request) =>
-    restart(engine, id, request).then(
+  const questions = (how) =>
+    restart(engine, id, how).then(
       () => assert.fail("the restart was accepted"),
       (error) => readRestartQuestions(error).map(({ kind, name, answers }) => [kind, name, answers]),
     );
@@ -78,17 +79,53 @@ test("a repair asks if an edit cannot be checked, and accepts the answer after t
   const { engine, id, questions, resultOf } = await failed(t, charge);
   const down = () => new ReplayChecker(undefined, { after: () => () => {}, soon: setImmediate });
   const { mock } = t.mock.method(engine.engine, "openReplayChecker", down);
-  const request = { ...REPAIR, patch: { item: "b" } };
+  const edit = { ...REPAIR, patch: { item: "b" } };
   const name = "unchecked code of shop/run";
-  assert.deepEqual(await questions({ ...request, others: "rerun" }), [["unchecked-code", name, ["rerun"]]]);
+  assert.deepEqual(await questions({ ...edit, others: "rerun" }), [["unchecked-code", name, ["rerun"]]]);
   mock.restore();
-  assert.equal(resultOf(await restart(engine, id, { ...request, rerun: [name] })), "value");
+  assert.equal(resultOf(await restart(engine, id, { ...edit, rerun: [name] })), "value");
 });
 
 test("a restart sends no check to an SDK that does not support it", async (t) => {
   const { engine, id, resultOf } = await failed(t, charge, { manifest: { judges: undefined } });
   const { mock } = t.mock.method(engine.engine, "openReplayChecker");
   assert.deepEqual([resultOf(await restart(engine, id, REPAIR)), mock.callCount()], ["value", 0]);
+});
+
+test("a restart falls back to an SDK that cannot change random values, although the newest one can", async (t) => {
+  let isBroken = true;
+  const version = (...names) => {
+    const shop = service("shop", {
+      async run(ctx) {
+        for (const name of names) await ctx.run(name, () => {});
+        const key = ctx.uuid();
+        await ctx.run("ship", () => (isBroken ? Promise.reject(new TerminalError("no")) : key));
+      },
+    });
+    return { shop, endpoint: inProcessEndpoint([shop], { log: () => {} }) };
+  };
+  const [older, newest] = [version("charge"), version("scan", "charge")];
+  delete older.endpoint.manifest.takesNewSeeds;
+  const endpoints = new Map([["embedded", older.endpoint]]);
+  const engine = await TestEngine.open({ services: [], log: () => {} }, { endpoints });
+  t.after(() => engine.close());
+  const { invocationId: id } = await engine.send(older.shop.run);
+  await engine.advance("1m");
+  endpoints.set("newest", newest.endpoint);
+  await request(engine, {
+    kind: "register-deployment",
+    id: engine.engine.deploymentId(),
+    url: `${IN_PROCESS_SCHEME}newest`,
+    manifest: newest.endpoint.manifest,
+    metadata: {},
+    headers: {},
+    force: false,
+    breaking: false,
+    dryRun: false,
+  });
+  isBroken = false;
+  const { deployment, result } = rowOf(engine, await restart(engine, id, REPAIR));
+  assert.deepEqual([deployment, result?.kind], [rowOf(engine, id).deployment, "value"]);
 });
 
 test("the count of unrepaired failures is a lower bound beyond its limits, or if a partition is older", async (t) => {

@@ -6,6 +6,7 @@ import {
   type Invocation,
   type JournalEntry,
   type PausableWork,
+  type RestartInheritance,
   type RestartRecord,
   type Tables,
 } from "@holdfast/engine";
@@ -15,6 +16,7 @@ import type { ReplayInput } from "../check/replay-cases.ts";
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, readJournal } from "../journal/cooperative-work.ts";
 import type { Step } from "../journal/journal-step.ts";
+import { inheritNewSeeds } from "./random-values.ts";
 
 export type KeptWork = {
   readonly row: Readonly<Invocation>;
@@ -93,8 +95,19 @@ export function* keptWorkReplayInput(
     id: copy.newId,
     source: { kind: "restart", id } as const,
     idempotencyKey: undefined,
-    inherited: copy.carryOver?.inherited,
+    inherited: copy.carryOver && withOriginalSeeds(copy.carryOver.inherited, row),
   };
   const start = replayCheckStartMessage(tables, { ...first, ...restarted }, journal, now);
   return { start, journal };
+}
+
+/**
+ * No copied command follows a random value that changes, so the check needs no new seed. The older SDK of a fallback would reject
+ * it, although the plan for that deployment has none.
+ */
+function withOriginalSeeds(
+  { newSeeds: _newSeeds, ...inherited }: RestartInheritance,
+  original: Readonly<Invocation>,
+): RestartInheritance {
+  return { ...inherited, ...inheritNewSeeds(original) };
 }
