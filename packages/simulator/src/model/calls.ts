@@ -14,7 +14,6 @@ import { hashBytes, hashJson, type InheritedCall, matchesJsonHash } from "@holdf
 import {
   type AttachInvocationCommand,
   type CallCommand,
-  CANCEL_SIGNAL_INDEX,
   decodeBase64,
   encodeMessage,
   type GetInvocationOutputCommand,
@@ -33,7 +32,7 @@ import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { engineFailure, failure } from "./formatting.ts";
 import { inheritedCall, consumeInherited } from "./inheritance.ts";
-import { entryOf, pendingCommands } from "./journal.ts";
+import { entryOf, pendingCommands, precedesCancelSignal } from "./journal.ts";
 import { completeCommand, cancel, complete } from "./lifecycle.ts";
 import { remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
@@ -75,11 +74,7 @@ export function call(
 
 /** Returns true if the handler issued a call before it received its cancellation. The callee is then cancelled without starting. */
 function precedesCancel(caller: ModelInvocation, { type, cancelsBefore = Infinity }: Calling): boolean {
-  if (type !== MessageType.Call || caller.cancel === "none") return false;
-  const cancels = caller.journal.filter(
-    ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL_INDEX,
-  );
-  return cancelsBefore < cancels.length;
+  return type === MessageType.Call && precedesCancelSignal(caller, cancelsBefore);
 }
 
 /** Answers a kept call or send. Like all inherited calls, it is modeled only within one partition. */

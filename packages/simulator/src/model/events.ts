@@ -36,7 +36,7 @@ import {
 import { closesCycle } from "./calls.ts";
 import { advanceClock, cancelKeyFor, hasCancelEvent, isCancelEvent, predecessorOf } from "./cancel-keys.ts";
 import { applyCancelEvent } from "./cancel-on.ts";
-import { entryOf } from "./journal.ts";
+import { entryOf, precedesCancelSignal } from "./journal.ts";
 import { completeCommand } from "./lifecycle.ts";
 import { otherPartitions, remoteOwnerOf, send } from "./links.ts";
 import {
@@ -302,9 +302,10 @@ function start(
 export function requestEvent(
   state: ModelState,
   invocation: ModelInvocation,
-  { event: name, key, scope, after, lookBackMs, completionId, reportsExpiry }: WaitForEventCommand,
+  command: WaitForEventCommand,
   record?: () => void,
 ): void {
+  const { event: name, key, scope, after, lookBackMs, completionId, reportsExpiry } = command;
   if (!isValid({ name, key, scope: scope || undefined })) throw violation();
   const topic = topicName(name, key, scope);
   const { periods = [], asks = false } = invocation.undoneEvents ?? {};
@@ -322,6 +323,11 @@ export function requestEvent(
     record !== undefined &&
     periodsAt(event?.position ?? 0).some(({ keep }) => !keep.includes(name))
   ) {
+    // A wait that a cancellation interrupts skips all events in question instead.
+    if (precedesCancelSignal(invocation, command.cancelsBefore ?? 0)) {
+      const latest = Math.max(...periods.map(({ until }) => until));
+      return requestEvent(state, invocation, { ...command, after: latest }, record);
+    }
     invocation.eventQuestion = { event: name, attempt: invocation.attempt };
     throw new Unacceptable("event-unconfirmed", true);
   }

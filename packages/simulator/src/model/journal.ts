@@ -171,3 +171,12 @@ export function prefixOf(
   });
   return { entries, unanswered };
 }
+
+/** Returns true if the handler issued a command before it received a cancellation that is already in its journal. */
+export function precedesCancelSignal({ cancel, journal }: ModelInvocation, cancelsBefore: number): boolean {
+  if (cancel === "none") return false;
+  const cancels = journal.filter(
+    ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL_INDEX,
+  );
+  return cancelsBefore < cancels.length;
+}

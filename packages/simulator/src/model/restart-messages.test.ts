@@ -44,6 +44,21 @@ test("a stored failure keeps awakeable results and the signals of handlers, and 
   assert.equal(rowOf(id).journalLength, 3);
 });
 
+test("a wait that a cancellation interrupts neither pauses nor receives an old event", () => {
+  const { world, rowOf, restart } = failed();
+  world.must({ kind: "emit-event", event: { name: "paid", key: "", value: bytesOf("old") }, recipients: [] });
+  const period = { after: 0, until: world.tables.events.log.position, labels: ["a"], keep: [], rerun: [] };
+  restart({ undoneEvents: { periods: [period], asks: true } });
+  const id = "inv_restart";
+  const request = { type: MessageType.RequestEvent, event: "paid", key: "", scope: "", after: 0 };
+  const wait = () => world.attempt(id).send({ ...request, lookBackMs: 0, completionId: 1 });
+  wait();
+  assert.equal(rowOf(id).status, "paused");
+  world.must({ kind: "cancel", id });
+  wait();
+  assert.deepEqual([rowOf(id).status, [...rowOf(id).open.keys()]], ["running", [1]]);
+});
+
 for (const [answer, expected] of Object.entries({ keep: /old/, rerun: /new/ }))
   test(`a callee of a repair pauses at an old event, and continues with "${answer}"`, () => {
     const { world, rowOf, restart } = failed();

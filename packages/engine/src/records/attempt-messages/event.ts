@@ -13,6 +13,7 @@ import { activeRestoreWindowMs, childOrigin } from "../../rules/core/origins.ts"
 import { inheritableCancelOn } from "../../rules/events/cancel-on-filters.ts";
 import { handlersCancelledBy } from "../../rules/events/event-topics.ts";
 import { askAboutEvent } from "../../rules/events/undone-events.ts";
+import { wasIssuedBeforeCancel } from "../../rules/journal/cancel-signal.ts";
 import { findUnconfirmedEvent, waitForNextEvent } from "../../rules/journal/event-waits.ts";
 import { advanceCancelClock } from "../../rules/partitions/cancel-event-vector-clock.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
@@ -72,9 +73,15 @@ export function applyAwaitEvent(
   const { periods = [], asks = false } = row.extras?.undoneEvents ?? {};
   // The plan has already asked about a wait that the restart has copied.
   const unconfirmed = asks && attempt.entry && findUnconfirmedEvent(context.tables, row, periods, command);
-  if (unconfirmed) return askAboutEvent(row, topic.name, unconfirmed);
+  // A wait can omit a `cancelsBefore` of zero.
+  if (unconfirmed && !wasIssuedBeforeCancel(row, { ...command, cancelsBefore: command.cancelsBefore ?? 0 }))
+    return askAboutEvent(row, topic.name, unconfirmed);
   appendCommandToJournal(attempt);
-  waitForNextEvent(context, row, topic, command);
+  // A cancellation interrupts this wait, and a pause would hold up the cleanup. The wait skips all events in question instead.
+  const request = unconfirmed
+    ? { ...command, after: Math.max(...periods.map(({ until }) => until)) }
+    : command;
+  waitForNextEvent(context, row, topic, request);
   context.watcher?.eventAwaited?.(topic.name);
   return undefined;
 }

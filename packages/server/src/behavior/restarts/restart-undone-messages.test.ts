@@ -129,6 +129,14 @@ for (const [name, order] of Object.entries(ORDERS))
       await assert.rejects(answerEventQuestion(engine.engine, newId, DEBITED, "keep"));
     });
 
+test("a cancellation ends an invocation that a question has paused", async (t) => {
+  const { engine, id, again } = await failed(t, failsBeforeWait);
+  const newId = await again(id, REPAIR);
+  await runCallAction(engine.engine, rowOf(engine, newId), { action: "cancel" });
+  await engine.advance("1m");
+  assert.match(outcomeOf(engine, newId), /cancelled/i);
+});
+
 test("the question and its answer survive a crash", async (t) => {
   const site = await failed(t, failsBeforeWait);
   const newId = await site.again(site.id, REPAIR);
