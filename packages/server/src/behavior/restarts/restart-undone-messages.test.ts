@@ -313,6 +313,37 @@ for (const [name, [pay, warning]] of Object.entries(SIGNALLED))
     assert.deepEqual(outcomeOf(engine, newId), ["new", "yes"]);
   });
 
+const RECEIVERS = {
+  [DEBITED]: [(ctx) => ctx.waitFor(debited, ctx.key), ({ emit }, value) => emit(value)],
+  "received signal paid": [(ctx) => ctx.signal("paid"), ({ signal }, value) => signal("paid", value)],
+};
+for (const [name, [receive, send]] of Object.entries(RECEIVERS))
+  test(`the work that followed a discarded message is in doubt: ${name}`, async (t) => {
+    const failedAfterBooking = async () => {
+      const site = await start(t, async (ctx, { bank }) => {
+        const payment = ctx.call(bank.pay);
+        const confirmation = await receive(ctx);
+        const booked = await ctx.run("book", () => confirmation);
+        await payment;
+        return booked;
+      });
+      await send(site, "old");
+      await site.engine.advance("2h");
+      site.fix();
+      return site;
+    };
+    const doubt = "book (outdated result)";
+    const [asked, warned] = [await failedAfterBooking(), await failedAfterBooking()];
+    assert.deepEqual(await questionsOf(restart(asked.engine, asked.id, { ...REPAIR, rerun: [name] })), [
+      `outdated-result: ${doubt}`,
+    ]);
+    const newId = await asked.again(asked.id, { ...REPAIR, rerun: [name, doubt] });
+    await send(asked, "new");
+    assert.equal(outcomeOf(asked.engine, newId), "new");
+    const warnings = await warningsOf(warned.engine, warned.id, { ...FROM_FAILED, rerun: [name] });
+    assert.match(warnings, /step `book` is kept/);
+  });
+
 test("a repair asks about a promise that was resolved after the undone step had started", async (t) => {
   const { engine, id } = await start(
     t,

@@ -6,7 +6,7 @@ import { findUndoneWork, isOpenCall, mayBeUndone, type LocalUndoneWork } from ".
 import type { MessageAnswer } from "./message-questions.ts";
 import { planRestartEvents } from "./restart-events.ts";
 import { doubtPromises, planLateSignals, planReceivedSignals } from "./restart-signals.ts";
-import type { RestartPlanContext, RestartQuestionArgs } from "./step-decisions.ts";
+import { withDroppedMessage, type RestartPlanContext, type RestartQuestionArgs } from "./step-decisions.ts";
 import { mergeUndoneWork } from "./undone-work.ts";
 
 type RestartMessagePlan = {
@@ -48,11 +48,12 @@ export function* withRestartMessages(
   const late = yield* planLateSignals(decisions, canDeliver);
   yield* doubtPromises(tables, decisions, from);
   const events = positionsToDrop(waits);
-  // The commands that followed a dropped message may depend on it. For signals, a restart keeps the copy that it made in 0.6.
-  const changed = choices.given.isRepair === true ? [...events, ...received] : events;
+  // For the signals that followed its own repeated step, a restart keeps the copy that it made in 0.6.
+  const unchangedFrom = choices.given.isRepair === true ? Infinity : (repeated?.issuedAt ?? Infinity);
+  const changed = [...events, ...received.filter((at) => at < unchangedFrom)];
+  const changedAt = changed.reduce((least, at) => Math.min(least, at), Infinity);
   return {
-    ...decisions,
-    horizon: changed.reduce((least, at) => Math.min(least, at), decisions.horizon),
+    ...(changedAt === Infinity ? decisions : yield* withDroppedMessage(tables, decisions, changedAt)),
     messages: {
       dropped: [...events, ...received, ...late],
       waits,

@@ -171,6 +171,30 @@ export function* decideRestartSteps(
   return { ...options, history, cause, fates, again, horizon, firstUndone, canKeep, isRedeployed };
 }
 
+/** Revises the decisions after the message at a journal position was dropped. The work that followed may contain its value. */
+export function* withDroppedMessage(
+  tables: Tables,
+  decisions: RestartPlanContext,
+  at: number,
+): PausableWork<RestartPlanContext> {
+  const { cause, canKeep, horizon } = decisions;
+  const [fates, again] = [new Map(decisions.fates), new Set(decisions.again)];
+  for (const [step, decision] of decisions.fates) {
+    yield 1;
+    const follows = step.issuedAt > at && step.index < cause.end;
+    // Work that followed an undone step already has a question.
+    if (!follows || decision !== "keep" || undoneStepBefore(decisions, step) !== undefined) continue;
+    if (!isKeptByName(step, canKeep)) continue;
+    if (doubtOutdatedResult(decisions, step, "a message that is discarded") === "keep") continue;
+    if (step.callee !== undefined) rejectRepeatedKey(tables, step);
+    for (const each of step.ticket === undefined ? [step] : [step.ticket, step]) {
+      fates.set(each, "repeat");
+      again.add(each);
+    }
+  }
+  return { ...decisions, fates, again, horizon: Math.min(horizon, at) };
+}
+
 /** Marks the steps that the operator states were reversed. */
 function* applyReversals(context: RestartQuestionArgs): PausableWork<void> {
   const { work } = context.history;

@@ -85,8 +85,12 @@ export function doubtReusedKey(context: RowContext, step: Step): Answer {
  * For kept work that followed a result that changes. A caught failure cannot run again without changing the handler's path. A
  * repeatable step is kept only if later work is recognized by its order, which a new result could change.
  */
-export function doubtOutdatedResult(context: RowContext, step: Step): Answer {
-  const reason = `${sharedLabel(step)} is kept, although it followed a step that runs again`;
+export function doubtOutdatedResult(
+  context: RowContext,
+  step: Step,
+  changed = "a step that runs again",
+): Answer {
+  const reason = `${sharedLabel(step)} is kept, although it followed ${changed}`;
   const canRerun = isStepDone(step) && step.role !== "repeatable";
   return raiseDoubt(context, step, { kind: "outdated-result", reason, canRerun });
 }
