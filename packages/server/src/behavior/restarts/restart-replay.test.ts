@@ -75,6 +75,20 @@ test("a repair asks about a step after the copied part whose name is computed fr
   assert.deepEqual(asked.at(-1), ["changed-code", "changed code of shop/run", ["rerun"]]);
 });
 
+test("a repair asks about a change that ctx.since guards after the copied part, but not within it", async (t) => {
+  const renamed = (ctx, isNew) => ctx.run(isNew && ctx.since("cards") ? "charge card" : "charge", () => {});
+  const hold = (ctx) => ctx.run("hold", () => {}, { undo() {} });
+  const how = { ...REPAIR, others: "keep" };
+  const after = await failed(t, (ctx, isNew) => hold(ctx).then(() => renamed(ctx, isNew)));
+  assert.deepEqual(await after.questions(how), [["changed-code", "changed code of shop/run", ["rerun"]]]);
+  const { engine, id, resultOf } = await failed(t, async (ctx, isNew) => {
+    await renamed(ctx, isNew);
+    await hold(ctx);
+    await ctx.run("mail", () => {});
+  });
+  assert.equal(resultOf(await restart(engine, id, how)), "value");
+});
+
 test("a repair asks if an edit cannot be checked, and accepts the answer after the deployment is back", async (t) => {
   const { engine, id, questions, resultOf } = await failed(t, charge);
   const down = () => new ReplayChecker(undefined, { after: () => () => {}, soon: setImmediate });

@@ -130,6 +130,7 @@ export class RestartReplays {
 
   async #replay(work: KeptWork, code: Readonly<DeploymentRow>): Promise<ReplayResult> {
     const engine = this.#engine;
+    let copied: Verdict | undefined;
     for (const part of keptParts(work)) {
       if (engine.isPassive || engine.now() < (this.#skippedUntil.get(code.id) ?? 0)) return UNREACHABLE;
       const input = await runYielding(engine, () =>
@@ -149,6 +150,8 @@ export class RestartReplays {
         this.#close(code.id);
       }
       if (result !== COMPATIBLE) return result;
+      if (part === "matched") return compareVersionGuards(copied, verdict);
+      copied = verdict;
     }
     return COMPATIBLE;
   }
@@ -168,6 +171,15 @@ export function isOriginalCode(tables: Tables, work: KeptWork, deployment: strin
     !isKeptWorkEdited(work) &&
     !wasCodeReplacedSince(tables, target.service, deployment, createdAt)
   );
+}
+
+/** `ctx.since` is false only while recorded commands follow. After the copied part, the restart takes the new path instead. */
+function compareVersionGuards(copied: Verdict | undefined, matched: Verdict): ReplayResult {
+  const inCopy = new Map(copied?.since);
+  const [name] = matched.since?.find(([each, isNew]) => !isNew && inCopy.get(each) !== false) ?? [];
+  return name === undefined
+    ? COMPATIBLE
+    : { kind: "differs", reason: `the restart takes the new path of ctx.since(${JSON.stringify(name)})` };
 }
 
 function resultOf(verdict: Verdict, work: KeptWork, part: KeptPart): ReplayResult {
