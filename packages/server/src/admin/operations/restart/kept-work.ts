@@ -16,7 +16,6 @@ import type { ReplayInput } from "../check/replay-cases.ts";
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, readJournal } from "../journal/cooperative-work.ts";
 import type { Step } from "../journal/journal-step.ts";
-import { inheritNewSeeds } from "./random-values.ts";
 
 export type KeptWork = {
   readonly row: Readonly<Invocation>;
@@ -95,7 +94,7 @@ export function* keptWorkReplayInput(
     id: copy.newId,
     source: { kind: "restart", id } as const,
     idempotencyKey: undefined,
-    inherited: copy.carryOver && withOriginalSeeds(copy.carryOver.inherited, row),
+    inherited: copy.carryOver && withoutOwnSeed(copy.carryOver.inherited),
   };
   const start = replayCheckStartMessage(tables, { ...first, ...restarted }, journal, now);
   return { start, journal };
@@ -105,9 +104,7 @@ export function* keptWorkReplayInput(
  * No copied command follows a random value that changes, so the check needs no new seed. The older SDK of a fallback would reject
  * it, although the plan for that deployment has none.
  */
-function withOriginalSeeds(
-  { newSeeds: _newSeeds, ...inherited }: RestartInheritance,
-  original: Readonly<Invocation>,
-): RestartInheritance {
-  return { ...inherited, ...inheritNewSeeds(original) };
+function withoutOwnSeed({ newSeeds = [], ...inherited }: RestartInheritance): RestartInheritance {
+  const earlier = newSeeds.filter(({ seedId }) => seedId !== undefined);
+  return earlier.length === 0 ? inherited : { ...inherited, newSeeds: earlier };
 }
