@@ -13,6 +13,13 @@ export const sdkMutants: readonly Mutant[] = [
     replace: "this.#steps.release();",
   },
   {
+    name: "replay-check-executes-steps",
+    breaks: "The replay check before a restart executes the step that follows the kept work.",
+    file: "packages/sdk/src/endpoint/replay-check.ts",
+    find: "this.#session.receive({ type: MessageType.SuspendRequest, drains: true });",
+    replace: "",
+  },
+  {
     name: "notifications-all-at-once",
     breaks: "Notifications are delivered together, so combinators see a different order during replay.",
     file: `${REPLAY}session.ts`,
