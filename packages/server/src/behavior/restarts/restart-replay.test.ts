@@ -66,6 +66,18 @@ for (const [name, options] of Object.entries({ plain: {}, encrypted: { codec } }
     assert.equal(resultOf(await restart(engine, id, REPAIR)), "value");
   });
 
+test("an error outside a step does not count as incompatible code", async (t) => {
+  let isDown = true;
+  const { engine, id, resultOf } = await failed(t, (ctx, isNew) => {
+    if (isNew && isDown) throw new TypeError("fetch failed");
+    return charge(ctx);
+  });
+  const restarted = await restart(engine, id);
+  isDown = false;
+  await engine.advance("1m");
+  assert.equal(resultOf(restarted), "value");
+});
+
 test("a repair asks about a step after the copied part whose name is computed from an edited value", async (t) => {
   const { questions } = await failed(t, async (ctx, _, { item }) => {
     await ctx.run("hold", () => {}, { undo() {} });
