@@ -14,6 +14,7 @@ import {
 import {
   CANCEL_SIGNAL_INDEX,
   readCancelReason,
+  redactFailureMessage,
   getCompletionIds,
   decodeJournalMessage,
   failureHasStepOutcome,
@@ -186,6 +187,7 @@ function stepFailureOf(failure: Failure): StepFailureSummary {
   const cancelReason = readCancelReason(failure);
   return {
     message: failure.message,
+    redactedMessage: redactFailureMessage(failure),
     ...(cancelReason && { cancelReason }),
     outcome: stepOutcomeOfFailure(failure),
     hasRecordedOutcome: failureHasStepOutcome(failure),

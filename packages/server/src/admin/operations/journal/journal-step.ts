@@ -13,6 +13,8 @@ import { truncateForList } from "../../../base/index.ts";
 /** The parts of a failure that planning needs. A plan can hold thousands of failures, so it does not keep their stack traces. */
 export type StepFailureSummary = {
   readonly message: string;
+  /** The message for a plan. A viewer can read the plan of a bulk action. */
+  readonly redactedMessage: string;
   readonly cancelReason?: CancelReason;
   /** True if the SDK recorded that the step may have taken effect, for example after a timeout. */
   readonly mayHaveHappened: boolean;

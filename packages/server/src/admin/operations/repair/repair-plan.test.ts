@@ -303,3 +303,15 @@ for (const [answer, confirmation] of Object.entries({ keep: "old", rerun: "new" 
     await engine.advance("1s");
     assert.deepEqual(outage.done, ["reserve", confirmation]);
   });
+
+it("hides a payload that a step's error quotes, because a viewer can read the plan", async (t) => {
+  const { send, shop, plan } = await start(t, () => ({
+    shop: service("shop", {
+      pay: (ctx, card) => ctx.run("charge", () => Promise.reject({ card }), { retry: { attempts: 1 } }),
+    }),
+  }));
+  await send(shop.pay, "secret");
+  const progress = await plan();
+  assert.match(progress.table.rows[0].failure, /details hidden/);
+  assert.doesNotMatch(JSON.stringify(progress), /secret/);
+});

@@ -89,7 +89,7 @@ export function stepSubject(
     outcome,
     ...(step.failure &&
       !isStepDone(step) &&
-      outcome !== "done" && { failure: truncateForList(step.failure.message) }),
+      outcome !== "done" && { failure: truncateForList(step.failure.redactedMessage) }),
     actions: {},
     changes: [],
     questions: [],
