@@ -315,3 +315,24 @@ it("hides a payload that a step's error quotes, because a viewer can read the pl
   assert.match(progress.table.rows[0].failure, /details hidden/);
   assert.doesNotMatch(JSON.stringify(progress), /secret/);
 });
+
+it("asks about an overtaken call that an answer repeats, even if the plan's table is truncated", async (t) => {
+  const { outage, send, domain, deploy, plan } = await start(t, (own) => {
+    const { domain: target } = deployments(own);
+    const run = async (ctx) => {
+      for (let index = 0; index < 101; index++) await ctx.run(`upload ${index}`, () => {});
+      await ctx.run("reserve", () => {}, { undo() {} });
+      await ctx.call(target.switch, "www", "new");
+      await own.step(ctx, "announce");
+    };
+    return { domain: target, deploy: workflow("deploy", run) };
+  });
+  await send(deploy, "old");
+  await send(domain.switch, "www", "new");
+  outage.end();
+  const first = await plan();
+  assert.deepEqual(openKinds(first.repair), ["after-undo 1"]);
+  const kept = await plan(answerAll(first.repair, "keep"));
+  assert.deepEqual([openKinds(kept.repair), kept.table.isTruncated], [[], true]);
+  assert.deepEqual(openKinds((await plan(answerAll(first.repair, "rerun"))).repair), ["later-call 1"]);
+});

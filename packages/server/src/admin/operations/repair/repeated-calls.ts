@@ -1,7 +1,7 @@
 /** Finds the calls to objects and workflows that a restart would run again. */
 
 import { newestSuccessor, type PausableWork, type Tables } from "@holdfast/engine";
-import { MessageType, type RestartTable } from "@holdfast/protocol";
+import { MessageType, type RestartRow, type RestartTable } from "@holdfast/protocol";
 
 import { type EngineAccess, type Rpc, rpcToOwner } from "../../../runtime/index.ts";
 import { analyzeJournal, callFailureOf } from "../journal/command-history.ts";
@@ -20,8 +20,13 @@ export type RepeatedCall = {
   };
 };
 
-/** `repeated` identifies the rows of the plan that run again. It is absent if the plan's table is incomplete. */
-type CalleeQuery = { readonly id: string; readonly repeated: readonly string[] | undefined };
+type CalleeQuery = {
+  readonly id: string;
+  /** The rows of the plan that run again. */
+  readonly repeated: readonly string[];
+  /** All rows, if the table is truncated. A call without a row may then run again too. */
+  readonly listed: readonly string[] | undefined;
+};
 
 type Callees = {
   /** The callees that have a key. */
@@ -34,7 +39,7 @@ function rowIdentity(handler: string | undefined, name: string | undefined, isDo
   return JSON.stringify([handler, name, isDone]);
 }
 
-function* repeatedCallees(tables: Tables, { id, repeated }: CalleeQuery): PausableWork<Callees> {
+function* repeatedCallees(tables: Tables, { id, repeated, listed }: CalleeQuery): PausableWork<Callees> {
   const [keyed, failed]: [RepeatedCall[], string[]] = [[], []];
   const known = tables.invocations.get(id);
   const row = known && newestSuccessor(tables, known);
@@ -45,7 +50,8 @@ function* repeatedCallees(tables: Tables, { id, repeated }: CalleeQuery): Pausab
     const isCall = command.type === MessageType.Call || command.type === MessageType.OneWayCall;
     if (!isCall || callee === undefined) continue;
     const isDone = isStepDone(step) && step.outcome !== "undone";
-    if (!(repeated?.includes(rowIdentity(caller, keepOrRerunStepName(step), isDone)) ?? !isDone)) continue;
+    const identity = rowIdentity(caller, keepOrRerunStepName(step), isDone);
+    if (!repeated.includes(identity) && (listed?.includes(identity) ?? true)) continue;
     const { service, handler, key, scope } = command;
     if (key !== "")
       keyed.push({
@@ -68,15 +74,16 @@ export async function findRepeatedCallees(
   rootId: string,
   { rows, isTruncated }: RestartTable,
 ): Promise<RepeatedCall[]> {
-  const repeated = isTruncated
-    ? undefined
-    : rows
-        .filter(({ actions }) => (actions.repeat ?? actions.retry ?? actions.resume) !== undefined)
-        .map(({ handler, name, outcome }) => rowIdentity(handler, name, outcome === "done"));
+  const identityOf = ({ handler, name, outcome }: RestartRow): string =>
+    rowIdentity(handler, name, outcome === "done");
+  const repeated = rows
+    .filter(({ actions }) => (actions.repeat ?? actions.retry ?? actions.resume) !== undefined)
+    .map(identityOf);
+  const plan = { repeated, listed: isTruncated ? rows.map(identityOf) : undefined };
   const calls: RepeatedCall[] = [];
   const callers = new Set([rootId]);
   for (const id of callers) {
-    const { keyed, failed } = await rpcToOwner(engine, id, READ_REPEATED_CALLEES_RPC, { id, repeated });
+    const { keyed, failed } = await rpcToOwner(engine, id, READ_REPEATED_CALLEES_RPC, { id, ...plan });
     for (const call of keyed) calls.push(call);
     for (const callee of failed) callers.add(callee);
   }
