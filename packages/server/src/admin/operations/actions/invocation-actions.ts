@@ -11,6 +11,7 @@ import {
   type Invocation,
   type MoveInvocationRecord,
   type ApplyOutcome,
+  type Tables,
 } from "@holdfast/engine";
 import {
   formatDuration,
@@ -45,12 +46,7 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   cancel: (_, { id }) => ({ record: { kind: "cancel", id } }),
   kill: (_, { id }) => ({ record: { kind: "kill", id } }),
   pause: (_, { id }) => ({ record: { kind: "pause", id } }),
-  resume: ({ tables }, row, { deployment: wanted }) => {
-    // A deployment in the record counts as the operator's choice, which would pin a call that is still free to move.
-    const isFree = wanted === undefined && neverReachedHandler(row) && !hasRequestedDeployment(row);
-    const deployment = isFree ? undefined : resolveDeployment(tables, row, wanted ?? "keep");
-    return { record: { kind: "resume", id: row.id, deployment } };
-  },
+  resume: ({ tables }, row, { deployment }) => ({ record: resumeRecord(tables, row, deployment) }),
   purge: (_, { id }, { journalOnly = false }) => ({ record: { kind: "purge", id, journalOnly } }),
   reschedule: (engine, { id }, { at, delayMs }) => ({
     record: { kind: "reschedule", id, startAt: engineTime(engine, at, delayMs) },
@@ -71,6 +67,13 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
   "record-outcome": ({ tables }, { id }, request) =>
     runToCompletion(prepareManualStepOutcome(tables, id, request)),
 };
+
+export function resumeRecord(tables: Tables, row: Readonly<Invocation>, wanted?: string): OperatorRecord {
+  // A deployment in the record counts as the operator's choice, which would pin a call that is still free to move.
+  const isFree = wanted === undefined && neverReachedHandler(row) && !hasRequestedDeployment(row);
+  const deployment = isFree ? undefined : resolveDeployment(tables, row, wanted ?? "keep");
+  return { kind: "resume", id: row.id, deployment };
+}
 
 /**
  * Returns the engine time that corresponds to the wall-clock time `at`. If `at` is undefined, returns the engine time

@@ -12,6 +12,7 @@ import {
   newestSuccessor,
   openCommitQuestion,
   originalOfRestart,
+  previewAdminAction,
   type Tables,
   toObjectRowKey,
 } from "@holdfast/engine";
@@ -27,6 +28,7 @@ import {
 
 import { failureKindOf, truncateForList } from "../../../base/index.ts";
 import { callAllPartitions, type EngineAccess, type Rpc, rpcToOwners } from "../../../runtime/index.ts";
+import { resumeRecord } from "../actions/invocation-actions.ts";
 import type { RepairScope } from "../bulk/bulk-job.ts";
 import { matchingCalls } from "../invocations/invocation-search.ts";
 import { pendingEventQuestion } from "../restart/event-question.ts";
@@ -84,7 +86,8 @@ export function readRepairCase(tables: Tables, id: string): RepairCase | undefin
     round: restartCount(tables, row) + (status === "completed" ? 0 : resumeCount(row)),
   };
   const event = pendingEventQuestion(row);
-  const doubt = state === "resume" || state === "retry" ? resumeDoubtOf(tables, row) : undefined;
+  const resumes = state === "resume" || state === "retry";
+  const doubt = resumes ? resumeDoubtOf(tables, row) : undefined;
   const open = [...row.open.values()];
   const steps = open.filter(({ kind }) => kind === "run").map(({ detail }) => detail);
   return {
@@ -98,7 +101,7 @@ export function readRepairCase(tables: Tables, id: string): RepairCase | undefin
     error: truncateForList([current?.where, current?.message].filter(Boolean).join(": ")),
     failure: current && failureKindOf(row, current),
     needsAttention: state === "restart" && needsAttention(tables, row),
-    omission: omissionOf(tables, row),
+    omission: omissionOf(tables, row) ?? (resumes ? resumeRejectionOf(tables, row) : undefined),
     question:
       event === undefined
         ? doubt && resumeQuestion(subject, doubt, [...new Set(steps)].sort().join("` or `"))
@@ -160,6 +163,16 @@ function omissionOf(tables: Tables, row: Readonly<Invocation>): CaseOmission | u
     kind: "paused",
     reason: `an operator has paused ${isScope ? "the scope " : ""}${truncateForList(target)}`,
     command: shellCommand("services", "resume", isScope ? `--scope=${target}` : target),
+  };
+}
+
+function resumeRejectionOf(tables: Tables, row: Readonly<Invocation>): CaseOmission | undefined {
+  const outcome = previewAdminAction(tables, resumeRecord(tables, row));
+  if (outcome.ok) return undefined;
+  return {
+    kind: "manual",
+    reason: `it can resume only on another deployment, with --on. ${outcome.message}`,
+    command: shellCommand("invocations", "describe", row.id),
   };
 }
 

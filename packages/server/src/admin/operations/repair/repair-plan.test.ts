@@ -336,3 +336,11 @@ it("asks about an overtaken call that an answer repeats, even if the plan's tabl
   assert.deepEqual([openKinds(kept.repair), kept.table.isTruncated], [[], true]);
   assert.deepEqual(openKinds((await plan(answerAll(first.repair, "rerun"))).repair), ["later-call 1"]);
 });
+
+it("does not plan to resume an invocation whose deployment has been removed", async (t) => {
+  const { engine, send, shop, plan } = await start(t, plainShop);
+  const { deployment } = rowOf(engine, await send(shop.pause, "a"));
+  await engine.engine.propose({ kind: "remove-deployment", id: deployment, force: true });
+  const { done, repair } = await plan();
+  assert.deepEqual([done, omittedKinds(repair), repair.outcome], [0, ["manual 1"], "incomplete"]);
+});
