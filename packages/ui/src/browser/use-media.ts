@@ -9,6 +9,8 @@ export function useMediaQuery(query: string): boolean {
   useLayoutEffect(() => {
     const media = matchMedia(query);
     const update = (): void => setMatches(media.matches);
+    // The state may still describe the previous query.
+    update();
     media.addEventListener("change", update);
     return () => media.removeEventListener("change", update);
   }, [query]);
