@@ -344,3 +344,22 @@ it("does not plan to resume an invocation whose deployment has been removed", as
   const { done, repair } = await plan();
   assert.deepEqual([done, omittedKinds(repair), repair.outcome], [0, ["manual 1"], "incomplete"]);
 });
+
+it("asks about an overtaken call that a successful callee would make again", async (t) => {
+  const { outage, send, domain, deploy, plan } = await start(t, (own) => {
+    const { domain: target } = deployments(own);
+    const router = service("router", { route: (ctx) => ctx.call(target.switch, "www", "new") });
+    const run = async (ctx) => {
+      await ctx.run("reserve", () => {}, { undo() {} });
+      await ctx.call(router.route);
+      await own.step(ctx, "announce");
+    };
+    return { domain: target, router, deploy: workflow("deploy", run) };
+  });
+  await send(deploy, "old");
+  await send(domain.switch, "www", "new");
+  outage.end();
+  const { repair: asked } = await plan();
+  assert.equal((await plan(answerAll(asked, "keep"))).done, 1);
+  assert.deepEqual(openKinds((await plan(answerAll(asked, "rerun"))).repair), ["later-call 1"]);
+});

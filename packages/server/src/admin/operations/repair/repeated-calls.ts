@@ -22,6 +22,8 @@ export type RepeatedCall = {
 
 type CalleeQuery = {
   readonly id: string;
+  /** True if the invocation is in the `rerun` of its caller, so the plan has no rows for it. */
+  readonly isRerun: boolean;
   /** The rows of the plan that run again. */
   readonly repeated: readonly string[];
   /** All rows, if the table is truncated. A call without a row may then run again too. */
@@ -33,17 +35,21 @@ type Callees = {
   readonly keyed: readonly RepeatedCall[];
   /** The callees that did not succeed, whose own callees may run again too. */
   readonly failed: readonly string[];
+  /** The callees that run again from the beginning, and thus repeat all of their calls. */
+  readonly rerun: readonly string[];
 };
 
 function rowIdentity(handler: string | undefined, name: string | undefined, isDone: boolean): string {
   return JSON.stringify([handler, name, isDone]);
 }
 
-function* repeatedCallees(tables: Tables, { id, repeated, listed }: CalleeQuery): PausableWork<Callees> {
-  const [keyed, failed]: [RepeatedCall[], string[]] = [[], []];
+function* repeatedCallees(tables: Tables, query: CalleeQuery): PausableWork<Callees> {
+  const { id, isRerun, repeated, listed } = query;
+  const [keyed, failed, rerun]: [RepeatedCall[], string[], string[]] = [[], [], []];
   const known = tables.invocations.get(id);
   const row = known && newestSuccessor(tables, known);
-  if (row === undefined || callFailureOf(row) === undefined) return { keyed, failed };
+  if (row === undefined || (isRerun ? row.journalLength === 0 : callFailureOf(row) === undefined))
+    return { keyed, failed, rerun };
   const caller = `${row.target.service}/${row.target.handler}`;
   for (const step of (yield* analyzeJournal(tables, row)).work) {
     const { command, callee } = step;
@@ -51,16 +57,18 @@ function* repeatedCallees(tables: Tables, { id, repeated, listed }: CalleeQuery)
     if (!isCall || callee === undefined) continue;
     const isDone = isStepDone(step) && step.outcome !== "undone";
     const identity = rowIdentity(caller, keepOrRerunStepName(step), isDone);
-    if (!repeated.includes(identity) && (listed?.includes(identity) ?? true)) continue;
+    if (!isRerun && !repeated.includes(identity) && (listed?.includes(identity) ?? true)) continue;
     const { service, handler, key, scope } = command;
     if (key !== "")
       keyed.push({
         id: callee,
         command: { service, handler, key, at: row.createdAt, ...(scope !== undefined && { scope }) },
       });
-    if (!isDone) failed.push(callee);
+    if (!isRerun && !isDone) failed.push(callee);
+    // The search does not follow successful sends, because a chain of them can be endless.
+    if (command.type === MessageType.Call && (isRerun || isStepDone(step))) rerun.push(callee);
   }
-  return { keyed, failed };
+  return { keyed, failed, rerun };
 }
 
 export const READ_REPEATED_CALLEES_RPC: Rpc<CalleeQuery, Callees> = {
@@ -81,11 +89,13 @@ export async function findRepeatedCallees(
     .map(identityOf);
   const plan = { repeated, listed: isTruncated ? rows.map(identityOf) : undefined };
   const calls: RepeatedCall[] = [];
-  const callers = new Set([rootId]);
-  for (const id of callers) {
-    const { keyed, failed } = await rpcToOwner(engine, id, READ_REPEATED_CALLEES_RPC, { id, ...plan });
+  const callers = new Map([[rootId, false]]);
+  for (const [id, isRerun] of callers) {
+    const query = { id, isRerun, ...plan };
+    const { keyed, failed, rerun } = await rpcToOwner(engine, id, READ_REPEATED_CALLEES_RPC, query);
     for (const call of keyed) calls.push(call);
-    for (const callee of failed) callers.add(callee);
+    for (const callee of failed) callers.set(callee, false);
+    for (const callee of rerun) callers.set(callee, true);
   }
   return calls;
 }
