@@ -43,6 +43,7 @@ export {
 export {
   STEP_NEEDS_UNDO_KEY,
   failureHasStepOutcome,
+  isStepExhausted,
   isTransactionTicketUsed,
   STEP_OUTCOME_KEY,
   stepOutcomeOfFailure,

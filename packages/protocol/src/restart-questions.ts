@@ -42,6 +42,10 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   },
   "same-uuid": { rerun: "It does not use UUIDs as idempotency keys, and runs again." },
   "undo-failed": { keep: "The step is still in effect.", rerun: "The step was reversed, and runs again." },
+  "unknown-outcome": {
+    keep: "It took effect, and the handler does not use its result. It is not repeated.",
+    rerun: "It had no effect. It runs with a new key.",
+  },
   "reused-key": {
     keep: "The undo did not remove its effect, or it had none. It runs with the same key.",
     rerun: "Its effect does not exist now. It runs with a new key.",

@@ -38,8 +38,12 @@ export function stepOutcomeOfFailure(failure: Failure): FailedStepOutcome {
   if (recorded !== undefined) return recorded === "no-effect" ? recorded : "unknown";
   // Only Holdfast's SDKs record the name of the error.
   const name = metadataValue(failure, "holdfast.name");
-  const isRetried = name === "StepExhausted" || metadataValue(failure, "holdfast.retried") !== undefined;
+  const isRetried = isStepExhausted(failure) || metadataValue(failure, "holdfast.retried") !== undefined;
   return name === undefined || isRetried || wasStepAborted(failure) ? "unknown" : "no-effect";
+}
+
+export function isStepExhausted(failure: Failure): boolean {
+  return metadataValue(failure, "holdfast.name") === "StepExhausted";
 }
 
 export function wasStepAborted(failure: Failure): boolean {

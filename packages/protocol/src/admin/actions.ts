@@ -60,6 +60,7 @@ export type RestartQuestion = {
     | "changed-input"
     | "same-uuid"
     | "undo-failed"
+    | "unknown-outcome"
     | "reused-key"
     | "reused-random"
     | "outdated-result"

@@ -8,7 +8,7 @@ import { event, object, service, TerminalError } from "@holdfast/sdk";
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { RestartAnswers } from "../../admin/operations/restart/operator-choices.ts";
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Bank, FROM_FAILED, restart, restartFailures } from "../../hosts/embedded/testing/bank.ts";
+import { Bank, FROM_FAILED, questionsOf, restart, restartFailures } from "../../hosts/embedded/testing/bank.ts";
 import { rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 const REPAIR = { ...FROM_FAILED, isRepair: true };
@@ -24,8 +24,8 @@ async function failed(t, order) {
     provision: (ctx) => provision({ pay: (who, more) => bank.charge(ctx, who, more) }),
   });
   const shop = object("shop", {
-    order: (ctx) => order({ ctx, payments, pay: (who, more) => bank.charge(ctx, who, more) }),
     deposit: (ctx) => ctx.state.set("balance", 100),
+    order: (ctx) => order({ ctx, bank, payments, pay: (who, more) => bank.charge(ctx, who, more) }),
   });
   const engine = await createTestEngine({ services: [shop, payments], log: () => {} });
   t.after(() => engine[Symbol.asyncDispose]());
@@ -67,6 +67,8 @@ async function provision({ pay }) {
 }
 
 const KEY = "charge eve (reused key)";
+const OUTCOME = "charge eve (unknown outcome)";
+const AT_MOST_ONCE = { atMostOnce: true, retry: undefined };
 
 for (const [where, order] of [
   ["the handler", provision],
@@ -100,13 +102,41 @@ test("neither others, nor a step's name, nor its number answers a doubt", async 
 });
 
 test("a step's doubt and its other question need separate answers", async (t) => {
-  const site = await failed(t, ({ pay }) =>
-    pay("hold", UNDO).then(() => pay("eve", { atMostOnce: true, retry: undefined })),
-  );
+  const site = await failed(t, ({ pay }) => pay("hold", UNDO).then(() => pay("eve", AT_MOST_ONCE)));
   const kinds = async (choices) => (await site.questions(choices)).map(({ kind }) => kind);
-  assert.deepEqual(await kinds(), ["at-most-once", "reused-key"]);
-  assert.deepEqual(await kinds({ rerun: ["charge eve"] }), ["reused-key"]);
-  assert.deepEqual(await kinds({ rerun: [KEY] }), ["at-most-once"]);
+  assert.deepEqual(await kinds(), ["unknown-outcome", "after-undo"]);
+  assert.deepEqual(await kinds({ keep: ["charge eve"] }), ["unknown-outcome"]);
+  assert.deepEqual(await kinds({ keep: [OUTCOME] }), ["after-undo"]);
+  assert.equal(await site.finish({ ...REPAIR, keep: [OUTCOME, "shop/order:charge eve:unknown"] }), "hold eve hold");
+});
+
+for (const [answer, charges] of [
+  ["keep", "eve ada"],
+  ["rerun", "eve eve ada"],
+])
+  test(`a repair asks for the outcome of an at-most-once step, and follows "${answer}"`, async (t) => {
+    const site = await failed(t, ({ pay }) => pay("eve", AT_MOST_ONCE).then(() => pay("ada")));
+    assert.deepEqual(await site.asked(), [`unknown-outcome: ${OUTCOME}: keep,rerun`]);
+    assert.deepEqual(await site.asked({ isRepair: false }), ["at-most-once: charge eve: keep,rerun"]);
+    assert.equal(await site.finish({ ...REPAIR, [answer]: [OUTCOME] }), charges);
+  });
+
+test("a repair asks for the outcome of a step whose key the provider has rejected again", async (t) => {
+  let isLost = true;
+  const site = await failed(t, ({ ctx, bank }) =>
+    ctx.run("charge bob", ({ idempotencyKey }) => {
+      if (!isLost) return bank.request("bob", idempotencyKey);
+      isLost = false;
+      throw new Error("socket hang up");
+    }),
+  );
+  assert.deepEqual(await site.asked(), []);
+  site.bank.clearFailures();
+  const second = await restart(site.engine, site.id, REPAIR);
+  const name = "charge bob (unknown outcome)";
+  assert.deepEqual(await questionsOf(restart(site.engine, second, REPAIR)), [`unknown-outcome: ${name}`]);
+  await restart(site.engine, second, { ...REPAIR, rerun: [name] });
+  assert.deepEqual(site.bank.charged, ["bob"]);
 });
 
 test("a bulk repair merges a doubt, and applies its answer only where it was raised", async (t) => {

@@ -19,6 +19,7 @@ import {
   decodeJournalMessage,
   failureHasStepOutcome,
   isCommandType,
+  isStepExhausted,
   isTransactionTicketUsed,
   stepDedupName,
   MessageType,
@@ -193,6 +194,7 @@ function stepFailureOf(failure: Failure): StepFailureSummary {
     hasRecordedOutcome: failureHasStepOutcome(failure),
     isTicketUsed: isTransactionTicketUsed(failure),
     mayHaveHappened: wasStepAborted(failure),
+    ...(isStepExhausted(failure) && { isExhausted: true }),
     ...(displacedEnding(failure) && { isDisplaced: true }),
   };
 }

@@ -22,6 +22,8 @@ export type StepFailureSummary = {
   readonly outcome: "no-effect" | "unknown";
   /** False if the SDK did not record whether an earlier execution was interrupted. */
   readonly hasRecordedOutcome: boolean;
+  /** Set if the step ran out of attempts, instead of throwing a terminal error. */
+  readonly isExhausted?: true;
   /** True if a transaction did not run because its ticket was gone. The SDK then repeats it with a new ticket. */
   readonly isTicketUsed: boolean;
   /** Set if a debounce or a singleton displaced the callee before it started. */

@@ -130,6 +130,12 @@ export function applyDeclaredUndo(context: RowContext, step: Step): void {
   if (canBeUndone(step)) markUndone(step);
 }
 
+/** Has the effect of `record-outcome` without a value, for one plan. */
+export function markOutcome(step: Step, outcome: "done" | "no-effect"): void {
+  rowOutcomes.set(step, outcomeOf(step));
+  step.outcome = outcome;
+}
+
 export function markUndone(step: Step): void {
   rowOutcomes.set(step, outcomeOf(step));
   [step.outcome, step.isUndoUnknown, step.undoFailed] = ["undone", false, false];

@@ -44,10 +44,11 @@ import {
   handlerSubject,
   locateFailureForRows,
   markContinuedCall,
+  markOutcome,
   markUndone,
   stepSubject,
 } from "./plan-rows.ts";
-import { doubtFailedUndo, doubtOutdatedResult, doubtReusedKey } from "./step-doubts.ts";
+import { doubtFailedUndo, doubtOutdatedResult, doubtReusedKey, doubtUnknownOutcome, needsOutcomeCheck } from "./step-doubts.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
 export const CALL_DEPTH_MAX = 100;
@@ -119,7 +120,8 @@ export function* decideRestartSteps(
   const continued = yield* continuedCallsAfterUndo(tables, history, options);
   const cause = yield* findRestartFailureCause(history, options.choices.takesAll, (step) => {
     const answer = answerFor(context, step);
-    return answer === "keep" && continued.has(step) ? undefined : answer;
+    // For these steps, "keep" refers to their work, and not to their failure.
+    return answer === "keep" && (continued.has(step) || needsOutcomeCheck(context, step)) ? undefined : answer;
   });
   const lastAction = work.slice(0, cause.end).findLast(mayOverrideEffect)?.index ?? 0;
   const fates = new Map<Step, RestartStepFate>();
@@ -309,6 +311,11 @@ function decideStep(context: RestartQuestionArgs, cause: CallFailureCause, step:
         ) === "rerun"
       : answer === "rerun" || (isAfter && command.type === MessageType.WriteStream);
   if (isStepDone(step)) return isRerun ? "repeat" : "keep";
+  if (!isInQuestion && needsOutcomeCheck(context, step)) {
+    const isDone = doubtUnknownOutcome(context, step) === "keep";
+    markOutcome(step, isDone ? "done" : "no-effect");
+    return isDone ? "keep" : "repeat";
+  }
   if (role !== "at-most-once") return "retry";
   return askToRerunAtMostOnceStep(context, step) === "keep" ? "keep" : "retry";
 }

@@ -2,6 +2,7 @@
  * Raises a doubt about a step. Each doubt has its own row and name, because the name of a step already means something else:
  * "keep" keeps its failure, or answers another question.
  */
+import { inheritedStepKeys } from "@holdfast/engine";
 import { MessageType, type RestartQuestion } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
@@ -11,6 +12,7 @@ import { handlerOf, type RowContext } from "./plan-rows.ts";
 /** The suffixes of the doubts' names. */
 const TOPICS = {
   "undo-failed": "failed undo",
+  "unknown-outcome": "unknown outcome",
   "reused-key": "reused key",
   "reused-random": "reused random values",
   "outdated-result": "outdated result",
@@ -73,6 +75,25 @@ export function sharedLabel(step: Step): string {
 export function doubtFailedUndo(context: RowContext, step: Step): Answer {
   const reason = `the undo of ${sharedLabel(step)} failed. If the step was reversed manually, the restart does not repeat its effect`;
   return raiseDoubt(context, step, { kind: "undo-failed", reason, canRerun: true });
+}
+
+/**
+ * Returns true if a repair must ask for a step's outcome, because its old key cannot complete it: the step must run at most once, or
+ * a restart has already sent that key and received a terminal error.
+ */
+export function needsOutcomeCheck({ history, choices }: RowContext, step: Step): boolean {
+  const { role, outcome, failure, key } = step;
+  if (choices.given.isRepair !== true || outcome !== "unknown" || step.isUndoUnknown) return false;
+  const isRejected = role === "step" && failure !== undefined && failure.isExhausted !== true;
+  return role === "at-most-once" || (isRejected && inheritedStepKeys(history.row)?.unknown?.includes(key) === true);
+}
+
+export function doubtUnknownOutcome(context: RowContext, step: Step): Answer {
+  const reason =
+    step.role === "at-most-once"
+      ? `${sharedLabel(step)} must run at most once, and may have taken effect`
+      : `${sharedLabel(step)} may have taken effect, and was rejected when a restart sent its key again. The provider may keep rejecting that key`;
+  return raiseDoubt(context, step, { kind: "unknown-outcome", reason, canRerun: true });
 }
 
 /** For a step that followed an undone step, and would run with its old key. */
