@@ -45,7 +45,7 @@ export type RepairQuestion = RepairGroup & {
   /** The same in every plan that has this question, such as "q4k7xm2b". */
   readonly id: string;
   /**
-   * "expected-failure", "later-call", "unstored-result", "manual-step", "crash-loop", "journal-mismatch", or the kind of a
+   * "expected-failure", "later-call", "callee-first", "unstored-result", "manual-step", "crash-loop", "journal-mismatch", or the kind of a
    * `RestartQuestion`.
    */
   readonly kind: string;
@@ -66,7 +66,7 @@ export type RepairOmission = RepairGroup & {
    * - `excluded`: it needs no repair.
    * - `paused`: an operator has paused it or its service.
    * - `skipped`: the operator answered "skip".
-   * - `waiting`: it follows an earlier call of its key that has an open question or is paused.
+   * - `waiting`: it follows an earlier call of its key that has an open question or is paused, or a callee must be repaired first.
    * - `manual`: it needs an operator, and a repair cannot help.
    * - `new`: it failed or changed after the plan. Another repair includes it.
    */

@@ -8,7 +8,13 @@ import { event, object, service, TerminalError } from "@holdfast/sdk";
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { RestartAnswers } from "../../admin/operations/restart/operator-choices.ts";
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { Bank, FROM_FAILED, questionsOf, restart, restartFailures } from "../../hosts/embedded/testing/bank.ts";
+import {
+  Bank,
+  FROM_FAILED,
+  questionsOf,
+  restart,
+  restartFailures,
+} from "../../hosts/embedded/testing/bank.ts";
 import { rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
 
 const REPAIR = { ...FROM_FAILED, isRepair: true };
@@ -107,7 +113,10 @@ test("a step's doubt and its other question need separate answers", async (t) =>
   assert.deepEqual(await kinds(), ["unknown-outcome", "after-undo"]);
   assert.deepEqual(await kinds({ keep: ["charge eve"] }), ["unknown-outcome"]);
   assert.deepEqual(await kinds({ keep: [OUTCOME] }), ["after-undo"]);
-  assert.equal(await site.finish({ ...REPAIR, keep: [OUTCOME, "shop/order:charge eve:unknown"] }), "hold eve hold");
+  assert.equal(
+    await site.finish({ ...REPAIR, keep: [OUTCOME, "shop/order:charge eve:unknown"] }),
+    "hold eve hold",
+  );
 });
 
 for (const [answer, charges] of [

@@ -163,3 +163,13 @@ test("the count of unrepaired failures is a lower bound beyond its limits, or if
   const some = await findUnrepairedFailures(engine.engine, { matches: 10, rows: 10, rowsPerDeployment: 1 });
   assert.deepEqual(count(some), { unrepairedFailures: 1, hasUncountedFailures: true });
 });
+
+test("a repair asks if new code has renamed a step whose outcome is unknown", async (t) => {
+  const { questions } = await failed(t, async (ctx, isNew) => {
+    await ctx.run("hold", () => {}, { undo() {} });
+    const loseResponse = () => Promise.reject(new Error("socket hang up"));
+    await ctx.run(isNew ? "debit" : "charge", loseResponse, { retry: { attempts: 1 } });
+  });
+  const asked = await questions({ ...REPAIR, keep: ["charge (reused key)"] });
+  assert.deepEqual(asked, [["changed-code", "changed code of shop/run", ["rerun"]]]);
+});

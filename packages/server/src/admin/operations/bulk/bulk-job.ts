@@ -73,6 +73,8 @@ export type RepairStep = {
   readonly answered: readonly string[];
   /** The calls with a key that a restart runs again. */
   readonly calls: readonly string[];
+  /** For a callee that is restarted before its caller, the outermost failure that needs it. */
+  readonly neededBy?: string | undefined;
 };
 
 export type BulkJobProgress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "reasons"> & {
@@ -245,6 +247,7 @@ const REPAIR = planPart(
     lock: optional(number),
     answered: array(string),
     calls: array(string),
+    neededBy: optional(string),
   }),
 );
 

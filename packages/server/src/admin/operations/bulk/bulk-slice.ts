@@ -65,6 +65,8 @@ export async function findBulkMatches(
 export type BulkItemResult = {
   readonly error?: Pick<HoldfastError, "code" | "message"> & {
     readonly questions?: readonly RestartQuestion[];
+    /** The callee that must be restarted before this invocation. */
+    readonly failedCallee?: string;
   };
   /** The reason why the action leaves the invocation out. */
   readonly skipped?: string | undefined;
@@ -123,7 +125,7 @@ export function afterEarlierSlice<Result>(
 /** Decides whether a step that has not been performed yet runs, and with which request. */
 export type BulkStepGuard = (
   id: string,
-  perform: (request: ActionRequest) => Promise<BulkItemResult>,
+  perform: (request: ActionRequest, neededBy?: string) => Promise<BulkItemResult>,
 ) => Promise<BulkItemResult>;
 
 /** What only the partition that stores the job can provide. */
@@ -164,8 +166,14 @@ export async function runBulkSlice(
     try {
       if (entry === undefined)
         return [id, { ...before, ...(await previewStep(engine, id, request, replays)) }];
-      const performWith = (own: ActionRequest): Promise<BulkItemResult> =>
-        perform(engine, id, own, entry, { whyExcluded, mustBeWanted, onProposed, replays });
+      const performWith = (own: ActionRequest, neededBy?: string): Promise<BulkItemResult> =>
+        perform(engine, id, own, entry, {
+          // A caller's exclusions cover its callees, which may have been cancelled by the caller's own failure.
+          whyExcluded: (each) => whyExcluded(neededBy ?? each),
+          mustBeWanted: mustBeWanted && neededBy === undefined,
+          onProposed,
+          replays,
+        });
       const isGuarded =
         guard !== undefined && readInvocationAuditLink(engine.tables, entry, id) === undefined;
       const result = await (isGuarded ? guard(id, performWith) : performWith(request));
@@ -194,7 +202,9 @@ export async function runBulkSlice(
 
 function rejectionResult(error: HoldfastError): BulkItemResult {
   const { code, message } = error;
-  return { error: { code, message, questions: readRestartQuestions(error) } };
+  const failedCallee = error.details?.["failedCallee"];
+  const callee = typeof failedCallee === "string" && { failedCallee };
+  return { error: { code, message, questions: readRestartQuestions(error), ...callee } };
 }
 
 /** Throws if the action would be rejected, regardless of the operator's choices. */

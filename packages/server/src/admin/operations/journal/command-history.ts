@@ -218,4 +218,11 @@ export function isDeduplicatedByKey({ idempotencyKey, target }: Readonly<Invocat
 /** Thrown when a restart could repeat or skip work. */
 export class UnsafeRestart extends Error {
   override readonly name = "UnsafeRestart";
+  /** The failed callee that must be restarted first, if that is the reason. */
+  readonly failedCallee: string | undefined;
+
+  constructor(message: string, failedCallee?: string) {
+    super(message);
+    this.failedCallee = failedCallee;
+  }
 }

@@ -128,6 +128,10 @@ export function hasStepSucceeded({ doneAt, failure }: Step): boolean {
   return doneAt < Infinity && failure === undefined;
 }
 
+export function hasIdempotencyKey({ command }: Step): boolean {
+  return "idempotencyKey" in command && command.idempotencyKey !== undefined;
+}
+
 /** Returns true if the command has a result that a restart can keep. */
 export function isStepDone(step: Step): boolean {
   return hasStepSucceeded(step) || step.outcome === "done";

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { event, handler, object, PauseError, service, shared, TerminalError, workflow } from "@holdfast/sdk";
+import { service as currentService } from "@holdfast/sdk/v1";
 
 import { Outage } from "../../../hosts/embedded/testing/outage.ts";
 import { request, rowOf, statusOf } from "../../../hosts/embedded/testing/semantics-harness.ts";
@@ -362,4 +363,80 @@ it("asks about an overtaken call that a successful callee would make again", asy
   const { repair: asked } = await plan();
   assert.equal((await plan(answerAll(asked, "keep"))).done, 1);
   assert.deepEqual(openKinds((await plan(answerAll(asked, "rerun"))).repair), ["later-call 1"]);
+});
+
+for (const [selection, scopeOf] of Object.entries({
+  "a period": () => ({ since: 0 }),
+  "an ID": (id) => ({ ids: [id] }),
+}))
+  it(`asks to restart the failed callee of an idempotency key first, in a repair of ${selection}`, async (t) => {
+    const { outage, send, shop, plan, revise, apply, repair } = await start(t, (provider) => {
+      const bank = service("bank", { pay: (ctx, name) => provider.step(ctx, name) });
+      const order = async (ctx) => {
+        await ctx.run("reserve", () => void provider.done.push("reserve"), { undo() {} });
+        await ctx.call(bank.pay, "pay", { idempotencyKey: "order-1" });
+        await ctx.run("ship", () => void provider.done.push("ship"));
+      };
+      return { bank, shop: service("shop", { order }) };
+    });
+    const scope = scopeOf(await send(shop.order));
+    outage.end();
+    const first = await plan({}, scope);
+    assert.deepEqual(
+      [openKinds(first.repair), omittedKinds(first.repair)],
+      [["callee-first 1"], ["waiting 1"]],
+    );
+    const { restarted, outcome } = await apply(await revise(first, answerAll(first.repair, "restart")));
+    assert.equal(restarted, 1);
+    assert.notEqual(outcome, "complete");
+    await repair(answerAll((await plan({}, scope)).repair, "keep"), scope);
+    assert.deepEqual(outage.done, ["reserve", "pay", "reserve", "ship"]);
+  });
+
+it("restarts a keyed callee that its caller's failure has cancelled", async (t) => {
+  const { outage, engine, send, shop, plan, repair } = await start(t, (provider) => {
+    const bank = service("bank", {
+      pay: (ctx, name) => ctx.sleep("1m").then(() => provider.step(ctx, name)),
+    });
+    const ship = (ctx) => ctx.sleep("100ms").then(() => provider.step(ctx, "ship"));
+    const order = async (ctx) => {
+      await ctx.run("reserve", () => {}, { undo() {} });
+      await Promise.all([ctx.call(bank.pay, "pay", { idempotencyKey: "order-1" }), ship(ctx)]);
+    };
+    return { bank, shop: currentService("shop", { order }) };
+  });
+  const id = await send(shop.order);
+  outage.end();
+  const first = await plan();
+  assert.deepEqual(openKinds(first.repair), ["callee-first 1"]);
+  assert.equal((await repair(answerAll(first.repair, "restart"))).restarted, 1);
+  await engine.advance("2m");
+  const scope = { ids: [id] };
+  assert.equal((await repair(answerAll((await plan({}, scope)).repair, "keep"), scope)).restarted, 1);
+  assert.deepEqual(outage.done, ["pay", "ship"]);
+});
+
+it("asks again if the caller's restart has reached a restart of its keyed callee, which then failed", async (t) => {
+  const { engine, send, shop, plan, repair } = await start(t, (provider) => {
+    const bank = service("bank", { pay: (ctx, name) => charge(ctx, name) });
+    let attempts = 0;
+    const charge = (ctx, name) =>
+      ctx.run("request", () => {
+        if (++attempts === 2) throw new PauseError("later");
+        throw new TerminalError(`${name} was rejected`);
+      });
+    const order = async (ctx) => {
+      await ctx.run("reserve", () => void provider.done.push("reserve"), { undo() {} });
+      await ctx.call(bank.pay, "pay", { idempotencyKey: "order-1" });
+    };
+    return { bank, shop: service("shop", { order }) };
+  });
+  const id = await send(shop.order);
+  await repair(answerAll((await plan()).repair, "restart"));
+  // The callee's restart is paused, so the caller's restart waits for it.
+  const scope = { ids: [id] };
+  await repair(answerAll((await plan({}, scope)).repair, "keep"), scope);
+  await repair();
+  await engine.advance("1m");
+  assert.ok(openKinds((await plan()).repair).includes("callee-first 1"));
 });

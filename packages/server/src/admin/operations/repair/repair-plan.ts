@@ -14,12 +14,14 @@ import { findOvertakenCalls, type KeyUse } from "./later-calls.ts";
 import {
   type CaseOmission,
   findRepairCases,
+  READ_REPAIR_CASES_RPC,
   readRepairCase,
   type RepairCase,
   shellCommand,
 } from "./repair-cases.ts";
 import {
   answerTo,
+  calleeFirstQuestion,
   type CaseQuestion,
   expectedFailureQuestion,
   laterCallQuestion,
@@ -53,6 +55,8 @@ type RestartPreview = {
   readonly questions: readonly CaseQuestion[];
   /** The message with which the planner rejects the restart, unless the questions are answered. */
   readonly rejection: string | undefined;
+  /** The callee that must be restarted first, if that is the reason for the rejection. */
+  readonly failedCallee?: string | undefined;
   readonly table: RestartTable | undefined;
   readonly reason: string | undefined;
   readonly uses: readonly KeyUse[];
@@ -84,7 +88,14 @@ export const PREVIEW_REPAIR_RESTARTS_RPC: Rpc<
       const { error, table, reason } = preview;
       const callees = table === undefined ? [] : await findRepeatedCallees(engine, id, table);
       const uses = [...(found.key === "" ? [] : [{ id }]), ...callees].map((call) => ({ ...call, root: id }));
-      previews.set(id, { questions, rejection: error?.message, table, reason, uses });
+      previews.set(id, {
+        questions,
+        rejection: error?.message,
+        failedCallee: error?.failedCallee,
+        table,
+        reason,
+        uses,
+      });
     }
     return previews;
   },
@@ -137,6 +148,8 @@ class RepairPlanner {
   readonly #onProgress: () => void;
   /** For each object key, the first failure that its later ones must not overtake. */
   readonly #held = new Map<number | undefined, string>();
+  /** For each callee that is restarted before its caller, the outermost failure that needs it. */
+  readonly #neededBy = new Map<string, string>();
 
   constructor(engine: EngineAccess, order: RepairOrder, options: RepairPlanOptions, matched: number) {
     this.#engine = engine;
@@ -161,8 +174,12 @@ class RepairPlanner {
   }
 
   async addFailures(failures: readonly RepairCase[]): Promise<void> {
-    const cases = await this.#withoutExcluded(failures);
-    const previews = await this.#preview(cases.filter((found) => this.#omissionOf(found) === undefined));
+    const { needed, excluded } = await this.#classify(failures);
+    const { cases, previews, calleeQuestions } = await this.#previewWithCallees(needed);
+    for (const [found, omission] of excluded) {
+      await this.#engine.pause();
+      if (!calleeQuestions.has(found.id)) this.report.addOmission(found, omission);
+    }
     const uses = [...previews.values()].flatMap((preview) => preview.uses);
     const doubts = await findRestartDoubts(this.#engine, cases, uses, true);
     for (const found of cases) {
@@ -171,12 +188,54 @@ class RepairPlanner {
       if (omission !== undefined) {
         this.report.addOmission(found, omission);
         this.#hold(found);
-      } else if (preview !== undefined) this.#addRestart(found, preview, doubts.get(found.id) ?? []);
+      } else if (preview !== undefined) {
+        const questions = [calleeQuestions.get(found.id) ?? [], doubts.get(found.id) ?? []].flat();
+        this.#addRestart(found, preview, questions);
+      }
     }
   }
 
-  /** Returns the failures that need repair, in the order of their restarts. */
-  async #withoutExcluded(failures: readonly RepairCase[]): Promise<RepairCase[]> {
+  /** Adds the failed callees to which the restarts' keys refer. Only a restart of such a callee gives its caller another result. */
+  async #previewWithCallees(needed: readonly RepairCase[]): Promise<{
+    readonly cases: readonly RepairCase[];
+    readonly previews: ReadonlyMap<string, RestartPreview>;
+    readonly calleeQuestions: ReadonlyMap<string, CaseQuestion>;
+  }> {
+    const cases = new Map(needed.map((found) => [found.id, found]));
+    const previews = new Map<string, RestartPreview>();
+    const calleeQuestions = new Map<string, CaseQuestion>();
+    for (let batch = [...needed]; batch.length > 0;) {
+      const callers = new Map<string, RepairCase>();
+      for (const [id, preview] of await this.#preview(
+        batch.filter((each) => this.#omissionOf(each) === undefined),
+      )) {
+        previews.set(id, preview);
+        if (preview.failedCallee !== undefined)
+          callers.set(preview.failedCallee, cases.get(id) as RepairCase);
+      }
+      batch = [];
+      for (const [id, callee] of await rpcToOwners(
+        this.#engine,
+        [...callers.keys()],
+        READ_REPAIR_CASES_RPC,
+        {},
+      )) {
+        if (callee?.state !== "restart" || cases.has(callee.id)) continue;
+        cases.set(callee.id, callee);
+        const caller = callers.get(id) as RepairCase;
+        this.#neededBy.set(callee.id, this.#neededBy.get(caller.id) ?? caller.id);
+        calleeQuestions.set(callee.id, calleeFirstQuestion(callee, caller.handler));
+        batch.push(callee);
+      }
+    }
+    return { cases: [...cases.values()], previews, calleeQuestions };
+  }
+
+  /** Returns the failures that need repair, in the order of their restarts, and the others with their reasons. */
+  async #classify(failures: readonly RepairCase[]): Promise<{
+    readonly needed: readonly RepairCase[];
+    readonly excluded: ReadonlyMap<RepairCase, CaseOmission>;
+  }> {
     const engine = this.#engine;
     const cases = new Map(failures.map((found) => [found.id, found]));
     const ids = new Set(cases.keys());
@@ -195,15 +254,16 @@ class RepairPlanner {
       pause: () => engine.pause("urgent"),
     });
     const named = new Set(this.#order.selection.ids);
+    const excluded = new Map<RepairCase, CaseOmission>();
     for (const [index, { id, reason }] of leftOut.entries()) {
       await engine.pause();
       const found = cases.get(id) as RepairCase;
       // Only the operator can decide about work that an incident lists, or that the request names.
       if (index < reviewCount && (found.needsAttention || named.has(id)))
-        this.report.addOmission(found, { kind: "manual", reason, command: restartPreviewCommand(id) });
-      else this.report.addOmission(found, { kind: "excluded", reason });
+        excluded.set(found, { kind: "manual", reason, command: restartPreviewCommand(id) });
+      else excluded.set(found, { kind: "excluded", reason });
     }
-    return alone.map((id) => cases.get(id) as RepairCase);
+    return { needed: alone.map((id) => cases.get(id) as RepairCase), excluded };
   }
 
   async #preview(cases: readonly RepairCase[]): Promise<ReadonlyMap<string, RestartPreview>> {
@@ -231,12 +291,17 @@ class RepairPlanner {
   }
 
   #addRestart(found: RepairCase, preview: RestartPreview, doubts: readonly CaseQuestion[]): void {
-    const { rejection, table, reason, uses } = preview;
+    const { rejection, failedCallee, table, reason, uses } = preview;
     const needsAnswer = preview.questions.some((question) =>
       [undefined, SKIP_ANSWER].includes(answerTo(question, this.#order.answers)),
     );
     if (rejection !== undefined && !needsAnswer) {
       for (const question of preview.questions) this.report.addQuestion(found, question);
+      if (failedCallee !== undefined) {
+        this.#hold(found);
+        const waiting = `its callee ${failedCallee} must be repaired first`;
+        return this.report.addOmission(found, { kind: "waiting", reason: waiting });
+      }
       const command = restartPreviewCommand(found.id);
       return this.report.addOmission(found, { kind: "manual", reason: rejection, command });
     }
@@ -280,9 +345,10 @@ class RepairPlanner {
   #addStep(found: RepairCase, questions: readonly CaseQuestion[], uses: readonly KeyUse[]): void {
     if (this.#isApplied) return this.report.addOmission(found, NEW_WORK);
     const { id, state, at, lock } = found;
+    const neededBy = this.#neededBy.get(id);
     const answered = questions.map((question) => question.id);
     const action = state === "restart" || state === "retry" ? state : "resume";
-    this.steps.push({ id, action, at, lock, answered, calls: uses.map((use) => use.id) });
+    this.steps.push({ id, action, at, lock, answered, calls: uses.map((use) => use.id), neededBy });
     this.report.addWork(found, action);
   }
 }

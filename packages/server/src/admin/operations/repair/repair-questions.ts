@@ -105,6 +105,20 @@ export function laterCallQuestion(subject: QuestionSubject, callee: string | und
   });
 }
 
+/** `caller` is the "service/handler" whose restart needs the result of this invocation. */
+export function calleeFirstQuestion(subject: QuestionSubject, caller: string): CaseQuestion {
+  return questionOf(subject, {
+    kind: "callee-first",
+    text: `A failed invocation of ${caller} calls this one with a key, and would receive the same failure again.`,
+    answers: [
+      {
+        value: "restart",
+        description: "It may run before its caller repeats any earlier step. Repair the caller afterward.",
+      },
+    ],
+  });
+}
+
 /** Combines questions of the planner that concern one row, and thus have one answer. */
 export function restartRowQuestion(
   subject: QuestionSubject,

@@ -86,7 +86,7 @@ async function resume(
 
 async function restart(
   engine: EngineAccess,
-  { id, at }: RepairStep,
+  { id, at, neededBy }: RepairStep,
   answers: RepairAnswers,
   perform: Perform,
   replaysId: string,
@@ -101,7 +101,7 @@ async function restart(
   if (review?.questions.some((question) => answerTo(question, answers) === undefined))
     return { skipped: HELD };
   try {
-    return await perform(review?.request ?? REPAIR_RESTART);
+    return await perform(review?.request ?? REPAIR_RESTART, neededBy);
   } catch (error) {
     if (error instanceof HoldfastError && readRestartQuestions(error).length > 0) return { skipped: HELD };
     throw error;

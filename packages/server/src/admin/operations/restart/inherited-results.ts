@@ -32,6 +32,7 @@ import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative
 import {
   keepOrRerunStepName,
   stepHasSideEffect,
+  hasIdempotencyKey,
   mayOverrideEffect,
   isStepDone,
   isObsoleteFailure,
@@ -74,8 +75,13 @@ const INHERITED_MIB_MAX = 8;
 
 export const NOTHING_INHERITED: RestartInheritance = { keys: { bases: [], steps: [] }, calls: [] };
 
-/** `keptLater` has the commands after the cut that keep their results. */
-export type InheritedWork = { readonly inherited: RestartInheritance; readonly keptLater: ReadonlySet<Step> };
+export type InheritedWork = {
+  readonly inherited: RestartInheritance;
+  /** The commands after the cut that keep their results. */
+  readonly keptLater: ReadonlySet<Step>;
+  /** The index of the last command after the cut that runs twice unless the restart recognizes it, or 0. */
+  readonly lastMatched: number;
+};
 
 /** Computes the inheritance for a restart from the failed step. Throws UnsafeRestart. */
 export function* planRestartInheritance(
@@ -145,7 +151,7 @@ export function* planRestartInheritance(
     ...(kept.length > 0 && { kept }),
     ...(written.state && { state: written.state }),
   };
-  return { inherited, keptLater };
+  return { inherited, keptLater, lastMatched: lastMatchedIndex(decisions, cut, keptLater, fates) };
 }
 
 function payloadsFor(
@@ -262,6 +268,32 @@ function keepsOldValue(context: RestartQuestionArgs, step: Step): boolean {
   return askOperator(context, step, "old-value", reason) === "keep";
 }
 
+/** A step with an unknown outcome counts too, because it gets its old key only under its old name. */
+function lastMatchedIndex(
+  { history, cause }: RestartPlanContext,
+  { before }: RestartCutoff,
+  keptLater: ReadonlySet<Step>,
+  fates: ReadonlyMap<Step, RestartStepFate>,
+): number {
+  const needsOldKey = (step: Step): boolean =>
+    fates.get(step) === "retry" &&
+    step.role !== undefined &&
+    step.index < cause.end &&
+    mayOverrideEffect(step);
+  return history.work.slice(before).findLast((step) => keptLater.has(step) || needsOldKey(step))?.index ?? 0;
+}
+
+/** If a call has reached a restart of its first callee, only the command has the key. */
+function throwIfKeyRefersToFailure(
+  step: Step,
+  called: JournalAnalysis["row"],
+  callee: JournalAnalysis["row"],
+): void {
+  if (callee.attempt === 0 || !(hasIdempotencyKey(step) || isDeduplicatedByKey(called))) return;
+  const reason = `${stepLabel(step)} would receive the old failure of ${callee.id}, to which its key refers`;
+  throw new UnsafeRestart(`${reason}. Restart that invocation first`, callee.id);
+}
+
 /** Returns undefined if the call's own key identifies its callee. */
 function* inheritedCall(
   tables: Tables,
@@ -271,7 +303,7 @@ function* inheritedCall(
   cut: RestartCutoff,
 ): PausableWork<Omit<InheritedCall, "target" | "input" | "takesAnyInput"> | undefined> {
   const { history, choices, edit, depth } = decisions;
-  const { command, callee: id } = step;
+  const { callee: id } = step;
   if (id === undefined) return undefined;
   if (decision === "keep")
     return { callee: id, isKept: true, inherited: NOTHING_INHERITED, ...inheritCallResult(history, step) };
@@ -283,12 +315,8 @@ function* inheritedCall(
     return { ...(isKept && { callee: callee.id, isKept }), inherited: NOTHING_INHERITED };
   }
   const renamed = edit?.oldValueInNameOf(step);
-  if (isRetried && isDeduplicatedByKey(row ?? callee) && callee.attempt > 0 && renamed === undefined)
-    throw new UnsafeRestart(
-      `${stepLabel(step)} would receive the old failure of ${callee.id}, to which its key refers. Restart that invocation first`,
-    );
-  const hasKey = "idempotencyKey" in command && command.idempotencyKey !== undefined;
-  if (row === undefined ? hasKey : isDeduplicatedByKey(row)) return undefined;
+  if (isRetried && renamed === undefined) throwIfKeyRefersToFailure(step, row ?? callee, callee);
+  if (row === undefined ? hasIdempotencyKey(step) : isDeduplicatedByKey(row)) return undefined;
   // This entry only keeps the call from matching the entry of a later call.
   if (decision === "repeat" || (callee?.attempt === 0 && callee.inherited === undefined))
     return { inherited: NOTHING_INHERITED };
@@ -315,7 +343,7 @@ function* inheritedCall(
     );
   const state = yield* planRestartState(tables, inner, true);
   const planned = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
-  choices.keptWork.push(keptWorkOf(tables, inner.history, undefined, planned.keptLater));
+  choices.keptWork.push(keptWorkOf(tables, inner.history, undefined, planned.lastMatched));
   const change = yield* planRandomValueChange(tables, inner, 1);
   const inherited = { ...planned.inherited, ...inheritNewSeeds(callee, change) };
   const warning = doubtRandomValues(inner, change);

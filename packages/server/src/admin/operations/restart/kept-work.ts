@@ -15,7 +15,6 @@ import { MessageType } from "@holdfast/protocol";
 import type { ReplayInput } from "../check/replay-cases.ts";
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, readJournal } from "../journal/cooperative-work.ts";
-import type { Step } from "../journal/journal-step.ts";
 
 export type KeptWork = {
   readonly row: Readonly<Invocation>;
@@ -34,10 +33,8 @@ export function keptWorkOf(
   tables: Tables,
   { row, journal }: JournalAnalysis,
   record: RestartRecord | undefined,
-  keptLater: ReadonlySet<Step> | undefined,
+  lastMatched = 0,
 ): KeptWork {
-  let lastMatched = 0;
-  for (const { index } of keptLater ?? []) lastMatched = Math.max(lastMatched, index);
   const isRemote = tables.partitions.remoteOwnerOf(row.id) !== undefined;
   return { row, record, lastMatched, journal: isRemote ? journal : undefined };
 }

@@ -109,9 +109,13 @@ export function acceptedRestartTree({ plan, choices, incompatibility }: Prepared
       const message = `Invocation "${invocationId}" cannot be restarted, because ${details.reason}`;
       throw new HoldfastError("restart-unsafe", details, { message, hint: HOW_TO_REPLAY });
     }
-    if (plan instanceof UnsafeRestart)
-      throw new HoldfastError("restart-unsafe", { invocationId, reason: plan.message });
-    return plan;
+    if (!(plan instanceof UnsafeRestart)) return plan;
+    const { message, failedCallee } = plan;
+    throw new HoldfastError("restart-unsafe", {
+      invocationId,
+      reason: message,
+      ...(failedCallee && { failedCallee }),
+    });
   }
   throw new HoldfastError(
     "restart-unsafe",

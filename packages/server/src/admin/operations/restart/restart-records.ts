@@ -69,6 +69,8 @@ export type RestartSpec = {
   readonly calls: readonly Step[];
   /** The commands after the copied journal that keep their results. */
   readonly keptLater?: ReadonlySet<Step>;
+  /** See `InheritedWork`. */
+  readonly lastMatched?: number;
   /** The signal indexes in the kept journal. */
   readonly signals: readonly number[];
   /** An explanation of why this restart point was chosen. */
@@ -283,7 +285,7 @@ export function* planRestartFromFailure(
   const cut = { before, newId: record.newId, budget: { entries: 0, bytes: 0 } };
   // With new random numbers, any command may differ from the original.
   const effective = isFresh ? { ...decisions, horizon: 0 } : decisions;
-  const { inherited, keptLater } = yield* planRestartInheritance(tables, effective, state, cut);
+  const { inherited, keptLater, lastMatched } = yield* planRestartInheritance(tables, effective, state, cut);
   if (!isFresh && row.restateVersion > 0) askAboutUuids(decisions);
   const uuidWarning = isFresh ? undefined : doubtRandomValues(decisions, change);
   const { seedId: _seedId, takesSignals: _takesSignals, ...unseeded } = inherited;
@@ -312,6 +314,7 @@ export function* planRestartFromFailure(
     needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
     calls,
     keptLater,
+    lastMatched,
     reason: [
       reason,
       ...addRestartPlanWarnings(decisions, state, carryOver.inherited, keptLater, { before, uuidWarning }),

@@ -135,8 +135,8 @@ export class RestartTreePlanner {
     return yield* planRestartFromFailure(this.#engine, row, options);
   }
 
-  #addKeptWork({ history, record, keptLater }: RestartSpec): void {
-    this.#choices.keptWork.push(keptWorkOf(this.#engine.tables, history, record, keptLater));
+  #addKeptWork({ history, record, lastMatched }: RestartSpec): void {
+    this.#choices.keptWork.push(keptWorkOf(this.#engine.tables, history, record, lastMatched));
   }
 
   #sharesLock({ target }: Readonly<Invocation>): boolean {
@@ -159,7 +159,7 @@ export class RestartTreePlanner {
         callees.set(called.id, this.successorOf(newest) ?? (yield* this.#addCallee(newest, depth + 1)));
       } catch (error) {
         if (!(error instanceof UnsafeRestart) || depth > 0) throw error;
-        throw new UnsafeRestart(`in ${stepLabel(step)} (${newest.id}), ${error.message}`);
+        throw new UnsafeRestart(`in ${stepLabel(step)} (${newest.id}), ${error.message}`, error.failedCallee);
       }
     }
     const { record } = restart;

@@ -28,6 +28,7 @@ import {
 import {
   keepOrRerunStepName,
   stepHasSideEffect,
+  hasIdempotencyKey,
   mayOverrideEffect,
   isStepDone,
   isStateRead,
@@ -48,7 +49,13 @@ import {
   markUndone,
   stepSubject,
 } from "./plan-rows.ts";
-import { doubtFailedUndo, doubtOutdatedResult, doubtReusedKey, doubtUnknownOutcome, needsOutcomeCheck } from "./step-doubts.ts";
+import {
+  doubtFailedUndo,
+  doubtOutdatedResult,
+  doubtReusedKey,
+  doubtUnknownOutcome,
+  needsOutcomeCheck,
+} from "./step-doubts.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
 export const CALL_DEPTH_MAX = 100;
@@ -121,7 +128,9 @@ export function* decideRestartSteps(
   const cause = yield* findRestartFailureCause(history, options.choices.takesAll, (step) => {
     const answer = answerFor(context, step);
     // For these steps, "keep" refers to their work, and not to their failure.
-    return answer === "keep" && (continued.has(step) || needsOutcomeCheck(context, step)) ? undefined : answer;
+    return answer === "keep" && (continued.has(step) || needsOutcomeCheck(context, step))
+      ? undefined
+      : answer;
   });
   const lastAction = work.slice(0, cause.end).findLast(mayOverrideEffect)?.index ?? 0;
   const fates = new Map<Step, RestartStepFate>();
@@ -384,7 +393,7 @@ function describeEnding({ kind, reason }: CallFailureCause): string {
  */
 export function rejectRepeatedKey(tables: Tables, step: Step): void {
   const called = tables.invocations.get(step.callee ?? "");
-  if (called === undefined || !isDeduplicatedByKey(called)) return;
+  if (called === undefined || !(hasIdempotencyKey(step) || isDeduplicatedByKey(called))) return;
   const callee = newestContinuation(tables, called);
   const isWorkflow = callee.target.kind === "run";
   if (callee.result?.kind !== "value" || (isWorkflow && newestSuccessor(tables, callee).id !== callee.id))

@@ -85,7 +85,9 @@ export function needsOutcomeCheck({ history, choices }: RowContext, step: Step):
   const { role, outcome, failure, key } = step;
   if (choices.given.isRepair !== true || outcome !== "unknown" || step.isUndoUnknown) return false;
   const isRejected = role === "step" && failure !== undefined && failure.isExhausted !== true;
-  return role === "at-most-once" || (isRejected && inheritedStepKeys(history.row)?.unknown?.includes(key) === true);
+  return (
+    role === "at-most-once" || (isRejected && inheritedStepKeys(history.row)?.unknown?.includes(key) === true)
+  );
 }
 
 export function doubtUnknownOutcome(context: RowContext, step: Step): Answer {
