@@ -10,7 +10,8 @@ const HELP = `Usage: npm run test:outcome -- [options]
   --count N       The number of seeds. Default: 1 with --seed, and otherwise 100.
   --restores      Run the seeds that restore backups.
   --trace         Print the features, the providers' requests and the operator's commands.
-  --without A,B   Disable "partitions", or the features that the trace lists after "with".`;
+  --without A,B   Disable "partitions", or the features that the trace lists after "with".
+                  "deadline" also disables "orders.deadline".`;
 
 await runCommand(HELP, async () => {
   const options = parseOptions(process.argv.slice(2), {

@@ -15,6 +15,33 @@ const SEEDS_PER_CHANGE = byDepth({ sample: 6, full: 40 });
 /** Some seed must reject each of these changes, and some seed must deploy each of the others. */
 const UNSAFE_CHANGES = new Set(["add-required", "remove-required", "rename", "rename-service"]);
 
+/** Without these features, the only trouble is that providers are unavailable for a while. */
+const OTHER_TROUBLE = [
+  "varied-outages",
+  "lost-responses",
+  "rejected",
+  "crashes",
+  "release",
+  "cancellation",
+  "undeliverable",
+  "closed-account",
+  "send-receipt",
+];
+/** Without these features, handlers pause during an outage, as the runbook recommends. */
+const FAILURE_OPTIONS = ["limited-retries", "limited-undo-retries", "deadline", "expiry", "kill"];
+/** After a failure, these features leave a doubt: a message, later work, error handling, or an unknown step after an undone one. */
+const DOUBTS = [
+  "debits",
+  "award-points",
+  "deployments",
+  "notification",
+  "failure-handler",
+  "fallback",
+  "limited-undo-retries",
+  "set-status",
+  "publish",
+];
+
 /** The options that no application uses, by reason. */
 const EXEMPTIONS = {
   "They only describe a handler, or control warnings.": [
@@ -83,13 +110,21 @@ test(`the books are right in ${SEEDS} seeds`, async () => {
   await runSeeds(SEEDS);
 });
 
+for (const [name, without] of Object.entries({ "paused work": FAILURE_OPTIONS, failures: DOUBTS }))
+  test(`after a plain outage, a repair finishes ${name} without a question`, async () => {
+    for (let seed = 1; seed <= SEEDS / 5; seed++) {
+      const { findings, questions } = await runSeed({ seed, without: [...OTHER_TROUBLE, ...without] });
+      assert.deepEqual({ seed, findings, questions }, { seed, findings: [], questions: [] });
+    }
+  });
+
 test("releases of each kind are rejected, deployed and rolled back, and the books are right", async () => {
   const releases = await runSeeds(SEEDS_PER_CHANGE * CHANGES.length, Object.keys(APPLICATIONS));
   const expected = CHANGES.flatMap(({ kind, name }) => [
-    `^${kind}/.*: rejected`,
-    `^${kind}/.*: rolling update and rollback`,
+    // Changed steps always get a new address, where the check accepts them.
+    ...(kind === "step" ? [] : [`^${kind}/.*: rejected`, `^${kind}/.*: rolling update and rollback`]),
     `^${kind}/.*: new address and rollback`,
-    `^${kind}/${name}: ${UNSAFE_CHANGES.has(name) ? "rejected" : "(?!rejected)"}`,
+    `^${kind}/${name}: ${kind !== "step" && UNSAFE_CHANGES.has(name) ? "rejected" : "(?!rejected)"}`,
   ]);
   const missing = [...new Set(expected)].filter(
     (pattern) => !releases.some((release) => new RegExp(pattern).test(release)),

@@ -22,7 +22,10 @@ export interface Entry extends Item {
   readonly at: number;
 }
 
-type Request = Pick<StepContext, "idempotencyKey" | "signal">;
+interface Request extends Pick<StepContext, "idempotencyKey" | "signal"> {
+  /** Called if the request takes effect, even if its response is lost. */
+  readonly onBooked?: (key: string) => void;
+}
 
 export class Provider {
   /** The service and the step that call this provider. */
@@ -32,6 +35,8 @@ export class Provider {
   readonly requests: Entry[] = [];
   /** The subjects that the provider always rejects, so that no repair can complete their work. */
   readonly blocked: Set<string> = new Set();
+  /** The subjects whose next request the provider rejects. */
+  readonly rejectedOnce: Set<string> = new Set();
   outage: Outage | undefined;
   /** The highest number of entries that were in effect at the same time. */
   peak = 0;
@@ -61,15 +66,17 @@ export class Provider {
   }
 
   /** Books the items once per key, and returns the key. A reversed key gets its old response, and has no new effect. */
-  async book({ idempotencyKey: key, signal }: Request, ...items: readonly Item[]): Promise<string> {
+  async book({ idempotencyKey: key, signal, onBooked }: Request, ...items: readonly Item[]): Promise<string> {
     signal.throwIfAborted();
     const entries = items.map((item) => ({ ...item, key, at: this.#scenario.now }));
     this.requests.push(...entries);
     if (this.outage !== "unavailable" && !this.#keys.has(key)) {
       const isRejected =
-        this.outage === "rejecting" || items.some(({ subject }) => this.blocked.has(subject));
+        this.outage === "rejecting" ||
+        items.some(({ subject }) => this.blocked.has(subject) || this.rejectedOnce.delete(subject));
       this.#keys.set(key, isRejected ? "rejected" : "booked");
       if (!isRejected) this.#book.push(...entries);
+      if (!isRejected) onBooked?.(key);
       this.peak = Math.max(this.peak, this.entries().length);
     }
     await this.#respond(signal, `${this.step} ${key}`, items);

@@ -49,14 +49,34 @@ export async function releaseAndRollBack(world: World, firstUrl: string): Promis
 
   // All services of the deployment are rolled back together.
   const service = applications[0]?.providers[0]?.service ?? "";
-  const { failed } = await client.admin.services.rollBack(service, {
+  await client.admin.services.rollBack(service, {
     to: "v1",
     reason: "The release is suspect",
     breaking: true,
   });
   await announce(world, "v1");
-  await operator.restartAfterRollback(failed.ids);
+  await operator.repair();
   return `${method} and rollback`;
+}
+
+/** Finishes a release that removes a handler. Its pinned callers have paused, and only the current code can continue them. */
+export async function moveStrandedCallers({ scenario, client, applications }: World): Promise<void> {
+  const { invocations } = client.admin;
+  for (const { callerService: service } of applications) {
+    if (service === undefined) continue;
+    for await (const { id } of invocations.each({ service, status: ["paused"] })) {
+      scenario.trace(`${id} is moved to the current release`);
+      await invocations.move(id);
+    }
+  }
+}
+
+/** A repair does not use a deployment that was rolled back. If only v2 can continue some work, the team releases it again. */
+export async function rollForward(world: World): Promise<void> {
+  const { deployments } = world.client.admin;
+  const { id } = (await deployments.list()).find(({ release }) => release === "v2") ?? assert.fail();
+  await deployments.activate(id, { breaking: true });
+  await announce(world, "v2");
 }
 
 async function deploy(world: World, release: Release, currentUrl: string): Promise<Method> {
@@ -64,11 +84,13 @@ async function deploy(world: World, release: Release, currentUrl: string): Promi
   const url = serve(world, release);
   const removals = applications.flatMap((application) => application.intendedRemovals?.(release) ?? []);
   const accepted = removals.map((name) => `--accept=${name}`);
-  const { code, output } = await runCli(["check", url, "--strict", ...accepted], server);
+  const changesSteps = applications.some((application) => application.changesSteps === true);
+  const options = ["--strict", ...accepted, ...(changesSteps ? ["--keep-in-flight"] : [])];
+  const { code, output } = await runCli(["check", url, ...options], server);
   scenario.trace(`check of ${release} exits with ${code}`, output);
   if (code !== 0) return "rejected";
   // The work of a removed handler needs the earlier deployment, so that code must not be replaced.
-  if (!scenario.has("rolling-update") || (await removesHandlers(world, url))) {
+  if (changesSteps || !scenario.has("rolling-update") || (await removesHandlers(world, url))) {
     await register(world, release, url);
     return "new address";
   }

@@ -10,13 +10,19 @@ import { type Application, type Finding, hasLimitedUndoRetries } from "./applica
 import { APPLICATIONS, CHANGES } from "./applications/index.ts";
 import { Operator } from "./operator.ts";
 import type { Provider } from "./provider.ts";
-import { deployFirstRelease, releaseAndRollBack, type ReleaseResult } from "./release-pipeline.ts";
+import {
+  deployFirstRelease,
+  moveStrandedCallers,
+  releaseAndRollBack,
+  type ReleaseResult,
+  rollForward,
+} from "./release-pipeline.ts";
 import { MINUTE, Scenario, SECOND, type SeedOptions, TRAFFIC_MS } from "./scenario.ts";
 
 /** Without an outage, all work ends within this time. */
 const DRAIN_MS = 3 * MINUTE;
-/** A repair may need several rounds: resume, restart each keyed callee, record an outcome, and restart the caller. */
-const FINAL_REPAIRS_MAX = 5;
+/** A purchase can fail four times, and each of its restarts can pause with a question. */
+const FINAL_REPAIRS_MAX = 10;
 
 interface World {
   readonly scenario: Scenario;
@@ -31,6 +37,7 @@ interface SeedResult {
   /** What is wrong with the books. An error of the server or of a request is also a finding. */
   readonly findings: readonly Finding[];
   readonly release?: ReleaseResult | undefined;
+  readonly questions?: readonly string[];
 }
 
 /** Consecutive seeds have consecutive changes, so that a small sample includes all of them. */
@@ -82,13 +89,18 @@ async function runWorld(world: World): Promise<SeedResult> {
     scenario.sleep(TRAFFIC_MS),
   ]);
   await scenario.sleep(DRAIN_MS);
-  for (let repairs = 0; repairs < FINAL_REPAIRS_MAX && (await operator.repair()); repairs++) {
+  await moveStrandedCallers(world);
+  let isRolledBack = release === "new address and rollback";
+  for (let repairs = 0; repairs < FINAL_REPAIRS_MAX; repairs++) {
+    const hasContinued = await operator.repair();
+    if (isRolledBack && operator.hasUnrepairedWork) {
+      await rollForward(world);
+      isRolledBack = false;
+    } else if (!hasContinued) break;
     await scenario.sleep(DRAIN_MS);
-    await operator.recordRejectedSteps();
-    await operator.movePausedInvocations();
   }
 
-  return { findings: await audit(world), release };
+  return { findings: await audit(world), release, questions: [...operator.questions] };
 }
 
 async function audit({ scenario, applications, providers, operator }: World): Promise<readonly Finding[]> {
@@ -111,13 +123,15 @@ async function runOutages({ scenario, providers, operator }: World): Promise<voi
     await scenario.sleepUpTo(`${name}.start`, 30 * SECOND);
     const affected = providers.filter(({ step }) => scenario.has(`${name}.${step}`, 0.35));
     for (const provider of affected)
-      provider.outage = scenario.pick(`${name}.${provider.step}.kind`, [
-        "unavailable",
-        "unavailable",
-        "rejecting",
-        "lossy",
-        "slow",
-      ]);
+      provider.outage = scenario.has("varied-outages", 1)
+        ? scenario.pick(`${name}.${provider.step}.kind`, [
+            "unavailable",
+            "unavailable",
+            "rejecting",
+            "lossy",
+            "slow",
+          ])
+        : "unavailable";
     const outage = scenario.sleep(scenario.between(`${name}.duration`, 40 * SECOND, 2 * MINUTE)).then(() => {
       for (const provider of affected) provider.outage = undefined;
       return scenario.trace(`${name} has ended`);

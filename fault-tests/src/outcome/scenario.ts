@@ -10,7 +10,7 @@ export const TRAFFIC_MS: number = 4 * MINUTE;
 
 export interface SeedOptions {
   readonly seed: number;
-  /** The features and subjects to disable. All other choices stay the same. */
+  /** The features and subjects to disable. "deadline" also disables "orders.deadline". All other choices stay the same. */
   readonly without?: readonly string[] | undefined;
   readonly trace?: ((line: string) => void) | undefined;
 }
@@ -40,8 +40,8 @@ export class Scenario {
   has(feature: string, probability = 0.5): boolean {
     const known = this.#features.get(feature);
     if (known !== undefined) return known;
-    const isEnabled =
-      this.random(feature)() < probability && this.#options.without?.includes(feature) !== true;
+    const isDisabled = this.#options.without?.some((name) => `.${feature}`.endsWith(`.${name}`)) === true;
+    const isEnabled = this.random(feature)() < probability && !isDisabled;
     this.#features.set(feature, isEnabled);
     if (isEnabled) this.trace(`with ${feature}`);
     return isEnabled;

@@ -23,6 +23,10 @@ export interface Application {
   readonly providers: readonly Provider[];
   /** The description for operators: the steps that handle errors, or that depend on an earlier step with an undo. */
   readonly stepsToRerun?: readonly string[];
+  /** The steps whose provider gets a random UUID as its key. */
+  readonly stepsWithUuids?: readonly string[];
+  /** Returns true if the books show that the subject's events, signals or callbacks from before that time still apply. */
+  areMessagesValid?(subject: string, before: number): boolean;
   definitions(release: Release): Definitions;
   /** Called once a release has become current, through a registration or a rollback. */
   onRelease?(release: Release): void;

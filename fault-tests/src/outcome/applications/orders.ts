@@ -64,7 +64,9 @@ export function orders(scenario: Scenario): Application {
     scenario.trace(`${subject} is placed as ${invocationId}`);
     await scenario.sleepUpTo(`${subject}.delay`, scenario.pick(`${subject}.pace`, [8 * SECOND, 2 * MINUTE]));
     if (scenario.has(`${subject}.cancellation`, 0.3)) {
-      const isComplete = providers.status.entries(subject).at(-1)?.value === "complete";
+      // A deadline can undo an order whose status has just been set.
+      const isShipped = providers.carrier.entries(subject).length > 0;
+      const isComplete = isShipped && providers.status.entries(subject).at(-1)?.value === "complete";
       const isAccepted = await cancel(client, invocationId);
       scenario.trace(`${subject} is cancelled`, { isAccepted });
       // The customer's wish also counts if the order has failed.

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 
 import type { AdminClient, CommitQuestionInfo } from "@holdfast/client";
 
+import type { Operator } from "../operator.ts";
 import type { Scenario } from "../scenario.ts";
 import type { RestorableApplication } from "./application.ts";
 import type { Ledger } from "./ledger.ts";
@@ -25,16 +26,21 @@ export function truthfulAnswers(
   };
 }
 
-/** Answers the invocations that have a question, and resumes those that have exhausted their retries. Returns the answers. */
+/** Answers the invocations that have a question, and repairs those that have exhausted their retries. Returns the answers. */
 export async function continuePausedInvocations(
   scenario: Scenario,
   { invocations }: AdminClient,
+  operator: Operator,
   policy: AnswerPolicy,
 ): Promise<string[]> {
   const answers: string[] = [];
   for await (const { id } of invocations.each({ status: ["paused"] })) {
     const { commitQuestion } = await invocations.get(id);
-    const answer = commitQuestion === undefined ? "resume" : policy(commitQuestion);
+    if (commitQuestion === undefined) {
+      await operator.repair({ ids: [id] });
+      continue;
+    }
+    const answer = policy(commitQuestion);
     scenario.trace(`operator: answer ${answer} for ${id}`, commitQuestion);
     await (answer === "resume" ? invocations.resume(id) : invocations.act(id, "resolve-commit", { answer }));
     answers.push(answer);

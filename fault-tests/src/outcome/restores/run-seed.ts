@@ -135,13 +135,13 @@ async function backUpAndRestore(world: World): Promise<readonly LostPeriod[]> {
   return lost;
 }
 
-/** The operator who restores also restarts failures and answers questions, so no command spans a restore. */
+/** The operator who restores also repairs failures and answers questions, so no command spans a restore. */
 async function operateFor({ scenario, client, operator, policy, answers }: World, ms: number): Promise<void> {
   const until = scenario.now + ms;
   while (until - scenario.now > OPERATOR_INTERVAL_MS) {
     await scenario.sleep(OPERATOR_INTERVAL_MS);
-    await operator.restartFailuresOf("refunds");
-    answers.push(...(await continuePausedInvocations(scenario, client.admin, policy)));
+    await operator.repair({ service: "refunds" });
+    answers.push(...(await continuePausedInvocations(scenario, client.admin, operator, policy)));
   }
   await scenario.sleep(until - scenario.now);
 }

@@ -9,6 +9,10 @@ export const LONG_WORK_MS: number = 45 * SECOND;
 export interface ChangingApplication extends Application {
   /** The triggers, events and state that the release removes deliberately, so that the operator accepts their warnings. */
   intendedRemovals?(release: Release): readonly string[];
+  /** Set if the versions cannot replay each other's invocations, so that each needs its own address. */
+  readonly changesSteps?: true;
+  /** The service whose pinned invocations can call a handler that a release removes. */
+  readonly callerService?: string;
   /** The service that v2 deletes deliberately. */
   readonly deletedService?: string | undefined;
   onRetirement?(): void;

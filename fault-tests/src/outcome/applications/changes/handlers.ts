@@ -58,6 +58,7 @@ export function handlers(scenario: Scenario, [v1, v2]: Versions<Code>): Changing
 
   return {
     providers: [printer],
+    callerService: "parcels",
     definitions: (release) => define(release).definitions,
     onRelease: (release) => void (current = define(release)),
     traffic: (client) =>

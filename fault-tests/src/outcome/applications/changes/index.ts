@@ -5,6 +5,7 @@ import type { Changes, ChangingApplication, Versions } from "./change.ts";
 import { FIELD_CHANGES, fields } from "./fields.ts";
 import { HANDLER_CHANGES, handlers } from "./handlers.ts";
 import { state, STATE_CHANGES } from "./state.ts";
+import { STEP_CHANGES, steps } from "./steps.ts";
 import { TRIGGER_CHANGES, triggers } from "./triggers.ts";
 
 interface Change {
@@ -32,4 +33,5 @@ export const CHANGES: readonly Change[] = [
   ...ofKind("schedule", TRIGGER_CHANGES, (...args) => triggers("schedule", ...args)),
   ...ofKind("cancelOn", CANCEL_EVENT_CHANGES, cancelEvents),
   ...ofKind("state", STATE_CHANGES, state),
+  ...ofKind("step", STEP_CHANGES, steps),
 ];
