@@ -64,7 +64,7 @@ export async function runSeed(options: SeedOptions): Promise<SeedResult> {
     scenario.trace(`the change in v2 is ${kind}/${name}`);
     applications.unshift(create(scenario));
   }
-  if (applications.length === 0) return { findings: [] };
+  if (applications.length === 0) return { findings: [], questions: [] };
   const providers = applications.flatMap((application) => application.providers);
   const operator = new Operator(scenario, client.admin, applications);
   try {
