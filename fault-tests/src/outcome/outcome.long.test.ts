@@ -11,7 +11,8 @@ import { APPLICATIONS, CHANGES } from "./applications/index.ts";
 import { changeOf, runSeed } from "./run-seed.ts";
 
 const SEEDS = byDepth({ sample: 100, full: 2_000 });
-const SEEDS_PER_CHANGE = byDepth({ sample: 6, full: 40 });
+const SEEDS_PER_CHANGE_MAX = 40;
+const SEEDS_PER_CHANGE = byDepth({ sample: 6, full: SEEDS_PER_CHANGE_MAX });
 /** Some seed must reject each of these changes, and some seed must deploy each of the others. */
 const UNSAFE_CHANGES = new Set(["add-required", "remove-required", "rename", "rename-service"]);
 
@@ -91,11 +92,11 @@ test("a seed always produces the same trace", async () => {
 });
 
 /** Asserts that the books are right, and returns the results of the releases, such as "field/rename: rejected". */
-async function runSeeds(count: number, without: readonly string[] = []): Promise<string[]> {
+async function runSeeds(last: number, without: readonly string[] = [], first = 1): Promise<string[]> {
   const failures: string[] = [];
   const releases: string[] = [];
   const flags = without.length > 0 ? ` --without ${without.join()}` : "";
-  for (let seed = 1; seed <= count; seed++) {
+  for (let seed = first; seed <= last; seed++) {
     const { findings, release } = await runSeed({ seed, without });
     const { kind, name } = changeOf(seed);
     if (release !== undefined) releases.push(`${kind}/${name}: ${release}`);
@@ -120,14 +121,25 @@ for (const [name, without] of Object.entries({ "paused work": FAILURE_OPTIONS, f
 
 test("releases of each kind are rejected, deployed and rolled back, and the books are right", async () => {
   const releases = await runSeeds(SEEDS_PER_CHANGE * CHANGES.length, Object.keys(APPLICATIONS));
-  const expected = CHANGES.flatMap(({ kind, name }) => [
+  // The check rejects the removal of a handler in most seeds, because calls are in flight. Such a change needs further seeds.
+  for (
+    let seed = SEEDS_PER_CHANGE * CHANGES.length + 1;
+    seed <= SEEDS_PER_CHANGE_MAX * CHANGES.length;
+    seed++
+  )
+    if (missingReleases([changeOf(seed)], releases).length > 0)
+      releases.push(...(await runSeeds(seed, Object.keys(APPLICATIONS), seed)));
+  assert.deepEqual(missingReleases(CHANGES, releases), []);
+});
+
+function missingReleases(changes, releases: readonly string[]): string[] {
+  const expected = changes.flatMap(({ kind, name }) => [
     // Changed steps always get a new address, where the check accepts them.
     ...(kind === "step" ? [] : [`^${kind}/.*: rejected`, `^${kind}/.*: rolling update and rollback`]),
     `^${kind}/.*: new address and rollback`,
     `^${kind}/${name}: ${kind !== "step" && UNSAFE_CHANGES.has(name) ? "rejected" : "(?!rejected)"}`,
   ]);
-  const missing = [...new Set(expected)].filter(
+  return [...new Set<string>(expected)].filter(
     (pattern) => !releases.some((release) => new RegExp(pattern).test(release)),
   );
-  assert.deepEqual(missing, []);
-});
+}
