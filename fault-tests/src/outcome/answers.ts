@@ -67,6 +67,9 @@ export function truthfulAnswer(
     // The crashes have another cause than the invocation.
     case "crash-loop":
       return "resume";
+    // A release is rolled back on suspicion, and its code is correct for the work that it has started.
+    case "rolled-back":
+      return "resume";
     default:
       return assert.fail(`The operator cannot answer the question "${kind}" about "${step}" of ${id}`);
   }

@@ -30,6 +30,7 @@ import { failureKindOf, truncateForList } from "../../../base/index.ts";
 import { callAllPartitions, type EngineAccess, type Rpc, rpcToOwners } from "../../../runtime/index.ts";
 import { resumeRecord } from "../actions/invocation-actions.ts";
 import type { RepairScope } from "../bulk/bulk-job.ts";
+import { isDeploymentRolledBack } from "../history/release-health.ts";
 import { matchingCalls } from "../invocations/invocation-search.ts";
 import { pendingEventQuestion } from "../restart/event-question.ts";
 import { isPausedByOperator } from "../versions/unserved-invocations.ts";
@@ -39,6 +40,7 @@ import {
   type QuestionSubject,
   type ResumeDoubt,
   resumeQuestion,
+  rolledBackQuestion,
 } from "./repair-questions.ts";
 
 export type CaseOmission = Pick<RepairOmission, "kind" | "reason" | "command">;
@@ -58,9 +60,9 @@ export type RepairCase = QuestionSubject & {
   readonly needsAttention: boolean;
   /** Set if a repair must leave it, regardless of any answer. */
   readonly omission: CaseOmission | undefined;
-  /** The question that precedes a resumption. */
-  readonly question: CaseQuestion | undefined;
-  /** Set if that question concerns an event. It is the name under which the answer is stored. */
+  /** The questions that precede a resumption. */
+  readonly questions: readonly CaseQuestion[];
+  /** Set if the first question concerns an event. It is the name under which the answer is stored. */
   readonly eventQuestion: string | undefined;
   /** The calls that it is waiting for. */
   readonly callees: readonly string[];
@@ -90,6 +92,11 @@ export function readRepairCase(tables: Tables, id: string): RepairCase | undefin
   const doubt = resumes ? resumeDoubtOf(tables, row) : undefined;
   const open = [...row.open.values()];
   const steps = open.filter(({ kind }) => kind === "run").map(({ detail }) => detail);
+  const pauseQuestion =
+    event === undefined
+      ? doubt && resumeQuestion(subject, doubt, [...new Set(steps)].sort().join("` or `"))
+      : pausedRestartQuestion(subject, event.row);
+  const codeQuestion = resumes ? deploymentQuestionOf(tables, row, subject) : undefined;
   return {
     ...subject,
     id: row.id,
@@ -102,10 +109,7 @@ export function readRepairCase(tables: Tables, id: string): RepairCase | undefin
     failure: current && failureKindOf(row, current),
     needsAttention: state === "restart" && needsAttention(tables, row),
     omission: omissionOf(tables, row) ?? (resumes ? resumeRejectionOf(tables, row) : undefined),
-    question:
-      event === undefined
-        ? doubt && resumeQuestion(subject, doubt, [...new Set(steps)].sort().join("` or `"))
-        : pausedRestartQuestion(subject, event.row),
+    questions: [pauseQuestion, codeQuestion].filter((question) => question !== undefined),
     eventQuestion: event?.question.name,
     callees: open.filter(({ kind }) => kind === "call").map(({ detail }) => detail),
   };
@@ -139,6 +143,20 @@ function resumeDoubtOf(tables: Tables, row: Readonly<Invocation>): ResumeDoubt |
   const event =
     row.status === "paused" ? row.events.findLast(({ kind }) => kind === "paused") : lastAttemptFailure(row);
   return event?.code === "crash-loop" || event?.code === "journal-mismatch" ? event.code : undefined;
+}
+
+function deploymentQuestionOf(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  subject: QuestionSubject,
+): CaseQuestion | undefined {
+  const record = resumeRecord(tables, row);
+  // Without a deployment in the record, the invocation is free to start on the current one.
+  const deployment = record.kind === "resume" ? record.deployment : undefined;
+  if (deployment === undefined) return undefined;
+  return isDeploymentRolledBack(tables, row.target.service, deployment)
+    ? rolledBackQuestion(subject, deployment)
+    : undefined;
 }
 
 function omissionOf(tables: Tables, row: Readonly<Invocation>): CaseOmission | undefined {

@@ -161,11 +161,10 @@ class RepairPlanner {
   }
 
   addInFlight(found: RepairCase): void {
-    const { state, isRestart, question } = found;
-    const questions = question === undefined ? [] : [question];
+    const { state, isRestart, questions } = found;
     // An invocation that is backing off continues without another repair.
     const continues =
-      state === "in-flight" || (state === "retry" && this.#isApplied && question === undefined);
+      state === "in-flight" || (state === "retry" && this.#isApplied && questions.length === 0);
     const omission = continues ? found.omission : this.#omissionOf(found);
     if (state === "succeeded") this.report.restarts.succeeded += Number(isRestart);
     else if (omission !== undefined) this.report.addOmission(found, omission);

@@ -80,6 +80,17 @@ export function resumeQuestion(subject: QuestionSubject, kind: ResumeDoubt, step
   return questionOf(subject, { kind, text, answers: [{ value: "resume", description }], skipAdvice });
 }
 
+const MOVE_ADVICE = "To continue one on the current code, run holdfast invocations move ID --resume.";
+
+export function rolledBackQuestion(subject: QuestionSubject, deployment: string): CaseQuestion {
+  return questionOf(subject, {
+    kind: "rolled-back",
+    text: `The invocation would continue on the deployment ${deployment}, which was rolled back.`,
+    answers: [{ value: "resume", description: "The rolled-back code is safe for this work, and runs." }],
+    skipAdvice: `${MOVE_ADVICE} To end it, run holdfast invocations cancel ID. If it is backing off, it keeps retrying there until then.`,
+  });
+}
+
 const CANCEL_ADVICE = "To exclude a failure from later repairs, cancel it.";
 
 export function expectedFailureQuestion(subject: QuestionSubject, failure: FailureKind): CaseQuestion {

@@ -73,13 +73,13 @@ async function resume(
 ): Promise<BulkItemResult> {
   const found = readRepairCase(engine.tables, id);
   if (found?.id !== id || found.state === "restart") return { skipped: CHANGED };
-  const { state, question, eventQuestion, omission } = found;
+  const { state, questions, eventQuestion, omission } = found;
   // It has continued on its own.
   if (state === "in-flight" || state === "succeeded") return {};
-  const answer = question && answerTo(question, answers);
-  if (omission !== undefined || (question !== undefined && answer === undefined)) return { skipped: HELD };
+  const given = questions.map((question) => answerTo(question, answers));
+  if (omission !== undefined || given.includes(undefined)) return { skipped: HELD };
   if (eventQuestion === undefined) return perform({ action: "resume" });
-  const choice = answer === "keep" ? "keep" : "rerun";
+  const choice = given[0] === "keep" ? "keep" : "rerun";
   await answerEventQuestion(engine, id, eventQuestion, choice, [auditLinkDocument(entry, id)]);
   return {};
 }

@@ -1,0 +1,92 @@
+/** Tests what a repair asks before it resumes an invocation on a deployment that is not the current one. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { IN_PROCESS_SCHEME } from "@holdfast/engine";
+import { handler, inProcessEndpoint, service } from "@holdfast/sdk";
+
+import { TestEngine } from "../../../hosts/embedded/test-engine.ts";
+import { Outage } from "../../../hosts/embedded/testing/outage.ts";
+import { request } from "../../../hosts/embedded/testing/semantics-harness.ts";
+import { answerAll, openKinds, repairsOf } from "./testing/repair-harness.ts";
+
+/** Each release has its own address, and its steps report its name. */
+async function start(t) {
+  const outage = new Outage();
+  const shopOf = (release) => {
+    const run = (ctx) => ctx.run("request", () => outage.retryable(release));
+    return service("shop", {
+      pause: handler({ retry: { attempts: 1, whenExhausted: "pause" } }, run),
+      retry: handler({ retry: { initial: "1d", max: "1d" } }, run),
+      unstored: (ctx) => ctx.run("insert", () => (outage.done.push(release), { toJSON: () => "9.90" })),
+    });
+  };
+  const endpointOf = (release) => inProcessEndpoint([shopOf(release)], { log: () => {} });
+  const endpoints = new Map([["embedded", endpointOf("embedded")]]);
+  const engine = await TestEngine.open({ services: [], log: () => {} }, { endpoints });
+  t.after(() => engine.close());
+  const ids = new Map();
+  const deploy = async (name, release) => {
+    if (!ids.has(name)) {
+      ids.set(name, engine.engine.deploymentId());
+      endpoints.set(name, endpointOf(name));
+    }
+    await request(engine, {
+      kind: "register-deployment",
+      id: ids.get(name),
+      url: `${IN_PROCESS_SCHEME}${name}`,
+      manifest: endpoints.get(name).manifest,
+      // An unchanged registration of an in-process endpoint has no effect.
+      metadata: release === undefined ? {} : { reason: "errors" },
+      headers: {},
+      force: release !== undefined,
+      breaking: false,
+      dryRun: false,
+      ...(release && { release }),
+    });
+  };
+  const rollBack = (name) => deploy(name, { intent: "rollback", services: ["shop"] });
+  const send = async (name) => {
+    await engine.send(shopOf("")[name]);
+    await engine.advance("1s");
+  };
+  await deploy("v1");
+  return { outage, deploy, rollBack, send, ...repairsOf(engine) };
+}
+
+for (const name of ["pause", "retry"])
+  it(`asks before it continues on a deployment that was rolled back, after a ${name}`, async (t) => {
+    const { outage, deploy, rollBack, send, repair } = await start(t);
+    await deploy("v2");
+    await send(name);
+    await rollBack("v1");
+    outage.end();
+    const asked = await repair();
+    assert.deepEqual([openKinds(asked), outage.done], [["rolled-back 1"], []]);
+    assert.match(asked.questions[0].answers.at(-1).description, /move ID --resume.*cancel ID/);
+    await repair(answerAll(asked, "resume"));
+    assert.deepEqual(outage.done, ["v2"]);
+  });
+
+it("needs both answers if an invocation on a rolled-back deployment has another question", async (t) => {
+  const { outage, deploy, rollBack, send, repair } = await start(t);
+  await deploy("v2");
+  await send("unstored");
+  await rollBack("v1");
+  const asked = await repair();
+  assert.deepEqual(openKinds(asked), ["unstored-result 1", "rolled-back 1"]);
+  for (const { id } of asked.questions) await repair({ [id]: "resume" });
+  assert.equal(outage.done.length, 1);
+  await repair(answerAll(asked, "resume"));
+  assert.equal(outage.done.length, 2);
+});
+
+it("does not resume a planned invocation whose deployment is rolled back after the plan", async (t) => {
+  const { outage, deploy, rollBack, send, plan, apply } = await start(t);
+  await deploy("v2");
+  await send("pause");
+  const first = await plan();
+  await rollBack("v1");
+  outage.end();
+  assert.deepEqual([first.done, openKinds(await apply(first)), outage.done], [1, ["rolled-back 1"], []]);
+});
