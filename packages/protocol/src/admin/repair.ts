@@ -66,7 +66,8 @@ export type RepairOmission = RepairGroup & {
    * - `excluded`: it needs no repair.
    * - `paused`: an operator has paused it or its service.
    * - `skipped`: the operator answered "skip".
-   * - `waiting`: it follows an earlier call of its key that has an open question or is paused, or a callee must be repaired first.
+   * - `waiting`: it follows an earlier call of its key that has an open question, is paused, or may stop when it gets the lock.
+   *   Or a callee must be repaired first.
    * - `manual`: it needs an operator, and a repair cannot help.
    * - `new`: it failed or changed after the plan. Another repair includes it.
    */
@@ -98,6 +99,6 @@ export type RepairReport = {
   readonly restarts: { readonly inFlight: number; readonly succeeded: number };
   /** The IDs in `answers` that match no question, or whose question has no such answer. Such a plan cannot be applied. */
   readonly invalidAnswers: readonly string[];
-  /** "needs-answers": questions are open. "incomplete": no question is open, but an omission is `manual` or `new`. */
+  /** "needs-answers": questions are open. "incomplete": no question is open, but an omission is `manual`, `new` or `waiting`. */
   readonly outcome: "complete" | "needs-answers" | "incomplete";
 };

@@ -42,6 +42,7 @@ import {
   resumeQuestion,
   rolledBackQuestion,
 } from "./repair-questions.ts";
+import { mayStopAtLock } from "./state-check.ts";
 
 export type CaseOmission = Pick<RepairOmission, "kind" | "reason" | "command">;
 
@@ -53,6 +54,7 @@ export type RepairCase = QuestionSubject & {
   readonly lock: number | undefined;
   readonly state: RepairWork["action"] | "in-flight" | "succeeded";
   readonly isRestart: boolean;
+  readonly mayStopAtLock: boolean;
   /** The time at which it failed or paused. */
   readonly at: number;
   readonly error: string;
@@ -104,6 +106,7 @@ export function readRepairCase(tables: Tables, id: string): RepairCase | undefin
     lock: target.kind === "exclusive" ? hashText(toObjectRowKey(target)) : undefined,
     state,
     isRestart: firstOfRestarts(tables, row) !== row,
+    mayStopAtLock: mayStopAtLock(row),
     at: failureTime(row),
     error: truncateForList([current?.where, current?.message].filter(Boolean).join(": ")),
     failure: current && failureKindOf(row, current),

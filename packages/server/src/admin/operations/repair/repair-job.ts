@@ -142,15 +142,15 @@ export class RepairJob implements RepairRunner {
   }
 
   /** The job is stored in the same record as its position, so a held key stays held after a crash. */
-  #record({ action, lock }: RepairStep, { skipped, error }: BulkItemResult): void {
+  #record({ action, lock }: RepairStep, { skipped, error, isWaitingForLock }: BulkItemResult): void {
     const job = this.#job;
     const { repair } = job.progress;
     if (repair !== undefined && skipped === undefined && error === undefined) {
       const counter = action === "restart" ? "restarted" : "resumed";
       job.progress.repair = { ...repair, [counter]: repair[counter] + 1 };
     }
-    if (action !== "restart" || skipped !== HELD || lock === undefined || job.heldLocks?.includes(lock))
-      return;
+    const holdsKey = skipped === HELD || isWaitingForLock === true;
+    if (action !== "restart" || !holdsKey || lock === undefined || job.heldLocks?.includes(lock)) return;
     (job.heldLocks ??= []).push(lock);
     job.hasNewLines = true;
   }

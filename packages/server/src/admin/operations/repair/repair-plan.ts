@@ -65,6 +65,10 @@ type RestartPreview = {
 /** The number of restarts that are previewed with one request. */
 const PREVIEWS = 20;
 const NEW_WORK: CaseOmission = { kind: "new", reason: "it failed or changed after the plan was made" };
+const NEW_KEYED_WORK: CaseOmission = {
+  kind: "new",
+  reason: "it changed after the plan was made, or had to wait for an earlier call of its key",
+};
 
 export const PREVIEW_REPAIR_RESTARTS_RPC: Rpc<
   { readonly ids: readonly string[]; readonly answers: RepairAnswers; readonly replaysId: string },
@@ -146,8 +150,8 @@ class RepairPlanner {
   readonly #isApplied: boolean;
   readonly #replaysId: string;
   readonly #onProgress: () => void;
-  /** For each object key, the first failure that its later ones must not overtake. */
-  readonly #held = new Map<number | undefined, string>();
+  /** For each object key, the first invocation that its later failures must not overtake. */
+  readonly #held = new Map<number | undefined, RepairCase>();
   /** For each callee that is restarted before its caller, the outermost failure that needs it. */
   readonly #neededBy = new Map<string, string>();
 
@@ -162,6 +166,7 @@ class RepairPlanner {
 
   addInFlight(found: RepairCase): void {
     const { state, isRestart, questions } = found;
+    if (found.mayStopAtLock) this.#hold(found);
     // An invocation that is backing off continues without another repair.
     const continues =
       state === "in-flight" || (state === "retry" && this.#isApplied && questions.length === 0);
@@ -308,7 +313,9 @@ class RepairPlanner {
     if (!this.#isAnswered(found, questions)) return;
     const earlier = this.#held.get(found.lock);
     if (earlier !== undefined) {
-      const waiting = `it follows ${earlier}, which has the same key and must be repaired or skipped first`;
+      const waiting = earlier.mayStopAtLock
+        ? `it follows the restart ${earlier.id}, which is waiting for the same key and may stop if the state has changed. Repair again when that restart has run`
+        : `it follows ${earlier.id}, which has the same key and must be repaired or skipped first`;
       return this.report.addOmission(found, { kind: "waiting", reason: waiting });
     }
     this.#addStep(found, questions, uses);
@@ -337,13 +344,17 @@ class RepairPlanner {
     return skipped === undefined && !answers.includes(undefined);
   }
 
-  #hold({ id, lock }: RepairCase): void {
-    if (lock !== undefined && !this.#held.has(lock)) this.#held.set(lock, id);
+  #hold(found: RepairCase): void {
+    if (found.lock !== undefined && !this.#held.has(found.lock)) this.#held.set(found.lock, found);
   }
 
   #addStep(found: RepairCase, questions: readonly CaseQuestion[], uses: readonly KeyUse[]): void {
-    if (this.#isApplied) return this.report.addOmission(found, NEW_WORK);
     const { id, state, at, lock } = found;
+    if (this.#isApplied)
+      return this.report.addOmission(
+        found,
+        state === "restart" && lock !== undefined ? NEW_KEYED_WORK : NEW_WORK,
+      );
     const neededBy = this.#neededBy.get(id);
     const answered = questions.map((question) => question.id);
     const action = state === "restart" || state === "retry" ? state : "resume";

@@ -92,7 +92,9 @@ export class RepairReportBuilder {
     const omitted = this.#omitted.all.sort(
       (a, b) => OMISSION_ORDER.indexOf(a.kind) - OMISSION_ORDER.indexOf(b.kind) || b.count - a.count,
     );
-    const isIncomplete = omitted.some(({ kind }) => kind === "manual" || kind === "new");
+    const isIncomplete = omitted.some(
+      ({ kind }) => kind === "manual" || kind === "new" || kind === "waiting",
+    );
     return {
       selection,
       answers,

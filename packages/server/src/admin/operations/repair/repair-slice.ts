@@ -19,6 +19,7 @@ import { answerEventQuestion } from "../restart/event-question.ts";
 import { readRepairCase } from "./repair-cases.ts";
 import { answerTo } from "./repair-questions.ts";
 import { reviewRestart } from "./restart-review.ts";
+import { isRestartUncertain } from "./state-check.ts";
 
 export type RepairSlice = {
   /** Either all are restarts, or none is. */
@@ -40,25 +41,50 @@ export const RUN_REPAIR_SLICE_RPC: Rpc<RepairSlice, ReadonlyMap<string, BulkItem
   run: (engine, slice) => afterEarlierSlice(engine, slice.entry.id, () => runRepairSlice(engine, slice)),
 };
 
-export function runRepairSlice(
+/** In the results, `isWaitingForLock` is true only if the restart has stopped at its lock, or still can. */
+export async function runRepairSlice(
   engine: EngineAccess,
   { steps, answers, entry, held, replaysId }: RepairSlice,
   isStopped: () => boolean = () => false,
 ): Promise<ReadonlyMap<string, BulkItemResult>> {
   const byId = new Map(steps.map((step) => [step.id, step]));
-  const heldLocks = new Set<number | undefined>();
-  const guard: BulkStepGuard = async (id, perform) => {
+  const previous = previousStepsOfKeys(steps);
+  const restarts = new Map<string, Promise<BulkItemResult>>();
+  // The tables also show the restarts that an earlier attempt of this slice has made, for which the guard is not called.
+  const mustWait = async (id: string): Promise<boolean> => {
+    const earlier = previous.get(id);
+    if (earlier === undefined) return false;
+    const result = await restarts.get(earlier)?.catch(() => undefined);
+    return result?.skipped === HELD || isRestartUncertain(engine.tables, earlier);
+  };
+  const guard: BulkStepGuard = (id, perform) => {
     const step = byId.get(id) as RepairStep;
     const own = Object.fromEntries(step.answered.map((question) => [question, answers[question] ?? ""]));
     if (step.action !== "restart") return resume(engine, id, own, perform, entry);
-    const isHeld = held.includes(id) || heldLocks.has(step.lock);
-    const result = isHeld ? { skipped: HELD } : await restart(engine, step, own, perform, replaysId);
-    if (result.skipped === HELD && step.lock !== undefined) heldLocks.add(step.lock);
+    const result = mustWait(id).then((waits) =>
+      waits || held.includes(id) ? { skipped: HELD } : restart(engine, step, own, perform, replaysId),
+    );
+    restarts.set(id, result);
     return result;
   };
   const request = steps[0]?.action === "restart" ? REPAIR_RESTART : ({ action: "resume" } as const);
   const slice = { ids: [...byId.keys()], request, entry, repeat: false, ignored: [], replaysId };
-  return runBulkSlice(engine, slice, { guard, isStopped });
+  const results = new Map(await runBulkSlice(engine, slice, { guard, isStopped }));
+  if (request === REPAIR_RESTART)
+    for (const [id, result] of results)
+      results.set(id, { ...result, isWaitingForLock: isRestartUncertain(engine.tables, id) });
+  return results;
+}
+
+/** Maps the ID of each step to that of the preceding step with the same object key. */
+function previousStepsOfKeys(steps: readonly RepairStep[]): ReadonlyMap<string, string | undefined> {
+  const last = new Map<number | undefined, string>();
+  const previous = new Map<string, string | undefined>();
+  for (const { id, lock } of steps) {
+    previous.set(id, last.get(lock));
+    if (lock !== undefined) last.set(lock, id);
+  }
+  return previous;
 }
 
 type Perform = Parameters<BulkStepGuard>[1];
