@@ -9,23 +9,14 @@ import type { Application } from "./applications/application.ts";
 export function truthfulAnswer(
   applications: readonly Application[],
   { kind, step: row, answers }: RepairQuestion,
-  { id, tags, journal, status, createdAt }: InvocationDetail,
+  invocation: InvocationDetail,
 ): string {
+  const { id, service, tags, status, createdAt } = invocation;
   // A row can add its topic to the name of the step, as in "charge (reused key)".
   const step = row?.replace(/ \(.*\)$/, "");
   const subject = tags?.["subject"];
-  const provider = applications.flatMap(({ providers }) => providers).find((each) => each.step === step);
   const isListed = (list: "stepsToRerun" | "stepsWithUuids"): boolean =>
     applications.some((application) => application[list]?.some((name) => name === step));
-  const isInEffect = (): boolean => {
-    assert.ok(provider !== undefined, `The operator cannot check "${step}" of ${id}`);
-    // A batch has no single subject.
-    const key =
-      subject === undefined
-        ? journal.find(({ name }) => name === step)?.idempotencyKey
-        : provider.requests.findLast((request) => request.subject === subject)?.key;
-    return provider.entries().some((entry) => entry.key === key);
-  };
 
   switch (kind) {
     // A step that handles errors, or depends on an undone step, is no longer valid.
@@ -37,7 +28,7 @@ export function truthfulAnswer(
     case "undo-failed":
     case "undo-unknown":
     case "unknown-outcome":
-      return isInEffect() ? "keep" : "rerun";
+      return isInEffect(applications, step, invocation) ? "keep" : "rerun";
     case "old-signal":
     case "late-signal": {
       // A restart that has paused asks about the messages that preceded it.
@@ -70,7 +61,26 @@ export function truthfulAnswer(
     // A release is rolled back on suspicion, and its code is correct for the work that it has started.
     case "rolled-back":
       return "resume";
+    // Only the caller of a removed handler needs newer code, and it is moved later. The others have paused in an outage.
+    case "older-deployment":
+      return applications.some(({ callerService }) => callerService === service) ? "skip" : "resume";
     default:
       return assert.fail(`The operator cannot answer the question "${kind}" about "${step}" of ${id}`);
   }
+}
+
+function isInEffect(
+  applications: readonly Application[],
+  step: string | undefined,
+  { id, tags, journal }: InvocationDetail,
+): boolean {
+  const subject = tags?.["subject"];
+  const provider = applications.flatMap(({ providers }) => providers).find((each) => each.step === step);
+  assert.ok(provider !== undefined, `The operator cannot check "${step}" of ${id}`);
+  // A batch has no single subject.
+  const key =
+    subject === undefined
+      ? journal.find(({ name }) => name === step)?.idempotencyKey
+      : provider.requests.findLast((request) => request.subject === subject)?.key;
+  return provider.entries().some((entry) => entry.key === key);
 }

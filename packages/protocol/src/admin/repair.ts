@@ -46,7 +46,7 @@ export type RepairQuestion = RepairGroup & {
   readonly id: string;
   /**
    * "expected-failure", "later-call", "callee-first", "unstored-result", "manual-step", "crash-loop", "journal-mismatch",
-   * "rolled-back", or the kind of a `RestartQuestion`.
+   * "rolled-back", "older-deployment", or the kind of a `RestartQuestion`.
    */
   readonly kind: string;
   /** The "service/handler" of the invocations. */

@@ -36,6 +36,7 @@ import { pendingEventQuestion } from "../restart/event-question.ts";
 import { isPausedByOperator } from "../versions/unserved-invocations.ts";
 import {
   type CaseQuestion,
+  olderDeploymentQuestion,
   pausedRestartQuestion,
   type QuestionSubject,
   type ResumeDoubt,
@@ -98,7 +99,9 @@ export function readRepairCase(tables: Tables, id: string): RepairCase | undefin
     event === undefined
       ? doubt && resumeQuestion(subject, doubt, [...new Set(steps)].sort().join("` or `"))
       : pausedRestartQuestion(subject, event.row);
-  const codeQuestion = resumes ? deploymentQuestionOf(tables, row, subject) : undefined;
+  const codeQuestion = resumes
+    ? deploymentQuestionOf(tables, row, subject, pauseQuestion !== undefined)
+    : undefined;
   return {
     ...subject,
     id: row.id,
@@ -148,18 +151,22 @@ function resumeDoubtOf(tables: Tables, row: Readonly<Invocation>): ResumeDoubt |
   return event?.code === "crash-loop" || event?.code === "journal-mismatch" ? event.code : undefined;
 }
 
+/** `isExplained` is true if another question concerns the cause of the pause. */
 function deploymentQuestionOf(
   tables: Tables,
   row: Readonly<Invocation>,
   subject: QuestionSubject,
+  isExplained: boolean,
 ): CaseQuestion | undefined {
   const record = resumeRecord(tables, row);
   // Without a deployment in the record, the invocation is free to start on the current one.
   const deployment = record.kind === "resume" ? record.deployment : undefined;
   if (deployment === undefined) return undefined;
-  return isDeploymentRolledBack(tables, row.target.service, deployment)
-    ? rolledBackQuestion(subject, deployment)
-    : undefined;
+  const { service } = row.target;
+  if (isDeploymentRolledBack(tables, service, deployment)) return rolledBackQuestion(subject, deployment);
+  const current = tables.service(service)?.deployment ?? deployment;
+  const isStuck = current !== deployment && !isExplained && resumeCount(row) > 0;
+  return isStuck ? olderDeploymentQuestion(subject, deployment) : undefined;
 }
 
 function omissionOf(tables: Tables, row: Readonly<Invocation>): CaseOmission | undefined {

@@ -90,3 +90,29 @@ it("does not resume a planned invocation whose deployment is rolled back after t
   outage.end();
   assert.deepEqual([first.done, openKinds(await apply(first)), outage.done], [1, ["rolled-back 1"], []]);
 });
+
+for (const name of ["pause", "retry"])
+  it(`asks if it has made no progress on a deployment that is no longer the newest, after a ${name}`, async (t) => {
+    const { outage, deploy, send, plan, repair } = await start(t);
+    await send(name);
+    await deploy("v2");
+    assert.equal((await repair()).resumed, 1);
+    const asked = await repair();
+    assert.deepEqual(
+      [asked.resumed, openKinds(asked), asked.outcome],
+      [0, ["older-deployment 1"], "needs-answers"],
+    );
+    assert.match(asked.questions[0].answers.at(-1).description, /move ID --resume/);
+    assert.equal((await repair(answerAll(asked, "resume"))).resumed, 1);
+    const { repair: repeated } = await plan(answerAll(asked, "resume"));
+    assert.deepEqual(openKinds(repeated), ["older-deployment 1"]);
+    outage.end();
+    await repair(answerAll(repeated, "resume"));
+    assert.deepEqual(outage.done, ["v1"]);
+  });
+
+it("resumes repeatedly on the newest deployment without a question", async (t) => {
+  const { send, repair } = await start(t);
+  await send("pause");
+  assert.deepEqual([(await repair()).resumed, (await repair()).resumed], [1, 1]);
+});

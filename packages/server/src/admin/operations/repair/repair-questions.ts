@@ -91,6 +91,15 @@ export function rolledBackQuestion(subject: QuestionSubject, deployment: string)
   });
 }
 
+export function olderDeploymentQuestion(subject: QuestionSubject, deployment: string): CaseQuestion {
+  return questionOf(subject, {
+    kind: "older-deployment",
+    text: `The invocation would continue on the deployment ${deployment}, which does not have the fixes of newer releases.`,
+    answers: [{ value: "resume", description: "The cause was not in that code, and is fixed." }],
+    skipAdvice: MOVE_ADVICE,
+  });
+}
+
 const CANCEL_ADVICE = "To exclude a failure from later repairs, cancel it.";
 
 export function expectedFailureQuestion(subject: QuestionSubject, failure: FailureKind): CaseQuestion {
