@@ -117,7 +117,7 @@ test("deployments: list, describe by a prefix, register again, remove", async ()
   assert.equal(deployment.url, handlers.url);
   assert.match(
     await text("deployments", "list"),
-    /^ID +STATUS +ACTIVE +CREATED +URL +SERVICES +SDK\ndp_1.* typescript\/\d/,
+    /^ID +STATUS +ACTIVE +CREATED +URL +SERVICES +SDK( +UNREPAIRED)?\ndp_1.* typescript\/\d/,
   );
   assert.equal((await json("deployments", "describe", deployment.id.slice(0, 12))).id, deployment.id);
   assert.match(await text("deployments", "describe", deployment.id), /\nSDK +holdfast-sdk-typescript/);

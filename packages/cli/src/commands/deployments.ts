@@ -60,7 +60,6 @@ export const list: CliCommand = defineCommand({
       ["ID", ({ id }) => id],
       ["STATUS", deploymentStatusCell],
       ["ACTIVE", ({ activeInvocations }) => activeInvocations, "right"],
-      ...(deployments.some((each) => unrepairedCountText(each) !== "0") ? [UNREPAIRED_COLUMN] : []),
       ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
       ...(deployments.some(({ release }) => release !== undefined) ? [RELEASE_COLUMN] : []),
       ["URL", ({ url }) => url ?? "(in-process)", "shrinks"],
@@ -70,6 +69,7 @@ export const list: CliCommand = defineCommand({
         "shrinks",
       ],
       ["SDK", ({ sdk }) => sdk.replace(/^holdfast-sdk-/, "")],
+      ...(deployments.some((each) => unrepairedCountText(each) !== "0") ? [UNREPAIRED_COLUMN] : []),
     ];
     out.result(deployments, () => {
       out.list(deployments, columns, none);
