@@ -20,6 +20,8 @@ export interface Finding {
 }
 
 export interface Application {
+  /** The service whose pinned invocations can call a handler that a release removes. */
+  readonly callerService?: string;
   readonly providers: readonly Provider[];
   /** The description for operators: the steps that handle errors, or that depend on an earlier step with an undo. */
   readonly stepsToRerun?: readonly string[];

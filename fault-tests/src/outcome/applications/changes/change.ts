@@ -11,8 +11,6 @@ export interface ChangingApplication extends Application {
   intendedRemovals?(release: Release): readonly string[];
   /** Set if the versions cannot replay each other's invocations, so that each needs its own address. */
   readonly changesSteps?: true;
-  /** The service whose pinned invocations can call a handler that a release removes. */
-  readonly callerService?: string;
   /** The service that v2 deletes deliberately. */
   readonly deletedService?: string | undefined;
   onRetirement?(): void;
