@@ -34,7 +34,8 @@ func TestServeReportsItsURLAndStopsWithItsContext(t *testing.T) {
 		defer response.Body.Close()
 		manifest, _ = io.ReadAll(response.Body)
 	}})
-	if err != nil || !bytes.Equal(manifest, endpoint.Manifest()) {
+	// The request declares no features, like that of an older server.
+	if err != nil || !bytes.Equal(manifest, endpoint.olderManifest) {
 		t.Errorf("Serve returned %v after serving %s", err, manifest)
 	}
 }
