@@ -190,8 +190,9 @@ function resultOf(verdict: Verdict, work: KeptWork, part: KeptPart): ReplayResul
   const hasReplayed =
     outlook !== undefined || (kind === "cannot-tell" && (cause === "stored-data" || cause === "other-wait"));
   if (hasReplayed && cause !== "schema") return COMPATIBLE;
-  // An error outside a step can be temporary, and the restart would then retry it.
-  if (kind === "cannot-tell" || cause === "throws") return { kind: "unknown", reason };
+  // An error outside a step can be temporary, and a missing key can be restored. The restart then continues.
+  if (kind === "cannot-tell" || cause === "throws" || cause === "unreadable")
+    return { kind: "unknown", reason };
   if (part === "copied") return { kind: "incompatible", reason };
   // The planner has its own questions about the commands that contain an edited value.
   return cause === "other-arguments" && isKeptWorkEdited(work) ? COMPATIBLE : { kind: "differs", reason };
