@@ -50,6 +50,41 @@ export {
   structInputSchema,
   type StructSchema,
 } from "./struct-values.ts";
+export {
+  awaitedFailureHandlerOf,
+  calleeWaitOf,
+  cancelOnFilterOf,
+  chainPrincipalOf,
+  commitQuestionOf,
+  firstLateSignalIndex,
+  lateSignalsOf,
+  undoneEventsOf,
+  deadlineTimerOf,
+  eventsAfterOf,
+  failureHandlerIdOf,
+  handlingCallerOf,
+  hasRecordedCleanupFailure,
+  hasRequestedDeployment,
+  invocationTags,
+  isHeldRestart,
+  isMarkedAsSent,
+  isOutdatedRestart,
+  journalListIds,
+  lastOutdatedRestart,
+  operatorOutcomesOf,
+  operatorOutcomesVersion,
+  partialJournalKind,
+  queueOptionsOf,
+  recordedCancelReason,
+  recordedEndingOf,
+  remoteCallerOf,
+  restartableUntilOf,
+  seenReplacementOf,
+  storedCommitAnswers,
+  unconfirmedRequestsOf,
+  unreachedAttemptsOf,
+  writtenStreamsOf,
+} from "./rules/core/read-extras.ts";
 export { currentStructSchema } from "./rules/core/struct-inputs.ts";
 export {
   OPERATOR_RECORD_KINDS,
@@ -180,7 +215,16 @@ export {
   NEXT_RUN_ID_PROMISE,
   runReservationId,
 } from "./rules/journal/durable-promises.ts";
-export { type EventWaiterFields, findRetainedEvent } from "./rules/journal/event-waits.ts";
+export {
+  earliestEventPosition,
+  type EventWaiterFields,
+  findRetainedEvent,
+  findUnconfirmedEvent,
+} from "./rules/journal/event-waits.ts";
+export { rejectCompleted } from "./rules/core/rejections.ts";
+export { lateSignalsVersion } from "./rules/core/late-signal-fields.ts";
+export { openEventQuestion, withEventAnswer } from "./rules/events/undone-events.ts";
+export type { UndoneEvents } from "./restart-inheritance.ts";
 export { isNamedUndoStep, isUndoing, pendingStepNames } from "./rules/journal/journal-limits.ts";
 export { rejectIfRepliesPending } from "./rules/journal/late-partition-replies.ts";
 export { SDK_REPORTED_CODES } from "./rules/dispatch/interrupted-attempts.ts";
@@ -194,6 +238,7 @@ export {
   hasUnstoredResult,
   lastAttemptFailure,
   findCurrentFailure,
+  type CurrentFailure,
 } from "./rules/lifecycle/failure-cause.ts";
 export { failureHandlerId, isUnsupportedFailureHandler } from "./rules/lifecycle/failure-handlers.ts";
 export { encodeSubscriberInput } from "./rules/lifecycle/start-subscribers.ts";
@@ -220,14 +265,21 @@ export { isUnackedRemoteCall } from "./rules/partitions/remote-tasks.ts";
 export { diffStateKeys, digestStateKeys, digestStateValue } from "./rules/restarts/state-validation.ts";
 export { canNewCallReplaceFailure } from "./rules/restarts/failure-retention.ts";
 export {
-  restartCallIdentity,
-  findSuccessorRestartId,
   currentRestartOrSelf,
-  inheritedStepKeys,
-  isAbortedRestart,
+  findSuccessorRestartId,
   firstOfRestarts,
+  followRestarts,
+  isAbortedRestart,
   latestRestartId,
   newestContinuation,
+  newestSuccessor,
+  originalOfRestart,
+  restartOriginal,
+} from "./rules/restarts/restart-chain.ts";
+export {
+  restartCallIdentity,
+  inheritedStepKeys,
+  firstAwakeableIndex,
   restartSpecificIds,
   stableCallFingerprint,
   structCallFingerprint,

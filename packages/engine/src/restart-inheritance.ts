@@ -7,6 +7,11 @@ export type RestartInheritance = {
   readonly calls: readonly InheritedCall[];
   /** The earlier invocation's seed, if the random numbers must be the same. */
   readonly seedId?: string;
+  /**
+   * The random values that follow the first `after` come from another seed: `seedId`, or else the ID of the invocation that has this
+   * inheritance. In ascending order of `after`. Requires the behavior `newSeeds`.
+   */
+  readonly newSeeds?: ReadonlyArray<{ readonly after: number; readonly seedId?: string }>;
   /** If set, awakeables and signals addressed to the earlier invocation are delivered to this one. */
   readonly takesSignals?: true;
   /** For a call that a restart makes again: the failed callee, if its work was still wanted when the restart was planned. */
@@ -65,3 +70,21 @@ export type InheritedStateRead =
   /** The ID 0 matches every list. A list that does not exist has the length 0. */
   | { readonly kind: "list"; readonly name: string; readonly id: number; readonly length: number }
   | { readonly kind: "keys"; readonly name: ""; readonly digest: string };
+
+/** The events that may be responses to undone work. See `events/undone-events.ts`. */
+export type UndoneEvents = {
+  readonly periods: readonly UndoneEventPeriod[];
+  /** Set by a repair. A wait that finds an event without an answer then pauses the invocation, instead of receiving it. */
+  readonly asks?: true;
+};
+
+/** The events with the positions after < n <= until arrived between the start of undone work and its restart. */
+export type UndoneEventPeriod = {
+  readonly after: number;
+  readonly until: number;
+  /** The undone steps, as a question names them. */
+  readonly labels: readonly string[];
+  /** The names of the events that still apply, and of those that waits skip. */
+  readonly keep: readonly string[];
+  readonly rerun: readonly string[];
+};

@@ -140,8 +140,16 @@ const BEHAVIORS = {
   origins: 10,
   /** A failure records whether its original request received it. See `restarts/unhandled-failures.ts`. */
   failureReceipts: 10,
+  /** A restart can change random values, and a manifest can declare the support for it. See `RestartInheritance.newSeeds`. */
+  newSeeds: 10,
   /** A removed subscriber misses events even if the event has gained another subscriber. */
   missedDespiteNewSubscriber: 10,
+  /** A bulk job can be a repair, and every member asks where a restart only warns. */
+  repairs: 10,
+  /** A restart stores which events may be responses to undone work. See `events/undone-events.ts`. */
+  undoneEvents: 10,
+  /** A failure keeps the signals that arrive before its restart. See `journal/late-signals.ts`. */
+  lateSignals: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

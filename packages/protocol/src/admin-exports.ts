@@ -9,10 +9,22 @@ export type {
   RestartQuestionCount,
   RestartRow,
   RestartRowQuestion,
+  RestartDeployment,
   RestartStep,
   RestartStepCount,
   RestartTable,
 } from "./admin/actions.ts";
+export type {
+  RepairAnswers,
+  RepairGroup,
+  RepairOmission,
+  RepairQuestion,
+  RepairReport,
+  RepairRequest,
+  RepairSelection,
+  RepairWork,
+} from "./admin/repair.ts";
+export { repairArguments } from "./repair-arguments.ts";
 export type { DeclarationChange } from "./admin/declarations.ts";
 export type {
   DeploymentInfo,
@@ -170,7 +182,12 @@ export {
   type AlertTestResponse,
   type AlertTestResult,
 } from "./admin/alerts.ts";
-export { type ExpectedFailure, type FailureKind, failureKindText } from "./admin/expected-failures.ts";
+export {
+  describeFailureKind,
+  type ExpectedFailure,
+  type FailureKind,
+  failureKindText,
+} from "./admin/expected-failures.ts";
 export {
   acknowledgementText,
   type AcknowledgeIncidentRequest,

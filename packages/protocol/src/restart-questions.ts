@@ -23,12 +23,46 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   "undo-unknown": { keep: "The step is still in effect.", rerun: "The step was undone, and runs again." },
   "at-most-once": { keep: "It stays failed.", rerun: "It runs again, although it may have taken effect." },
   "old-value": { keep: "The old value stands.", rerun: "It runs again with the new value." },
-  "old-signal": { keep: "It still applies.", rerun: "The handler waits for a new signal." },
+  "old-signal": { keep: "It still applies.", rerun: "The handler waits for a new one." },
+  "late-signal": {
+    keep: "It still applies, and its sender will not send it again. The handler receives it.",
+    rerun: "It is discarded, and the handler waits for a new one.",
+  },
   "state-changed": { keep: "The handler uses the old value, and can overwrite the change." },
   "state-write": { keep: "The write is not applied again.", rerun: "The write is applied." },
   "cannot-keep": {},
   "changed-input": { keep: "Its input stays the same. Otherwise, it runs again." },
+  "changed-code": {
+    keep: "The restart uses the original's deployment.",
+    rerun: "The changed steps and calls are different work. The restart continues, and runs them.",
+  },
+  "unchecked-code": {
+    keep: "The restart uses the original's deployment.",
+    rerun: "The code has the same steps and calls. The restart continues without a check.",
+  },
   "same-uuid": { rerun: "It does not use UUIDs as idempotency keys, and runs again." },
+  "undo-failed": { keep: "The step is still in effect.", rerun: "The step was reversed, and runs again." },
+  "unknown-outcome": {
+    keep: "It took effect, and the handler does not use its result. It is not repeated.",
+    rerun: "It had no effect. It runs with a new key.",
+  },
+  "reused-key": {
+    keep: "The undo did not remove its effect, or it had none. It runs with the same key.",
+    rerun: "Its effect does not exist now. It runs with a new key.",
+  },
+  "reused-random": { keep: "It does not use those values, or the provider accepts them again." },
+  "outdated-result": {
+    keep: "Its result is still valid, and it is not repeated.",
+    rerun: "It is no longer valid, and is repeated with a new key.",
+  },
+  "computed-input": { keep: "Its input contains no new result or ID, or its effect has been reversed." },
+  unrecognized: { keep: "That condition does not apply, or it is safe to run twice." },
+  "repeated-timeout": {
+    keep: "Nothing has arrived since the timeout, or the later work can stay in effect.",
+  },
+  "old-state": { keep: "It had no effect, or its request does not depend on the state." },
+  "own-write": { keep: "The remaining steps can use a value that already includes that write." },
+  "unchecked-callee": { keep: "The warnings of the plan do not apply." },
   undone: { keep: "Its result is kept, although it was undone." },
 };
 

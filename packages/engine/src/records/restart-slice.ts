@@ -16,19 +16,21 @@ import { assert, must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
 import { withMember } from "../empty-collections.ts";
 import type { PlannedRestart, RestartJournalPart, RestartSliceRecord } from "../log-record.ts";
-import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
+import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { lateSignalsVersion } from "../rules/core/late-signal-fields.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { workBudgetPerRecord } from "../rules/core/work-budget.ts";
 import { restartBlocker } from "../rules/dispatch/held-restarts.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { completeCommand, addToJournal, forceAddEntry } from "../rules/journal/journal.ts";
 import { overtakingStop } from "../rules/lifecycle/repair-need.ts";
-import { latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
+import { latestRestartId } from "../rules/restarts/restart-chain.ts";
+import { markJournalCopied, unmarkJournalPartial } from "../rules/restarts/restart-fields.ts";
 import { toObjectRowKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
 import { joinCrossPartitionCallee } from "./attempt-messages/cross-partition-call.ts";
 import { reopenWaitForRestart } from "./restart-pending-commands.ts";
-import { isUserSignal, markJournalCopied } from "./restart-signals.ts";
+import { isUserSignal } from "./restart-signals.ts";
 import {
   copyJournalEntries,
   createRestartedCall,
@@ -86,6 +88,7 @@ function isApplicable(
   if (known?.createdAt !== expected.createdAt || (latestRestartId(known) ?? "") !== expected.restart)
     return false;
   if (known.extras?.outcomesVersion !== expected.outcomesVersion) return false;
+  if (lateSignalsVersion(known) !== expected.lateSignalsVersion) return false;
   const object = known.target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(known.target));
   if (expected.stateVersion !== undefined && expected.stateVersion !== (object?.stateVersion ?? 0))
     return false;
@@ -101,10 +104,10 @@ function isApplicable(
 }
 
 function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
-  const { record, sliced, continuation } = restart;
+  const { record, sliced } = restart;
   if (sliced === undefined) {
     assert(
-      applyRestartRecord(context, record, continuation).ok,
+      applyRestartRecord(context, record, restart).ok,
       `the checked restart of ${record.id} was rejected`,
     );
     return;
@@ -113,7 +116,7 @@ function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
   const input = must(context.tables.journalPart(known, 0).entries[0], "input");
   context.tables.restarts.add(restart);
   const kept = { entries: [input], unanswered: new Map() };
-  const row = createRestartedCall(context, known, record, kept, { isPartial: true, continuation });
+  const row = createRestartedCall(context, known, record, kept, { ...restart, isPartial: true });
   for (const index of sliced.signals) row.settledSignals = withMember(row.settledSignals, index);
 }
 
@@ -155,7 +158,7 @@ function drain(context: ApplyContext, id: string): void {
   for (const entry of entries) addToJournal(row, entry);
   row.modifiedAt = context.at;
   if (tables.restarts.ids.includes(id)) return;
-  setExtras(row, { partial: undefined });
+  unmarkJournalPartial(row);
   // In any other status, the invocation is still waiting for its lock or its start time.
   if (row.status === "ready" && row.extras?.isHeld !== true) startAttempt(context, row);
 }

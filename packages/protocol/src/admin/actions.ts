@@ -4,6 +4,7 @@ import type { InvocationFilter } from "../invocation-filter.ts";
 import type { Identity } from "../roles.ts";
 import type { InvocationAction, InvocationActionRequest } from "./invocation-action-table.ts";
 import type { JournalEntryInfo } from "./invocations.ts";
+import type { RepairReport } from "./repair.ts";
 
 export type InvocationActionResponse = {
   readonly id: string;
@@ -31,7 +32,10 @@ export type InvocationActionResponse = {
 export type RestartChoices = Pick<
   InvocationActionRequest<"restart">,
   "keep" | "rerun" | "repeatSteps" | "undone" | "others" | "rereadState"
->;
+> & {
+  /** Set by a repair, which asks wherever a restart only warns. A request to the admin API cannot set it. */
+  readonly isRepair?: boolean;
+};
 
 /** A step for which the journal does not show what is safe. `restart-unsafe` lists the first 100 in `details.questions`. */
 export type RestartQuestion = {
@@ -49,17 +53,31 @@ export type RestartQuestion = {
     | "at-most-once"
     | "old-value"
     | "old-signal"
+    | "late-signal"
     | "state-changed"
     | "state-write"
     | "cannot-keep"
     | "changed-input"
     | "same-uuid"
+    | "undo-failed"
+    | "unknown-outcome"
+    | "reused-key"
+    | "reused-random"
+    | "outdated-result"
+    | "computed-input"
+    | "unrecognized"
+    | "repeated-timeout"
+    | "old-state"
+    | "own-write"
+    | "unchecked-callee"
+    | "changed-code"
+    | "unchecked-code"
     | "undone";
   /** A clause that names the step. */
   readonly reason: string;
   /**
    * `others` does not answer a question of the kind "state-changed", "state-write", "changed-input" or "same-uuid". It answers
-   * "after-undo" only with "keep".
+   * "after-undo" only with "keep", and none of the questions that only a repair asks.
    */
   readonly answers: ReadonlyArray<"keep" | "rerun" | "reread-state">;
 };
@@ -77,6 +95,29 @@ export type RestartTable = {
   readonly readsState: boolean;
   /** True if there are more than 100 rows with questions, 100 other successful rows, or 100 remaining rows. */
   readonly isTruncated: boolean;
+  /** The deployments of the restart and its callees. Limited to the first 100 groups. Absent in the responses of older servers. */
+  readonly deployments?: readonly RestartDeployment[];
+};
+
+/** The restarts of one handler that use the same deployment for the same reason. */
+export type RestartDeployment = {
+  /** "service/handler". */
+  readonly handler: string;
+  readonly deployment: string;
+  /** `original`: the newest deployment cannot replay the kept work, or the operator has answered a question with "keep". */
+  readonly choice: "newest" | "requested" | "original";
+  /** The deployment on which the originals ran, if it is a different one. */
+  readonly original?: string;
+  /**
+   * The result of the replay check. `not-needed`: nothing is kept. `differs`: the code differs after the copied part of the journal.
+   * `incompatible`: the restart is rejected, unless the answers to its open questions make it keep less.
+   */
+  readonly replay: "compatible" | "not-needed" | "differs" | "unchecked" | "incompatible";
+  /** Set if a restart warns about the deployment, and a repair asks. */
+  readonly isDoubtful?: true;
+  /** A clause that names the handler and the deployment, and explains the choice. */
+  readonly reason: string;
+  readonly count: number;
 };
 
 /**
@@ -91,6 +132,8 @@ export type RestartRow = {
   readonly isAfterFailure?: true;
   /** Set if a step keeps its idempotency key although it followed an undone step. `undone` gives it a new key. */
   readonly reusesKeyAfterUndo?: true;
+  /** For a question that only a repair asks, the name of the step or call that it concerns. That step has its own row. */
+  readonly stepName?: string;
   /** Selects the row in `keep`, `rerun`, `repeatSteps` and `undone`. Absent for a wait. */
   readonly selector?: string;
   /** Set if steps with the same name have separate rows. This number then selects the row. */
@@ -239,6 +282,8 @@ export type BulkProgress = {
   readonly skippedCallees?: number;
   /** For a restart, the first 100 restarted invocations, each with the id of its new invocation. */
   readonly restarted?: ReadonlyArray<{ readonly id: string; readonly newInvocationId: string }>;
+  /** Set for a repair. Its `action` is "restart", although it also resumes invocations. */
+  readonly repair?: RepairReport;
   readonly finished: boolean;
   readonly finishedAt?: string;
   /** The reason why the action ended early: an operator stopped it, or an error occurred. */

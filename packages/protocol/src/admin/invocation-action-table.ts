@@ -42,6 +42,8 @@ export type CallActionParamSpec = {
   /** True if the CLI takes the field as a positional argument after the invocation ID. Not for bulk actions. */
   readonly isArgument?: true;
   readonly isRequired?: boolean;
+  /** The name of another field that makes this required field unnecessary. */
+  readonly replacedBy?: string;
   /** Set if the field applies only to single-invocation requests, or only to bulk requests. */
   readonly only?: "one" | "many";
 };
@@ -202,6 +204,19 @@ const INVOCATION_ACTIONS = {
           no: "Cancel",
         },
       },
+      {
+        name: "Resume on deployment…",
+        statuses: ["paused"],
+        when: ({ hasUnstoredResult, hasCommitQuestion }) => (hasUnstoredResult ?? hasCommitQuestion) !== true,
+        done: "Resumed.",
+        question: {
+          title: "Resume this invocation on another deployment?",
+          text: "The journal is not checked against that deployment's code. To check it first, move the invocation, and then resume it.",
+          yes: "Resume invocation",
+          no: "Cancel",
+          inputs: { deployment: "Deployment" },
+        },
+      },
       { name: "Retry now", statuses: ["backing-off"], look: "main", done: "Retry started." },
     ],
   },
@@ -351,6 +366,7 @@ const INVOCATION_ACTIONS = {
         kind: "value",
         option: "value",
         isRequired: true,
+        replacedBy: "skipUndo",
         help: "result of the step; use null if the step returns nothing",
       },
       step: {
@@ -359,6 +375,11 @@ const INVOCATION_ACTIONS = {
         help: "name of the step; defaults to the only step without a result",
       },
       command: { kind: "count", option: "command", help: "command number of the step, as shown by describe" },
+      skipUndo: {
+        kind: "count",
+        option: "skip-undo",
+        help: "instead of setting a value, record the undo step with this command number as failed; the effect of its step stays",
+      },
       unencrypted: UNENCRYPTED,
       dryRun: { kind: "flag", option: "dry-run", help: "only report which step would receive the result" },
     },
@@ -375,7 +396,7 @@ const INVOCATION_ACTIONS = {
         done: "Step result saved.",
         question: {
           title: "Set the step's result?",
-          text: "Use this if the step has already run, or if you have done its work manually. The step is not executed again, and the result cannot be changed afterwards.",
+          text: "Use this if the step has already run, or if you have done its work manually. The step is not executed again, and the result cannot be changed afterwards. A result for an undo declares that the original step is reversed, so a restart repeats that step.",
           yes: "Set result",
           no: "Cancel",
           inputs: { value: "Result (JSON)", step: "Step name (required if several steps have no result)" },
@@ -406,14 +427,15 @@ const INVOCATION_ACTIONS = {
     sample: {},
     offers: [
       {
-        name: "Move to latest deployment…",
+        name: "Move to deployment…",
         statuses: ["backing-off", "suspended", "paused"],
         done: "Moved.",
         question: {
-          title: "Move this invocation to the latest deployment?",
-          text: "If its journal is compatible, the invocation runs its remaining steps with the latest code.",
+          title: "Move this invocation to another deployment?",
+          text: "If its journal is compatible, the invocation runs its remaining steps with that deployment's code.",
           yes: "Move invocation",
           no: "Cancel",
+          inputs: { deployment: "Deployment" },
         },
       },
     ],

@@ -276,8 +276,16 @@ const start = fc.record(
     failedEntries: id,
     lostEntries: uint32,
     firstAwakeable: id,
+    earlierIds: fc.array(text, { minLength: 1, maxLength: 2 }),
     passedEntries: id,
     givenEntries: id,
+    newSeeds: fc.array(
+      fc.record(
+        { after: uint32, randomSeed: fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }) },
+        { noNullPrototype: true },
+      ),
+      { minLength: 1, maxLength: 2 },
+    ),
     isDevelopment: fc.constant(true as const),
     commitHistory,
     isFromIngress: fc.constant(true as const),

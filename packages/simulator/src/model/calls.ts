@@ -14,7 +14,6 @@ import { hashBytes, hashJson, type InheritedCall, matchesJsonHash } from "@holdf
 import {
   type AttachInvocationCommand,
   type CallCommand,
-  CANCEL_SIGNAL_INDEX,
   decodeBase64,
   encodeMessage,
   type GetInvocationOutputCommand,
@@ -33,7 +32,7 @@ import { queueingOfCallee, setCallDeadline } from "./deadlines.ts";
 import { stopUnstarted } from "./deferred-stops.ts";
 import { engineFailure, failure } from "./formatting.ts";
 import { inheritedCall, consumeInherited } from "./inheritance.ts";
-import { entryOf, pendingCommands } from "./journal.ts";
+import { entryOf, pendingCommands, precedesCancelSignal } from "./journal.ts";
 import { completeCommand, cancel, complete } from "./lifecycle.ts";
 import { remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
@@ -75,11 +74,7 @@ export function call(
 
 /** Returns true if the handler issued a call before it received its cancellation. The callee is then cancelled without starting. */
 function precedesCancel(caller: ModelInvocation, { type, cancelsBefore = Infinity }: Calling): boolean {
-  if (type !== MessageType.Call || caller.cancel === "none") return false;
-  const cancels = caller.journal.filter(
-    ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL_INDEX,
-  );
-  return cancelsBefore < cancels.length;
+  return type === MessageType.Call && precedesCancelSignal(caller, cancelsBefore);
 }
 
 /** Answers a kept call or send. Like all inherited calls, it is modeled only within one partition. */
@@ -142,7 +137,7 @@ function submitCall(
   const submission = { id, target, idempotencyKey, inputHash, startAt, source, sentBy };
   const cancelKey = cancelKeyOfCallee(state, target, queueing?.group, caller, command);
   const origin = inheritedOrigin(state, caller, command.fingerprint ?? id);
-  const own = { ...(queueing && { queueing }), ...(cancelKey && { cancelKey }), ...(origin && { origin }) };
+  const own = definedFields({ queueing, cancelKey, origin, undoneEvents: caller.undoneEvents });
   const to = remoteOwnerOf(state, id);
   if (to !== undefined) {
     record();
@@ -185,6 +180,11 @@ function submitCall(
   }
   if (isCancelled && hasRule) cancelCall(state, caller, completionId, "caller");
   else if (isCancelled && pendingCommands(caller).has(completionId)) cancel(state, callee);
+}
+
+function definedFields<Fields extends object>(fields: Fields) {
+  const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(entries) as { [Name in keyof Fields]?: NonNullable<Fields[Name]> };
 }
 
 /** Returns the fields of an `invoke` message whose call is already cancelled. */

@@ -26,6 +26,7 @@ type Start struct {
 	KeptKeys       *KeptKeys        // set if some step keys do not start with InvocationID
 	Kept           string           // a JSON array of the commands that a restart keeps beyond its journal
 	FirstAwakeable uint32           // 0 means FirstAwakeableIndex
+	EarlierIDs     []string         // for a restart, the IDs of its originals
 	FailedEntries  uint32           // the journal's length when an attempt last ended without a suspension
 	LostEntries    Opt[uint32]      // the journal's length when an attempt was last lost
 	PassedEntries  uint32           // the entries that the handler had received when it last suspended
@@ -42,6 +43,9 @@ type Start struct {
 	IsCodeReplaced   bool
 	MayBeReplaced    bool
 	IsMetered        bool // a rate limit applies, so a step retry needs a new attempt
+
+	// NewSeeds replace RandomSeed in a restart. They are in ascending order of After.
+	NewSeeds []NewSeed
 
 	// TestTime is the time of a test server in milliseconds since the Unix epoch. It stands still during an attempt.
 	TestTime uint64
@@ -68,6 +72,12 @@ type StateEntry struct {
 type OperationValue struct {
 	CompletionID uint32
 	Value        uint64
+}
+
+// NewSeed starts a new generator for the random values that follow the first After.
+type NewSeed struct {
+	After      uint32
+	RandomSeed uint64
 }
 
 // KeptKeys holds the idempotency keys that the steps of a restarted invocation inherit.

@@ -15,7 +15,7 @@ import {
   firstOfRestarts,
   latestRestartId,
   newestContinuation,
-} from "../restarts/restart-keys-and-lineage.ts";
+} from "../restarts/restart-chain.ts";
 import { hasUnreportedCleanupFailure } from "../restarts/unhandled-failures.ts";
 
 /** The exclusions for which the recorded facts do not decide whether a restart is right. */

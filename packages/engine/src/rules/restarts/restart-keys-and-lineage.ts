@@ -18,13 +18,14 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { hashBytes, hashText } from "../../hash.ts";
+import { deriveRandomSeed, hashBytes, hashText } from "../../hash.ts";
 import type { InheritedCall, Invocation, HandlerTarget } from "../../rows.ts";
 import { canonicalStructText } from "../../struct-values.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { cachedInputDigest } from "../core/input-digest.ts";
 import { currentStructSchema } from "../core/struct-inputs.ts";
 import { inheritedCommands } from "./inherited-state.ts";
+import { earlierRestartIds } from "./restart-chain.ts";
 
 const SUFFIX_MARK = ".";
 /**
@@ -76,14 +77,31 @@ export function inheritedStepKeys({
     : undefined;
 }
 
-export function addStepKeysToStartMessage(start: StartMessage, row: Readonly<Invocation>): StartMessage {
+export function addStepKeysToStartMessage(
+  tables: Tables,
+  start: StartMessage,
+  row: Readonly<Invocation>,
+): StartMessage {
   const keptKeys = inheritedStepKeys(row);
   if (keptKeys !== undefined) start.keptKeys = keptKeys;
   const kept = row.inherited && inheritedCommands(row.inherited);
   if (kept !== undefined && kept.length > 0) start.kept = kept;
-  if (row.seedId.includes(SUFFIX_MARK))
-    start.firstAwakeable = FIRST_AWAKEABLE_INDEX + (hashText(row.seedId) % AWAKEABLE_OFFSETS);
+  const newSeeds = row.inherited?.newSeeds;
+  if (newSeeds !== undefined)
+    start.newSeeds = newSeeds.map(({ after, seedId = row.id }) => ({
+      after,
+      randomSeed: deriveRandomSeed(seedId),
+    }));
+  if (row.seedId.includes(SUFFIX_MARK)) start.firstAwakeable = firstAwakeableIndex(row.seedId);
+  if (row.source.kind === "restart") {
+    const ids = new Set([...earlierRestartIds(tables, row), seedInvocationId(row.seedId)]);
+    start.earlierIds = [...ids].filter((id) => id !== row.id);
+  }
   return start;
+}
+
+export function firstAwakeableIndex(seedId: string): number {
+  return FIRST_AWAKEABLE_INDEX + (seedId.includes(SUFFIX_MARK) ? hashText(seedId) % AWAKEABLE_OFFSETS : 0);
 }
 
 export function restartCallIdentity(
@@ -179,89 +197,4 @@ export function findInheritedCall(
   // An idempotency key identifies the callee by itself, but only until it expires.
   if (command.idempotencyKey !== undefined && call?.isKept !== true) return undefined;
   return call === undefined ? undefined : { call, callee: same?.callee };
-}
-
-/**
- * Returns the in-flight invocation that receives the awakeable results addressed to `row`. That is `row` itself
- * or, once `row` has completed, the restart that continues its work.
- */
-export function currentRestartOrSelf(
-  tables: Tables,
-  row: Readonly<Invocation>,
-): Readonly<Invocation> | undefined {
-  let successor: Readonly<Invocation> | undefined = row;
-  while (successor?.status === "completed") {
-    const restart: string | undefined = latestRestartId(successor);
-    successor = restart === undefined ? undefined : tables.invocations.get(restart);
-    if (successor?.inherited?.takesSignals !== true || successor.source.kind !== "restart") return undefined;
-  }
-  return successor;
-}
-
-/**
- * Returns the newest restart from the failed step that has taken over the invocation's work, or the invocation itself. Unlike
- * `currentRestartOrSelf`, it includes completed restarts, and those that have new awakeables.
- */
-export function newestContinuation(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
-  if (!tables.hasBehavior("continuations")) return row;
-  for (let current = row; ;) {
-    const id = current.status === "completed" ? latestRestartId(current) : undefined;
-    const next = id === undefined ? undefined : tables.invocations.get(id);
-    if (next?.source.kind !== "restart" || isAbortedRestart(next)) return current;
-    // A restart from an earlier edition has only the second field.
-    if ((next.extras?.isContinuation ?? next.inherited?.takesSignals) !== true) return current;
-    current = next;
-  }
-}
-
-/** Returns the invocation or the restart that continues it, if one of them is in flight. */
-export function inFlightContinuation(
-  tables: Tables,
-  row: Readonly<Invocation>,
-): Readonly<Invocation> | undefined {
-  const newest = newestContinuation(tables, row);
-  return newest.status === "completed" ? currentRestartOrSelf(tables, row) : newest;
-}
-
-/** Returns the retained invocation of which this one is a restart. A later call with its idempotency key can reuse its ID. */
-export function originalOfRestart(
-  { invocations }: Tables,
-  row: Readonly<Invocation>,
-): Readonly<Invocation> | undefined {
-  const original = row.source.kind === "restart" ? invocations.get(row.source.id) : undefined;
-  return original !== undefined && original.acceptanceNumber <= row.acceptanceNumber ? original : undefined;
-}
-
-/** Returns the oldest retained invocation from which this one was restarted, or the invocation itself. */
-export function firstOfRestarts(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
-  for (let current = row; ;) {
-    const original = originalOfRestart(tables, current);
-    if (original === undefined) return current;
-    current = original;
-  }
-}
-
-export function latestRestartId({ events }: Readonly<Invocation>): string | undefined {
-  return events.findLast(({ kind }) => kind === "restarted")?.code;
-}
-
-/**
- * Returns the id of the newest restart that has taken over this invocation's work, or undefined if there is none. That restart
- * may no longer be retained. An aborted restart takes over nothing.
- */
-export function findSuccessorRestartId(tables: Tables, row: Readonly<Invocation>): string | undefined {
-  let successor: string | undefined;
-  for (let current: Readonly<Invocation> | undefined = row; current !== undefined;) {
-    const restart = latestRestartId(current);
-    if (restart === undefined || restart === current.extras?.outdatedRestart?.id) break;
-    const next: Readonly<Invocation> | undefined = tables.invocations.get(restart);
-    if (next !== undefined && isAbortedRestart(next)) break;
-    [successor, current] = [restart, next?.source.kind === "restart" ? next : undefined];
-  }
-  return successor;
-}
-
-/** Returns true for a restart that was outdated, or was stopped while its journal was being copied. Its handler never ran. */
-export function isAbortedRestart({ status, extras }: Readonly<Invocation>): boolean {
-  return status === "completed" && extras?.partial !== undefined;
 }

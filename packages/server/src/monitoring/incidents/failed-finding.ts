@@ -1,12 +1,20 @@
 /** Describes the permanent failures of one handler as a finding of the kind "failed". */
 
-import { isInputRejection, needsAttention, repairExclusions, type Tables } from "@holdfast/engine";
+import {
+  isInputRejection,
+  needsAttention,
+  repairExclusions,
+  invocationTags,
+  isOutdatedRestart,
+  type Tables,
+} from "@holdfast/engine";
 import { countNoun, type IncidentAction } from "@holdfast/protocol";
 
 import { describeFailure } from "../../base/index.ts";
 import { type ExpiredFailureRecord, type FailedKey, KEYS_SHOWN } from "./expired-failure-records.ts";
 import { formatHandler, consoleHref, type Finding, type HandlerName } from "./finding.ts";
 import { affectedTags, tenantPhrase, type IncidentCall, type ScannedCall } from "./invocation-scan.ts";
+import { RESTART_PREVIEW_LABEL } from "./repair-suggestion.ts";
 import { inspectCallLink, callListLink, suggestPage, toCliArguments } from "./suggested-actions.ts";
 
 /** The number of failures of a handler that a finding lists. */
@@ -27,14 +35,14 @@ export type ListedFailure = Pick<ScannedCall, "id" | "tags"> & {
 
 /** Returns undefined if the invocation does not need an operator. */
 export function toListedFailure(tables: Tables, row: IncidentCall): ListedFailure | undefined {
-  const { extras = {}, result, source } = row;
+  const { result, source } = row;
   if (result?.kind !== "failure" || !needsAttention(tables, row)) return undefined;
-  const isOutdated = extras.isOutdated === true;
+  const isOutdated = isOutdatedRestart(row);
   // An outdated restart can be repeated only from the journal of its original.
   if (isOutdated && !tables.invocations.get(source.id)?.journalLength) return undefined;
   return {
     ...describeFailure(row, result.failure),
-    tags: extras.tags,
+    tags: invocationTags(row),
     isOutdated,
     // A handler that rethrows the rejection of a callee has more commands than Input and Output.
     isInputRejected: row.commandCount <= 2 && isInputRejection(result, row.restateVersion !== 0),
@@ -64,7 +72,7 @@ function suggestRestartPreview(
 ): IncidentAction {
   const args = ["invocations", "restart", ...toCliArguments(filter), "--from", "failed", "--dry-run"];
   return {
-    ...suggestPage("Preview a restart", consoleHref(["invocations"], filter), ...args),
+    ...suggestPage(RESTART_PREVIEW_LABEL, consoleHref(["invocations"], filter), ...args),
     caution: `${isInputRejected ? "Correct the schema or the input" : "Fix the cause"} first. The preview also includes the handler's other failures. To apply it, replace --dry-run with --yes.`,
   };
 }

@@ -19,6 +19,8 @@ import {
   formatAwakeableId,
   formatDuration,
   truncateText,
+  type RepairAnswers,
+  type RepairSelection,
   type Result,
 } from "@holdfast/protocol";
 
@@ -63,11 +65,8 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
       return stateEntry(tables, body);
     case "trim-streams":
       return body.cause === "operator" ? streamsEntry(tables, body) : undefined;
-    case "invoke": {
-      const when = body.startAt > 0 && `starts at ${toIso(body.startAt)}`;
-      const described = { action: "send", target: targetText(body.target), invocationId: body.id };
-      return { ...described, ...detail(inScope(body.target), when) };
-    }
+    case "invoke":
+      return sendEntry(body);
     case "register-deployment":
     case "update-deployment":
     case "remove-deployment":
@@ -85,6 +84,8 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
         ...invocationEntry(tables, "move", body.id),
         ...detail(movedTo(tables, body.id, body.deployment)),
       };
+    case "answer-event-question":
+      return eventAnswerEntry(tables, body);
     case "change-schedule":
       return scheduleEntry(body);
     case "schedules-due":
@@ -111,6 +112,19 @@ export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActi
   }
 }
 
+function sendEntry(body: Extract<RecordBody, { kind: "invoke" }>): AuditActionFields {
+  const when = body.startAt > 0 && `starts at ${toIso(body.startAt)}`;
+  const described = { action: "send", target: targetText(body.target), invocationId: body.id };
+  return { ...described, ...detail(inScope(body.target), when) };
+}
+
+function eventAnswerEntry(
+  tables: Tables,
+  { id, event, answer }: Extract<RecordBody, { kind: "answer-event-question" }>,
+): AuditActionFields {
+  return { ...invocationEntry(tables, "resume", id), ...detail(`${answer} received event ${event}`) };
+}
+
 export function describeBulkOptions({
   action: _action,
   at,
@@ -124,6 +138,15 @@ export function describeBulkOptions({
     ...detail(at !== undefined && `to ${toIso(at)}`, ...pairs(options), edited, patch && EDITED_INPUT),
     ...(values.length === 0 ? {} : { value: valuePrefix(Buffer.from(values.join(", "))) }),
   };
+}
+
+export function describeRepair(repair: {
+  readonly selection: RepairSelection;
+  readonly answers: RepairAnswers;
+}): AuditActionFields {
+  const target = Object.entries(repair.selection).map(([name, value]) => `${name} ${String(value)}`);
+  const answers = Object.entries(repair.answers).map(([question, answer]) => `${question}=${answer}`);
+  return { action: "repair", target: target.join(", "), ...detail(...answers) };
 }
 
 function invocationEntry(tables: Tables, action: string, id: string): AuditActionFields {
@@ -151,7 +174,10 @@ function actionEntry(tables: Tables, body: OperatorRecord): AuditActionFields {
   const result = fields.find(({ type }) => type === "result")?.value as Result | undefined;
   return {
     ...invocationEntry(tables, ACTION_RECORDS[body.kind].action, id),
-    ...detail(...fields.map(({ type, name, value }) => formatters[type](value as never, name))),
+    ...detail(
+      ...fields.map(({ type, name, value }) => formatters[type](value as never, name)),
+      body.kind === "complete-step" && body.result.kind === "failure" && "skipped",
+    ),
     ...(result?.kind === "value" ? { value: valuePrefix(result.value) } : {}),
   };
 }

@@ -5,7 +5,7 @@
  * can repeat a slice after a crash or a lost response. The text of a link is the step's `skipped`, if any.
  */
 
-import { type Invocation, type Tables, latestRestartId } from "@holdfast/engine";
+import { isOutdatedRestart, type Invocation, type Tables, latestRestartId } from "@holdfast/engine";
 import {
   HoldfastError,
   readRestartQuestions,
@@ -27,6 +27,7 @@ import type { ActionRequest, ReplayVerdicts } from "../invocations/action-reques
 import { matchingCalls, type InvocationMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
 import { filterRestartChoices, stepsNamedInRestart } from "../restart/operator-choices.ts";
 import { checkRestart, performRestart, type RestartOptions } from "../restart/perform-restart.ts";
+import { RestartReplays } from "../restart/restart-replays.ts";
 import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import { currentExclusionReason } from "./bulk-plan.ts";
 import type { SendsCache, IgnoredExclusions } from "./call-graph.ts";
@@ -64,6 +65,8 @@ export async function findBulkMatches(
 export type BulkItemResult = {
   readonly error?: Pick<HoldfastError, "code" | "message"> & {
     readonly questions?: readonly RestartQuestion[];
+    /** The callee that must be restarted before this invocation. */
+    readonly failedCallee?: string;
   };
   /** The reason why the action leaves the invocation out. */
   readonly skipped?: string | undefined;
@@ -89,6 +92,8 @@ export type BulkSlice = {
   /** Absent in previews, and in slices from older servers. */
   readonly repeat?: boolean;
   readonly ignored?: IgnoredExclusions;
+  /** The ID of the job's `RestartReplays`. Absent in slices from older servers. */
+  readonly replaysId?: string;
 };
 
 /** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
@@ -100,14 +105,28 @@ export const RUN_BULK_SLICE_RPC: Rpc<BulkSlice, ReadonlyMap<string, BulkItemResu
   name: "admin.bulk-steps",
   run(engine, steps) {
     const job = steps.entry?.id;
-    if (job === undefined) return runBulkSlice(engine, steps);
-    const slices = performing.get(engine.tables) ?? new Map<string, Promise<unknown>>();
-    performing.set(engine.tables, slices);
-    const slice = Promise.allSettled([slices.get(job)]).then(() => runBulkSlice(engine, steps));
-    slices.set(job, slice);
-    return slice.finally(() => slices.get(job) === slice && slices.delete(job));
+    const run = (): ReturnType<typeof runBulkSlice> => runBulkSlice(engine, steps);
+    return job === undefined ? run() : afterEarlierSlice(engine, job, run);
   },
 };
+
+export function afterEarlierSlice<Result>(
+  { tables }: EngineAccess,
+  job: string,
+  run: () => Promise<Result>,
+): Promise<Result> {
+  const slices = performing.get(tables) ?? new Map<string, Promise<unknown>>();
+  performing.set(tables, slices);
+  const slice = Promise.allSettled([slices.get(job)]).then(run);
+  slices.set(job, slice);
+  return slice.finally(() => slices.get(job) === slice && slices.delete(job));
+}
+
+/** Decides whether a step that has not been performed yet runs, and with which request. */
+export type BulkStepGuard = (
+  id: string,
+  perform: (request: ActionRequest, neededBy?: string) => Promise<BulkItemResult>,
+) => Promise<BulkItemResult>;
 
 /** What only the partition that stores the job can provide. */
 export type BulkSliceOptions = {
@@ -115,13 +134,22 @@ export type BulkSliceOptions = {
   readonly verdicts?: ReplayVerdicts;
   readonly checkMoves?: typeof addMoveVerdicts | undefined;
   readonly isStopped?: () => boolean;
+  readonly replays?: RestartReplays;
+  /** Unlike the other options, this one is available in every partition. */
+  readonly guard?: BulkStepGuard;
 };
 
 /** Returns the results in the order of the slice. No step is still running when it returns or throws. */
 export async function runBulkSlice(
   engine: EngineAccess,
-  { ids, request: input, entry, repeat = true, ignored = "all" }: BulkSlice,
-  { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: BulkSliceOptions = {},
+  { ids, request: input, entry, repeat = true, ignored = "all", replaysId }: BulkSlice,
+  {
+    verdicts = new Map(),
+    checkMoves = addMoveVerdicts,
+    isStopped,
+    guard,
+    replays = RestartReplays.shared(engine, replaysId),
+  }: BulkSliceOptions = {},
 ): Promise<ReadonlyMap<string, BulkItemResult>> {
   if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
   const request = input.action === "move" ? { ...input, verdicts } : input;
@@ -136,10 +164,20 @@ export async function runBulkSlice(
   const run = async (id: string, onProposed?: () => void): Promise<[string, BulkItemResult]> => {
     const before = entry === undefined ? { hasGoneOn: isResumeObsolete(engine, request, id) } : {};
     try {
-      const result = await (entry === undefined
-        ? previewStep(engine, id, request)
-        : perform(engine, id, request, entry, { whyExcluded, mustBeWanted, onProposed }));
-      return [id, { ...before, ...result }];
+      if (entry === undefined)
+        return [id, { ...before, ...(await previewStep(engine, id, request, replays)) }];
+      const performWith = (own: ActionRequest, neededBy?: string): Promise<BulkItemResult> =>
+        perform(engine, id, own, entry, {
+          // A caller's exclusions cover its callees, which may have been cancelled by the caller's own failure.
+          whyExcluded: (each) => whyExcluded(neededBy ?? each),
+          mustBeWanted: mustBeWanted && neededBy === undefined,
+          onProposed,
+          replays,
+        });
+      const isGuarded =
+        guard !== undefined && readInvocationAuditLink(engine.tables, entry, id) === undefined;
+      const result = await (isGuarded ? guard(id, performWith) : performWith(request));
+      return [id, result];
     } catch (error) {
       // A restart also needs the partitions of its callees.
       if (error instanceof HoldfastError && !isPartitionOutage(error))
@@ -164,7 +202,9 @@ export async function runBulkSlice(
 
 function rejectionResult(error: HoldfastError): BulkItemResult {
   const { code, message } = error;
-  return { error: { code, message, questions: readRestartQuestions(error) } };
+  const failedCallee = error.details?.["failedCallee"];
+  const callee = typeof failedCallee === "string" && { failedCallee };
+  return { error: { code, message, questions: readRestartQuestions(error), ...callee } };
 }
 
 /** Throws if the action would be rejected, regardless of the operator's choices. */
@@ -172,6 +212,7 @@ async function previewStep(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
+  replays: RestartReplays,
 ): Promise<BulkItemResult> {
   const row = rowOf(engine, id);
   const { action } = request;
@@ -179,7 +220,7 @@ async function previewStep(
     const { reason } = previewInvocationAction(engine, row, { ...request, action });
     return { reason, skipped: whySkipped(engine, row, request) };
   }
-  const { choices, respond } = await checkRestart(engine, id, request);
+  const { choices, respond } = await checkRestart(engine, id, request, { replays });
   const matchedSteps = stepsNamedInRestart(request).filter((name) => !choices.unused.has(name));
   try {
     const { reason, plan } = respond();
@@ -212,7 +253,7 @@ async function perform(
       await runCallAction(engine, row, request, documents);
     return { skipped };
   }
-  const own = await withOwnChoices(engine, id, request);
+  const own = await withOwnChoices(engine, id, request, options.replays);
   const { outcome, newInvocationId, reason, skippedCallees } = await performRestart(engine, id, own, {
     ...options,
     documents,
@@ -228,7 +269,8 @@ function restartResult({ tables }: EngineAccess, newInvocationId: string | undef
   const state = row?.inherited?.state;
   // A restart can get its lock and fail before the response is read.
   const isWaitingForLock =
-    row?.extras?.isOutdated === true || (state?.rereads === false && state.changed?.length !== 0);
+    (row !== undefined && isOutdatedRestart(row)) ||
+    (state?.rereads === false && state.changed?.length !== 0);
   return { newInvocationId, isWaitingForLock };
 }
 
@@ -262,9 +304,10 @@ async function withOwnChoices(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
+  replays: RestartReplays | undefined,
 ): Promise<ActionRequest> {
   if (stepsNamedInRestart(request).length === 0) return request;
-  const { choices } = await checkRestart(engine, id, { ...request, dryRun: false });
+  const { choices } = await checkRestart(engine, id, { ...request, dryRun: false }, { replays });
   return { ...request, ...filterRestartChoices(request, (name) => !choices.unused.has(name)) };
 }
 

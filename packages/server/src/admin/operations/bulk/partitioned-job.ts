@@ -12,6 +12,7 @@ import {
   SHORT_RPC_TIMEOUT,
 } from "../../../runtime/index.ts";
 import { compareStrings } from "../pagination/merge-pages.ts";
+import { RestartReplays } from "../restart/restart-replays.ts";
 import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import type { BulkJob } from "./bulk-job.ts";
 import { ignoredExclusions } from "./bulk-plan.ts";
@@ -29,18 +30,31 @@ import {
 const PREVIEWS = 200;
 const RETRY_MS = 500;
 
+export type BulkSliceResults = {
+  readonly results: ReadonlyMap<string, BulkItemResult>;
+  readonly errors: readonly unknown[];
+};
+
 export class PartitionedBulkJob {
+  readonly replays: RestartReplays;
   readonly #engine: EngineAccess;
   readonly #job: BulkJob;
   readonly #steps: typeof RUN_BULK_SLICE_RPC;
   #previews: ReadonlyMap<string, BulkItemResult> = new Map();
+  readonly #startedPreviews = new Map<string, Promise<BulkItemResult>>();
   /** The matches that have not been previewed yet, oldest first. */
   #ahead: Iterator<string, undefined> = [].values();
 
   constructor(engine: EngineAccess, job: BulkJob, checkMoves: BulkSliceOptions["checkMoves"]) {
     this.#engine = engine;
     this.#job = job;
-    const options = { verdicts: new Map(), checkMoves, isStopped: () => job.progress.stopped !== undefined };
+    this.replays = RestartReplays.shared(engine, job.progress.id);
+    const options = {
+      verdicts: new Map(),
+      checkMoves,
+      replays: this.replays,
+      isStopped: () => job.progress.stopped !== undefined,
+    };
     this.#steps = { ...RUN_BULK_SLICE_RPC, run: (_, slice) => runBulkSlice(engine, slice, options) };
   }
 
@@ -65,8 +79,19 @@ export class PartitionedBulkJob {
     return found;
   }
 
+  /** Starts the preview of a restart that `preview` will be asked for, so that several replay checks run concurrently. */
+  startPreview(id: string): void {
+    const preview = this.preview(id);
+    // An earlier error can end the planning before this result is read.
+    preview.catch(() => {});
+    this.#startedPreviews.set(id, preview);
+  }
+
   /** Previews the matches in batches, so they must be requested in order. */
   async preview(id: string): Promise<BulkItemResult> {
+    const started = this.#startedPreviews.get(id);
+    this.#startedPreviews.delete(id);
+    if (started !== undefined) return started;
     const request = { ...this.#job.order.request, dryRun: this.#job.order.dryRun };
     // A batch includes matches that the plan leaves out, and previewing a restart costs more than a request.
     if (request.action === "restart") return (await this.#runAtOwner([id], { request })).get(id) ?? {};
@@ -81,9 +106,7 @@ export class PartitionedBulkJob {
   }
 
   /** Performs a slice of the plan. If a partition fails, the results of the others are returned with the error. */
-  async perform(
-    ids: readonly string[],
-  ): Promise<{ readonly results: ReadonlyMap<string, BulkItemResult>; readonly errors: readonly unknown[] }> {
+  async perform(ids: readonly string[]): Promise<BulkSliceResults> {
     const { order, audit: entry, progress } = this.#job;
     const { request, repeat } = order;
     const ignored = ignoredExclusions(order);
@@ -100,13 +123,13 @@ export class PartitionedBulkJob {
     if (request.action !== "restart") await Promise.all(groupByPartition(this.#engine, ids).map(run));
     // Restarts follow the order of the plan, because a restarted caller attaches to the newest run of a workflow.
     else
-      for (const batch of this.#restartBatches(ids))
+      for (const batch of this.restartBatches(ids))
         if (errors.length === 0 && progress.stopped === undefined) await run(batch);
     return { results, errors };
   }
 
   /** Groups consecutive IDs of this partition. Other partitions get one at a time, because they do not notice a stop. */
-  #restartBatches(ids: readonly string[]): string[][] {
+  restartBatches(ids: readonly string[]): string[][] {
     const batches: string[][] = [[]];
     for (const id of ids)
       if (this.#engine.tables.partitions.remoteOwnerOf(id) === undefined) batches.at(-1)?.push(id);
@@ -119,9 +142,10 @@ export class PartitionedBulkJob {
     steps: Omit<BulkSlice, "ids">,
   ): Promise<ReadonlyMap<string, BulkItemResult>> {
     const [first = ""] = ids;
+    const replays = steps.request.action === "restart" && { replaysId: this.replays.id };
     return this.retrying(async () => {
       await rpcToOwner(this.#engine, first, PING_RPC, undefined, SHORT_RPC_TIMEOUT);
-      return rpcToOwner(this.#engine, first, this.#steps, { ...steps, ids }, LONG_RPC_TIMEOUT);
+      return rpcToOwner(this.#engine, first, this.#steps, { ...steps, ...replays, ids }, LONG_RPC_TIMEOUT);
     });
   }
 

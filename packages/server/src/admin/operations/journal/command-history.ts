@@ -1,9 +1,10 @@
 /** Reads the journal of a completed invocation as a list of commands, each with its outcome. */
 import {
-  isAbortedRestart,
+  firstLateSignalIndex,
   inheritedStepKeys,
   latestRestartId,
   ROW_READ_COST,
+  recordedCancelReason,
   type Invocation,
   type JournalEntry,
   type Tables,
@@ -13,10 +14,12 @@ import {
 import {
   CANCEL_SIGNAL_INDEX,
   readCancelReason,
+  redactFailureMessage,
   getCompletionIds,
   decodeJournalMessage,
   failureHasStepOutcome,
   isCommandType,
+  isStepExhausted,
   isTransactionTicketUsed,
   stepDedupName,
   MessageType,
@@ -47,6 +50,8 @@ export type JournalAnalysis = {
   readonly cancels: readonly number[];
   /** The positions of the signals and awakeable results that other parties sent. */
   readonly signals: readonly number[];
+  /** The positions of those that arrived after the failure. `signals` does not include them. */
+  readonly lateSignals: readonly number[];
   /** The commands with which the handler cancelled other invocations, by invocation id. */
   readonly cancelled: ReadonlyMap<string, Step>;
 };
@@ -55,7 +60,7 @@ export function* analyzeJournal(
   tables: Tables,
   current: Readonly<Invocation>,
 ): PausableWork<JournalAnalysis> {
-  const row = { ...current, extras: current.extras && { ...current.extras } };
+  const row = { ...current };
   const steps: Step[] = [];
   const cancels: number[] = [];
   const signals: number[] = [];
@@ -106,9 +111,18 @@ export function* analyzeJournal(
   const ending = steps.find(endsCalls);
   const work = steps.slice(0, steps.findLastIndex((step) => !isPartOfUndo(step) && !endsCalls(step)) + 1);
   yield* annotateStepOutcomes(row, steps, work.length);
-  const history = { row, journal, steps, work, isEndedByHandler, ending, cancels, signals, cancelled };
+  const received = splitLateSignals(row, signals);
+  const history = { row, journal, steps, work, isEndedByHandler, ending, cancels, ...received, cancelled };
   yield* markStopped(tables, history, waiting);
   return history;
+}
+
+function splitLateSignals(
+  row: Readonly<Invocation>,
+  positions: readonly number[],
+): Pick<JournalAnalysis, "signals" | "lateSignals"> {
+  const from = firstLateSignalIndex(row) ?? Infinity;
+  return { signals: positions.filter((at) => at < from), lateSignals: positions.filter((at) => at >= from) };
 }
 
 function newStep(
@@ -162,7 +176,8 @@ function* markStopped(
     let isStopped = ending !== undefined && doneAt > ending.at;
     // If the engine failed the invocation, no command records that its calls were cancelled.
     if (command.cancellation !== undefined && !isStopped && !isEndedByHandler && cancels.length === 0) {
-      isStopped = (failure.cancelReason ?? tables.invocations.get(callee)?.extras?.cancelReason) === "caller";
+      isStopped =
+        (failure.cancelReason ?? recordedCancelReason(tables.invocations.get(callee) ?? {})) === "caller";
       yield ROW_READ_COST;
     }
     if (isStopped) [step.stoppedAt, step.doneAt, step.failure] = [doneAt, Infinity, undefined];
@@ -173,35 +188,15 @@ function stepFailureOf(failure: Failure): StepFailureSummary {
   const cancelReason = readCancelReason(failure);
   return {
     message: failure.message,
+    redactedMessage: redactFailureMessage(failure),
     ...(cancelReason && { cancelReason }),
     outcome: stepOutcomeOfFailure(failure),
     hasRecordedOutcome: failureHasStepOutcome(failure),
     isTicketUsed: isTransactionTicketUsed(failure),
     mayHaveHappened: wasStepAborted(failure),
+    ...(isStepExhausted(failure) && { isExhausted: true }),
     ...(displacedEnding(failure) && { isDisplaced: true }),
   };
-}
-
-/**
- * An aborted restart has an incomplete journal, so restarting it means restarting its original again. Returns that original,
- * unless it is gone or an edit would be lost. Otherwise, returns `row`.
- */
-export function restartOriginal(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
-  const original =
-    isAbortedRestart(row) && row.extras?.partial === "copy"
-      ? tables.invocations.get(row.source.id)
-      : undefined;
-  return original !== undefined && original.createdAt <= row.createdAt ? original : row;
-}
-
-/** Returns the invocation that now does this invocation's work: its newest restart, or the invocation itself. */
-export function newestSuccessor(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
-  let newest = restartOriginal(tables, row);
-  for (;;) {
-    const next = tables.invocations.get(latestRestartId(newest) ?? "");
-    if (next === undefined || isAbortedRestart(next)) return newest;
-    newest = next;
-  }
 }
 
 /** Throws UnsafeRestart if a failed callee has a restart that has been removed. That restart may have done the work. */
@@ -223,4 +218,11 @@ export function isDeduplicatedByKey({ idempotencyKey, target }: Readonly<Invocat
 /** Thrown when a restart could repeat or skip work. */
 export class UnsafeRestart extends Error {
   override readonly name = "UnsafeRestart";
+  /** The failed callee that must be restarted first, if that is the reason. */
+  readonly failedCallee: string | undefined;
+
+  constructor(message: string, failedCallee?: string) {
+    super(message);
+    this.failedCallee = failedCallee;
+  }
 }

@@ -13,6 +13,8 @@ import { truncateForList } from "../../../base/index.ts";
 /** The parts of a failure that planning needs. A plan can hold thousands of failures, so it does not keep their stack traces. */
 export type StepFailureSummary = {
   readonly message: string;
+  /** The message for a plan. A viewer can read the plan of a bulk action. */
+  readonly redactedMessage: string;
   readonly cancelReason?: CancelReason;
   /** True if the SDK recorded that the step may have taken effect, for example after a timeout. */
   readonly mayHaveHappened: boolean;
@@ -20,6 +22,8 @@ export type StepFailureSummary = {
   readonly outcome: "no-effect" | "unknown";
   /** False if the SDK did not record whether an earlier execution was interrupted. */
   readonly hasRecordedOutcome: boolean;
+  /** Set if the step ran out of attempts, instead of throwing a terminal error. */
+  readonly isExhausted?: true;
   /** True if a transaction did not run because its ticket was gone. The SDK then repeats it with a new ticket. */
   readonly isTicketUsed: boolean;
   /** Set if a debounce or a singleton displaced the callee before it started. */
@@ -122,6 +126,10 @@ export function mayOverrideEffect(step: Step): boolean {
 
 export function hasStepSucceeded({ doneAt, failure }: Step): boolean {
   return doneAt < Infinity && failure === undefined;
+}
+
+export function hasIdempotencyKey({ command }: Step): boolean {
+  return "idempotencyKey" in command && command.idempotencyKey !== undefined;
 }
 
 /** Returns true if the command has a result that a restart can keep. */

@@ -8,6 +8,9 @@ import {
   structCallFingerprint,
   currentStructSchema,
   ROW_READ_COST,
+  newestSuccessor,
+  cancelOnFilterOf,
+  seenReplacementOf,
   type RestartInheritance,
   type InheritedCall,
   type Tables,
@@ -20,7 +23,6 @@ import { truncateForList } from "../../../base/index.ts";
 import {
   callFailureOf,
   isDeduplicatedByKey,
-  newestSuccessor,
   analyzeJournal,
   throwIfRestartRemoved,
   UnsafeRestart,
@@ -30,6 +32,7 @@ import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative
 import {
   keepOrRerunStepName,
   stepHasSideEffect,
+  hasIdempotencyKey,
   mayOverrideEffect,
   isStepDone,
   isObsoleteFailure,
@@ -43,9 +46,11 @@ import {
   type RestartCutoff,
 } from "./collect-inherited.ts";
 import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
+import { keptWorkOf } from "./kept-work.ts";
+import { doubtComputedInputs, doubtKeptWork, doubtState } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
-import { reusedUuidWarning, warnOfComputedInputs } from "./plan-warnings.ts";
-import { signalsToDrop } from "./restart-point.ts";
+import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
+import { withRestartMessages, type RestartDecisions } from "./restart-messages.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
   askAboutUndoneWorkflows,
@@ -70,13 +75,18 @@ const INHERITED_MIB_MAX = 8;
 
 export const NOTHING_INHERITED: RestartInheritance = { keys: { bases: [], steps: [] }, calls: [] };
 
-/** `keptLater` has the commands after the cut that keep their results. */
-export type InheritedWork = { readonly inherited: RestartInheritance; readonly keptLater: ReadonlySet<Step> };
+export type InheritedWork = {
+  readonly inherited: RestartInheritance;
+  /** The commands after the cut that keep their results. */
+  readonly keptLater: ReadonlySet<Step>;
+  /** The index of the last command after the cut that runs twice unless the restart recognizes it, or 0. */
+  readonly lastMatched: number;
+};
 
 /** Computes the inheritance for a restart from the failed step. Throws UnsafeRestart. */
 export function* planRestartInheritance(
   tables: Tables,
-  decisions: RestartPlanContext,
+  decisions: RestartDecisions,
   state: RestartStatePlan,
   cut: RestartCutoff,
 ): PausableWork<InheritedWork> {
@@ -103,8 +113,11 @@ export function* planRestartInheritance(
     calls.push({ ...(yield* fingerprintsOf(tables, command, row)), takesAnyInput: isOrdered(step), ...call });
   }
   askAboutUnreached(decisions);
-  warnOfComputedInputs(decisions, keptLater, isOrdered);
+  doubtComputedInputs(decisions, keptLater, isOrdered);
+  doubtKeptWork(decisions, keptLater, cut.before);
   const fateOf = (step: Step): RestartStepFate => {
+    const answer = decisions.messages.waits.get(step);
+    if (answer !== undefined) return answer === "keep" ? "keep" : "repeat";
     if (step.index >= cut.before)
       return keepOrRerunStepName(step) === undefined ? "repeat" : (fates.get(step) ?? "repeat");
     return fates.get(step) ?? (step.doneAt < Infinity ? "keep" : "retry");
@@ -116,6 +129,7 @@ export function* planRestartInheritance(
   const isSeamless = cause.kind === "stopped" && cut.before === work.length;
   const keys = yield* inheritStepKeys(history, { ...cut, isSeamless }, (step) => fates.get(step));
   const written = yield* planStateInheritance(decisions, state, cut.before);
+  doubtState(decisions, state, written.state);
   const kept = [
     ...(yield* payloads.callInputs(history)),
     ...(yield* collectInheritedCommands(decisions, cut, keptLater, matching)),
@@ -137,7 +151,7 @@ export function* planRestartInheritance(
     ...(kept.length > 0 && { kept }),
     ...(written.state && { state: written.state }),
   };
-  return { inherited, keptLater };
+  return { inherited, keptLater, lastMatched: lastMatchedIndex(decisions, cut, keptLater, fates) };
 }
 
 function payloadsFor(
@@ -254,6 +268,32 @@ function keepsOldValue(context: RestartQuestionArgs, step: Step): boolean {
   return askOperator(context, step, "old-value", reason) === "keep";
 }
 
+/** A step with an unknown outcome counts too, because it gets its old key only under its old name. */
+function lastMatchedIndex(
+  { history, cause }: RestartPlanContext,
+  { before }: RestartCutoff,
+  keptLater: ReadonlySet<Step>,
+  fates: ReadonlyMap<Step, RestartStepFate>,
+): number {
+  const needsOldKey = (step: Step): boolean =>
+    fates.get(step) === "retry" &&
+    step.role !== undefined &&
+    step.index < cause.end &&
+    mayOverrideEffect(step);
+  return history.work.slice(before).findLast((step) => keptLater.has(step) || needsOldKey(step))?.index ?? 0;
+}
+
+/** If a call has reached a restart of its first callee, only the command has the key. */
+function throwIfKeyRefersToFailure(
+  step: Step,
+  called: JournalAnalysis["row"],
+  callee: JournalAnalysis["row"],
+): void {
+  if (callee.attempt === 0 || !(hasIdempotencyKey(step) || isDeduplicatedByKey(called))) return;
+  const reason = `${stepLabel(step)} would receive the old failure of ${callee.id}, to which its key refers`;
+  throw new UnsafeRestart(`${reason}. Restart that invocation first`, callee.id);
+}
+
 /** Returns undefined if the call's own key identifies its callee. */
 function* inheritedCall(
   tables: Tables,
@@ -263,7 +303,7 @@ function* inheritedCall(
   cut: RestartCutoff,
 ): PausableWork<Omit<InheritedCall, "target" | "input" | "takesAnyInput"> | undefined> {
   const { history, choices, edit, depth } = decisions;
-  const { command, callee: id } = step;
+  const { callee: id } = step;
   if (id === undefined) return undefined;
   if (decision === "keep")
     return { callee: id, isKept: true, inherited: NOTHING_INHERITED, ...inheritCallResult(history, step) };
@@ -275,53 +315,57 @@ function* inheritedCall(
     return { ...(isKept && { callee: callee.id, isKept }), inherited: NOTHING_INHERITED };
   }
   const renamed = edit?.oldValueInNameOf(step);
-  if (isRetried && isDeduplicatedByKey(row ?? callee) && callee.attempt > 0 && renamed === undefined)
-    throw new UnsafeRestart(
-      `${stepLabel(step)} would receive the old failure of ${callee.id}, to which its key refers. Restart that invocation first`,
-    );
-  const hasKey = "idempotencyKey" in command && command.idempotencyKey !== undefined;
-  if (row === undefined ? hasKey : isDeduplicatedByKey(row)) return undefined;
+  if (isRetried && renamed === undefined) throwIfKeyRefersToFailure(step, row ?? callee, callee);
+  if (row === undefined ? hasIdempotencyKey(step) : isDeduplicatedByKey(row)) return undefined;
   // This entry only keeps the call from matching the entry of a later call.
   if (decision === "repeat" || (callee?.attempt === 0 && callee.inherited === undefined))
     return { inherited: NOTHING_INHERITED };
   if (callee === undefined || callee.journalLength === 0) {
     cannotKeep(decisions, step, "its journal is no longer retained");
-    const keys = callee?.inherited?.keys ?? NOTHING_INHERITED.keys;
-    return {
-      inherited: {
-        keys: { ...keys, bases: [...keys.bases, [callee?.id ?? id, ALL_STEPS_ID]] },
-        calls: [],
-        seedId: callee?.seedId ?? id,
-      },
-    };
+    return { inherited: inheritWithoutJournal(id, callee) };
   }
   throwIfRestartRemoved(tables, callee);
   if (depth >= CALL_DEPTH_MAX)
     throw new UnsafeRestart(`its calls are nested more than ${CALL_DEPTH_MAX} levels deep`);
   const options = { choices, edit, depth: depth + 1, undoneInCaller: undoneStepBefore(decisions, step) };
-  const inner = yield* decideRestartSteps(tables, yield* analyzeJournal(tables, callee), options);
+  const steps = yield* decideRestartSteps(tables, yield* analyzeJournal(tables, callee), options);
+  const inner = yield* withRestartMessages(tables, steps);
   // A new callee has new awakeable IDs, and an empty queue of signals.
   const hasAwakeable = inner.history.work.some(
     (each) =>
       inner.fates.get(each) !== "repeat" && each.command.positions?.some(([key]) => key === "awakeable"),
   );
-  if (hasAwakeable || inner.history.signals.length > signalsToDrop(inner).length)
+  if (hasAwakeable || inner.messages.keepsSignals)
     cannotKeep(
       decisions,
       step,
       "it would lose its signals and awakeable IDs, unless you restart its callee first",
     );
   const state = yield* planRestartState(tables, inner, true);
-  const { inherited } = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
-  const warning = reusedUuidWarning(inner);
+  const planned = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
+  choices.keptWork.push(keptWorkOf(tables, inner.history, undefined, planned.lastMatched));
+  const change = yield* planRandomValueChange(tables, inner, 1);
+  const inherited = { ...planned.inherited, ...inheritNewSeeds(callee, change) };
+  const warning = doubtRandomValues(inner, change);
   if (warning !== undefined) choices.table.addWarning(truncateForList(warning));
   if (renamed !== undefined && (inheritsResults(inherited) || inherited.keys.steps.length > 0))
     cannotKeep(decisions, step, `its key contains ${renamed}, which the edit changes`);
   // If the work is already obsolete, the operator has chosen to run it anyway.
-  const canBeStopped = (callee.extras?.seenReplacement ?? callee.extras?.cancelKey) !== undefined;
+  const canBeStopped = (seenReplacementOf(callee) ?? cancelOnFilterOf(callee)) !== undefined;
   return {
     inherited:
       canBeStopped && !isObsolete(tables, callee.id) ? { ...inherited, repeats: callee.id } : inherited,
+  };
+}
+
+/** Every step keeps its key and its random values, because any of them may have taken effect. */
+function inheritWithoutJournal(id: string, callee: JournalAnalysis["row"] | undefined): RestartInheritance {
+  const keys = callee?.inherited?.keys ?? NOTHING_INHERITED.keys;
+  return {
+    keys: { ...keys, bases: [...keys.bases, [callee?.id ?? id, ALL_STEPS_ID]] },
+    calls: [],
+    seedId: callee?.seedId ?? id,
+    ...(callee && inheritNewSeeds(callee)),
   };
 }
 
@@ -377,7 +421,7 @@ export function* inheritUnknownSteps(
       cannotKeep({ ...options, history }, step, "it cannot be recognized after the edit");
     else if ("parameter" in command) {
       if ((!takesAnyInput || isInFlight) && hasEncryptedPayload(step))
-        payloads.supplyOrWarn(step, options.choices);
+        payloads.supplyOrDoubt(step, { ...options, history });
       calls.push({
         ...(yield* fingerprintsOf(tables, command, history.row)),
         takesAnyInput,

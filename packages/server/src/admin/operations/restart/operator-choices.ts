@@ -11,6 +11,8 @@ import {
 
 import { truncateForList } from "../../../base/index.ts";
 import { UnsafeRestart } from "../journal/command-history.ts";
+import type { KeptWork } from "./kept-work.ts";
+import type { UndoneWork } from "./undone-work.ts";
 
 const QUESTIONS_MAX = 100;
 /** An answer to these questions states a fact about the handler's code, so `others` does not give it. */
@@ -29,22 +31,36 @@ export type RestartQuestionCommand = Pick<RestartQuestion, "invocationId" | "com
   readonly row?: RestartRow;
 };
 
+/** The operator's choices, and what the plan of a caller passes to the plans of its callees. */
+export type PlanChoices = RestartChoices & { readonly undoneWork?: UndoneWork };
+
+export type RestartDoubt = Pick<RestartQuestion, "kind" | "reason" | "answers"> & {
+  readonly assumed: Answer;
+  /** What a restart shows instead of `reason`, or null if this doubt adds no warning. */
+  readonly warning?: string | null;
+};
+
 /** What planning has found, in a form that another partition can receive. */
 export type RestartReview = {
   readonly table: RestartTable;
   readonly questions: readonly RestartQuestion[];
   readonly questionCount: number;
   readonly unused: readonly StepName[];
+  /** Absent if the plan has only warned about its doubts, as a server of release 0.6 does even in a repair. */
+  readonly isRepair?: true;
 };
 
 export class RestartAnswers {
   readonly table = new RestartTableBuilder();
+  /** What the plan keeps of each invocation, for the replay checks. */
+  readonly keptWork: KeptWork[] = [];
   /** True if a recorded step, call or wait runs again. */
   runsRecordedWork = false;
   questionCount = 0;
   /** The names and numbers that have matched no subject so far. */
   readonly unused: Set<StepName>;
-  readonly given: RestartChoices;
+  /** Changed only by `extend`. */
+  given: PlanChoices;
   /** True if every failed step runs again, and the work after a failure is regular work. */
   readonly takesAll: boolean;
   /** The invocation to which command numbers refer. */
@@ -64,6 +80,11 @@ export class RestartAnswers {
       for (const step of given[answer] ?? []) this.#answers.set(step, answer);
     [this.#repeated, this.#undone] = [new Set(given.repeatSteps), new Set(given.undone)];
     this.unused = new Set(stepsNamedInRestart(given));
+  }
+
+  /** Records what the plan has found about messages. It applies to the callees that are planned later, in any partition. */
+  extend(found: Pick<PlanChoices, "undoneWork" | "keep" | "rerun">): void {
+    this.given = { ...this.given, ...found };
   }
 
   /** The first open questions. */
@@ -111,6 +132,14 @@ export class RestartAnswers {
     // Work that followed an undone step is still in effect, so only its name can repeat it.
     const needsName = NEED_NAME.has(kind) || (kind === "after-undo" && others === "rerun");
     const answer = this.named(subject) ?? (needsName ? undefined : others);
+    return this.#record(subject, { kind, reason, answers }, answer);
+  }
+
+  #record(
+    subject: RestartQuestionCommand,
+    { kind, reason, answers }: Pick<RestartQuestion, "kind" | "reason" | "answers">,
+    answer: Answer | undefined,
+  ): Answer {
     const isOpen = answer === undefined || !answers.includes(answer);
     this.addToTable(subject, { kind, reason, answers, isOpen });
     if (!isOpen) return answer;
@@ -118,6 +147,20 @@ export class RestartAnswers {
     this.#addOpen({ ...command, kind, reason: truncateForList(reason), answers });
     const assumesRerun = kind === this.#assumedRerun && answers.includes("rerun");
     return assumesRerun || !answers.includes("keep") ? "rerun" : "keep";
+  }
+
+  /**
+   * A repair asks this question. A restart only warns, and continues with `assumed`, unless the operator has named the subject.
+   * Neither `others` nor a command number answers it, because both refer to other questions. For the same reason, the subject
+   * must not have the name of a step.
+   */
+  doubt(subject: RestartQuestionCommand, doubt: RestartDoubt): Answer {
+    const { reason, answers, assumed, warning = reason } = doubt;
+    const named = this.named({ ...subject, commandIndex: -1 });
+    if (this.given.isRepair === true || (named !== undefined && answers.includes(named)))
+      return this.#record(subject, doubt, named);
+    if (warning !== null) this.table.addWarning(truncateForList(warning));
+    return assumed;
   }
 
   addToTable(subject: RestartQuestionCommand, question: RestartRowQuestion): void {
@@ -162,8 +205,23 @@ export class RestartAnswers {
   }
 
   /** Adds the plan of a callee in another partition. */
-  addCallee({ table, questions, questionCount }: RestartReview): void {
+  addCallee({ table, questions, questionCount, isRepair }: RestartReview): void {
     this.table.addTable(table, 1);
+    if (
+      isRepair !== true &&
+      (table.warnings.length > 0 || table.rows.some((row) => row.reusesKeyAfterUndo))
+    ) {
+      const reason =
+        "a server of an earlier release has planned a callee, and reports warnings instead of questions";
+      const subject = { invocationId: this.rootId, commandIndex: 0, name: "callees (unchecked)" };
+      this.doubt(subject, {
+        kind: "unchecked-callee",
+        reason,
+        answers: ["keep"],
+        assumed: "keep",
+        warning: null,
+      });
+    }
     for (const question of questions) this.#addOpen(question);
     this.questionCount += questionCount - questions.length;
   }
@@ -176,7 +234,8 @@ export class RestartAnswers {
 
   get review(): RestartReview {
     const { questions, questionCount } = this;
-    return { table: this.table.build(), questions, questionCount, unused: [...this.unused] };
+    const review = { table: this.table.build(), questions, questionCount, unused: [...this.unused] };
+    return this.given.isRepair === true ? { ...review, isRepair: true } : review;
   }
 
   /** Describes the open questions, if there are any. */
@@ -209,12 +268,14 @@ export function filterRestartChoices(
 }
 
 /** Returns the answers that apply to callees. Command numbers refer only to the restarted invocation. */
-export function restartChoicesForCallees(choices: RestartChoices): RestartChoices {
-  const { others, rereadState } = choices;
+export function restartChoicesForCallees(choices: PlanChoices): PlanChoices {
+  const { others, rereadState, isRepair, undoneWork } = choices;
   return {
     ...filterRestartChoices(choices, (name) => typeof name === "string"),
     ...(others && { others }),
     ...(rereadState && { rereadState }),
+    ...(isRepair && { isRepair }),
+    ...(undoneWork && { undoneWork }),
   };
 }
 

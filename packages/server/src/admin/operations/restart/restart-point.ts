@@ -14,16 +14,10 @@ import { MessageType } from "@holdfast/protocol";
 
 import { callFailureOf, isDeduplicatedByKey, type JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, findCooperatively, journalScanCost } from "../journal/cooperative-work.ts";
-import {
-  mayOverrideEffect,
-  isStepDone,
-  isObsoleteFailure,
-  stepLabel,
-  type Step,
-} from "../journal/journal-step.ts";
+import { isStepDone, isObsoleteFailure, stepLabel, type Step } from "../journal/journal-step.ts";
 import { cleanupStartIndex } from "./failure-cause.ts";
+import type { RestartDecisions } from "./restart-messages.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
-import type { RestartPlanContext } from "./step-decisions.ts";
 
 export type RestartPoint = {
   /** The index of the first command that is not copied. */
@@ -37,13 +31,14 @@ export type RestartPoint = {
 
 /**
  * `isLocked` is true if the restart must wait for its lock. With an edited input, a failed call is reissued, so that its callee
- * receives the input that the handler now passes.
+ * receives the input that the handler now passes. `afterNewValue` is the first command that followed a random value that changes.
  */
 export function* planRestartPoint(
   tables: Tables,
-  decisions: RestartPlanContext,
+  decisions: RestartDecisions,
   state: RestartStatePlan,
   isLocked: boolean,
+  afterNewValue?: Step,
 ): PausableWork<RestartPoint> {
   const { history, cause, fates, again, horizon, edit } = decisions;
   const { work } = history;
@@ -76,6 +71,7 @@ export function* planRestartPoint(
     },
     { step: state.write, why: "was overwritten after the failure" },
     { step: state.read, why: "is read again" },
+    { step: afterNewValue, why: "" },
   ];
   const undone = work.find((step) => step.outcome === "undone" && again.has(step));
   const reason = undone === undefined ? cause.reason : `${cause.reason}, and ${stepLabel(undone)} was undone`;
@@ -97,50 +93,13 @@ export function* planRestartPoint(
     before,
     dropped: [
       ...results,
-      ...signalsToDrop(decisions),
+      ...decisions.messages.dropped,
       ...cancels,
       ...kept.flatMap(({ stoppedAt }) => stoppedAt ?? []),
     ],
     calls: [...calls].filter(({ index }) => index < before),
     reason: reason + limit,
   };
-}
-
-/**
- * Returns the signals that the restart waits for again, because they may be responses to a step whose effect is gone. Asks if
- * kept work may have requested them instead, because that work will not request them again.
- */
-export function signalsToDrop({ history, cause, fates, choices }: RestartPlanContext): readonly number[] {
-  const { row, work, signals } = history;
-  const gone = work.find(
-    (step) =>
-      fates.get(step) === "repeat" &&
-      step.index < cause.end &&
-      mayOverrideEffect(step) &&
-      (isStepDone(step) || step.outcome === "undone"),
-  );
-  if (gone === undefined) return [];
-  const ask = (name: string, what: string, answers: ReadonlyArray<"keep" | "rerun">): string =>
-    choices.ask(
-      { invocationId: row.id, commandIndex: gone.index, name },
-      "old-signal",
-      `${what} may be a response to ${stepLabel(gone)}, which runs again`,
-      answers,
-    );
-  // A restart sees the same events as its original.
-  const event = work.find(
-    ({ command, doneAt }) =>
-      command.type === MessageType.RequestEvent && doneAt > gone.at && doneAt < Infinity,
-  );
-  if (event !== undefined) ask("received events", stepLabel(event), ["keep"]);
-  const stale = signals.filter((at) => at > gone.issuedAt);
-  const isRequested = work.some(
-    (step) => mayOverrideEffect(step) && fates.get(step) !== "repeat" && step.issuedAt < (stale.at(-1) ?? 0),
-  );
-  return isRequested &&
-    ask("received signals", "a signal or an awakeable result", ["keep", "rerun"]) === "keep"
-    ? []
-    : stale;
 }
 
 /** Among the kept commands that need a result, finds the calls whose callees failed, and the first command that is lost. */

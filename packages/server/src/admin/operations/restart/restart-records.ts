@@ -46,6 +46,9 @@ import type { RestartAnswers } from "./operator-choices.ts";
 import { planContinuation } from "./plan-continuation.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { addRestartPlanWarnings } from "./plan-warnings.ts";
+import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
+import { undoneEventsToStore } from "./restart-events.ts";
+import { planMessagesFromCommand, withRestartMessages, type RestartDecisions } from "./restart-messages.ts";
 import { firstStepContainingId, idsChangedByRestart, planRestartPoint } from "./restart-point.ts";
 import { restartStateToValidate, planRestartState } from "./state-plan.ts";
 import {
@@ -66,6 +69,8 @@ export type RestartSpec = {
   readonly calls: readonly Step[];
   /** The commands after the copied journal that keep their results. */
   readonly keptLater?: ReadonlySet<Step>;
+  /** See `InheritedWork`. */
+  readonly lastMatched?: number;
   /** The signal indexes in the kept journal. */
   readonly signals: readonly number[];
   /** An explanation of why this restart point was chosen. */
@@ -76,6 +81,7 @@ export type RestartSpec = {
   /** True if the plan assumes that the new invocation gets its lock immediately. */
   readonly needsLock: boolean;
   readonly continuation?: PlannedRestart["continuation"];
+  readonly undoneEvents?: PlannedRestart["undoneEvents"];
 };
 
 export type RestartOverrides = {
@@ -201,11 +207,14 @@ export function* planRestartFromCommand(
     throw error instanceof UnsafeRestart ? rejection(error.message) : error;
   }
   const context = { choices, history, depth: 0 };
+  const messages = yield* planMessagesFromCommand(tables, context, fromCommand + 1);
   yield* addPlanRows(context, (step) => fateFromCommand(step, options));
   askAboutUndone(context, result === undefined ? kept : kept.slice(0, fromCommand));
   const state =
     fromCommand === 0 ? undefined : yield* restartStateToValidate(tables, history, fromCommand + 1, choices);
   if (state !== undefined) inherited = { ...(inherited ?? NOTHING_INHERITED), state };
+  if (fromCommand > 0 && row.inherited?.newSeeds !== undefined)
+    inherited = { ...(inherited ?? NOTHING_INHERITED), ...inheritNewSeeds(row) };
   // The calls that ended with the failed handler are repeated, unless the restart also keeps that failure.
   const stopped = kept.filter(
     ({ stoppedAt, index }) =>
@@ -213,14 +222,16 @@ export function* planRestartFromCommand(
       fromCommand < (history.ending?.index ?? Infinity) &&
       (result === undefined || index < fromCommand),
   );
-  if (inherited === undefined && stopped.length === 0) return yield* checked(tables, history, record);
-  const dropped = stopped.flatMap(({ stoppedAt }) => stoppedAt ?? []);
+  const dropped = [...stopped.flatMap(({ stoppedAt }) => stoppedAt ?? []), ...messages];
+  const undoneEvents = undoneEventsToStore(tables, row, choices);
+  if (inherited === undefined && dropped.length === 0)
+    return { ...(yield* checked(tables, history, record)), undoneEvents };
   const carryOver = { dropped, callees: [], inherited: inherited ?? NOTHING_INHERITED };
   const calls = yield* filterCooperatively(stopped, ROW_READ_COST, ({ callee = "" }) => {
     const called = tables.invocations.get(callee);
     return called !== undefined && callFailureOf(called) !== undefined;
   });
-  return { ...(yield* checked(tables, history, { ...record, carryOver })), calls };
+  return { ...(yield* checked(tables, history, { ...record, carryOver })), calls, undoneEvents };
 }
 
 function fateFromCommand(step: Step, { fromCommand, result }: CommandOptions): RestartStepFate | "replace" {
@@ -251,34 +262,39 @@ export function* planRestartFromFailure(
   const record = fromInput(engine, row, options);
   const continuation = planContinuation(tables, row);
   const history = yield* analyzeJournal(tables, row);
-  if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
-    return {
-      ...(yield* checked(tables, history, record)),
-      previous,
-      continuation,
-      reason: "the invocation had not started",
-    };
-  const decisions = yield* decideRestartSteps(tables, history, options);
+  if (needsOnlyInput(history, options.choices)) {
+    const undoneEvents = undoneEventsToStore(tables, row, options.choices);
+    const reason = "the invocation had not started";
+    return { ...(yield* checked(tables, history, record)), previous, continuation, undoneEvents, reason };
+  }
+  const decisions = yield* withRestartMessages(tables, yield* decideRestartSteps(tables, history, options));
   const isExclusive = row.target.kind === "exclusive";
   const isHeld = (continuation.startsAfter ?? restartBlocker(tables, row)) !== undefined;
   const isLocked =
     isHeld || (isExclusive && tables.objects.get(toObjectRowKey(row.target))?.holder !== undefined);
   const state = yield* planRestartState(tables, decisions, isLocked || options.isClaimed);
-  const point = yield* planRestartPoint(tables, decisions, state, isLocked && !options.sharesLock);
+  const reissuesCalls = isLocked && !options.sharesLock;
+  let point = yield* planRestartPoint(tables, decisions, state, reissuesCalls);
   // Up to version 5 of Restate's protocol, the random numbers depend on the invocation's ID, so no command can be copied.
   const isFresh =
     hasLeftNothing(decisions) || rejectOldRestateRestart(row.id, row.restateVersion) !== undefined;
+  const change = isFresh ? undefined : yield* planRandomValueChange(tables, decisions, point.before);
+  if (change !== undefined)
+    point = yield* planRestartPoint(tables, decisions, state, reissuesCalls, change.first);
   const [before, calls] = isFresh ? [1, []] : [point.before, point.calls];
   const cut = { before, newId: record.newId, budget: { entries: 0, bytes: 0 } };
   // With new random numbers, any command may differ from the original.
   const effective = isFresh ? { ...decisions, horizon: 0 } : decisions;
-  const { inherited, keptLater } = yield* planRestartInheritance(tables, effective, state, cut);
+  const { inherited, keptLater, lastMatched } = yield* planRestartInheritance(tables, effective, state, cut);
   if (!isFresh && row.restateVersion > 0) askAboutUuids(decisions);
+  const uuidWarning = isFresh ? undefined : doubtRandomValues(decisions, change);
   const { seedId: _seedId, takesSignals: _takesSignals, ...unseeded } = inherited;
   const carryOver = {
     dropped: point.dropped,
     callees: [],
-    ...(isFresh ? { inherited: unseeded } : { inherited, keepsSignals: true as const }),
+    ...(isFresh
+      ? { inherited: unseeded }
+      : { inherited: { ...inherited, ...inheritNewSeeds(row, change) }, keepsSignals: true as const }),
   };
   const isChecked =
     inherited.state?.rereads === false &&
@@ -293,15 +309,23 @@ export function* planRestartFromFailure(
     ...(yield* checked(tables, history, { ...record, fromCommand: before - 1, carryOver })),
     previous,
     continuation,
+    undoneEvents: undoneEventsToStore(tables, row, options.choices),
     state,
     needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
     calls,
     keptLater,
+    lastMatched,
     reason: [
       reason,
-      ...addRestartPlanWarnings(decisions, state, carryOver.inherited, keptLater, before),
+      ...addRestartPlanWarnings(decisions, state, carryOver.inherited, keptLater, { before, uuidWarning }),
     ].join(". Warning: "),
   };
+}
+
+/** Returns true for an invocation that had not started, unless a repair must ask about its late signals. */
+function needsOnlyInput({ row, lateSignals }: JournalAnalysis, { given }: RestartAnswers): boolean {
+  const isUnstarted = row.attempt === 0 && row.inherited === undefined && row.commandCount === 1;
+  return isUnstarted && (lateSignals.length === 0 || given.isRepair !== true);
 }
 
 /** Restate's SDKs give steps no key, so handlers use UUIDs instead. A provider would repeat its old response for such a key. */
@@ -317,9 +341,15 @@ function askAboutUuids(decisions: RestartPlanContext): void {
  * Returns true if every step of the invocation either failed without effect or was undone. The restart then starts from
  * scratch with new random numbers, so any key that the handler derives from them is also new.
  */
-function hasLeftNothing({ history: { row, work, signals }, cause, fates }: RestartPlanContext): boolean {
+function hasLeftNothing({
+  history: { row, work, signals },
+  cause,
+  fates,
+  messages,
+}: RestartDecisions): boolean {
   const { inherited } = row;
   if (
+    messages.keepsLateSignals ||
     inherited?.seedId !== undefined ||
     inheritsResults(inherited) ||
     (inherited?.keys.bases.length ?? 0) + (inherited?.keys.steps.length ?? 0) > 0

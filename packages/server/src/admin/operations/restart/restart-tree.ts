@@ -1,5 +1,8 @@
 /** Plans the restart of an invocation together with its failed callees, and decides whether it fits into one slice. */
 import {
+  lateSignalsVersion,
+  newestSuccessor,
+  operatorOutcomesVersion,
   type Invocation,
   isRestartFromBeginning,
   latestRestartId,
@@ -10,15 +13,12 @@ import {
   toObjectRowKey,
 } from "@holdfast/engine";
 
-import {
-  callFailureOf,
-  newestSuccessor,
-  throwIfRestartRemoved,
-  UnsafeRestart,
-} from "../journal/command-history.ts";
+import { callFailureOf, throwIfRestartRemoved, UnsafeRestart } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
 import { stepLabel } from "../journal/journal-step.ts";
+import type { RestartDeployments } from "./choose-deployments.ts";
 import { changedStateKeys } from "./journaled-state-accesses.ts";
+import { keptWorkOf } from "./kept-work.ts";
 import { restartChoicesForCallees, type RestartAnswers } from "./operator-choices.ts";
 import {
   type RestartSpec,
@@ -59,6 +59,7 @@ export function weightedJournalLength({ journalLength, journalBytes }: Readonly<
 export class RestartTreePlanner {
   readonly #engine: RestartEngineAccess;
   readonly #choices: RestartAnswers;
+  readonly #deployments: RestartDeployments;
   readonly #preceding: PrecedingRestarts | undefined;
   readonly #newIds = new Map<string, string>();
   readonly #locks = new Set<string>();
@@ -67,9 +68,15 @@ export class RestartTreePlanner {
   #count = 0;
   #size = 0;
 
-  constructor(engine: RestartEngineAccess, choices: RestartAnswers, preceding?: PrecedingRestarts) {
+  constructor(
+    engine: RestartEngineAccess,
+    choices: RestartAnswers,
+    deployments: RestartDeployments,
+    preceding?: PrecedingRestarts,
+  ) {
     this.#engine = engine;
     this.#choices = choices;
+    this.#deployments = deployments;
     this.#preceding = preceding;
   }
 
@@ -81,6 +88,7 @@ export class RestartTreePlanner {
   /** Adds the failed callees to a restart. Throws like `plan`. */
   *planCallees(own: RestartSpec): PausableWork<RestartTree> {
     this.#size = weightedJournalLength(own.row);
+    this.#addKeptWork(own);
     const root = own.calls.length === 0 ? own : yield* this.#withCallees(own, 0);
     // A slice cannot ask. A request first adds the questions of the callees in other partitions.
     if (this.#preceding !== undefined) this.#choices.requireAnswers();
@@ -112,8 +120,23 @@ export class RestartTreePlanner {
     const key = row.target.kind === "exclusive" ? toObjectRowKey(row.target) : undefined;
     const isClaimed = key !== undefined && (this.#locks.has(key) || this.#preceding?.locks.has(key) === true);
     if (key !== undefined) this.#locks.add(key);
-    const options = { ...how, choices: this.#choices, depth, isClaimed, sharesLock: this.#sharesLock(row) };
+    // A request reports the rejection after it has found all questions.
+    const rejection = this.#preceding && this.#deployments.rejectionOf(row.id);
+    if (rejection !== undefined) throw rejection;
+    const deployment = how.deployment ?? this.#deployments.fallbackOf(row.id);
+    const options = {
+      ...how,
+      deployment,
+      choices: this.#choices,
+      depth,
+      isClaimed,
+      sharesLock: this.#sharesLock(row),
+    };
     return yield* planRestartFromFailure(this.#engine, row, options);
+  }
+
+  #addKeptWork({ history, record, lastMatched }: RestartSpec): void {
+    this.#choices.keptWork.push(keptWorkOf(this.#engine.tables, history, record, lastMatched));
   }
 
   #sharesLock({ target }: Readonly<Invocation>): boolean {
@@ -136,7 +159,7 @@ export class RestartTreePlanner {
         callees.set(called.id, this.successorOf(newest) ?? (yield* this.#addCallee(newest, depth + 1)));
       } catch (error) {
         if (!(error instanceof UnsafeRestart) || depth > 0) throw error;
-        throw new UnsafeRestart(`in ${stepLabel(step)} (${newest.id}), ${error.message}`);
+        throw new UnsafeRestart(`in ${stepLabel(step)} (${newest.id}), ${error.message}`, error.failedCallee);
       }
     }
     const { record } = restart;
@@ -150,7 +173,9 @@ export class RestartTreePlanner {
     this.#count += 1;
     this.#size += weightedJournalLength(row);
     if (this.#stops) return row.id;
-    const restart = yield* this.#withCallees(yield* this.#planOne(row, {}, depth), depth);
+    const own = yield* this.#planOne(row, {}, depth);
+    this.#addKeptWork(own);
+    const restart = yield* this.#withCallees(own, depth);
     if (!this.#isLarge) this.#callees.push(restart);
     this.#newIds.set(row.id, restart.record.newId);
     return restart.record.newId;
@@ -170,16 +195,18 @@ export function restartsWithPreconditions(
   mustBeWanted = false,
 ): readonly PlannedRestart[] | undefined {
   const planned: PlannedRestart[] = [];
-  const choices = restartChoicesForCallees(given);
+  const { undoneWork, ...answers } = restartChoicesForCallees(given);
+  const choices = undoneWork && tables.hasBehavior("undoneEvents") ? { ...answers, undoneWork } : answers;
   for (const restart of [...callees, root]) {
     const expected = preconditionsOf(tables, restart);
     if (expected === undefined) return undefined;
-    const { record, calls, signals, continuation } = restart;
+    const { record, calls, signals, continuation, undoneEvents } = restart;
     const sliced = { calls: calls.map(({ index }) => index), takesAll, choices, signals };
     planned.push({
       record,
       expected: mustBeWanted ? { ...expected, isStillWanted: true } : expected,
       ...(continuation && { continuation }),
+      ...(undoneEvents && { undoneEvents }),
       ...(isLarge && { sliced }),
     });
   }
@@ -192,8 +219,10 @@ function preconditionsOf(
 ): PlannedRestart["expected"] | undefined {
   const row = tables.invocations.get(id);
   if (row?.createdAt !== createdAt || row.journalLength === 0) return undefined;
-  const outcomesVersion = history.row.extras?.outcomesVersion;
-  if (row.extras?.outcomesVersion !== outcomesVersion) return undefined;
+  const outcomesVersion = operatorOutcomesVersion(history.row);
+  if (operatorOutcomesVersion(row) !== outcomesVersion) return undefined;
+  const lateVersion = lateSignalsVersion(history.row);
+  if (lateSignalsVersion(row) !== lateVersion) return undefined;
   const restart = latestRestartId(row) ?? "";
   if (previous !== undefined && previous !== restart) return undefined;
   const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(target));
@@ -203,6 +232,7 @@ function preconditionsOf(
     restart,
     needsLock,
     ...(outcomesVersion !== undefined && { outcomesVersion }),
+    ...(lateVersion !== undefined && { lateSignalsVersion: lateVersion }),
   };
   // A restart that waits for its lock validates its state when it gets the lock.
   if (state === undefined || state.expected.size === 0 || object?.holder !== undefined) return expected;

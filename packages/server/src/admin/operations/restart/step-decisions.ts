@@ -3,6 +3,9 @@ import {
   latestRestartId,
   newestContinuation,
   ROW_READ_COST,
+  newestSuccessor,
+  failureHandlerIdOf,
+  operatorOutcomesOf,
   type RestartInheritance,
   type Tables,
   type PausableWork,
@@ -18,7 +21,6 @@ import {
 import {
   callFailureOf,
   isDeduplicatedByKey,
-  newestSuccessor,
   analyzeJournal,
   UnsafeRestart,
   type JournalAnalysis,
@@ -26,6 +28,7 @@ import {
 import {
   keepOrRerunStepName,
   stepHasSideEffect,
+  hasIdempotencyKey,
   mayOverrideEffect,
   isStepDone,
   isStateRead,
@@ -38,11 +41,21 @@ import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
 import {
   applyDeclaredUndo,
+  canBeUndone,
   handlerSubject,
   locateFailureForRows,
   markContinuedCall,
+  markOutcome,
+  markUndone,
   stepSubject,
 } from "./plan-rows.ts";
+import {
+  doubtFailedUndo,
+  doubtOutdatedResult,
+  doubtReusedKey,
+  doubtUnknownOutcome,
+  needsOutcomeCheck,
+} from "./step-doubts.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
 export const CALL_DEPTH_MAX = 100;
@@ -110,18 +123,20 @@ export function* decideRestartSteps(
   const canKeep = tables.deployments.get(deployment)?.manifest.takesKeptCommands === true;
   const context = { ...options, history };
   yield* locateFailureForRows(history);
-  for (const step of options.choices.given.undone?.length ? work : []) {
-    yield 1;
-    applyDeclaredUndo(context, step);
-  }
+  yield* applyReversals(context);
   const continued = yield* continuedCallsAfterUndo(tables, history, options);
   const cause = yield* findRestartFailureCause(history, options.choices.takesAll, (step) => {
     const answer = answerFor(context, step);
-    return answer === "keep" && continued.has(step) ? undefined : answer;
+    // For these steps, "keep" refers to their work, and not to their failure.
+    return answer === "keep" && (continued.has(step) || needsOutcomeCheck(context, step))
+      ? undefined
+      : answer;
   });
   const lastAction = work.slice(0, cause.end).findLast(mayOverrideEffect)?.index ?? 0;
   const fates = new Map<Step, RestartStepFate>();
   let firstUndone: Step | undefined;
+  // The positions of the first new result that the handler's code receives, and of the first new ticket, which only the SDK sees.
+  let [newResultAt, newTicketAt] = [Infinity, Infinity];
   for (const step of work) {
     yield 1;
     if (!stepHasSideEffect(step) && keepOrRerunStepName(step) === undefined) continue;
@@ -132,6 +147,20 @@ export function* decideRestartSteps(
     const undone = undoneStepBefore({ undoneInCaller: options.undoneInCaller, firstUndone }, step);
     if (decision === "keep" && undone !== undefined && isUnconfirmedWork(context, step))
       decision = keepsAfterUndo({ ...context, cause }, step, undone) ? "keep" : "repeat";
+    if (
+      undone !== undefined &&
+      reusesKey(step, decision, canKeep) &&
+      doubtReusedKey(context, step) === "rerun"
+    ) {
+      markUndone(step);
+      decision = "repeat";
+    }
+    const followsNewResult = undone === undefined && step.issuedAt > newResultAt && step.index < cause.end;
+    if (decision === "keep" && followsNewResult && isKeptByName(step, canKeep))
+      decision = doubtOutdatedResult(context, step) === "keep" ? "keep" : "repeat";
+    if (decision === "repeat" || (step.role === "repeatable" && step.issuedAt > newTicketAt))
+      newResultAt = Math.min(newResultAt, step.role === "ticket" ? Infinity : step.doneAt);
+    if (decision === "repeat") newTicketAt = Math.min(newTicketAt, step.ticket?.doneAt ?? Infinity);
     const isUndone = decision === "repeat" && (step.outcome === "undone" || step.isUndoUnknown);
     if (isUndone && step.doneAt < (firstUndone?.doneAt ?? Infinity)) firstUndone = step;
     if (decision === "repeat" && step.callee !== undefined) rejectRepeatedKey(tables, step);
@@ -151,6 +180,58 @@ export function* decideRestartSteps(
   }
   const isRedeployed = (row.deployment ?? deployment) !== deployment;
   return { ...options, history, cause, fates, again, horizon, firstUndone, canKeep, isRedeployed };
+}
+
+/** Revises the decisions after the message at a journal position was dropped. The work that followed may contain its value. */
+export function* withDroppedMessage(
+  tables: Tables,
+  decisions: RestartPlanContext,
+  at: number,
+): PausableWork<RestartPlanContext> {
+  const { cause, canKeep, horizon } = decisions;
+  const [fates, again] = [new Map(decisions.fates), new Set(decisions.again)];
+  for (const [step, decision] of decisions.fates) {
+    yield 1;
+    const follows = step.issuedAt > at && step.index < cause.end;
+    // Work that followed an undone step already has a question.
+    if (!follows || decision !== "keep" || undoneStepBefore(decisions, step) !== undefined) continue;
+    if (!isKeptByName(step, canKeep)) continue;
+    if (doubtOutdatedResult(decisions, step, "a message that is discarded") === "keep") continue;
+    if (step.callee !== undefined) rejectRepeatedKey(tables, step);
+    for (const each of step.ticket === undefined ? [step] : [step.ticket, step]) {
+      fates.set(each, "repeat");
+      again.add(each);
+    }
+  }
+  return { ...decisions, fates, again, horizon: Math.min(horizon, at) };
+}
+
+/** Marks the steps that the operator states were reversed. */
+function* applyReversals(context: RestartQuestionArgs): PausableWork<void> {
+  const { work } = context.history;
+  for (const step of context.choices.given.undone?.length ? work : []) {
+    yield 1;
+    applyDeclaredUndo(context, step);
+  }
+  for (const step of work.filter(({ undoFailed, isUndoUnknown }) => undoFailed && !isUndoUnknown)) {
+    yield 1;
+    const isRepeated = isStepDone(step) && answerFor(context, step) === "rerun";
+    if (!isRepeated && doubtFailedUndo(context, step) === "rerun") markUndone(step);
+  }
+}
+
+/** Returns true if a step after the copied journal may be in effect, and runs with its old key. See `reissuedDecision`. */
+function reusesKey(step: Step, decision: RestartStepFate, canKeep: boolean): boolean {
+  const { role, command, outcome, lostAt } = step;
+  if (role === undefined || command.isCleanup === true || !canBeUndone(step)) return false;
+  if (decision === "repeat") return !canKeep && outcome === "done";
+  return decision === "retry" || !canKeep || (lostAt !== undefined && role !== "at-most-once");
+}
+
+/** Returns true for work whose result the restart can keep after the copied journal. A race is decided again. */
+function isKeptByName(step: Step, canKeep: boolean): boolean {
+  const isWork = mayOverrideEffect(step) && keepOrRerunStepName(step) !== undefined;
+  return isWork && step.lostAt === undefined && (canKeep || step.callee !== undefined);
 }
 
 /**
@@ -239,6 +320,11 @@ function decideStep(context: RestartQuestionArgs, cause: CallFailureCause, step:
         ) === "rerun"
       : answer === "rerun" || (isAfter && command.type === MessageType.WriteStream);
   if (isStepDone(step)) return isRerun ? "repeat" : "keep";
+  if (!isInQuestion && needsOutcomeCheck(context, step)) {
+    const isDone = doubtUnknownOutcome(context, step) === "keep";
+    markOutcome(step, isDone ? "done" : "no-effect");
+    return isDone ? "keep" : "repeat";
+  }
   if (role !== "at-most-once") return "retry";
   return askToRerunAtMostOnceStep(context, step) === "keep" ? "keep" : "retry";
 }
@@ -274,11 +360,11 @@ function* askAboutReversal(
   const subject = handlerSubject(history, kept?.index ?? 0, "earlier steps");
   // The confirmation is accepted even if it is not needed.
   choices.named(subject);
-  if (kept === undefined || row.extras?.outcomes?.some(({ outcome }) => outcome === "undone") === true)
+  if (kept === undefined || operatorOutcomesOf(row)?.some(({ outcome }) => outcome === "undone") === true)
     return;
   const suspects = [
     handling && stepLabel(handling),
-    yield* failureHandlerAction(tables, row.extras?.failureHandler),
+    yield* failureHandlerAction(tables, failureHandlerIdOf(row)),
   ];
   const what = suspects.filter((suspect) => suspect !== undefined).join(" or ");
   if (what !== "") choices.ask(subject, "reversed", `${what} may have reversed an earlier step`, ["keep"]);
@@ -307,7 +393,7 @@ function describeEnding({ kind, reason }: CallFailureCause): string {
  */
 export function rejectRepeatedKey(tables: Tables, step: Step): void {
   const called = tables.invocations.get(step.callee ?? "");
-  if (called === undefined || !isDeduplicatedByKey(called)) return;
+  if (called === undefined || !(hasIdempotencyKey(step) || isDeduplicatedByKey(called))) return;
   const callee = newestContinuation(tables, called);
   const isWorkflow = callee.target.kind === "run";
   if (callee.result?.kind !== "value" || (isWorkflow && newestSuccessor(tables, callee).id !== callee.id))

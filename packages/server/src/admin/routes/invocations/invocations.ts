@@ -1,6 +1,6 @@
 /** The routes that read invocations, their journals and their call trees, and that list and settle their decisions. */
 
-import { withListReadItems, remoteOwnerOfStream } from "@holdfast/engine";
+import { withListReadItems, remoteOwnerOfStream, writtenStreamsOf } from "@holdfast/engine";
 import {
   COUNT_GROUP_BY_FIELDS,
   DAY,
@@ -63,6 +63,7 @@ import {
 import { STEP_OUTPUT_RPC } from "../../operations/invocations/step-output.ts";
 import { extensionEntryPayload } from "../../operations/journal/extension-command-view.ts";
 import { journalPage, JOURNAL_PAGE_MAX } from "../../operations/journal/journal-page.ts";
+import { pendingUndoField } from "../../operations/journal/pending-undo.ts";
 import {
   type PartitionPage,
   mergePartitionPages,
@@ -134,6 +135,7 @@ export async function getInvocationRoute(exchange: AdminRequest): Promise<AdminR
   // Read the row again, because it may have changed in the meantime.
   const row = requireInvocation(engine, id);
   const decisions = awaitedInputDetailFields(context, row);
+  const pendingUndo = pendingUndoField(engine.tables, row);
   const body: InvocationDetail = {
     ...redactInvocationDetail(exchange.operator, await invocationDetail(engine, context, row)),
     ...(blocked === undefined ? {} : { blockedBy: blocked }),
@@ -141,6 +143,7 @@ export async function getInvocationRoute(exchange: AdminRequest): Promise<AdminR
       ? {}
       : { slotHolders: holders.map((holder) => redactPayloads(exchange.operator, holder)) }),
     ...decisions,
+    ...pendingUndo,
   };
   return { body };
 }
@@ -256,9 +259,10 @@ export async function settleAwakeable(exchange: AdminRequest): Promise<undefined
 export async function getStepOutput(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
   readQuery(exchange);
-  const { id, extras } = requireInvocation(engine, pathParam(exchange, "id"));
+  const row = requireInvocation(engine, pathParam(exchange, "id"));
+  const { id } = row;
   const items: StepOutput[] = [];
-  for (const { key, steps = [] } of extras?.streams ?? []) {
+  for (const { key, steps = [] } of writtenStreamsOf(row) ?? []) {
     const owner = remoteOwnerOfStream(engine.tables, key);
     if (owner === undefined || steps.length > 0)
       items.push(...(await callPartition(engine, owner, STEP_OUTPUT_RPC, { id, key })));
