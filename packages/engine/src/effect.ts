@@ -115,6 +115,8 @@ export type ApplyOutcomeDetail = {
   readonly unchanged?: boolean;
   /** cancel: the invocation had already failed, so the cancellation only prevents its repair. */
   readonly hadFailed?: true;
+  /** pause: an error had already paused the invocation, so the record only prevents its automatic resumption and its repair. */
+  readonly wasPaused?: true;
   /** signal: the invocation had failed, and has recorded the signal for its repair. The sender is told that it was not delivered. */
   readonly isLate?: true;
   readonly notes?: readonly string[];

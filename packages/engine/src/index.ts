@@ -85,6 +85,7 @@ export {
   unreachedAttemptsOf,
   writtenStreamsOf,
 } from "./rules/core/read-extras.ts";
+export { isPausedByOperator, wasStoppedByPauseRequest } from "./records/pause-resume.ts";
 export { currentStructSchema } from "./rules/core/struct-inputs.ts";
 export {
   OPERATOR_RECORD_KINDS,

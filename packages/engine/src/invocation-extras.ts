@@ -27,7 +27,7 @@ export type InvocationExtras = OptionalCallFields &
   CommitQuestionFields &
   QueueFields &
   ExpiryFields &
-  AwaitedDelayFields &
+  StatusFields &
   AdmissionFields &
   CallGroupFields &
   UndeliveredAttemptFields &
@@ -131,9 +131,11 @@ type ExpiryFields = {
 };
 
 /** Written by `rules/core/apply-context.ts`. */
-type AwaitedDelayFields = {
+type StatusFields = {
   /** Set while a scheduled invocation is counted by `DeadlockTables.countAwaitedDelay`. */
   readonly isAwaitedDelay?: true;
+  /** Set if an operator has paused an invocation that an error had already paused, until it leaves that status. */
+  readonly isPauseRequested?: true;
 };
 
 /** Written by `rules/lifecycle/admission.ts`. */

@@ -150,6 +150,8 @@ const BEHAVIORS = {
   undoneEvents: 10,
   /** A failure keeps the signals that arrive before its restart. See `journal/late-signals.ts`. */
   lateSignals: 10,
+  /** An operator's pause is recorded even if an error has already paused the invocation. */
+  pauseAfterError: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

@@ -86,6 +86,11 @@ const RULES: readonly Rule[] = [
     violation: "is not scheduled",
   },
   {
+    fields: ["isPauseRequested"],
+    requires: ({ status }) => status === "paused",
+    violation: "is not paused",
+  },
+  {
     fields: ["outcomes"],
     requires: ({ extras }) => extras?.outcomesVersion !== undefined,
     violation: "has no outcomesVersion",

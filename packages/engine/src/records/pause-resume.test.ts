@@ -59,6 +59,23 @@ test("a pause of a backing-off invocation removes its timer", () => {
   assert.deepEqual(again, { ok: true, detail: { unchanged: true } });
 });
 
+for (const [edition, detail, expected] of [
+  [9, { unchanged: true }, "running"],
+  [10, { wasPaused: true }, "paused"],
+] as const)
+  test(`in edition ${edition}, a notification leaves an invocation ${expected} after an error and a request have paused it`, () => {
+    const w = world();
+    const retryPolicy = { ...w.tables.settings.retryPolicy, maxAttempts: 1, onMaxAttempts: "pause" };
+    w.must({ kind: "engine-started", epoch: 2, settings: { ...w.tables.settings, edition, retryPolicy } });
+    const id = w.invoke("mail/send");
+    const sleep = w.attempt(id).sleep(10);
+    w.attempt(id).error("no", { awaiting: { completions: [sleep], signals: [], namedSignals: [] } });
+    assert.deepEqual(w.apply({ kind: "pause", id }).outcome.detail, detail);
+    assert.deepEqual(w.apply({ kind: "pause", id }).outcome.detail, { unchanged: true });
+    w.advance(10);
+    assert.equal(status(w, id), expected);
+  });
+
 test("a resume starts a backing-off or suspended invocation immediately", () => {
   const w = world();
   const failing = w.invoke("mail/send");

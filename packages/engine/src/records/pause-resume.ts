@@ -4,7 +4,7 @@ import { MessageType } from "@holdfast/protocol";
 import type { ApplyOutcome } from "../effect.ts";
 import type { OperatorRecords } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
-import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { type ApplyContext, markPauseRequested } from "../rules/core/apply-context.ts";
 import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
 import {
   rejectCompleted,
@@ -27,13 +27,19 @@ import type { Tables } from "../tables/tables.ts";
 
 /**
  * Pauses an invocation and aborts its running attempt. Recorded results are kept. A step that was running will be executed
- * again.
+ * again. If an error has already paused the invocation, that error remains the cause of the pause.
  */
 export function applyPauseRecord(context: ApplyContext, record: OperatorRecords["pause"]): ApplyOutcome {
   const { id } = record;
   const outcome = previewPauseRecord(context.tables, record);
   if (!outcome.ok || outcome.detail?.unchanged === true) return outcome;
   const row = context.tables.invocations.edit(id);
+  if (row.status === "paused") {
+    markPauseRequested(row);
+    // From now on, a notification does not resume it.
+    row.awaiting = undefined;
+    return outcome;
+  }
   if (row.status === "running")
     context.effects.push({ kind: "abort-attempt", id, attempt: row.attempt, reason: "paused" });
   pauseInvocation(context, row, "paused", "Paused by request");
@@ -43,11 +49,24 @@ export function applyPauseRecord(context: ApplyContext, record: OperatorRecords[
 export function previewPauseRecord(tables: Tables, { id }: OperatorRecords["pause"]): ApplyOutcome {
   const known = tables.invocations.get(id);
   if (known === undefined) return rejectNoSuchCall(id);
-  if (known.status === "paused") return NO_OP_RESULT;
+  if (known.status === "paused")
+    return isPausedByOperator(known) || !tables.hasBehavior("pauseAfterError")
+      ? NO_OP_RESULT
+      : { ok: true, detail: { wasPaused: true } };
   if (known.status === "completed") return rejectCompleted(id);
   return known.attempt === 0 && !isInBacklog(known)
     ? rejectNotStarted(known, "there is nothing to pause yet")
     : { ok: true };
+}
+
+/** Returns true if only an operator may resume the invocation. An error can still be the cause of the pause. */
+export function isPausedByOperator(row: Readonly<Invocation>): boolean {
+  return row.extras?.isPauseRequested === true || wasStoppedByPauseRequest(row);
+}
+
+/** Returns true if the cause of the current pause is an operator's request, and not an error. */
+export function wasStoppedByPauseRequest({ status, events }: Readonly<Invocation>): boolean {
+  return status === "paused" && events.findLast(({ kind }) => kind === "paused")?.code === "paused";
 }
 
 /** Starts an attempt now, for a paused, suspended or backing-off invocation. */

@@ -144,6 +144,7 @@ function outcomeText(outcome: ModelOutcome | ApplyOutcome): string {
   if (detail === undefined) return "ok";
   const {
     hadFailed,
+    wasPaused,
     id,
     existed,
     result,
@@ -158,6 +159,7 @@ function outcomeText(outcome: ModelOutcome | ApplyOutcome): string {
   } = detail;
   const shown = {
     hadFailed,
+    wasPaused,
     id,
     existed,
     removed,

@@ -143,6 +143,8 @@ export type ModelInvocation = {
   lostAttempts: number;
   /** The number of attempts that are known not to have reached a handler. */
   unreachedAttempts?: number;
+  /** Meaningful only while the invocation is paused. */
+  isPausedByOperator?: boolean;
   /** True if a request chose the deployment. */
   hasRequestedDeployment?: boolean;
   /** True while the invocation is in a backoff short enough to keep its concurrency slot. */

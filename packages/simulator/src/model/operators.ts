@@ -79,9 +79,15 @@ function requireStarted(state: ModelState, id: string): ModelInvocation {
 
 function pause(state: ModelState, { id }: RecordOf<"pause">) {
   const invocation = requireStarted(state, id);
-  if (invocation.status === "paused") return { unchanged: true };
+  if (invocation.status === "paused") {
+    if (invocation.isPausedByOperator === true || state.settings.edition < 10) return { unchanged: true };
+    invocation.isPausedByOperator = true;
+    invocation.awaiting = undefined;
+    return { wasPaused: true as const };
+  }
   abort(state, invocation);
   hold(state, invocation);
+  invocation.isPausedByOperator = true;
   return undefined;
 }
 

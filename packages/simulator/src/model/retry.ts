@@ -110,6 +110,7 @@ export function pause(state: ModelState, invocation: ModelInvocation, awaiting?:
   closeExecutions(state, invocation, "withdrawn");
   stopWaiting(state, invocation);
   stopRunning(state, invocation, "paused");
+  invocation.isPausedByOperator = false;
   invocation.awaiting = awaiting;
 }
 

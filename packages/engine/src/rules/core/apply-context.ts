@@ -56,6 +56,8 @@ export function setCallStatus(context: ApplyContext, row: Invocation, status: In
     backlog.running = Math.max(0, backlog.running + (status === "running" ? 1 : -1));
   }
   row.status = status;
+  if (row.extras?.isPauseRequested === true && status !== "paused")
+    setExtras(row, { isPauseRequested: undefined });
   if (row.extras?.isAwaitedDelay !== true) return;
   setExtras(row, { isAwaitedDelay: undefined });
   context.tables.deadlocks.countAwaitedDelay(toObjectRowKey(row.target), -1);
@@ -117,4 +119,9 @@ function joinNearest(breaks: IdlePeriod[]): void {
 export function markAwaitedDelay(tables: Tables, row: Invocation): void {
   setExtras(row, { isAwaitedDelay: true });
   tables.deadlocks.countAwaitedDelay(toObjectRowKey(row.target), 1);
+}
+
+/** Records an operator's pause of an invocation that is already paused. `setCallStatus` removes the mark. */
+export function markPauseRequested(row: Invocation): void {
+  setExtras(row, { isPauseRequested: true });
 }

@@ -130,6 +130,12 @@ export function previewInvocationAction(
   return request.dryRun === true ? { ...response, outcome: "unchanged", dryRun: true } : response;
 }
 
+/** Returns true if the action stores something, although its response is "unchanged". */
+export function isPauseAfterError(tables: Tables, id: string, action: InvocationAction): boolean {
+  const outcome = action === "pause" ? previewAdminAction(tables, { kind: "pause", id }) : undefined;
+  return outcome?.ok === true && outcome.detail?.wasPaused === true;
+}
+
 function toResponse(
   { id }: Readonly<Invocation>,
   { action, deployment }: ActionRequest,
@@ -142,11 +148,11 @@ function toResponse(
       ...(deployment === undefined ? {} : { deploymentId: deployment }),
     });
   throwIfCancelWasLate(id, outcome);
-  const { pending, unchanged } = outcome.detail ?? {};
+  const { pending, unchanged, wasPaused } = outcome.detail ?? {};
   return {
     id,
     action,
-    outcome: pending === true ? "requested" : unchanged === true ? "unchanged" : "done",
+    outcome: pending === true ? "requested" : unchanged === true || wasPaused === true ? "unchanged" : "done",
     ...(reason === undefined ? {} : { reason: truncateForList(reason) }),
   };
 }

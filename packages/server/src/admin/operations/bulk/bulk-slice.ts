@@ -19,7 +19,7 @@ import { compareByListOrder } from "@holdfast/storage";
 
 import { truncateForList } from "../../../base/index.ts";
 import type { EngineAccess, Rpc } from "../../../runtime/index.ts";
-import { runCallAction, previewInvocationAction } from "../actions/invocation-actions.ts";
+import { isPauseAfterError, runCallAction, previewInvocationAction } from "../actions/invocation-actions.ts";
 import { noopMoveTargetId, moveAlsoResumes } from "../actions/move-to-deployment.ts";
 import { addMoveVerdicts } from "../actions/move-verdicts.ts";
 import { auditLinkDocument, readInvocationAuditLink } from "../audit/invocation-audit-links.ts";
@@ -249,7 +249,8 @@ async function perform(
   const skipped = whySkipped(engine, row, request);
   const documents = [auditLinkDocument(entry, id, skipped)];
   if (action !== "restart") {
-    if (previewInvocationAction(engine, row, { ...request, action }).outcome !== "unchanged")
+    const { outcome } = previewInvocationAction(engine, row, { ...request, action });
+    if (outcome !== "unchanged" || isPauseAfterError(engine.tables, id, action))
       await runCallAction(engine, row, request, documents);
     return { skipped };
   }

@@ -15,6 +15,7 @@ import {
   previewAdminAction,
   type Tables,
   toObjectRowKey,
+  isPausedByOperator,
 } from "@holdfast/engine";
 import {
   type FailureKind,
@@ -33,7 +34,6 @@ import type { RepairScope } from "../bulk/bulk-job.ts";
 import { isDeploymentRolledBack } from "../history/release-health.ts";
 import { matchingCalls } from "../invocations/invocation-search.ts";
 import { pendingEventQuestion } from "../restart/event-question.ts";
-import { isPausedByOperator } from "../versions/unserved-invocations.ts";
 import {
   type CaseQuestion,
   olderDeploymentQuestion,

@@ -9,7 +9,7 @@ import { Outage } from "../../../hosts/embedded/testing/outage.ts";
 import { request, rowOf, statusOf } from "../../../hosts/embedded/testing/semantics-harness.ts";
 import { runCallAction } from "../actions/invocation-actions.ts";
 import { expectedFailureChange } from "../incidents/expected-failures.ts";
-import { answerAll, omittedKinds, openKinds, repairsOf } from "./testing/repair-harness.ts";
+import { answerAll, omittedKinds, openKinds, OPERATOR, repairsOf } from "./testing/repair-harness.ts";
 
 async function start(t, servicesOf) {
   const outage = new Outage();
@@ -83,6 +83,31 @@ it("leaves what an operator has paused or cancelled, even if the request names i
   assert.deepEqual([omittedKinds(byId), byId.outcome], [["manual 1", "paused 1"], "incomplete"]);
   assert.deepEqual([outage.done, statusOf(engine, paused)], [[], "paused"]);
 });
+
+for (const kind of ["single", "bulk"])
+  it(`leaves an invocation that an error and then a ${kind} request have paused, until it is resumed`, async (t) => {
+    const { outage, engine, send, shop, bulk, finished, repair } = await start(t, plainShop);
+    const id = await send(shop.pause, "a");
+    const act = (action) => runCallAction(engine.engine, rowOf(engine, id), { action });
+    const events = structuredClone(rowOf(engine, id).events);
+    if (kind === "single") assert.equal((await act("pause")).outcome, "unchanged");
+    else
+      await finished(
+        await bulk.start({
+          request: { action: "pause" },
+          filter: { status: ["paused"] },
+          operator: OPERATOR,
+        }),
+      );
+    assert.deepEqual(rowOf(engine, id).events, events);
+    const { resumed, omitted } = await repair();
+    assert.deepEqual([resumed, omitted[0]?.command], [0, `holdfast invocations resume ${id}`]);
+    await act("resume");
+    await engine.advance("1s");
+    assert.equal(statusOf(engine, id), "paused");
+    outage.end();
+    assert.deepEqual([(await repair()).resumed, outage.done], [1, ["a"]]);
+  });
 
 it("asks before it runs the other open steps of an invocation whose step an operator has completed", async (t) => {
   const { engine, send, shop, repair } = await start(t, () => {

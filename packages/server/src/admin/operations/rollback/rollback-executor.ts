@@ -15,6 +15,7 @@ import {
   type Invocation,
   type RecordBody,
   type Tables,
+  isPausedByOperator,
 } from "@holdfast/engine";
 import {
   type AuditEntry,
@@ -46,7 +47,6 @@ import { mergeCompatGroups, mergeCheckTags } from "../check/merge-reports.ts";
 import { toReplayCheckCallRef } from "../check/replay-cases.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 import { moveInvocations } from "../versions/move-invocations.ts";
-import { isPausedByOperator } from "../versions/unserved-invocations.ts";
 
 // The stored form of a rollback request (an order).
 

@@ -13,6 +13,7 @@ import {
   releaseHistory,
   deployedRelease,
   type Invocation,
+  isPausedByOperator,
 } from "@holdfast/engine";
 import { HoldfastError, type CompatibilityReport, UNSERVED_CAUSES } from "@holdfast/protocol";
 
@@ -32,7 +33,6 @@ import {
   countUnserved,
   findUnservedCalls,
   hasProgressed,
-  isPausedByOperator,
   latestDeploymentToMoveTo,
   unregisteredHandlers,
   totalUnserved,

@@ -4,7 +4,7 @@
  * moved. After a crash, each invocation is on one deployment or the other.
  */
 
-import type { Invocation } from "@holdfast/engine";
+import { isPausedByOperator, type Invocation } from "@holdfast/engine";
 import { HoldfastError, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
@@ -55,7 +55,7 @@ async function moveOnce(
   const inFlight = new Set<Promise<void>>();
   const move = async (row: Readonly<Invocation>, journalLength: number): Promise<void> => {
     const { id, status, target } = row;
-    const resumes = (options.resumes ?? lacksCompatibleCode)(row);
+    const resumes = options.resumes?.(row) ?? (lacksCompatibleCode(row) && !isPausedByOperator(row));
     if (row.deployment === deployment && !(resumes && (status === "paused" || status === "backing-off")))
       return;
     if (status === "running") {

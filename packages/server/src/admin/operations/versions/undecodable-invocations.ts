@@ -3,7 +3,12 @@
  * old process after the registration, so no later registration would check the invocation again.
  */
 
-import { checkCanRunOnDeployment, hasRequestedDeployment, type Invocation } from "@holdfast/engine";
+import {
+  checkCanRunOnDeployment,
+  hasRequestedDeployment,
+  type Invocation,
+  isPausedByOperator,
+} from "@holdfast/engine";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { isFullyReplayed } from "../check/compatibility-check.ts";
@@ -35,7 +40,7 @@ export async function resumeDecodableInvocations(
         isReplayOnly: true,
         isStopped,
         takes: (_row, verdict) => isFullyReplayed(verdict),
-        isLeftOut: (row) => !isUndecodable(row) || (to !== id && !canMove(row)),
+        isLeftOut: (row) => !isUndecodable(row) || isPausedByOperator(row) || (to !== id && !canMove(row)),
       });
     }
   }

@@ -10,6 +10,7 @@ import {
   otherHandlerNames,
   type Invocation,
   type Tables,
+  wasStoppedByPauseRequest,
 } from "@holdfast/engine";
 import {
   VerdictAggregator,
@@ -57,11 +58,11 @@ export const CODE_REPLACEMENT_WARNING =
   "If you replace the code at this address, invocations that started on the current code can also become incompatible. Run holdfast check first";
 
 /**
- * Returns true if the last attempt failed because the code was incompatible or missing, and no operator has paused the
- * invocation since.
+ * Returns true if the last attempt failed because the code was incompatible or missing, and no operator has stopped the
+ * retries since.
  */
 export function lacksCompatibleCode(row: Readonly<Invocation>): boolean {
-  if (isPausedByOperator(row)) return false;
+  if (wasStoppedByPauseRequest(row)) return false;
   const { code = "", message = "" } = lastAttemptFailure(row) ?? {};
   return INCOMPATIBLE_CODES.has(code) || LEGACY_INCOMPATIBLE_MESSAGE.test(message);
 }
@@ -79,12 +80,8 @@ export function isUndecodable(row: Readonly<Invocation>): boolean {
   return (
     lastAttemptFailure(row)?.code === "incompatible-code" &&
     !neverReachedHandler(row) &&
-    !isPausedByOperator(row)
+    !wasStoppedByPauseRequest(row)
   );
-}
-
-export function isPausedByOperator({ status, events }: Readonly<Invocation>): boolean {
-  return status === "paused" && events.findLast(({ kind }) => kind === "paused")?.code === "paused";
 }
 
 /**
