@@ -255,20 +255,35 @@ test("a bulk restart chooses a deployment for each invocation, merges the choice
   const request = { action: "restart", filter: { result: "failure" }, ...FAILED };
   await op.client.admin.invocations.bulk(request);
   await until(() => world.effects.length === 4);
-  // Three checks on the newest deployment, one sample on the second one, and three attempts.
+  // Three checks on the newest deployment, two on the second one, and three attempts.
   assert.deepEqual(
     [world.effects.toSorted((a, b) => a.localeCompare(b)), world.replays],
-    [["mail", "ship", "ship", "ship"], 7],
+    [["mail", "ship", "ship", "ship"], 8],
   );
 });
 
-test("a bulk restart replays only a sample on unchanged code", async (t) => {
-  const { op, deploy, code, fail, fix, world } = await start(t);
-  await deploy(code("charge", "ship"));
-  await Promise.all(Array.from({ length: 20 }, () => fail()));
+test("a bulk restart checks each invocation against code that was replaced without a registration", async (t) => {
+  const { op, deploy, step, fix, world } = await start(t);
+  const version = (changed) =>
+    service("shop", {
+      order: async (ctx, item) => {
+        world.replays += 1;
+        await step(ctx, item === changed ? "scan" : "charge");
+        await step(ctx, "ship");
+      },
+    });
+  const first = await deploy(version());
+  for (const item of ["a", "b", "c"])
+    await op.outcome((await op.client.send(version().order, item)).invocationId);
+  await first.close();
+  await op.serve([version("b")], first.port);
   fix();
-  assert.equal((await op.json("invocations", "restart", "shop", "--from", "failed", "--dry-run")).done, 20);
-  assert.equal(world.replays, 1);
+  const { invocations } = op.client.admin;
+  const started = await invocations.bulk({ action: "restart", filter: { result: "failure" }, ...FAILED });
+  const { done, failed } = (await Array.fromAsync(invocations.followBulk(started))).at(-1) ?? started;
+  await until(() => world.effects.length === 2);
+  // Three checks and two attempts.
+  assert.deepEqual([done, failed.length, world.replays], [2, 1, 5]);
 });
 
 for (const [size, count] of [

@@ -2,7 +2,7 @@
  * Replays the work that restarts keep. The restarts of one request or bulk action share an instance, and with it the connections,
  * the results, and the knowledge that a deployment does not respond.
  */
-import { IN_PROCESS_SCHEME, usesRestateSdk, type DeploymentRow, type Tables } from "@holdfast/engine";
+import { usesRestateSdk, type DeploymentRow, type Tables } from "@holdfast/engine";
 import { manifestReplayFinding, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess, ReplayChecker } from "../../../runtime/index.ts";
@@ -32,7 +32,7 @@ export type ReplayResult =
 
 const COMPATIBLE: ReplayResult = { kind: "compatible" };
 const UNREACHABLE: ReplayResult = { kind: "unreachable", reason: "it did not respond" };
-/** The maximum number of results that an instance remembers. Further work is replayed for its plan and again for its restart. */
+/** The maximum number of results that an instance remembers. A larger action replays for its plan and again for its restarts. */
 const RESULTS_MAX = 20_000;
 /** The number of instances that a partition retains for later parts of their requests. */
 const SHARED_MAX = 8;
@@ -45,8 +45,6 @@ export class RestartReplays {
   readonly #engine: EngineAccess;
   readonly #checkers = new Map<string, ReplayChecker>();
   readonly #results = new Map<string, Promise<ReplayResult>>();
-  /** The first result for each handler and restart point, on code that has not changed since the originals ran. */
-  readonly #samples = new Map<string, Promise<ReplayResult>>();
   readonly #skippedUntil = new Map<string, number>();
   readonly #probes = new Map<string, Promise<boolean>>();
   #users = 0;
@@ -96,16 +94,7 @@ export class RestartReplays {
     if (finding !== undefined) return { kind: "unsupported", reason: finding.reason };
     const point = `${deployment} ${code.revisions[service]} ${record?.fromCommand} ${lastMatched}`;
     const key = `${point} ${row.id} ${row.createdAt} ${record?.carryOver?.dropped.length}`;
-    const known = this.#results.get(key);
-    if (known !== undefined) return known;
-    // Code can change without a registration, so it is always sampled. In-process code changes that way at every start.
-    if (!isOriginalCode(tables, work, deployment) || code.url.startsWith(IN_PROCESS_SCHEME))
-      return this.#remember(this.#results, key, this.#replay(work, code));
-    const sampleKey = `${point} ${service}/${handler}`;
-    const sample = this.#samples.get(sampleKey);
-    if (sample !== undefined && (await sample).kind === "compatible") return COMPATIBLE;
-    const result = this.#remember(this.#results, key, this.#replay(work, code));
-    return sample === undefined ? this.#remember(this.#samples, sampleKey, result) : result;
+    return this.#results.get(key) ?? this.#remember(key, this.#replay(work, code));
   }
 
   /** For a deployment that cannot run a check. It is probed once. */
@@ -117,12 +106,9 @@ export class RestartReplays {
     return probe;
   }
 
-  async #remember(
-    results: Map<string, Promise<ReplayResult>>,
-    key: string,
-    result: Promise<ReplayResult>,
-  ): Promise<ReplayResult> {
-    if (results.size < RESULTS_MAX) results.set(key, result);
+  async #remember(key: string, result: Promise<ReplayResult>): Promise<ReplayResult> {
+    const results = this.#results.set(key, result);
+    if (results.size > RESULTS_MAX) results.delete(results.keys().next().value as string);
     const { kind } = await result.catch(() => UNREACHABLE);
     if (kind === "unreachable") results.delete(key);
     return result;
