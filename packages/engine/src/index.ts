@@ -86,6 +86,7 @@ export {
   writtenStreamsOf,
 } from "./rules/core/read-extras.ts";
 export { isPausedByOperator, wasStoppedByPauseRequest } from "./records/pause-resume.ts";
+export { mayHaveRemovedSuccessSince } from "./rules/lifecycle/removed-successes.ts";
 export { currentStructSchema } from "./rules/core/struct-inputs.ts";
 export {
   OPERATOR_RECORD_KINDS,

@@ -467,6 +467,8 @@ export type PartitionMetaRow = {
   clearedServices?: readonly string[];
   /** Set from the upgrade to the ninth edition until the last `drop-empty-objects` record. */
   mayHaveEmptyObjects?: true;
+  /** For each service, the latest completion time of a removed success. Never empty. See `lifecycle/removed-successes.ts`. */
+  removedSuccesses?: Map<string, number>;
 };
 
 export type HandlerSettings = HandlerDurationOptions &

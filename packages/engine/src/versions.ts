@@ -152,6 +152,8 @@ const BEHAVIORS = {
   lateSignals: 10,
   /** An operator's pause is recorded even if an error has already paused the invocation. */
   pauseAfterError: 10,
+  /** A partition stores how recent the removed calls of each service are. See `lifecycle/removed-successes.ts`. */
+  removedSuccesses: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

@@ -33,6 +33,8 @@ const LIMITS_VERSION = 2;
 const LISTS_VERSION = 2;
 /** Used only for a meta row that has one of its optional fields. */
 const META_VERSION = 2;
+/** Used only for a meta row that has `removedSuccesses`. */
+const REMOVED_SUCCESSES_VERSION = 3;
 /** Positions in `TIMER_KINDS` are stored, so newer slice kinds follow "deadline". */
 const SLICES_BEFORE_DEADLINE = 14;
 const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
@@ -347,25 +349,34 @@ export function decodeTagPaths(value: Uint8Array): TagPathsRow {
 
 export function encodePartitionMetaRow(row: PartitionMetaRow): Uint8Array {
   const { deletedStateVersion = 0, mayHaveEmptyObjects = false, clearedServices = [] } = row;
-  const version =
+  const { removedSuccesses } = row;
+  const olderVersion =
     deletedStateVersion > 0 || mayHaveEmptyObjects || clearedServices.length > 0 ? META_VERSION : VERSION;
+  const version = removedSuccesses === undefined ? olderVersion : REMOVED_SUCCESSES_VERSION;
   begin(version);
   writer.uint(row.now);
   writer.uint(row.nextTimerSeq);
   writer.uint(row.epoch);
   writer.string(row.settingsJson);
-  if (version === META_VERSION) {
+  if (version >= META_VERSION) {
     writer.uint(deletedStateVersion);
     writer.bool(mayHaveEmptyObjects);
     writer.uint(clearedServices.length);
     for (const service of clearedServices) writer.string(service);
+  }
+  if (removedSuccesses !== undefined) {
+    writer.uint(removedSuccesses.size);
+    for (const [service, time] of removedSuccesses) {
+      writer.string(service);
+      writer.uint(time);
+    }
   }
   return writer.takeShared();
 }
 
 export function decodePartitionMetaRow(value: Uint8Array): PartitionMetaRow {
   const reader = new BinaryReader(value);
-  const version = readRowVersion(reader, META_VERSION, "The partition's meta row");
+  const version = readRowVersion(reader, REMOVED_SUCCESSES_VERSION, "The partition's meta row");
   const row: PartitionMetaRow = {
     now: reader.uint(),
     nextTimerSeq: reader.uint(),
@@ -379,5 +390,8 @@ export function decodePartitionMetaRow(value: Uint8Array): PartitionMetaRow {
   const clearedServices: string[] = [];
   for (let left = reader.uint(); left > 0; left--) clearedServices.push(reader.string());
   if (clearedServices.length > 0) row.clearedServices = clearedServices;
+  if (version < REMOVED_SUCCESSES_VERSION) return row;
+  row.removedSuccesses = new Map();
+  for (let left = reader.uint(); left > 0; left--) row.removedSuccesses.set(reader.string(), reader.uint());
   return row;
 }

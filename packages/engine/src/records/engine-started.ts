@@ -5,6 +5,7 @@ import { reconstructReleases } from "../rules/deployments/releases.ts";
 import { recordExistingRenames } from "../rules/deployments/routing-facts.ts";
 import { syncPermitRules } from "../rules/dispatch/partition-permit-exchange.ts";
 import { backfillPromiseExpiries } from "../rules/journal/unclaimed-promises.ts";
+import { assumeEarlierRemovals } from "../rules/lifecycle/removed-successes.ts";
 import { syncDeclaredSchedules } from "../rules/schedules/declared-schedules.ts";
 import { isBehaviorOn } from "../versions.ts";
 
@@ -24,6 +25,8 @@ export function applyEngineStarted(
   if (removesEmptyObjects && tables.objects.scan("", "\uffff", 1).length > 0)
     tables.editMeta().mayHaveEmptyObjects = true;
   if (!isBehaviorOn(before, "declaredSchedules")) syncDeclaredSchedules(context);
+  if (!isBehaviorOn(before, "removedSuccesses") && isBehaviorOn(settings, "removedSuccesses"))
+    assumeEarlierRemovals(context);
   reconstructReleases(context);
   if (!isBehaviorOn(before, "routingFacts")) recordExistingRenames(tables);
   // A partition that was built from the rows of others has rules, but no permits yet.

@@ -48,6 +48,7 @@ import { dropInvocationListRefs } from "../streams/state-lists.ts";
 import { endStreams } from "../streams/streams.ts";
 import { startFailureHandler } from "./failure-handlers.ts";
 import { recordEnding } from "./record-ending.ts";
+import { recordRemovedSuccess } from "./removed-successes.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /** The number of open operations that a completion closes without charging the budget: a call and its timeout. */
@@ -266,6 +267,7 @@ export function removeCompletedInvocation(context: ApplyContext, row: Readonly<I
     const { id, status, source }: Readonly<Invocation> = next;
     assert(status === "completed", `forgetting ${id}, which is ${status}`);
     reportExpiringFailure(context, next);
+    recordRemovedSuccess(context.tables, next);
     if (isRun) deleteWorkflowState(context, next);
     unwatchReplacements(context.tables, next);
     context.watcher?.removed(next);

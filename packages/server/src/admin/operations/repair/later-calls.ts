@@ -1,6 +1,6 @@
 /**
  * Finds the calls that have overtaken the work of a restart: they use the same key, were due later, and have succeeded or are in
- * flight. The result only causes a question.
+ * flight. It also reports a key if such a call may have been removed. The result only causes a question.
  *
  * Shared handlers and failure handlers do not count. Neither does the restart of earlier work, because restarts keep their
  * original order, nor a call that the failed invocation has made itself, because the planner asks about it.
@@ -10,6 +10,7 @@ import {
   firstOfRestarts,
   type Invocation,
   latestRestartId,
+  mayHaveRemovedSuccessSince,
   type Tables,
   toObjectRowKey,
 } from "@holdfast/engine";
@@ -40,6 +41,13 @@ export type CallLineage = {
 
 /** A call that the restart of `root` would run again. It can be `root` itself. */
 export type KeyUse = RepeatedCall & { readonly root: string };
+
+export type Overtaking = {
+  /** The "service/handler" of the overtaken callee, or undefined for the root's own key. */
+  readonly callee: string | undefined;
+  /** False if no later call was found, but one may have been removed. */
+  readonly isFound: boolean;
+};
 
 type KeyHistory = {
   readonly service: string;
@@ -94,7 +102,7 @@ class LaterCallSearch {
     this.#engine = engine;
   }
 
-  async run(uses: readonly KeyUse[], assumesLater: boolean): Promise<Array<string | undefined>> {
+  async run(uses: readonly KeyUse[], assumesLater: boolean): Promise<Array<Overtaking | undefined>> {
     const located = [];
     for (const use of uses) {
       await this.#engine.pause();
@@ -102,7 +110,7 @@ class LaterCallSearch {
     }
     await this.#readMemory();
     for (const history of this.#histories.values()) await this.#readStore(history);
-    const results: Array<string | undefined> = [];
+    const results: Array<Overtaking | undefined> = [];
     for (const each of located) {
       await this.#engine.pause();
       const root = each && (await this.#lineage(each.use.root));
@@ -112,7 +120,9 @@ class LaterCallSearch {
         const isLater = (chain: readonly CallLineage[]): boolean =>
           overtakes(chain, order, root, use.id !== use.root);
         const isAssumed = assumesLater && history.laterThanAll >= CALLS_MAX;
-        results.push(isAssumed || [...history.calls.values()].some(isLater) ? handler : undefined);
+        const isFound = isAssumed || [...history.calls.values()].some(isLater);
+        const isDoubtful = isFound || mayHaveRemovedLaterCall(this.#engine.tables, history.service, use);
+        results.push(isDoubtful ? { callee: use.id === use.root ? undefined : handler, isFound } : undefined);
       }
     }
     return results;
@@ -196,6 +206,18 @@ class LaterCallSearch {
   }
 }
 
+/** A call that has overtaken `use` completed after the first original of `use` had released the key. */
+function mayHaveRemovedLaterCall(tables: Tables, service: string, { id, command }: KeyUse): boolean {
+  const row = tables.invocations.get(id);
+  if (row === undefined) return mayHaveRemovedSuccessSince(tables, service, command?.at ?? 0);
+  // A later run of a workflow would have removed this one.
+  if (row.target.kind === "run") return false;
+  const { source, status, completedAt } = firstOfRestarts(tables, row);
+  // The first original has been removed, so its time is unknown.
+  if (source.kind === "restart") return mayHaveRemovedSuccessSince(tables, service, 0);
+  return status === "completed" && mayHaveRemovedSuccessSince(tables, service, completedAt);
+}
+
 /** `chain` is a call followed by its callers. `order` belongs to the call that the restart of `root` would run again. */
 function overtakes(
   chain: readonly CallLineage[],
@@ -212,34 +234,34 @@ function overtakes(
 
 type LaterCallQuery = { readonly uses: readonly KeyUse[]; readonly assumesLater: boolean };
 
-/** Returns the "service/handler" of each use that has been overtaken, and undefined for the others. */
-export const FIND_LATER_CALLS_RPC: Rpc<LaterCallQuery, ReadonlyArray<string | undefined>> = {
+/** Returns a result for each use. It is undefined if the use has not been overtaken. */
+export const FIND_LATER_CALLS_RPC: Rpc<LaterCallQuery, ReadonlyArray<Overtaking | undefined>> = {
   name: "admin.repair-later-calls",
   run: (engine, { uses, assumesLater }) => new LaterCallSearch(engine).run(uses, assumesLater),
 };
 
 /**
- * Returns, for each root, the handlers of its overtaken callees, and undefined for its own key. While a repair runs, its own
+ * Returns, for each root, its calls that may have been overtaken. While a repair runs, its own
  * restarts can fill the search of a key, so `assumesLater` must then be false.
  */
 export async function findOvertakenCalls(
   engine: EngineAccess,
   uses: readonly KeyUse[],
   assumesLater: boolean,
-): Promise<ReadonlyMap<string, ReadonlySet<string | undefined>>> {
-  const overtaken = new Map<string, Set<string | undefined>>();
+): Promise<ReadonlyMap<string, readonly Overtaking[]>> {
+  const overtaken = new Map<string, Overtaking[]>();
   const byId = Map.groupBy(uses, ({ id }) => id);
   for (const ids of groupByPartition(engine, byId.keys()))
     for (let next = 0; next < ids.length; next += USES_EACH) {
       const own = ids.slice(next, next + USES_EACH).flatMap((id) => byId.get(id) ?? []);
       const query = { uses: own, assumesLater };
-      const handlers = await rpcToOwner(engine, ids[0] ?? "", FIND_LATER_CALLS_RPC, query, LONG_RPC_TIMEOUT);
-      for (const [index, { id, root }] of own.entries())
-        if (handlers[index] !== undefined)
-          overtaken.set(
-            root,
-            (overtaken.get(root) ?? new Set()).add(id === root ? undefined : handlers[index]),
-          );
+      const results = await rpcToOwner(engine, ids[0] ?? "", FIND_LATER_CALLS_RPC, query, LONG_RPC_TIMEOUT);
+      for (const [index, { root }] of own.entries()) {
+        const [result, known = []] = [results[index], overtaken.get(root)];
+        if (result === undefined) continue;
+        if (!known.some(({ callee, isFound }) => callee === result.callee && isFound === result.isFound))
+          overtaken.set(root, [...known, result]);
+      }
     }
   return overtaken;
 }

@@ -286,6 +286,25 @@ it("asks if a later call has overtaken a callee that the restart would run", asy
   assert.deepEqual(outage.done, ["other", "old"]);
 });
 
+it("asks if a later call may have been removed, but not because of the removal of an earlier one", async (t) => {
+  const { outage, engine, send, domain, deploy, plan, repair } = await start(t, deployments);
+  await send(domain.switch, "www", "new");
+  await engine.advance("20h");
+  await send(domain.switch, "www", "own");
+  await send(deploy, "callee", "api");
+  await engine.advance("2d");
+  outage.end();
+  assert.equal((await plan()).done, 2);
+  const later = await send(domain.switch, "www", "new");
+  await engine.advance("2d");
+  assert.equal(engine.engine.tables.invocations.get(later), undefined);
+  const asked = await repair();
+  assert.deepEqual([openKinds(asked), outage.done], [["later-call 1", "later-call 1"], []]);
+  for (const { text } of asked.questions) assert.match(text, /may have succeeded/);
+  await repair(answerAll(asked, "restart"));
+  assert.deepEqual(outage.done.toSorted(), ["callee", "own"]);
+});
+
 it("does not count the restarts of earlier work as later calls", async (t) => {
   const { outage, send, deploy, repair } = await start(t, deployments);
   const first = await send(deploy, "first", "www");

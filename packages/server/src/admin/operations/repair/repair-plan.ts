@@ -118,7 +118,9 @@ export async function findRestartDoubts(
     ...(found.failure !== undefined && isExpected(found.failure)
       ? [expectedFailureQuestion(found, found.failure)]
       : []),
-    ...[...(overtaken.get(found.id) ?? [])].map((callee) => laterCallQuestion(found, callee)),
+    ...(overtaken.get(found.id) ?? []).map(({ callee, isFound }) =>
+      laterCallQuestion(found, callee, isFound),
+    ),
   ];
   return new Map(cases.map((found) => [found.id, doubtsOf(found)]));
 }

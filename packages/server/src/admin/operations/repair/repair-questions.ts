@@ -112,15 +112,26 @@ export function expectedFailureQuestion(subject: QuestionSubject, failure: Failu
 }
 
 /** `callee` is the "service/handler" whose key has the later call, unless that is the invocation's own key. */
-export function laterCallQuestion(subject: QuestionSubject, callee: string | undefined): CaseQuestion {
-  const fact = "has succeeded, or would run before the restart.";
+export function laterCallQuestion(
+  subject: QuestionSubject,
+  callee: string | undefined,
+  isFound: boolean,
+): CaseQuestion {
+  const fact = isFound
+    ? "has succeeded, or would run before the restart."
+    : "may have succeeded. Holdfast cannot tell, because it no longer retains all later calls of that service.";
   return questionOf(subject, {
     kind: "later-call",
     text:
       callee === undefined
         ? `A later call to the same key ${fact}`
         : `The restart would call ${callee} again. A later call to that key ${fact}`,
-    answers: [{ value: "restart", description: "The work is still wanted, and may follow the later call." }],
+    answers: [
+      {
+        value: "restart",
+        description: `The work is still wanted, and may follow ${isFound ? "the" : "any"} later call.`,
+      },
+    ],
     skipAdvice: CANCEL_ADVICE,
   });
 }
