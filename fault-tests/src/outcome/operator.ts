@@ -4,10 +4,10 @@ import { isDeepStrictEqual } from "node:util";
 
 import {
   type AdminClient,
-  type BulkProgress,
   HoldfastClientError,
   type InvocationSummary,
   type RepairAnswers,
+  type RepairProgress,
   type RepairReport,
   type RepairRequest,
   type RepairSelection,
@@ -19,8 +19,6 @@ import type { Scenario } from "./scenario.ts";
 
 const POLL_MS = 50;
 const PLANS_MAX = 10;
-
-type Repair = BulkProgress & { readonly repair: RepairReport };
 
 export class Operator {
   /** The texts of all questions that repairs have asked. */
@@ -117,7 +115,7 @@ export class Operator {
   }
 
   /** Leaves a question open unless the plan names all of its invocations, and the same answer is true for each. */
-  async #answer({ repair }: Repair): Promise<RepairAnswers> {
+  async #answer({ repair }: RepairProgress): Promise<RepairAnswers> {
     const answers: Record<string, string> = {};
     for (const question of repair.questions) {
       this.questions.add(question.text);
@@ -132,7 +130,7 @@ export class Operator {
     return answers;
   }
 
-  async #follow(request: RepairRequest): Promise<Repair> {
+  async #follow(request: RepairRequest): Promise<RepairProgress> {
     const { invocations } = this.#admin;
     let progress = await invocations.repair(request);
     while (!progress.finished) {

@@ -73,6 +73,7 @@ export type {
   RepairAnswers,
   RepairGroup,
   RepairOmission,
+  RepairProgress,
   RepairQuestion,
   RepairReport,
   RepairRequest,

@@ -13,6 +13,7 @@ export type {
   RestartStep,
   RestartStepCount,
   RestartTable,
+  RepairProgress,
 } from "./admin/actions.ts";
 export type {
   RepairAnswers,

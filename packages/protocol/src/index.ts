@@ -518,7 +518,7 @@ export {
   type Queueing,
   type QueueOptions,
 } from "./queue-options.ts";
-export { shellQuote } from "./text/shell-quote.ts";
+export { cliCommandText, shellQuote } from "./text/shell-quote.ts";
 export {
   EVENT_BATCH_SIZE_MAX,
   type EventBatchRule,

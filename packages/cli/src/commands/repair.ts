@@ -1,8 +1,8 @@
 /** The command that resumes and restarts the work that an outage or a bug has stopped. */
 import type { Client } from "@holdfast/client";
 import {
-  type BulkProgress,
   type RepairAnswers,
+  type RepairProgress,
   type RepairQuestion,
   type RepairReport,
   type RepairRequest,
@@ -31,7 +31,6 @@ import {
 import { CALL_SELECTOR_HELP, readCallSelection } from "../invocations/selection.ts";
 import type { CliOutput } from "../output/output.ts";
 
-type Repair = BulkProgress & { readonly repair: RepairReport };
 type Session = { readonly client: Client; readonly out: CliOutput };
 
 const EXIT_CODES: Readonly<Record<RepairReport["outcome"], ExitCode>> = {
@@ -132,11 +131,11 @@ async function readSelection(
   return selection;
 }
 
-async function run({ client, out }: Session, request: RepairRequest): Promise<Repair> {
-  return (await untilFinished(client, out, await client.admin.invocations.repair(request))) as Repair;
+async function run({ client, out }: Session, request: RepairRequest): Promise<RepairProgress> {
+  return (await untilFinished(client, out, await client.admin.invocations.repair(request))) as RepairProgress;
 }
 
-async function makePlan(session: Session, request: RepairRequest): Promise<Repair> {
+async function makePlan(session: Session, request: RepairRequest): Promise<RepairProgress> {
   const plan = await run(session, request);
   if (plan.stopped === undefined) return plan;
   throw new CliError("repair-stopped", `The repair could not be planned: ${plan.stopped}`, {
@@ -158,9 +157,9 @@ function rejectInvalidAnswers({ invalidAnswers: [id], questions }: RepairReport,
 }
 
 /** Revises the plan after each answer, because an answer can raise or remove other questions. */
-async function askQuestions(session: Session, first: Repair): Promise<Repair> {
+async function askQuestions(session: Session, first: RepairProgress): Promise<RepairProgress> {
   const asked = new Set<string>();
-  const revise = ({ id }: Repair, answers: RepairAnswers): Promise<Repair> =>
+  const revise = ({ id }: RepairProgress, answers: RepairAnswers): Promise<RepairProgress> =>
     makePlan(session, { plan: id, answers, dryRun: true });
   for (let plan = first; ;) {
     const { questions, answers, invalidAnswers } = plan.repair;

@@ -1,22 +1,21 @@
 /** Prints the plan of a repair, its result, and the work that remains. */
 import {
-  type BulkProgress,
+  cliCommandText,
   countNoun,
   redactUrlsInText,
   type RepairAnswers,
   repairArguments,
   type RepairGroup,
   type RepairOmission,
+  type RepairProgress,
   type RepairQuestion,
   type RepairReport,
   type RepairSelection,
-  shellQuote,
 } from "@holdfast/protocol";
 
 import type { CliOutput } from "../output/output.ts";
 import { restartTableLines } from "./restart-plan.ts";
 
-type Repair = BulkProgress & { readonly repair: RepairReport };
 /** The options of the entered command that the suggested commands repeat. */
 type RepeatedFlags = { readonly "admin-url"?: string; readonly because?: string };
 
@@ -49,7 +48,7 @@ function examplesText({ count, examples }: RepairGroup, shown = EXAMPLES_SHOWN):
   return names.join(", ") + (count > names.length ? ", …" : "");
 }
 
-export function printRepairPlan({ repair, table, reasons = [], done }: Repair, out: CliOutput): void {
+export function printRepairPlan({ repair, table, reasons = [], done }: RepairProgress, out: CliOutput): void {
   const { work, omitted, undecided, restarts } = repair;
   if (done > 0)
     out.list(work, [
@@ -96,7 +95,7 @@ export function printQuestion(
   }
 }
 
-export function printRepairResult(result: Repair, out: CliOutput, flags: RepeatedFlags = {}): void {
+export function printRepairResult(result: RepairProgress, out: CliOutput, flags: RepeatedFlags = {}): void {
   const { repair, stopped, failed, failedCount, skippedCallees, waitingForLock, finished } = result;
   out.print(`${describeRepairWork(repair, "result")}.`);
   if (stopped !== undefined) out.print(`Stopped early: ${stopped}`);
@@ -116,7 +115,11 @@ export function printRepairResult(result: Repair, out: CliOutput, flags: Repeate
 }
 
 /** Prints the open questions, with the command for each answer. */
-export function printRepairRemainder({ repair, dryRun }: Repair, out: CliOutput, flags: RepeatedFlags): void {
+export function printRepairRemainder(
+  { repair, dryRun }: RepairProgress,
+  out: CliOutput,
+  flags: RepeatedFlags,
+): void {
   const { selection, questions, plannedAt } = repair;
   const open = questions.filter(({ answer }) => answer === undefined);
   const given = Object.fromEntries(questions.flatMap(({ id, answer }) => (answer ? [[id, answer]] : [])));
@@ -137,5 +140,5 @@ function repairCommand(selection: RepairSelection, answers: RepairAnswers, flags
   const options = Object.entries(flags).map(
     ([name, value]) => `--${name}=${name === "admin-url" ? redactUrlsInText(value) : value}`,
   );
-  return ["holdfast", ...repairArguments(selection, answers), ...options].map(shellQuote).join(" ");
+  return cliCommandText(...repairArguments(selection, answers), ...options);
 }

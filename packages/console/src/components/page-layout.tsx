@@ -1,5 +1,5 @@
 /** A page of the console, with the CLI command and the API request that return the same data. */
-import { shellQuote } from "@holdfast/protocol";
+import { cliCommandText, shellQuote } from "@holdfast/protocol";
 import {
   UI_BASE_URL,
   errorText,
@@ -61,7 +61,7 @@ export function loadingPage({ error, isSlow }: FetchState<unknown>, words: Place
 /** Returns the shell command with these arguments, addressed to this server. */
 export function holdfastCommand(args: readonly string[]): string {
   const address = UI_BASE_URL === CLI_ADDRESS ? [] : ["--admin-url", UI_BASE_URL];
-  return ["holdfast", ...args, ...address].map(shellQuote).join(" ");
+  return cliCommandText(...args, ...address);
 }
 
 function toCommands(

@@ -289,3 +289,6 @@ export type BulkProgress = {
   /** The reason why the action ended early: an operator stopped it, or an error occurred. */
   readonly stopped?: string;
 };
+
+/** The progress of a repair whose plan is complete. */
+export type RepairProgress = BulkProgress & { readonly repair: RepairReport };

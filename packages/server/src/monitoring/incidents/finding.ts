@@ -5,7 +5,6 @@ import {
   type Incident,
   INCIDENT_SEVERITIES,
   type IncidentSeverity,
-  shellQuote,
   truncateText,
 } from "@holdfast/protocol";
 
@@ -164,9 +163,7 @@ export function consoleHref(path: readonly string[], query: Readonly<Record<stri
   return `/${path.map((part) => encodeURIComponent(part.toWellFormed())).join("/")}${text === "" ? "" : `?${text}`}`;
 }
 
-export function cliCommandText(...args: readonly string[]): string {
-  return ["holdfast", ...args].map(shellQuote).join(" ");
-}
+export { cliCommandText } from "@holdfast/protocol";
 
 /** Returns the largest group of items with the same name. */
 export function largestGroup<Item>(items: readonly Item[], name: (item: Item) => string): readonly Item[] {

@@ -1,12 +1,13 @@
 /** Finds the first release on which a handler was broken, and suggests a rollback if one is possible and would help. */
 
 import {
+  cliCommandText,
   DAY,
   formatDuration,
-  HoldfastError,
-  MINUTE,
   formatIncidentTime,
+  HoldfastError,
   type IncidentAction,
+  MINUTE,
   type ReleaseInfo,
 } from "@holdfast/protocol";
 
@@ -26,7 +27,7 @@ import {
 } from "../../admin/index.ts";
 import { checkInput, type RejectedBody } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import { cliCommandText, consoleHref, type IncidentCause, type HandlerName } from "./finding.ts";
+import { consoleHref, type HandlerName, type IncidentCause } from "./finding.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
 import { suggestPage } from "./suggested-actions.ts";
 

@@ -5,9 +5,9 @@
  */
 
 import { findPauseRules, queueOptionsOf, type Invocation, type Tables } from "@holdfast/engine";
-import { countNoun, type IncidentAction } from "@holdfast/protocol";
+import { cliCommandText, countNoun, type IncidentAction } from "@holdfast/protocol";
 
-import { cliCommandText, formatHandler, consoleHref, type HandlerName } from "./finding.ts";
+import { consoleHref, formatHandler, type HandlerName } from "./finding.ts";
 
 /**
  * Formats options as arguments. A value that starts with "-" is joined with "=", because the CLI would otherwise parse it as

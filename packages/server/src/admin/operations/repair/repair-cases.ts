@@ -18,13 +18,13 @@ import {
   isPausedByOperator,
 } from "@holdfast/engine";
 import {
+  cliCommandText,
   type FailureKind,
   formatLimitPattern,
   MessageType,
   OPEN_STATUSES,
   type RepairOmission,
   type RepairWork,
-  shellQuote,
 } from "@holdfast/protocol";
 
 import { failureKindOf, truncateForList } from "../../../base/index.ts";
@@ -73,10 +73,6 @@ export type RepairCase = QuestionSubject & {
 
 /** The number of invocations that are read with one request. */
 const BATCH = 200;
-
-export function shellCommand(...args: readonly string[]): string {
-  return ["holdfast", ...args].map(shellQuote).join(" ");
-}
 
 export function readRepairCase(tables: Tables, id: string): RepairCase | undefined {
   const selected = tables.invocations.get(id);
@@ -174,13 +170,13 @@ function omissionOf(tables: Tables, row: Readonly<Invocation>): CaseOmission | u
     return {
       kind: "manual",
       reason: "its transaction may have been committed before a restore, so it needs resolve-commit",
-      command: shellCommand("invocations", "describe", row.id),
+      command: cliCommandText("invocations", "describe", row.id),
     };
   if (isPausedByOperator(row))
     return {
       kind: "paused",
       reason: "an operator has paused it",
-      command: shellCommand("invocations", "resume", row.id),
+      command: cliCommandText("invocations", "resume", row.id),
     };
   const [rule] = findPauseRules(tables, row.target);
   if (rule === undefined) return undefined;
@@ -190,7 +186,7 @@ function omissionOf(tables: Tables, row: Readonly<Invocation>): CaseOmission | u
   return {
     kind: "paused",
     reason: `an operator has paused ${isScope ? "the scope " : ""}${truncateForList(target)}`,
-    command: shellCommand("services", "resume", isScope ? `--scope=${target}` : target),
+    command: cliCommandText("services", "resume", isScope ? `--scope=${target}` : target),
   };
 }
 
@@ -200,7 +196,7 @@ function resumeRejectionOf(tables: Tables, row: Readonly<Invocation>): CaseOmiss
   return {
     kind: "manual",
     reason: `it can resume only on another deployment, with --on. ${outcome.message}`,
-    command: shellCommand("invocations", "describe", row.id),
+    command: cliCommandText("invocations", "describe", row.id),
   };
 }
 

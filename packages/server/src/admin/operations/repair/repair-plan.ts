@@ -3,7 +3,12 @@
  * omitted with a reason. The exclusions and the order of the restarts are those of a bulk restart.
  */
 
-import { type RepairAnswers, type RestartTable, RestartTableBuilder } from "@holdfast/protocol";
+import {
+  cliCommandText,
+  type RepairAnswers,
+  type RestartTable,
+  RestartTableBuilder,
+} from "@holdfast/protocol";
 
 import { type EngineAccess, LONG_RPC_TIMEOUT, type Rpc, rpcToOwners } from "../../../runtime/index.ts";
 import type { RepairOrder, RepairStep } from "../bulk/bulk-job.ts";
@@ -17,7 +22,6 @@ import {
   READ_REPAIR_CASES_RPC,
   readRepairCase,
   type RepairCase,
-  shellCommand,
 } from "./repair-cases.ts";
 import {
   answerTo,
@@ -366,5 +370,5 @@ class RepairPlanner {
 }
 
 function restartPreviewCommand(id: string): string {
-  return shellCommand("invocations", "restart", id, "--from", "failed", "--dry-run");
+  return cliCommandText("invocations", "restart", id, "--from", "failed", "--dry-run");
 }
