@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { it } from "node:test";
 
 import { markDirectoryMoved } from "@holdfast/storage/backup";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { parseLogWriterId } from "../../cluster/index.ts";
 import { loadConfig } from "./config.ts";
 import { openMemberDirectory, requireSameLog } from "./member-data-directory.ts";
 
@@ -32,6 +33,28 @@ it("the default directory is skipped if it is in use or was copied into a shared
   const asked = await open("argument");
   assert.equal(asked.path, data);
   await asked.lock.release();
+});
+
+it("a new directory has 32 random bits in its name, and an existing one keeps its name", async () => {
+  using folder = new TemporaryDirectory();
+  const config = loadConfig();
+  const nameOf = async (directory: string, input: string): Promise<string> => {
+    const values = { ...config.values, data: folder.file(directory), "cluster.name": input };
+    const { name, lock } = await openMemberDirectory({
+      ...config,
+      values: { ...values, "log.url": "postgres://db/holdfast" },
+    });
+    await lock.release();
+    return name;
+  };
+  const name = await nameOf("new", "web");
+  assert.match(name, /^web-[\da-f]{8}$/);
+  assert.equal(await nameOf("new", "web"), name);
+  const longest = await nameOf("new", "w".repeat(100));
+  assert.equal(parseLogWriterId(`${longest} 127.0.0.1:1`)?.name, longest);
+
+  writeFileSync(`${folder.make("released")}/server-name`, "c147");
+  assert.equal(await nameOf("released", "web"), "web-c147");
 });
 
 it("a copy of one shared log cannot be used with another", () => {

@@ -19,6 +19,11 @@ import type { LoadedConfig } from "./config.ts";
 /** The maximum number of servers on one machine that can start without an explicit data directory. */
 const SERVERS_MAX = 9;
 const NAME_FILE = "server-name";
+/**
+ * The size of a name's random suffix. A server that finds its own name on the log's last entry takes over at once, so a second
+ * server with the leader's name would depose it. Directories of release 0.6.0 and earlier keep their suffix of two bytes.
+ */
+const SUFFIX_BYTES = 4;
 const LOG_FILE = "shared-log";
 const FILE_MODE = 0o600;
 
@@ -76,7 +81,7 @@ export function requireSameLog(logId: string, directory: string): void {
 /** Returns the server's name. A random suffix distinguishes two servers that were given the same name. */
 function nameOf(directory: string, input: string): string {
   const path = join(directory, NAME_FILE);
-  if (!existsSync(path)) writeFileSync(path, randomBytes(2).toString("hex"), { mode: FILE_MODE });
+  if (!existsSync(path)) writeFileSync(path, randomBytes(SUFFIX_BYTES).toString("hex"), { mode: FILE_MODE });
   const name = (input || hostname()).replaceAll(/[^\w.-]/g, "-").slice(0, 50);
   return `${name}-${readFileSync(path, "utf8").trim()}`;
 }
