@@ -30,6 +30,7 @@ export function truthfulAnswer(
     case "unknown-outcome":
       return isInEffect(applications, step, invocation) ? "keep" : "rerun";
     case "old-signal":
+    case "old-awakeable":
     case "late-signal": {
       // A restart that has paused asks about the messages that preceded it.
       const before = status === "completed" ? Infinity : Date.parse(createdAt);

@@ -14,6 +14,8 @@ export type RestartInheritance = {
   readonly newSeeds?: ReadonlyArray<{ readonly after: number; readonly seedId?: string }>;
   /** If set, awakeables and signals addressed to the earlier invocation are delivered to this one. */
   readonly takesSignals?: true;
+  /** The exceptions: the signal indexes of the awakeables whose old IDs belong to undone work. Requires the behavior `lateSignals`. */
+  readonly closedAwakeables?: readonly number[];
   /** For a call that a restart makes again: the failed callee, if its work was still wanted when the restart was planned. */
   readonly repeats?: string;
   /** Unlike `calls`, these remain after the handler has reached them. */

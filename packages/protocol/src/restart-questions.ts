@@ -23,10 +23,14 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   "undo-unknown": { keep: "The step is still in effect.", rerun: "The step was undone, and runs again." },
   "at-most-once": { keep: "It stays failed.", rerun: "It runs again, although it may have taken effect." },
   "old-value": { keep: "The old value stands.", rerun: "It runs again with the new value." },
-  "old-signal": { keep: "It still applies.", rerun: "The handler waits for a new one." },
+  "old-signal": { keep: "It still applies.", rerun: "The handler ignores it, and waits for a new one." },
   "late-signal": {
-    keep: "It still applies, and its sender will not send it again. The handler receives it.",
+    keep: "It still applies, and its sender will not send it again. The handler receives it, unless it has already continued without it.",
     rerun: "It is discarded, and the handler waits for a new one.",
+  },
+  "old-awakeable": {
+    keep: "Work that is still in effect has used the ID. The handler receives that result.",
+    rerun: "Only undone work has used the ID. The handler accepts a result only for its new ID.",
   },
   "state-changed": { keep: "The handler uses the old value, and can overwrite the change." },
   "state-write": { keep: "The write is not applied again.", rerun: "The write is applied." },

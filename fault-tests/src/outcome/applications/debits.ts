@@ -101,9 +101,9 @@ function settlements(scenario: Scenario, bank: Provider, channel: Channel) {
     if (confirmation.isPaid) paidDebits.add(key);
 
     const client = await connection;
-    // Once a restart has begun, only the key shows which debit a message confirms. Otherwise, no engine can recognize an outdated one.
+    // Once a restart has begun, only a key or a callback's ID shows which debit a message confirms. No engine can recognize the others.
     const isRefunded = !bank.entries(subject).some((entry) => entry.key === key);
-    if (isRefunded && channel !== "keyed event")
+    if (isRefunded && (channel === "event" || channel === "signal"))
       if ((await client.admin.invocations.get(invocationId)).restartedAs !== undefined) return;
     scenario.trace(`the bank confirms ${subject} (${channel})`, confirmation);
     if (channel === "signal") await client.send(webhooks.forward, { to: invocationId, confirmation });

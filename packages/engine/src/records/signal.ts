@@ -44,10 +44,10 @@ export function sendSignal(
   if (known === undefined) return rejectNoSuchCall(to.id);
   if (to.index === CANCEL_SIGNAL_INDEX) return cancelInvocation(context, to.id, cause);
   if (known.status === "completed") {
-    const successor = (to.index === undefined ? inFlightContinuation : currentRestartOrSelf)(
-      context.tables,
-      known,
-    );
+    const successor =
+      to.index === undefined
+        ? inFlightContinuation(context.tables, known)
+        : currentRestartOrSelf(context.tables, known, to.index);
     return successor === undefined
       ? signalCompleted(context, known, to, result, cause)
       : sendSignal(context, { ...to, id: successor.id }, result, cause);
@@ -76,7 +76,8 @@ function signalCompleted(
   const { tables } = context;
   const isWanted = to.index === undefined ? to.isFromHandler === true : to.index >= FIRST_AWAKEABLE_INDEX;
   if (!isWanted || !tables.hasBehavior("lateSignals")) return rejectCompleted(to.id);
-  const failure = (to.index === undefined ? newestContinuation : lastAwakeableOwner)(tables, known);
+  const failure =
+    to.index === undefined ? newestContinuation(tables, known) : lastAwakeableOwner(tables, known, to.index);
   const isKept =
     findSuccessorRestartId(tables, failure) === undefined &&
     keepLateSignal(context, failure, toNotification(context, failure, to, result), cause);

@@ -54,6 +54,7 @@ export type RestartQuestion = {
     | "old-value"
     | "old-signal"
     | "late-signal"
+    | "old-awakeable"
     | "state-changed"
     | "state-write"
     | "cannot-keep"

@@ -110,7 +110,7 @@ function recordedSchema(
   { invocationId, signalIndex }: AwakeableId,
 ): ServerSideSchema | undefined {
   const addressed = tables.invocations.get(invocationId);
-  const row = addressed === undefined ? undefined : currentRestartOrSelf(tables, addressed);
+  const row = addressed === undefined ? undefined : currentRestartOrSelf(tables, addressed, signalIndex);
   if (row === undefined) return undefined;
   if (!row.settledSignals.has(SCHEMA_SIGNAL_INDEX) || row.settledSignals.has(signalIndex)) return undefined;
   const subject = awakeableNoteKey(signalIndex);

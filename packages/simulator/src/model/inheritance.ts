@@ -84,8 +84,10 @@ export function consumeInherited(caller: ModelInvocation, call: InheritedCall | 
 export function findSuccessor(
   state: ModelState,
   { status, restartedAs = "" }: ModelInvocation,
+  index = 0,
 ): ModelInvocation | undefined {
   const next = state.invocations.get(restartedAs);
   if (status !== "completed" || next?.inherited?.takesSignals !== true) return undefined;
-  return next.status === "completed" ? findSuccessor(state, next) : next;
+  if (next.inherited.closedAwakeables?.includes(index) === true) return undefined;
+  return next.status === "completed" ? findSuccessor(state, next, index) : next;
 }

@@ -74,6 +74,7 @@ function keepLateSignal(
     const next = state.invocations.get(failure.restartedAs ?? "");
     const continues = (index === undefined && next?.isContinuation) || next?.inherited?.takesSignals;
     if (next === undefined || continues !== true) return false;
+    if (next.inherited?.closedAwakeables?.includes(index ?? 0) === true) return false;
     failure = next;
   }
   const { lateSignals: kept, journal, isOutdated, source } = failure;
@@ -105,8 +106,11 @@ export function passSignalsOn(state: ModelState, outdated: ModelInvocation, id: 
 function receiverOf(state: ModelState, id: string, index: number | undefined): string {
   if (index === CANCEL_SIGNAL_INDEX) return continuedAs(state, id);
   const addressed = state.invocations.get(id);
-  const find = index === undefined ? findContinuation : findSuccessor;
-  return addressed === undefined ? id : (find(state, addressed)?.id ?? id);
+  if (addressed === undefined) return id;
+  return (
+    (index === undefined ? findContinuation(state, addressed) : findSuccessor(state, addressed, index))?.id ??
+    id
+  );
 }
 
 /**

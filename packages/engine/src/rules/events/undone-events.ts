@@ -10,6 +10,8 @@ import { setExtras, type Rejection } from "../core/apply-context.ts";
 
 type Periods = UndoneEvents["periods"];
 
+export type UnconfirmedEvent = Pick<UndoneEventPeriod, "labels"> & { readonly arrivedAt: number };
+
 export const EVENT_UNCONFIRMED = "event-unconfirmed";
 
 export function setUndoneEvents(row: Invocation, undoneEvents: UndoneEvents): void {
@@ -55,9 +57,13 @@ export function withEventAnswer(periods: Periods, event: string, answer: "keep" 
 }
 
 /** Stores the question, and returns the rejection that pauses the invocation. The next attempt issues the wait again. */
-export function askAboutEvent(row: Invocation, event: string, { labels }: UndoneEventPeriod): Rejection {
+export function askAboutEvent(
+  row: Invocation,
+  event: string,
+  { labels, arrivedAt }: UnconfirmedEvent,
+): Rejection {
   setExtras(row, { eventQuestion: { event, labels, attempt: row.attempt } });
-  const message = `The event "${event}" may be a response to undone work (${labels.join(", ")}). To use it or to wait for a new one, run holdfast repair`;
+  const message = `The event "${event}" arrived at ${new Date(arrivedAt).toISOString()}, and may be a response to undone work (${labels.join(", ")}). To use it or to wait for a new one, run holdfast repair`;
   return { code: EVENT_UNCONFIRMED, message };
 }
 

@@ -26,7 +26,7 @@ import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { scheduleWorkSlice, spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { dropEmptyTopic, editTopic, firstEventAfter, eventAtOffset } from "../events/event-topics.ts";
-import { skippedPeriod, unansweredPeriod } from "../events/undone-events.ts";
+import { skippedPeriod, unansweredPeriod, type UnconfirmedEvent } from "../events/undone-events.ts";
 import { completeCommand } from "./journal.ts";
 
 const NO_PERIODS: readonly UndoneEventPeriod[] = [];
@@ -57,16 +57,18 @@ export function findRetainedEvent(
   return nextEvent(tables, periodsOf(row), topicKey(name), requestPosition(tables, row, request));
 }
 
-/** If the request would receive an event that may belong to undone work, and that has no answer, returns its period. */
+/** If the request would receive an event that may belong to undone work, and that has no answer, describes it. */
 export function findUnconfirmedEvent(
   tables: Tables,
   row: EventWaiterFields,
   periods: readonly UndoneEventPeriod[],
   request: WaitForEventCommand,
-): UndoneEventPeriod | undefined {
+): UnconfirmedEvent | undefined {
   const key = topicKey({ name: request.event, key: request.key, scope: request.scope });
   const event = nextEvent(tables, periods, key, requestPosition(tables, row, request));
-  return event && unansweredPeriod(periods, request.event, event.position);
+  if (event === undefined) return undefined;
+  const period = unansweredPeriod(periods, request.event, event.position);
+  return period && { labels: period.labels, arrivedAt: Math.floor(event.position / EVENT_POSITIONS_PER_MS) };
 }
 
 /**

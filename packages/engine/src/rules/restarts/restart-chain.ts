@@ -38,31 +38,43 @@ export function isAbortedRestart({ status, extras }: Readonly<Invocation>): bool
 
 /**
  * Returns the in-flight invocation that receives the awakeable results addressed to `row`. That is `row` itself
- * or, once `row` has completed, the restart that continues its work.
+ * or, once `row` has completed, the restart that continues its work. `index` is the awakeable's signal index.
  */
 export function currentRestartOrSelf(
   tables: Tables,
   row: Readonly<Invocation>,
+  index?: number,
 ): Readonly<Invocation> | undefined {
   if (row.status !== "completed") return row;
-  const last = followRestarts(tables, row, inheritsAwakeables);
+  const last = followRestarts(tables, row, (restart, original) =>
+    inheritsAwakeable(restart, original, index),
+  );
   return last.status === "completed" ? undefined : last;
 }
 
 /** Returns the last invocation that has the awakeables of `row`, even if it has completed. An aborted restart has none. */
-export function lastAwakeableOwner(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+export function lastAwakeableOwner(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  index?: number,
+): Readonly<Invocation> {
   return followRestarts(
     tables,
     row,
-    (restart, original) => inheritsAwakeables(restart, original) && wasNotAborted(restart),
+    (restart, original) => inheritsAwakeable(restart, original, index) && wasNotAborted(restart),
   );
 }
 
-function inheritsAwakeables(restart: Readonly<Invocation>, original: Readonly<Invocation>): boolean {
+function inheritsAwakeable(
+  { source, inherited }: Readonly<Invocation>,
+  original: Readonly<Invocation>,
+  index: number | undefined,
+): boolean {
   return (
     original.status === "completed" &&
-    restart.source.kind === "restart" &&
-    restart.inherited?.takesSignals === true
+    source.kind === "restart" &&
+    inherited?.takesSignals === true &&
+    (index === undefined || inherited.closedAwakeables?.includes(index) !== true)
   );
 }
 

@@ -65,6 +65,43 @@ test("a repair discards the late messages that the operator rejects", async (t) 
   assert.deepEqual(outcomeOf(engine, newId), ["new", "yes"]);
 });
 
+test("the question about a late rejection differs from that about a result", async (t) => {
+  const { engine, id, awakeable } = await failed(t);
+  await assert.rejects(engine.rejectAwakeable(awakeable, "declined"), { code: "invocation-completed" });
+  await assert.rejects(restart(engine, id, REPAIR), /the rejection of awakeable 1 arrived/);
+});
+
+const TIMED_WAITS = {
+  "late signal approval": (ctx) => ctx.signal("approval", { timeout: "10s" }).then(({ value }) => value),
+  "late awakeable 1": (ctx, { promise }) => Promise.race([promise, ctx.sleep("10s")]),
+};
+for (const [name, wait] of Object.entries(TIMED_WAITS))
+  test(`a confirmed message ends the wait whose timeout has caused the failure: ${name}`, async (t) => {
+    let awakeable = "";
+    const shop = service("shop", {
+      order: async (ctx) => {
+        const callback = ctx.awakeable("payment");
+        await ctx.run("ask", () => void (awakeable = callback.id));
+        return (await wait(ctx, callback)) ?? Promise.reject(new TerminalError("expired"));
+      },
+      respond: (ctx, to) =>
+        name.includes("signal")
+          ? ctx.sendSignal(to, "approval", "yes")
+          : ctx.resolveAwakeable(awakeable, "yes"),
+    });
+    const engine = await engineWith(t, { services: [shop] });
+    const outcomes = {};
+    for (const answer of ["keep", "rerun"]) {
+      const { invocationId: id } = await engine.send(shop.order);
+      await engine.advance("1m");
+      await engine.call(shop.respond, id);
+      const how = { ...REPAIR, [answer]: [name] };
+      const warns = /remains expired/.test(await warningsOf(engine, id, how));
+      outcomes[answer] = [outcomeOf(engine, await restart(engine, id, how)), warns];
+    }
+    assert.deepEqual(outcomes, { keep: ["yes", false], rerun: ["expired", true] });
+  });
+
 test("a restart delivers no late message, and warns only about those that have arrived", async (t) => {
   const { engine, id, respond, fix } = await failed(t);
   assert.equal(await warningsOf(engine, id), "");

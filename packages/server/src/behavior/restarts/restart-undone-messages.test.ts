@@ -118,7 +118,10 @@ for (const [name, order] of Object.entries(ORDERS))
       const newId = await again(id, REPAIR);
       const { question } = pendingEventQuestion(rowOf(engine, newId));
       assert.deepEqual([question.name, question.answers], [DEBITED, ["keep", "rerun"]]);
-      assert.match(question.reason, /response to step `debit`/);
+      assert.match(question.reason, /arrived before the restart.* the undone execution of step `debit`/);
+      const [, arrival] = /arrived at (\S+),/.exec(JSON.stringify(rowOf(engine, newId).events));
+      const { createdAt, completedAt } = rowOf(engine, id);
+      assert.ok(Date.parse(arrival) > createdAt && Date.parse(arrival) < completedAt, arrival);
       await emit("new");
       // A resume does not decide the question.
       await request(engine, { kind: "resume", id: newId, deployment: undefined });

@@ -6,7 +6,6 @@ import { truncateForList } from "../../../base/index.ts";
 import { rejectionToError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { RECEIVED_EVENT_PREFIX, type MessageAnswer } from "./message-questions.ts";
-import { describeEventQuestion } from "./restart-events.ts";
 
 /** Returns the question in the form that a plan would give it, unless the invocation is not paused with one. */
 export function pendingEventQuestion(
@@ -15,7 +14,9 @@ export function pendingEventQuestion(
   const open = openEventQuestion(row);
   if (open === undefined) return undefined;
   const name = RECEIVED_EVENT_PREFIX + open.event;
-  const reason = truncateForList(describeEventQuestion(open.event, open));
+  const reason = truncateForList(
+    `event \`${open.event}\` arrived before the restart, and may be a response to the undone execution of ${open.labels.join(" or ")}. It cannot be a response to the new one`,
+  );
   const asked = { kind: "old-signal", reason, answers: ["keep", "rerun"] } as const;
   const questions = [{ ...asked, isOpen: true }];
   return {

@@ -21,8 +21,13 @@ import { applyDeclaredUndo } from "./plan-rows.ts";
 import { CALL_DEPTH_MAX, type RestartQuestionArgs } from "./step-decisions.ts";
 import { LABELS_MAX, mergeUndoneWork, type UndoneWork } from "./undone-work.ts";
 
-/** `from` is the journal position after which an entry may follow the work, or Infinity if there is no such work. */
-export type LocalUndoneWork = { readonly work: UndoneWork | undefined; readonly from: number };
+export type LocalUndoneWork = {
+  readonly work: UndoneWork | undefined;
+  /** The journal position after which an entry may follow the work, or Infinity if there is no such work. */
+  readonly from: number;
+  /** The last step that was undone, or the last call that contains such a step. */
+  readonly last: Step | undefined;
+};
 
 /** `undone` are the invocation's own steps that run again. `calls` are the calls whose callees are searched. */
 export function* findUndoneWork(
@@ -34,6 +39,7 @@ export function* findUndoneWork(
   const { history } = context;
   const [first] = undone;
   let [work, from]: [UndoneWork | undefined, number] = [undefined, Infinity];
+  let last = undone.at(-1);
   if (first !== undefined) {
     const labels = undone.slice(-LABELS_MAX).map(labelWithoutKey).toReversed();
     const { position, ...start } = yield* earliestStart(tables, history, first);
@@ -44,9 +50,10 @@ export function* findUndoneWork(
     const inner = yield* findInCallee(tables, context, call);
     if (inner === undefined) continue;
     if (from > call.issuedAt) from = (yield* earliestStart(tables, history, call)).position;
+    if (call.index > (last?.index ?? 0)) last = call;
     work = mergeUndoneWork(work, inner);
   }
-  return { work, from };
+  return { work, from, last };
 }
 
 function* findInCallee(

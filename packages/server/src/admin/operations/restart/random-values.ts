@@ -72,7 +72,7 @@ export function* planRandomValueChange(
 }
 
 /** Returns true if the invocation has inherited work that its journal does not show. That work may have used any value. */
-function* hasUnreachedWork({ row: { inherited }, work }: JournalAnalysis): PausableWork<boolean> {
+export function* hasUnreachedWork({ row: { inherited }, work }: JournalAnalysis): PausableWork<boolean> {
   if (inherited === undefined) return false;
   const { keys, calls, kept = [], state } = inherited;
   if (calls.length > 0 || keys.bases.some(([, last]) => last === ALL_STEPS_ID)) return true;

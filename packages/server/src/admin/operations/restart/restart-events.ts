@@ -64,7 +64,7 @@ export function* planRestartEvents(
     const answer = askAboutMessage(context, {
       name,
       commandIndex: repeated?.index ?? 0,
-      reason: describeEventQuestion(command.event, cause),
+      reason: `event \`${command.event}\` ${mayRespondTo(cause)}`,
       answers: canSkip ? ["keep", "rerun"] : ["keep"],
       assumed: mustAsk ? undefined : "keep",
     });
@@ -108,10 +108,6 @@ function doubtOtherEvents(
   if (choices.given.isRepair !== true) return choices.table.addWarning(truncateForList(reason));
   const subject = { invocationId: history.row.id, commandIndex: 0, name: "other events" };
   choices.doubt(subject, { kind: "old-signal", reason, answers: ["keep"], assumed: "keep" });
-}
-
-export function describeEventQuestion(name: string, work: Pick<UndoneWork, "labels">): string {
-  return `event \`${name}\` ${mayRespondTo(work)}`;
 }
 
 /** Returns the periods of the invocation's earlier restarts, followed by that of this plan. */

@@ -4,6 +4,7 @@ import { rejectOldRestateRestart, type PausableWork, type Tables } from "@holdfa
 import { isStepDone, mayOverrideEffect, type Step } from "../journal/journal-step.ts";
 import { findUndoneWork, isOpenCall, mayBeUndone, type LocalUndoneWork } from "./find-undone-work.ts";
 import type { MessageAnswer } from "./message-questions.ts";
+import { callsBefore, expiredTimeout } from "./plan-doubts.ts";
 import { planRestartEvents } from "./restart-events.ts";
 import { doubtPromises, planLateSignals, planReceivedSignals } from "./restart-signals.ts";
 import { withDroppedMessage, type RestartPlanContext, type RestartQuestionArgs } from "./step-decisions.ts";
@@ -17,6 +18,7 @@ type RestartMessagePlan = {
   /** True if the restart receives a signal or awakeable result of its original. */
   readonly keepsSignals: boolean;
   readonly keepsLateSignals: boolean;
+  readonly lastUndone: LocalUndoneWork["last"];
 };
 
 export type RestartDecisions = RestartPlanContext & { readonly messages: RestartMessagePlan };
@@ -38,7 +40,7 @@ export function* withRestartMessages(
   const repeated = undone.find((step) => isStepDone(step) || step.outcome === "undone");
   const outerSince = choices.given.undoneWork?.since ?? Infinity;
   const calls = work.filter((step) => isOpenCall(step) && fates.get(step) !== "keep");
-  const { from } = yield* addUndoneWork(tables, decisions, undone, calls);
+  const { from, last } = yield* addUndoneWork(tables, decisions, undone, calls);
   // The journals of two invocations have no common order, so the time decides about the work of a caller.
   const followsUndoneWork = (at: number): boolean => at > from || (journal[at]?.at ?? 0) > outerSince;
   const isUnchanged = ({ issuedAt }: Step): boolean => issuedAt < decisions.horizon;
@@ -50,15 +52,19 @@ export function* withRestartMessages(
   const events = positionsToDrop(waits);
   // For the signals that followed its own repeated step, a restart keeps the copy that it made in 0.6.
   const unchangedFrom = choices.given.isRepair === true ? Infinity : (repeated?.issuedAt ?? Infinity);
-  const changed = [...events, ...received.filter((at) => at < unchangedFrom)];
+  const keepsLateSignals = lateSignals.length > late.length;
+  // The handler may have stopped waiting for a late message. The timer ends again at once, but now follows that message.
+  const timeouts = keepsLateSignals ? [expiredTimeout(decisions)?.doneAt ?? []].flat() : [];
+  const changed = [...events, ...timeouts, ...received.filter((at) => at < unchangedFrom)];
   const changedAt = changed.reduce((least, at) => Math.min(least, at), Infinity);
   return {
     ...(changedAt === Infinity ? decisions : yield* withDroppedMessage(tables, decisions, changedAt)),
     messages: {
-      dropped: [...events, ...received, ...late],
+      dropped: [...events, ...timeouts, ...received, ...late],
       waits,
       keepsSignals: signals.length + lateSignals.length > received.length + late.length,
-      keepsLateSignals: lateSignals.length > late.length,
+      keepsLateSignals,
+      lastUndone: last,
     },
   };
 }
@@ -90,10 +96,12 @@ function* addUndoneWork(
   calls: readonly Step[],
 ): PausableWork<LocalUndoneWork> {
   const { history, choices } = context;
-  const { row, signals, lateSignals } = history;
+  const { row, work, signals, lateSignals } = history;
   // The outermost invocation passes its result to all callees.
   const mayHaveEvents = row.id === choices.rootId && tables.events.log.position > 0;
-  const needsCallees = mayHaveEvents || signals.length + lateSignals.length > 0 || row.target.kind === "run";
+  const mayHaveSignals =
+    signals.length + lateSignals.length > 0 || work.some((step) => callsBefore(step, "awakeable") > 0);
+  const needsCallees = mayHaveEvents || mayHaveSignals || row.target.kind === "run";
   const found = yield* findUndoneWork(tables, context, undone, needsCallees ? calls : []);
   if (found.work !== undefined)
     choices.extend({ undoneWork: mergeUndoneWork(choices.given.undoneWork, found.work) });

@@ -42,6 +42,7 @@ import { checkStepResultType } from "../journal/step-result-type.ts";
 import { planRestartInheritance, NOTHING_INHERITED, inheritUnknownSteps } from "./inherited-results.ts";
 import type { RestartInputEdit } from "./input-edit.ts";
 import type { RestartStateUsage } from "./journaled-state-accesses.ts";
+import { closeAwakeables } from "./old-awakeable-ids.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
 import { planContinuation } from "./plan-continuation.ts";
 import { addPlanRows } from "./plan-rows.ts";
@@ -288,23 +289,24 @@ export function* planRestartFromFailure(
   const { inherited, keptLater, lastMatched } = yield* planRestartInheritance(tables, effective, state, cut);
   if (!isFresh && row.restateVersion > 0) askAboutUuids(decisions);
   const uuidWarning = isFresh ? undefined : doubtRandomValues(decisions, change);
-  const { seedId: _seedId, takesSignals: _takesSignals, ...unseeded } = inherited;
-  const carryOver = {
-    dropped: point.dropped,
-    callees: [],
-    ...(isFresh
-      ? { inherited: unseeded }
-      : { inherited: { ...inherited, ...inheritNewSeeds(row, change) }, keepsSignals: true as const }),
-  };
-  const isChecked =
-    inherited.state?.rereads === false &&
-    inherited.state.expected.some((each) => !("isUnread" in each)) &&
-    (isLocked || options.isClaimed);
-  const reason = [
+  const { dropped } = point;
+  const carryOver = isFresh
+    ? { dropped, callees: [], inherited: withoutSeedAndSignals(inherited) }
+    : {
+        dropped,
+        callees: [],
+        inherited: {
+          ...inherited,
+          ...inheritNewSeeds(row, change),
+          ...(yield* closeAwakeables(tables, decisions)),
+        },
+        keepsSignals: true as const,
+      };
+  const reason = explainRestart(
     point.reason,
-    ...(calls.length > 0 ? ["the invocations that it called also resume"] : []),
-    ...(isChecked ? ["it waits for its lock, and stops if the state that it read changes"] : []),
-  ].join("; ");
+    calls,
+    isLocked || options.isClaimed ? inherited.state : undefined,
+  );
   return {
     ...(yield* checked(tables, history, { ...record, fromCommand: before - 1, carryOver })),
     previous,
@@ -320,6 +322,26 @@ export function* planRestartFromFailure(
       ...addRestartPlanWarnings(decisions, state, carryOver.inherited, keptLater, { before, uuidWarning }),
     ].join(". Warning: "),
   };
+}
+
+/** `waitingState` is the state basis of a restart that waits for its lock. */
+function explainRestart(
+  reason: string,
+  calls: readonly Step[],
+  waitingState: RestartInheritance["state"],
+): string {
+  const isChecked =
+    waitingState?.rereads === false && waitingState.expected.some((each) => !("isUnread" in each));
+  return [
+    reason,
+    ...(calls.length > 0 ? ["the invocations that it called also resume"] : []),
+    ...(isChecked ? ["it waits for its lock, and stops if the state that it read changes"] : []),
+  ].join("; ");
+}
+
+function withoutSeedAndSignals(inherited: RestartInheritance): RestartInheritance {
+  const { seedId: _seedId, takesSignals: _takesSignals, ...rest } = inherited;
+  return rest;
 }
 
 /** Returns true for an invocation that had not started, unless a repair must ask about its late signals. */

@@ -97,11 +97,11 @@ function* describeSignal(
 ): PausableWork<{ readonly name: string; readonly label: string }> {
   const body = journal[at]?.body ?? new Uint8Array(0);
   yield 1 + body.length / BYTES_PER_WORK_UNIT;
-  const { index = 0, signalName } = decodeMessage(MessageType.Signal, body) as SignalNotification;
+  const { index = 0, signalName, result } = decodeMessage(MessageType.Signal, body) as SignalNotification;
   if (signalName !== undefined)
     return { name: truncateForList(`signal ${signalName}`), label: `signal \`${signalName}\`` };
   const name = `awakeable ${index - firstAwakeableIndex(row.seedId) + 1}`;
-  return { name, label: `the result of ${name}` };
+  return { name, label: `the ${result.kind === "failure" ? "rejection" : "result"} of ${name}` };
 }
 
 /** A durable promise cannot be settled twice, so the operator can only confirm its result. `from` is a journal position. */
