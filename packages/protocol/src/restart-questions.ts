@@ -66,7 +66,6 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   },
   "old-state": { keep: "It had no effect, or its request does not depend on the state." },
   "own-write": { keep: "The remaining steps can use a value that already includes that write." },
-  "unchecked-callee": { keep: "The warnings of the plan do not apply." },
   undone: { keep: "Its result is kept, although it was undone." },
 };
 

@@ -70,7 +70,6 @@ export type RestartQuestion = {
     | "repeated-timeout"
     | "old-state"
     | "own-write"
-    | "unchecked-callee"
     | "changed-code"
     | "unchecked-code"
     | "undone";

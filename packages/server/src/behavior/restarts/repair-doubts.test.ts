@@ -6,7 +6,6 @@ import { readRestartQuestions } from "@holdfast/protocol";
 import { event, object, service, TerminalError } from "@holdfast/sdk";
 
 import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
-import { RestartAnswers } from "../../admin/operations/restart/operator-choices.ts";
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import {
   Bank,
@@ -313,18 +312,5 @@ test("a warning that the restart may fail again is not a question", async (t) =>
   assert.match(
     (await site.preview(REPAIR)).plan.table.warnings.join(),
     /remains expired.*fail in the same way/,
-  );
-});
-
-test("a repair asks if a server of an earlier release has only warned about a callee", () => {
-  const kinds = (caller, callee) => {
-    const [own, remote] = [new RestartAnswers(caller, false), new RestartAnswers(callee, false)];
-    remote.table.addWarning("a warning");
-    own.addCallee(remote.review);
-    return own.questions.map(({ kind }) => kind);
-  };
-  assert.deepEqual(
-    [kinds(REPAIR, FROM_FAILED), kinds(REPAIR, REPAIR), kinds(FROM_FAILED, FROM_FAILED)],
-    [["unchecked-callee"], [], []],
   );
 });

@@ -46,8 +46,6 @@ export type RestartReview = {
   readonly questions: readonly RestartQuestion[];
   readonly questionCount: number;
   readonly unused: readonly StepName[];
-  /** Absent if the plan has only warned about its doubts, as a server of release 0.6 does even in a repair. */
-  readonly isRepair?: true;
 };
 
 export class RestartAnswers {
@@ -205,23 +203,8 @@ export class RestartAnswers {
   }
 
   /** Adds the plan of a callee in another partition. */
-  addCallee({ table, questions, questionCount, isRepair }: RestartReview): void {
+  addCallee({ table, questions, questionCount }: RestartReview): void {
     this.table.addTable(table, 1);
-    if (
-      isRepair !== true &&
-      (table.warnings.length > 0 || table.rows.some((row) => row.reusesKeyAfterUndo))
-    ) {
-      const reason =
-        "a server of an earlier release has planned a callee, and reports warnings instead of questions";
-      const subject = { invocationId: this.rootId, commandIndex: 0, name: "callees (unchecked)" };
-      this.doubt(subject, {
-        kind: "unchecked-callee",
-        reason,
-        answers: ["keep"],
-        assumed: "keep",
-        warning: null,
-      });
-    }
     for (const question of questions) this.#addOpen(question);
     this.questionCount += questionCount - questions.length;
   }
@@ -234,8 +217,7 @@ export class RestartAnswers {
 
   get review(): RestartReview {
     const { questions, questionCount } = this;
-    const review = { table: this.table.build(), questions, questionCount, unused: [...this.unused] };
-    return this.given.isRepair === true ? { ...review, isRepair: true } : review;
+    return { table: this.table.build(), questions, questionCount, unused: [...this.unused] };
   }
 
   /** Describes the open questions, if there are any. */
