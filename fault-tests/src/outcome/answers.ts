@@ -23,8 +23,9 @@ export function truthfulAnswer(
     case "after-failure":
     case "after-undo":
     case "outdated-result":
-    case "reused-key":
       return isListed("stepsToRerun") ? "rerun" : "keep";
+    case "reused-key":
+      return isListed("stepsToRerun") || !isInEffect(applications, step, invocation) ? "rerun" : "keep";
     case "undo-failed":
     case "undo-unknown":
     case "unknown-outcome":

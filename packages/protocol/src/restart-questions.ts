@@ -51,7 +51,7 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
     rerun: "It had no effect. It runs with a new key.",
   },
   "reused-key": {
-    keep: "The undo did not remove its effect, or it had none. It runs with the same key.",
+    keep: "Its effect may exist, or it had none. It runs with the same key.",
     rerun: "Its effect does not exist now. It runs with a new key.",
   },
   "reused-random": { keep: "It does not use those values, or the provider accepts them again." },

@@ -129,10 +129,12 @@ for (const [answer, charges] of [
     assert.equal(await site.finish({ ...REPAIR, [answer]: [OUTCOME] }), charges);
   });
 
-test("a repair asks for the outcome of a step whose key the provider has rejected again", async (t) => {
+test("a repair asks about a key that the provider has rejected again", async (t) => {
   let isLost = true;
+  const keys = new Set();
   const site = await failed(t, ({ ctx, bank }) =>
     ctx.run("charge bob", ({ idempotencyKey }) => {
+      keys.add(idempotencyKey);
       if (!isLost) return bank.request("bob", idempotencyKey);
       isLost = false;
       throw new Error("socket hang up");
@@ -141,9 +143,11 @@ test("a repair asks for the outcome of a step whose key the provider has rejecte
   assert.deepEqual(await site.asked(), []);
   site.bank.clearFailures();
   const second = await restart(site.engine, site.id, REPAIR);
-  const name = "charge bob (unknown outcome)";
-  assert.deepEqual(await questionsOf(restart(site.engine, second, REPAIR)), [`unknown-outcome: ${name}`]);
-  await restart(site.engine, second, { ...REPAIR, rerun: [name] });
+  const name = "charge bob (reused key)";
+  assert.deepEqual(await questionsOf(restart(site.engine, second, REPAIR)), [`reused-key: ${name}`]);
+  const third = await restart(site.engine, second, { ...REPAIR, keep: [name] });
+  assert.deepEqual([keys.size, site.bank.charged], [1, []]);
+  await restart(site.engine, third, { ...REPAIR, rerun: [name] });
   assert.deepEqual(site.bank.charged, ["bob"]);
 });
 

@@ -52,6 +52,7 @@ import {
 import {
   doubtFailedUndo,
   doubtOutdatedResult,
+  doubtRejectedKey,
   doubtReusedKey,
   doubtUnknownOutcome,
   needsOutcomeCheck,
@@ -324,6 +325,10 @@ function decideStep(context: RestartQuestionArgs, cause: CallFailureCause, step:
     const isDone = doubtUnknownOutcome(context, step) === "keep";
     markOutcome(step, isDone ? "done" : "no-effect");
     return isDone ? "keep" : "repeat";
+  }
+  if (!isInQuestion && doubtRejectedKey(context, step) === "rerun") {
+    markOutcome(step, "no-effect");
+    return "repeat";
   }
   if (role !== "at-most-once") return "retry";
   return askToRerunAtMostOnceStep(context, step) === "keep" ? "keep" : "retry";

@@ -77,25 +77,27 @@ export function doubtFailedUndo(context: RowContext, step: Step): Answer {
   return raiseDoubt(context, step, { kind: "undo-failed", reason, canRerun: true });
 }
 
-/**
- * Returns true if a repair must ask for a step's outcome, because its old key cannot complete it: the step must run at most once, or
- * a restart has already sent that key and received a terminal error.
- */
-export function needsOutcomeCheck({ history, choices }: RowContext, step: Step): boolean {
-  const { role, outcome, failure, key } = step;
-  if (choices.given.isRepair !== true || outcome !== "unknown" || step.isUndoUnknown) return false;
-  const isRejected = role === "step" && failure !== undefined && failure.isExhausted !== true;
+/** Returns true if a repair must ask for a step's outcome, because the step must run at most once. */
+export function needsOutcomeCheck({ choices }: RowContext, { role, outcome, isUndoUnknown }: Step): boolean {
   return (
-    role === "at-most-once" || (isRejected && inheritedStepKeys(history.row)?.unknown?.includes(key) === true)
+    choices.given.isRepair === true && role === "at-most-once" && outcome === "unknown" && !isUndoUnknown
   );
 }
 
 export function doubtUnknownOutcome(context: RowContext, step: Step): Answer {
-  const reason =
-    step.role === "at-most-once"
-      ? `${sharedLabel(step)} must run at most once, and may have taken effect`
-      : `${sharedLabel(step)} may have taken effect, and was rejected when a restart sent its key again. The provider may keep rejecting that key`;
+  const reason = `${sharedLabel(step)} must run at most once, and may have taken effect`;
   return raiseDoubt(context, step, { kind: "unknown-outcome", reason, canRerun: true });
+}
+
+/** For a step that is not done. A repair asks if a restart has already sent the step's old key, and received a terminal error. */
+export function doubtRejectedKey(context: RowContext, step: Step): Answer {
+  const { role, outcome, failure, key } = step;
+  const isRejected =
+    role === "step" && outcome === "unknown" && failure !== undefined && failure.isExhausted !== true;
+  const wasSentAgain = isRejected && inheritedStepKeys(context.history.row)?.unknown?.includes(key) === true;
+  if (!wasSentAgain || context.choices.given.isRepair !== true) return "keep";
+  const reason = `${sharedLabel(step)} may have taken effect, and was rejected when a restart sent its key again. The provider may keep rejecting that key`;
+  return raiseDoubt(context, step, { kind: "reused-key", reason, canRerun: true });
 }
 
 /** For a step that followed an undone step, and would run with its old key. */
