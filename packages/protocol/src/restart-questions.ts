@@ -42,7 +42,8 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   },
   "unchecked-code": {
     keep: "The restart uses the original's deployment.",
-    rerun: "The code has the same steps and calls. The restart continues without a check.",
+    rerun:
+      "The code has the same steps and calls, and accepts the kept results. The restart continues without a check.",
   },
   "same-uuid": { rerun: "It does not use UUIDs as idempotency keys, and runs again." },
   "undo-failed": { keep: "The step is still in effect.", rerun: "The step was reversed, and runs again." },

@@ -18,6 +18,13 @@ async function start(t) {
     return service("shop", {
       pause: handler({ retry: { attempts: 1, whenExhausted: "pause" } }, run),
       retry: handler({ retry: { initial: "1d", max: "1d" } }, run),
+      async order(ctx) {
+        const note = (name, options?) => ctx.run(name, () => void outage.done.push(name), options);
+        await note("reserve", { undo() {} });
+        if (release === "v2") await note("check");
+        await note("invoice");
+        await outage.step(ctx, "ship");
+      },
       unstored: (ctx) => ctx.run("insert", () => (outage.done.push(release), { toJSON: () => "9.90" })),
     });
   };
@@ -115,4 +122,15 @@ it("resumes repeatedly on the newest deployment without a question", async (t) =
   const { send, repair } = await start(t);
   await send("pause");
   assert.deepEqual([(await repair()).resumed, (await repair()).resumed], [1, 1]);
+});
+
+it("runs a new step before kept work if the operator confirms that no step was renamed", async (t) => {
+  const { outage, deploy, send, plan, repair } = await start(t);
+  await send("order");
+  await deploy("v2");
+  outage.end();
+  const { questions } = (await plan()).repair;
+  const answers = questions.map(({ id, kind }) => [id, kind === "changed-code" ? "rerun" : "keep"]);
+  await repair(Object.fromEntries(answers));
+  assert.deepEqual(outage.done, ["reserve", "invoice", "reserve", "check", "ship"]);
 });

@@ -129,7 +129,7 @@ export class RestartDeployments {
         ? `${target} may repeat kept work of ${handler} if a step was renamed or a call has changed (${result.reason})`
         : `${target} could not be checked (${result.reason}), so ${handler} can stop with a journal mismatch or repeat kept work`;
     // A restart only warns, so it needs the original's deployment only if the operator asks for it.
-    const answer = choices.named(subjectOf(row, kind));
+    const answer = choices.named(codeQuestionSubject(row, kind));
     const mayUseOriginal = !isRequested && record !== undefined && original !== deployment;
     const isAsked = choices.given.isRepair === true || answer !== undefined;
     const other = mayUseOriginal && isAsked ? await this.#original(work, deployment) : undefined;
@@ -139,7 +139,7 @@ export class RestartDeployments {
     const advice =
       record === undefined
         ? "To choose its deployment, restart that callee first"
-        : `The original ran on deployment ${original}. To use it, pass --keep ${JSON.stringify(subjectOf(row, kind).name)}`;
+        : `The original ran on deployment ${original}. To use it, pass --keep ${JSON.stringify(codeQuestionSubject(row, kind).name)}`;
     const hasAdvice =
       record === undefined ||
       (mayUseOriginal && !isAsked && whyUnusable(tables, row, original) === undefined);
@@ -210,20 +210,24 @@ function handlerOf({ target }: Readonly<Invocation>): string {
   return `${target.service}/${target.handler}`;
 }
 
-function subjectOf(row: Readonly<Invocation>, kind: CodeDoubt["kind"]): RestartQuestionCommand {
+export function codeQuestionSubject(
+  row: Readonly<Invocation>,
+  kind: CodeDoubt["kind"],
+): RestartQuestionCommand {
   return { invocationId: row.id, commandIndex: -1, name: `${SUBJECTS[kind]} ${handlerOf(row)}` };
 }
 
 function addToPlan(choices: RestartAnswers, row: Readonly<Invocation>, decision: Decision | undefined): void {
   // A question disappears when its deployment responds again or is replaced. Its answer is not a misspelled name.
-  for (const kind of ["changed-code", "unchecked-code"] as const) choices.named(subjectOf(row, kind));
+  for (const kind of ["changed-code", "unchecked-code"] as const)
+    choices.named(codeQuestionSubject(row, kind));
   if (decision === undefined) return;
   const { chosen, doubt } = decision;
   const reason = truncateForList(chosen.reason);
   choices.table.addDeployment({ ...chosen, reason, count: 1 });
   if (doubt === undefined) return;
   const answers = doubt.canUseOriginal ? (["keep", "rerun"] as const) : (["rerun"] as const);
-  const subject = subjectOf(row, doubt.kind);
+  const subject = codeQuestionSubject(row, doubt.kind);
   const question = { kind: doubt.kind, reason, answers, assumed: "rerun" } as const;
   // An answer that cannot be followed must not become a warning.
   if (choices.named(subject) === undefined) choices.doubt(subject, question);

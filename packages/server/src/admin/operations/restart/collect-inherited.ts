@@ -22,6 +22,7 @@ import {
 import type { JournalAnalysis } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
 import { isStepDone, isObsoleteFailure, type Step } from "../journal/journal-step.ts";
+import { codeQuestionSubject } from "./choose-deployments.ts";
 import type { RestartCommandMatcher } from "./command-matching.ts";
 import type { RestartQuestionArgs, RestartStepFate } from "./step-decisions.ts";
 import { callInputIdentity } from "./supplied-payloads.ts";
@@ -112,13 +113,13 @@ export function* collectInheritedCommands(
   const isUnreached = ({ identity, occurrence }: InheritedCommand): boolean =>
     occurrence < 0 || occurrence >= (counts.get(identity) ?? 0);
   const unreached = (row.inherited?.kept ?? []).filter(isUnreached);
-  // The operator states that a new step, at which the invocation has paused, is not a renamed one.
+  // The operator states that a new step is not a renamed one, either in advance or after the invocation has paused at it.
   const names = unreached
     .filter((each) => each.failuresBefore !== undefined)
     .map(({ identity }) => identity.slice(identity.indexOf(":") + 1));
-  const isNewPath = names.some(
-    (name) => choices.named({ invocationId: row.id, commandIndex: -1, name }) === "keep",
-  );
+  const isNewPath =
+    names.some((name) => choices.named({ invocationId: row.id, commandIndex: -1, name }) === "keep") ||
+    choices.named(codeQuestionSubject(row, "changed-code")) === "rerun";
   kept.push(...unreached);
   if (isNewPath)
     return kept
