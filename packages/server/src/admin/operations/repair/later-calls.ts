@@ -1,6 +1,7 @@
 /**
  * Finds the calls that have overtaken the work of a restart: they use the same key, were due later, and have succeeded or are in
- * flight. It also reports a key if such a call may have been removed. The result only causes a question.
+ * flight. It also reports a key if such a call may have been removed, or if the same repair may run it first. The result only
+ * causes a question.
  *
  * Shared handlers and failure handlers do not count. Neither does the restart of earlier work, because restarts keep their
  * original order, nor a call that the failed invocation has made itself, because the planner asks about it.
@@ -24,15 +25,13 @@ import {
   type Rpc,
   rpcToOwner,
 } from "../../../runtime/index.ts";
+import { type CallOrder, compareCallOrders, type PlannedCall, reorderedCalls } from "./reordered-calls.ts";
 import type { RepeatedCall } from "./repeated-calls.ts";
-
-/** The time at which the first original was due, and its acceptance number. */
-type Order = readonly [dueAt: number, number: number];
 
 export type CallLineage = {
   /** The first original. */
   readonly firstId: string;
-  readonly order: Order;
+  readonly order: CallOrder;
   readonly isRestart: boolean;
   readonly wasRestarted: boolean;
   /** The caller or sender of the first original. */
@@ -49,16 +48,25 @@ export type Overtaking = {
   readonly isFound: boolean;
 };
 
+type UseResult = Pick<PlannedCall, "key" | "order"> &
+  Pick<Overtaking, "callee"> & { readonly laterCall: "found" | "unknown" | "none" };
+
 type KeyHistory = {
   readonly service: string;
   readonly key: string;
   /** The order of the earliest and of the latest use. */
-  from: Order;
-  to: Order;
+  from: CallOrder;
+  to: CallOrder;
   /** The calls that may be later than a use, each with its callers. */
   readonly calls: Map<string, readonly CallLineage[]>;
   /** The number of those calls that were later than every use. */
   laterThanAll: number;
+};
+
+type LocatedUse = Pick<PlannedCall, "key" | "order"> & {
+  readonly use: KeyUse;
+  readonly history: KeyHistory;
+  readonly handler: string;
 };
 
 /** The number of keys that one request examines, with one pass over the rows in memory. */
@@ -68,10 +76,6 @@ const CALLS_MAX = 200;
 const CALLERS_MAX = 10;
 /** A delayed call that is not due yet follows the restart. */
 const STATUSES = INVOCATION_STATUSES.filter((status) => status !== "scheduled");
-
-function compareOrders(a: Order, b: Order): number {
-  return a[0] - b[0] || a[1] - b[1];
-}
 
 function lineageOf(tables: Tables, row: Readonly<Invocation>): CallLineage {
   const first = firstOfRestarts(tables, row);
@@ -102,7 +106,7 @@ class LaterCallSearch {
     this.#engine = engine;
   }
 
-  async run(uses: readonly KeyUse[], assumesLater: boolean): Promise<Array<Overtaking | undefined>> {
+  async run(uses: readonly KeyUse[], assumesLater: boolean): Promise<Array<UseResult | undefined>> {
     const located = [];
     for (const use of uses) {
       await this.#engine.pause();
@@ -110,30 +114,27 @@ class LaterCallSearch {
     }
     await this.#readMemory();
     for (const history of this.#histories.values()) await this.#readStore(history);
-    const results: Array<Overtaking | undefined> = [];
+    const results: Array<UseResult | undefined> = [];
     for (const each of located) {
       await this.#engine.pause();
       const root = each && (await this.#lineage(each.use.root));
       if (each === undefined || root === undefined) results.push(undefined);
       else {
-        const { history, order, use, handler } = each;
+        const { history, key, order, use, handler } = each;
         const isLater = (chain: readonly CallLineage[]): boolean =>
           overtakes(chain, order, root, use.id !== use.root);
         const isAssumed = assumesLater && history.laterThanAll >= CALLS_MAX;
         const isFound = isAssumed || [...history.calls.values()].some(isLater);
-        const isDoubtful = isFound || mayHaveRemovedLaterCall(this.#engine.tables, history.service, use);
-        results.push(isDoubtful ? { callee: use.id === use.root ? undefined : handler, isFound } : undefined);
+        const isUnknown = mayHaveRemovedLaterCall(this.#engine.tables, history.service, use);
+        const laterCall = isFound ? "found" : isUnknown ? "unknown" : "none";
+        results.push({ key, order, callee: use.id === use.root ? undefined : handler, laterCall });
       }
     }
     return results;
   }
 
   /** Returns undefined unless the call needs the lock of a key. */
-  #locate(
-    use: KeyUse,
-  ):
-    | { readonly use: KeyUse; readonly history: KeyHistory; readonly order: Order; readonly handler: string }
-    | undefined {
+  #locate(use: KeyUse): LocatedUse | undefined {
     const { tables } = this.#engine;
     const row = tables.invocations.get(use.id);
     const target = row?.target ?? use.command;
@@ -141,13 +142,13 @@ class LaterCallSearch {
     const { service, key, handler } = target;
     const kind = row?.target.kind ?? tables.service(service)?.handlers.get(handler)?.kind;
     if (kind !== "exclusive" && kind !== "run") return undefined;
-    const order: Order = row === undefined ? [use.command?.at ?? 0, 0] : lineageOf(tables, row).order;
+    const order: CallOrder = row === undefined ? [use.command?.at ?? 0, 0] : lineageOf(tables, row).order;
     const known = this.#histories.get(toObjectRowKey(target));
     const history = known ?? { service, key, from: order, to: order, calls: new Map(), laterThanAll: 0 };
-    if (compareOrders(order, history.from) < 0) history.from = order;
-    if (compareOrders(order, history.to) > 0) history.to = order;
+    if (compareCallOrders(order, history.from) < 0) history.from = order;
+    if (compareCallOrders(order, history.to) > 0) history.to = order;
     this.#histories.set(toObjectRowKey(target), history);
-    return { use, history, order, handler: `${service}/${handler}` };
+    return { use, history, key: toObjectRowKey(target), order, handler: `${service}/${handler}` };
   }
 
   /** Memory is read before the store, so a row that leaves memory in the meantime is not missed. */
@@ -188,7 +189,7 @@ class LaterCallSearch {
     if (row.target.kind === "shared" || row.status === "scheduled" || row.result?.kind === "failure") return;
     const chain = [lineageOf(tables, row)];
     const [{ order }] = chain as [CallLineage];
-    if (compareOrders(order, history.from) <= 0 || firstOfRestarts(tables, row).source.kind === "failure")
+    if (compareCallOrders(order, history.from) <= 0 || firstOfRestarts(tables, row).source.kind === "failure")
       return;
     for (let parent = chain[0]?.parent; parent !== undefined && chain.length <= CALLERS_MAX;) {
       const caller = await this.#lineage(parent);
@@ -196,7 +197,7 @@ class LaterCallSearch {
       parent = caller?.parent;
     }
     history.calls.set(id, chain);
-    if (compareOrders(order, history.to) > 0) history.laterThanAll += 1;
+    if (compareCallOrders(order, history.to) > 0) history.laterThanAll += 1;
   }
 
   async #lineage(id: string): Promise<CallLineage | undefined> {
@@ -221,27 +222,27 @@ function mayHaveRemovedLaterCall(tables: Tables, service: string, { id, command 
 /** `chain` is a call followed by its callers. `order` belongs to the call that the restart of `root` would run again. */
 function overtakes(
   chain: readonly CallLineage[],
-  order: Order,
+  order: CallOrder,
   root: CallLineage,
   isCallee: boolean,
 ): boolean {
-  if (compareOrders(chain[0]?.order ?? order, order) <= 0) return false;
+  if (compareCallOrders(chain[0]?.order ?? order, order) <= 0) return false;
   if (isCallee && chain.some(({ firstId }) => firstId === root.firstId)) return false;
   const isEarlierWork = (each: CallLineage): boolean =>
-    (each.isRestart || each.wasRestarted) && compareOrders(each.order, root.order) < 0;
+    (each.isRestart || each.wasRestarted) && compareCallOrders(each.order, root.order) < 0;
   return !(chain.some(({ isRestart }) => isRestart) && chain.some(isEarlierWork));
 }
 
 type LaterCallQuery = { readonly uses: readonly KeyUse[]; readonly assumesLater: boolean };
 
-/** Returns a result for each use. It is undefined if the use has not been overtaken. */
-export const FIND_LATER_CALLS_RPC: Rpc<LaterCallQuery, ReadonlyArray<Overtaking | undefined>> = {
+/** Returns a result for each use. It is undefined if the use needs no lock. */
+export const FIND_LATER_CALLS_RPC: Rpc<LaterCallQuery, ReadonlyArray<UseResult | undefined>> = {
   name: "admin.repair-later-calls",
   run: (engine, { uses, assumesLater }) => new LaterCallSearch(engine).run(uses, assumesLater),
 };
 
 /**
- * Returns, for each root, its calls that may have been overtaken. While a repair runs, its own
+ * Returns, for each root, its calls that may be overtaken. `uses` are in the order of the plan. While a repair runs, its own
  * restarts can fill the search of a key, so `assumesLater` must then be false.
  */
 export async function findOvertakenCalls(
@@ -250,18 +251,29 @@ export async function findOvertakenCalls(
   assumesLater: boolean,
 ): Promise<ReadonlyMap<string, readonly Overtaking[]>> {
   const overtaken = new Map<string, Overtaking[]>();
+  const add = (root: string, callee: string | undefined, isFound: boolean): void => {
+    const known = overtaken.get(root) ?? [];
+    if (!known.some((each) => each.callee === callee && each.isFound === isFound))
+      overtaken.set(root, [...known, { callee, isFound }]);
+  };
+  const positions = new Map(uses.map(({ root }, position) => [root, position]));
+  const planned: Array<PlannedCall & UseResult & Pick<KeyUse, "root">> = [];
   const byId = Map.groupBy(uses, ({ id }) => id);
   for (const ids of groupByPartition(engine, byId.keys()))
     for (let next = 0; next < ids.length; next += USES_EACH) {
       const own = ids.slice(next, next + USES_EACH).flatMap((id) => byId.get(id) ?? []);
       const query = { uses: own, assumesLater };
       const results = await rpcToOwner(engine, ids[0] ?? "", FIND_LATER_CALLS_RPC, query, LONG_RPC_TIMEOUT);
-      for (const [index, { root }] of own.entries()) {
-        const [result, known = []] = [results[index], overtaken.get(root)];
+      for (const [index, { id, root }] of own.entries()) {
+        const result = results[index];
         if (result === undefined) continue;
-        if (!known.some(({ callee, isFound }) => callee === result.callee && isFound === result.isFound))
-          overtaken.set(root, [...known, result]);
+        if (result.laterCall !== "none") add(root, result.callee, result.laterCall === "found");
+        planned.push({ ...result, root, position: positions.get(root) ?? 0, isCallee: id !== root });
       }
     }
+  for (const calls of Map.groupBy(planned, ({ key }) => key).values()) {
+    await engine.pause();
+    for (const { root, callee } of reorderedCalls(calls)) add(root, callee, true);
+  }
   return overtaken;
 }

@@ -21,7 +21,7 @@ import type { BulkSliceResults, PartitionedBulkJob } from "../bulk/partitioned-j
 import type { RepairRunner } from "../bulk/repair-order.ts";
 import { READ_REPAIR_CASES_RPC } from "./repair-cases.ts";
 import { findRestartDoubts, planRepair, type RepairPlan } from "./repair-plan.ts";
-import { HELD, RUN_REPAIR_SLICE_RPC, runRepairSlice } from "./repair-slice.ts";
+import { holdsKey, RUN_REPAIR_SLICE_RPC, runRepairSlice } from "./repair-slice.ts";
 
 export class RepairJob implements RepairRunner {
   readonly #engine: EngineAccess;
@@ -142,15 +142,16 @@ export class RepairJob implements RepairRunner {
   }
 
   /** The job is stored in the same record as its position, so a held key stays held after a crash. */
-  #record({ action, lock }: RepairStep, { skipped, error, isWaitingForLock }: BulkItemResult): void {
+  #record({ action, lock }: RepairStep, result: BulkItemResult): void {
     const job = this.#job;
+    const { skipped, error } = result;
     const { repair } = job.progress;
     if (repair !== undefined && skipped === undefined && error === undefined) {
       const counter = action === "restart" ? "restarted" : "resumed";
       job.progress.repair = { ...repair, [counter]: repair[counter] + 1 };
     }
-    const holdsKey = skipped === HELD || isWaitingForLock === true;
-    if (action !== "restart" || !holdsKey || lock === undefined || job.heldLocks?.includes(lock)) return;
+    if (action !== "restart" || !holdsKey(result) || lock === undefined || job.heldLocks?.includes(lock))
+      return;
     (job.heldLocks ??= []).push(lock);
     job.hasNewLines = true;
   }

@@ -190,7 +190,7 @@ class RepairPlanner {
       await this.#engine.pause();
       if (!calleeQuestions.has(found.id)) this.report.addOmission(found, omission);
     }
-    const uses = [...previews.values()].flatMap((preview) => preview.uses);
+    const uses = cases.flatMap(({ id }) => previews.get(id)?.uses ?? []);
     const doubts = await findRestartDoubts(this.#engine, cases, uses, true);
     for (const found of cases) {
       await this.#engine.pause();
@@ -199,8 +199,10 @@ class RepairPlanner {
         this.report.addOmission(found, omission);
         this.#hold(found);
       } else if (preview !== undefined) {
-        const questions = [calleeQuestions.get(found.id) ?? [], doubts.get(found.id) ?? []].flat();
-        this.#addRestart(found, preview, questions);
+        // A callee must not run for a caller that the operator then skips.
+        const callerDoubts = doubts.get(this.#neededBy.get(found.id) ?? "") ?? [];
+        const questions = [callerDoubts, calleeQuestions.get(found.id) ?? [], doubts.get(found.id) ?? []];
+        this.#addRestart(found, preview, questions.flat());
       }
     }
   }
@@ -307,8 +309,8 @@ class RepairPlanner {
     );
     if (rejection !== undefined && !needsAnswer) {
       for (const question of preview.questions) this.report.addQuestion(found, question);
+      this.#hold(found);
       if (failedCallee !== undefined) {
-        this.#hold(found);
         const waiting = `its callee ${failedCallee} must be repaired first`;
         return this.report.addOmission(found, { kind: "waiting", reason: waiting });
       }
@@ -321,7 +323,7 @@ class RepairPlanner {
     if (earlier !== undefined) {
       const waiting = earlier.mayStopAtLock
         ? `it follows the restart ${earlier.id}, which is waiting for the same key and may stop if the state has changed. Repair again when that restart has run`
-        : `it follows ${earlier.id}, which has the same key and must be repaired or skipped first`;
+        : `it follows ${earlier.id}, which has the same key and must be repaired, skipped or cancelled first`;
       return this.report.addOmission(found, { kind: "waiting", reason: waiting });
     }
     this.#addStep(found, questions, uses);

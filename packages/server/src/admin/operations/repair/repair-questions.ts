@@ -118,7 +118,7 @@ export function laterCallQuestion(
   isFound: boolean,
 ): CaseQuestion {
   const fact = isFound
-    ? "has succeeded, or would run before the restart."
+    ? "has succeeded, or can run before the restart."
     : "may have succeeded. Holdfast cannot tell, because it no longer retains all later calls of that service.";
   return questionOf(subject, {
     kind: "later-call",
@@ -132,7 +132,7 @@ export function laterCallQuestion(
         description: `The work is still wanted, and may follow ${isFound ? "the" : "any"} later call.`,
       },
     ],
-    skipAdvice: CANCEL_ADVICE,
+    skipAdvice: `If the later call has failed too, repair one invocation at a time to keep their order. ${CANCEL_ADVICE}`,
   });
 }
 

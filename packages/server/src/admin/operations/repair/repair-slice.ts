@@ -33,8 +33,13 @@ export type RepairSlice = {
 };
 
 /** The `skipped` of a step that later steps of its key must not overtake. */
-export const HELD = "it, or an earlier call of its key, has changed since the plan was made";
+const HELD = "it, or an earlier call of its key, has changed since the plan was made";
 const CHANGED = "it has completed or was restarted since the plan was made";
+
+/** Returns true if the work of a restart has not been queued for certain, so the later steps of its key must wait. */
+export function holdsKey({ skipped, error, isWaitingForLock }: BulkItemResult): boolean {
+  return skipped === HELD || error !== undefined || isWaitingForLock === true;
+}
 
 export const RUN_REPAIR_SLICE_RPC: Rpc<RepairSlice, ReadonlyMap<string, BulkItemResult>> = {
   name: "admin.repair-steps",
@@ -54,8 +59,8 @@ export async function runRepairSlice(
   const mustWait = async (id: string): Promise<boolean> => {
     const earlier = previous.get(id);
     if (earlier === undefined) return false;
-    const result = await restarts.get(earlier)?.catch(() => undefined);
-    return result?.skipped === HELD || isRestartUncertain(engine.tables, earlier);
+    const result = await restarts.get(earlier)?.catch((): BulkItemResult => ({ skipped: HELD }));
+    return holdsKey(result ?? {}) || isRestartUncertain(engine.tables, earlier);
   };
   const guard: BulkStepGuard = (id, perform) => {
     const step = byId.get(id) as RepairStep;

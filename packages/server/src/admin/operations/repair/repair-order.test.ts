@@ -1,0 +1,73 @@
+/** Tests that a repair keeps the order of a key's calls, or asks. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { object, service } from "@holdfast/sdk";
+
+import { Outage } from "../../../hosts/embedded/testing/outage.ts";
+import { request, rowOf } from "../../../hosts/embedded/testing/semantics-harness.ts";
+import { runCallAction } from "../actions/invocation-actions.ts";
+import { answerAll, omittedKinds, openKinds, repairsOf } from "./testing/repair-harness.ts";
+
+async function start(t) {
+  const outage = new Outage();
+  const plan = object("plan", { set: (ctx, value) => outage.step(ctx, value) });
+  const order = async (ctx, { value, ...options }) => {
+    await ctx.run("reserve", () => {}, { undo() {} });
+    await ctx.call(plan.set, "ada", value, options);
+  };
+  const shop = service("shop", { order });
+  const cart = object("cart", { order, close: () => {} });
+  const { engine, send } = await outage.start(t, [plan, shop, cart]);
+  const calls = {
+    direct: (value) => send(plan.set, "ada", value),
+    callee: (value) => send(shop.order, { value }),
+    "keyed callee": (value) => send(shop.order, { value, idempotencyKey: value }),
+  };
+  return { outage, engine, send, cart, calls, ...repairsOf(engine) };
+}
+
+for (const [first, second] of [
+  ["callee", "direct"],
+  ["callee", "callee"],
+  ["keyed callee", "direct"],
+])
+  it(`asks if the restart of a ${second} call could overtake an earlier ${first}`, async (t) => {
+    const { outage, calls, plan } = await start(t);
+    await calls[first]("old");
+    await calls[second]("new");
+    outage.end();
+    assert.ok(openKinds((await plan()).repair).includes("later-call 1"));
+  });
+
+for (const second of ["direct", "callee"])
+  it(`needs no question if a direct call precedes a ${second} call`, async (t) => {
+    const { outage, calls, repair } = await start(t);
+    await calls.direct("old");
+    await calls[second]("new");
+    outage.end();
+    assert.deepEqual([openKinds(await repair()), outage.done], [[], ["old", "new"]]);
+  });
+
+it("holds the later calls of a key behind one that cannot be restarted, until that is cancelled", async (t) => {
+  const { outage, engine, calls, repair } = await start(t);
+  const id = await calls.direct("old");
+  await calls.direct("new");
+  await request(engine, { kind: "purge", id, journalOnly: true });
+  outage.end();
+  assert.deepEqual([omittedKinds(await repair()).sort(), outage.done], [["manual 1", "waiting 1"], []]);
+  await assert.rejects(runCallAction(engine.engine, rowOf(engine, id), { action: "cancel" }), { code: "invocation-completed" });
+  await repair();
+  assert.deepEqual(outage.done, ["new"]);
+});
+
+it("asks the questions of a caller before it restarts the callee that the caller needs", async (t) => {
+  const { outage, send, cart, plan, repair } = await start(t);
+  await send(cart.order, "eve", { value: "pay", idempotencyKey: "pay" });
+  await send(cart.close, "eve");
+  outage.end();
+  const report = (await plan()).repair;
+  assert.deepEqual(openKinds(report), ["later-call 1", "callee-first 1"]);
+  await repair({ ...answerAll(report, "restart"), [report.questions[0].id]: "skip" });
+  assert.deepEqual(outage.done, []);
+});
