@@ -25,7 +25,7 @@ export type {
   RepairSelection,
   RepairWork,
 } from "./admin/repair.ts";
-export { repairArguments } from "./repair-arguments.ts";
+export { repairArguments, selectionOfPlan } from "./repair-arguments.ts";
 export type { DeclarationChange } from "./admin/declarations.ts";
 export type {
   DeploymentInfo,

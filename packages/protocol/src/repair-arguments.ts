@@ -1,5 +1,14 @@
 /** Builds the command line of a repair, for the server, the CLI and the console. */
-import type { RepairAnswers, RepairSelection } from "./admin/repair.ts";
+import type { RepairAnswers, RepairReport, RepairSelection } from "./admin/repair.ts";
+
+/** Limits a selection to the failures that a plan has shown, because an answer must not apply to later ones. */
+export function selectionOfPlan({
+  selection,
+  plannedAt,
+}: Pick<RepairReport, "selection" | "plannedAt">): RepairSelection {
+  const isBounded = selection.until !== undefined && selection.until < plannedAt;
+  return isBounded ? selection : { ...selection, until: plannedAt };
+}
 
 /** Returns the arguments that follow `holdfast`, unquoted. */
 export function repairArguments(selection: RepairSelection, answers: RepairAnswers = {}): string[] {

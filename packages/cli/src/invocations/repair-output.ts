@@ -5,6 +5,7 @@ import {
   redactUrlsInText,
   type RepairAnswers,
   repairArguments,
+  selectionOfPlan,
   type RepairGroup,
   type RepairOmission,
   type RepairProgress,
@@ -120,12 +121,10 @@ export function printRepairRemainder(
   out: CliOutput,
   flags: RepeatedFlags,
 ): void {
-  const { selection, questions, plannedAt } = repair;
+  const { questions } = repair;
   const open = questions.filter(({ answer }) => answer === undefined);
   const given = Object.fromEntries(questions.flatMap(({ id, answer }) => (answer ? [[id, answer]] : [])));
-  // An answer must not apply to failures that follow the plan.
-  const isBounded = selection.until !== undefined && selection.until < plannedAt;
-  const seen = isBounded ? selection : { ...selection, until: plannedAt };
+  const seen = selectionOfPlan(repair);
   for (const question of open)
     printQuestion(
       question,

@@ -1,6 +1,6 @@
 /** Shows the plan of a repair, asks its questions, and applies it. The server continues the repair if the dialog is closed. */
 import type { BulkProgress, RepairReport, RepairSelection, RestartTable } from "@holdfast/client";
-import { countNoun, repairArguments, restartTableOf } from "@holdfast/protocol";
+import { countNoun, repairArguments, restartTableOf, selectionOfPlan } from "@holdfast/protocol";
 import {
   CopyableCommand,
   Dialog,
@@ -98,6 +98,8 @@ function Plan({ selection, isDisabled, onConfirm, onPlanAgain, ...props }: PlanP
   const report = plan?.repair;
   const count = report === undefined ? 0 : report.resumed + report.restarted;
   const error = props.problem ?? problem;
+  const answered =
+    report !== undefined && Object.keys(answers).length > 0 ? selectionOfPlan(report) : selection;
   return (
     <Form onSubmit={(event) => plan && onConfirm(plan.id, formValue(event, REASON_KEY))}>
       <p role="status">{report !== undefined && planText(report)}</p>
@@ -116,7 +118,7 @@ function Plan({ selection, isDisabled, onConfirm, onPlanAgain, ...props }: PlanP
         </>
       )}
       <h3>Equivalent command</h3>
-      <CopyableCommand command={holdfastCommand(repairArguments(selection, answers))} />
+      <CopyableCommand command={holdfastCommand(repairArguments(answered, answers))} />
       <ReasonField />
       <div class="actions">
         <ErrorAlert text={error} />

@@ -119,7 +119,7 @@ describe("repairs in the console", IN_BROWSER, () => {
     await question.getByRole("radio", { name: /^Skip \S/ }).check();
     await dialog.getByText("Skipped: 2 invocations").waitFor();
     await question.getByRole("radio", { name: /^Restart \S/ }).check();
-    await dialog.getByText(/^holdfast repair .+ --answer \w+=restart/).waitFor();
+    await dialog.getByText(/^holdfast repair .+ --until \S+ --answer \w+=restart/).waitFor();
     await press(dialog, "Repair 2");
     await dialog.getByText("0 resumed, 2 restarted.").waitFor();
     await assertExecuted("charge 0", "charge 1", "charge 2");

@@ -56,7 +56,9 @@ it("holds the later calls of a key behind one that cannot be restarted, until th
   await request(engine, { kind: "purge", id, journalOnly: true });
   outage.end();
   assert.deepEqual([omittedKinds(await repair()).sort(), outage.done], [["manual 1", "waiting 1"], []]);
-  await assert.rejects(runCallAction(engine.engine, rowOf(engine, id), { action: "cancel" }), { code: "invocation-completed" });
+  await assert.rejects(runCallAction(engine.engine, rowOf(engine, id), { action: "cancel" }), {
+    code: "invocation-completed",
+  });
   await repair();
   assert.deepEqual(outage.done, ["new"]);
 });
