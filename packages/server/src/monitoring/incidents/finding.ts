@@ -163,8 +163,6 @@ export function consoleHref(path: readonly string[], query: Readonly<Record<stri
   return `/${path.map((part) => encodeURIComponent(part.toWellFormed())).join("/")}${text === "" ? "" : `?${text}`}`;
 }
 
-export { cliCommandText } from "@holdfast/protocol";
-
 /** Returns the largest group of items with the same name. */
 export function largestGroup<Item>(items: readonly Item[], name: (item: Item) => string): readonly Item[] {
   return [...Map.groupBy(items, name).values()].toSorted((a, b) => b.length - a.length)[0] ?? [];

@@ -4,9 +4,9 @@
  */
 
 import type { Tables } from "@holdfast/engine";
-import { type Incident, type IncidentAction, repairArguments } from "@holdfast/protocol";
+import { cliCommandText, type Incident, type IncidentAction, repairArguments } from "@holdfast/protocol";
 
-import { cliCommandText, consoleHref } from "./finding.ts";
+import { consoleHref } from "./finding.ts";
 
 /** Identifies the action that a repair replaces. Stored findings contain it. */
 export const RESTART_PREVIEW_LABEL = "Preview a restart";
