@@ -53,6 +53,7 @@ export function truthfulAnswer(
       return "reread-state";
     // The applications declare which work supersedes other work, so all other work is still wanted.
     case "later-call":
+    case "call-order":
       return "restart";
     // No callee with a key needs its caller's earlier steps.
     case "callee-first":

@@ -45,8 +45,8 @@ export type RepairQuestion = RepairGroup & {
   /** The same in every plan that has this question, such as "q4k7xm2b". */
   readonly id: string;
   /**
-   * "expected-failure", "later-call", "callee-first", "unstored-result", "manual-step", "crash-loop", "journal-mismatch",
-   * "rolled-back", "older-deployment", or the kind of a `RestartQuestion`.
+   * "expected-failure", "later-call", "call-order", "callee-first", "unstored-result", "manual-step", "crash-loop",
+   * "journal-mismatch", "rolled-back", "older-deployment", or the kind of a `RestartQuestion`.
    */
   readonly kind: string;
   /** The "service/handler" of the invocations. */

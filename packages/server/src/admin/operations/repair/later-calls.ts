@@ -1,6 +1,6 @@
 /**
  * Finds the calls that have overtaken the work of a restart: they use the same key, were due later, and have succeeded or are in
- * flight. It also reports a key if such a call may have been removed, or if the same repair may run it first. The result only
+ * flight. It also reports a key if such a call may have been removed, or if the repair itself can reorder its calls. The result only
  * causes a question.
  *
  * Shared handlers and failure handlers do not count. Neither does the restart of earlier work, because restarts keep their
@@ -25,7 +25,7 @@ import {
   type Rpc,
   rpcToOwner,
 } from "../../../runtime/index.ts";
-import { type CallOrder, compareCallOrders, type PlannedCall, reorderedCalls } from "./reordered-calls.ts";
+import { type CallOrder, compareCallOrders, mayBeReordered, type PlannedCall } from "./reordered-calls.ts";
 import type { RepeatedCall } from "./repeated-calls.ts";
 
 export type CallLineage = {
@@ -44,12 +44,12 @@ export type KeyUse = RepeatedCall & { readonly root: string };
 export type Overtaking = {
   /** The "service/handler" of the overtaken callee, or undefined for the root's own key. */
   readonly callee: string | undefined;
-  /** False if no later call was found, but one may have been removed. */
-  readonly isFound: boolean;
+  /** `unknown`: no later call was found, but one may have been removed. `reordered`: this repair can change the order. */
+  readonly cause: "found" | "unknown" | "reordered";
 };
 
 type UseResult = Pick<PlannedCall, "key" | "order"> &
-  Pick<Overtaking, "callee"> & { readonly laterCall: "found" | "unknown" | "none" };
+  Pick<Overtaking, "callee"> & { readonly cause: Overtaking["cause"] | undefined };
 
 type KeyHistory = {
   readonly service: string;
@@ -126,8 +126,8 @@ class LaterCallSearch {
         const isAssumed = assumesLater && history.laterThanAll >= CALLS_MAX;
         const isFound = isAssumed || [...history.calls.values()].some(isLater);
         const isUnknown = mayHaveRemovedLaterCall(this.#engine.tables, history.service, use);
-        const laterCall = isFound ? "found" : isUnknown ? "unknown" : "none";
-        results.push({ key, order, callee: use.id === use.root ? undefined : handler, laterCall });
+        const cause = isFound ? "found" : isUnknown ? "unknown" : undefined;
+        results.push({ key, order, callee: use.id === use.root ? undefined : handler, cause });
       }
     }
     return results;
@@ -251,13 +251,14 @@ export async function findOvertakenCalls(
   assumesLater: boolean,
 ): Promise<ReadonlyMap<string, readonly Overtaking[]>> {
   const overtaken = new Map<string, Overtaking[]>();
-  const add = (root: string, callee: string | undefined, isFound: boolean): void => {
+  const add = (root: string, callee: string | undefined, cause: Overtaking["cause"]): void => {
     const known = overtaken.get(root) ?? [];
-    if (!known.some((each) => each.callee === callee && each.isFound === isFound))
-      overtaken.set(root, [...known, { callee, isFound }]);
+    if (!known.some((each) => each.callee === callee && each.cause === cause))
+      overtaken.set(root, [...known, { callee, cause }]);
   };
+  const queues = new Map<string, string>();
   const positions = new Map(uses.map(({ root }, position) => [root, position]));
-  const planned: Array<PlannedCall & UseResult & Pick<KeyUse, "root">> = [];
+  const planned: Array<UseResult & Pick<KeyUse, "root">> = [];
   const byId = Map.groupBy(uses, ({ id }) => id);
   for (const ids of groupByPartition(engine, byId.keys()))
     for (let next = 0; next < ids.length; next += USES_EACH) {
@@ -267,13 +268,20 @@ export async function findOvertakenCalls(
       for (const [index, { id, root }] of own.entries()) {
         const result = results[index];
         if (result === undefined) continue;
-        if (result.laterCall !== "none") add(root, result.callee, result.laterCall === "found");
-        planned.push({ ...result, root, position: positions.get(root) ?? 0, isCallee: id !== root });
+        if (result.cause !== undefined) add(root, result.callee, result.cause);
+        if (id === root) queues.set(root, result.key);
+        planned.push({ ...result, root });
       }
     }
-  for (const calls of Map.groupBy(planned, ({ key }) => key).values()) {
+  for (const ofKey of Map.groupBy(planned, ({ key }) => key).values()) {
     await engine.pause();
-    for (const { root, callee } of reorderedCalls(calls)) add(root, callee, true);
+    const calls = ofKey.map((call) => ({
+      ...call,
+      position: positions.get(call.root) ?? 0,
+      queue: queues.get(call.root),
+    }));
+    // Every call gets the question, because the newest one would otherwise run while the others wait for an answer.
+    if (mayBeReordered(calls)) for (const { root, callee } of calls) add(root, callee, "reordered");
   }
   return overtaken;
 }

@@ -1,5 +1,5 @@
 /**
- * Finds the calls that another restart of the same repair may overtake. A repair queues its restarts in the order of its plan, but a
+ * Decides whether a repair can change the order of a key's calls. A repair queues its restarts in the order of its plan, but a
  * callee can reach its key at any later time.
  */
 
@@ -12,23 +12,25 @@ export type PlannedCall = {
   readonly order: CallOrder;
   /** The position in the plan of the restart that runs the call. */
   readonly position: number;
-  readonly isCallee: boolean;
+  /** The key for which that restart is queued, if any. It equals `key` unless the call is a callee. */
+  readonly queue: string | undefined;
 };
 
 export function compareCallOrders(a: CallOrder, b: CallOrder): number {
   return a[0] - b[0] || a[1] - b[1];
 }
 
-/** `calls` have the same key. */
-export function reorderedCalls<Call extends PlannedCall>(calls: readonly Call[]): readonly Call[] {
-  const reordered: Call[] = [];
-  // The positions of the calls that were later than the current one. Several restarts can share a call, which has one order.
-  let [first, last] = [Infinity, -Infinity];
-  const newestFirst = calls.toSorted((a, b) => compareCallOrders(b.order, a.order));
-  for (const equal of Map.groupBy(newestFirst, ({ order }) => order.join()).values()) {
-    for (const call of equal)
-      if (first < call.position || (call.isCallee && last > call.position)) reordered.push(call);
-    for (const { position } of equal) [first, last] = [Math.min(first, position), Math.max(last, position)];
-  }
-  return reordered;
+/** `calls` have the same key. Several restarts can share a call, and a restart can make several. */
+export function mayBeReordered(calls: readonly PlannedCall[]): boolean {
+  const sorted = calls.toSorted((a, b) => compareCallOrders(a.order, b.order));
+  const distinct = sorted.filter(
+    ({ order }, at) => compareCallOrders(order, sorted[at - 1]?.order ?? [-1, 0]) !== 0,
+  );
+  return distinct.some((later, at) => at > 0 && !isCertainToPrecede(distinct[at - 1] as PlannedCall, later));
+}
+
+/** The restarts of one queue run one at a time, so their callees keep their order too. */
+function isCertainToPrecede({ key, position, queue }: PlannedCall, later: PlannedCall): boolean {
+  if (position === later.position) return true;
+  return position < later.position && queue !== undefined && (queue === key || queue === later.queue);
 }

@@ -33,12 +33,29 @@ for (const [first, second] of [
   ["keyed callee", "direct"],
 ])
   it(`asks if the restart of a ${second} call could overtake an earlier ${first}`, async (t) => {
-    const { outage, calls, plan } = await start(t);
+    const { outage, calls, repair } = await start(t);
     await calls[first]("old");
     await calls[second]("new");
     outage.end();
-    assert.ok(openKinds((await plan()).repair).includes("later-call 1"));
+    const { questions } = await repair();
+    const asked = questions.flatMap(({ kind, count }) => (kind === "call-order" ? count : []));
+    assert.deepEqual([asked.reduce((a, b) => a + b), outage.done], [2, []]);
   });
+
+it("keeps the order without a question if the callers are repaired one at a time", async (t) => {
+  const { outage, calls, repair } = await start(t);
+  const ids = [await calls.callee("first"), await calls.callee("second"), await calls.direct("third")];
+  outage.end();
+  for (const id of ids) await repair({}, { ids: [id] });
+  assert.deepEqual(outage.done, ["first", "second", "third"]);
+});
+
+it("needs no question if the callers share a key", async (t) => {
+  const { outage, send, cart, repair } = await start(t);
+  for (const value of ["old", "new"]) await send(cart.order, "eve", { value });
+  outage.end();
+  assert.deepEqual([openKinds(await repair()), outage.done], [[], ["old", "new"]]);
+});
 
 for (const second of ["direct", "callee"])
   it(`needs no question if a direct call precedes a ${second} call`, async (t) => {

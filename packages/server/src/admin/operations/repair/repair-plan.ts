@@ -26,6 +26,7 @@ import {
 import {
   answerTo,
   calleeFirstQuestion,
+  callOrderQuestion,
   type CaseQuestion,
   expectedFailureQuestion,
   laterCallQuestion,
@@ -122,8 +123,10 @@ export async function findRestartDoubts(
     ...(found.failure !== undefined && isExpected(found.failure)
       ? [expectedFailureQuestion(found, found.failure)]
       : []),
-    ...(overtaken.get(found.id) ?? []).map(({ callee, isFound }) =>
-      laterCallQuestion(found, callee, isFound),
+    ...(overtaken.get(found.id) ?? []).map(({ callee, cause }) =>
+      cause === "reordered"
+        ? callOrderQuestion(found, callee)
+        : laterCallQuestion(found, callee, cause === "found"),
     ),
   ];
   return new Map(cases.map((found) => [found.id, doubtsOf(found)]));

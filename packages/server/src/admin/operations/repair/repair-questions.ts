@@ -118,7 +118,7 @@ export function laterCallQuestion(
   isFound: boolean,
 ): CaseQuestion {
   const fact = isFound
-    ? "has succeeded, or can run before the restart."
+    ? "has succeeded, or would run before the restart."
     : "may have succeeded. Holdfast cannot tell, because it no longer retains all later calls of that service.";
   return questionOf(subject, {
     kind: "later-call",
@@ -132,7 +132,17 @@ export function laterCallQuestion(
         description: `The work is still wanted, and may follow ${isFound ? "the" : "any"} later call.`,
       },
     ],
-    skipAdvice: `If the later call has failed too, repair one invocation at a time to keep their order. ${CANCEL_ADVICE}`,
+    skipAdvice: CANCEL_ADVICE,
+  });
+}
+
+/** For `callee`, see `laterCallQuestion`. */
+export function callOrderQuestion(subject: QuestionSubject, callee: string | undefined): CaseQuestion {
+  return questionOf(subject, {
+    kind: "call-order",
+    text: `Several restarts call ${callee === undefined ? "this key" : `the same key of ${callee}`}, and can reach it in another order than their originals did.`,
+    answers: [{ value: "restart", description: "The order of these calls does not matter." }],
+    skipAdvice: "To keep the order, repair them one at a time by ID, starting with the oldest.",
   });
 }
 
