@@ -102,6 +102,28 @@ for (const [name, wait] of Object.entries(TIMED_WAITS))
     assert.deepEqual(outcomes, { keep: ["yes", false], rerun: ["expired", true] });
   });
 
+test("a confirmed message does not change the path of a handler that has acted on its timeout", async (t) => {
+  let isFixed = false;
+  const shop = service("shop", {
+    order: async (ctx) => {
+      if ((await ctx.signal("stop", { timeout: "10s" })).ok) return "refunded";
+      ctx.send(shop.ship);
+      return isFixed ? "shipped" : Promise.reject(new TerminalError("bug"));
+    },
+    ship: () => {},
+    stop: (ctx, to) => ctx.sendSignal(to, "stop", true),
+  });
+  const engine = await engineWith(t, { services: [shop] });
+  const { invocationId: id } = await engine.send(shop.order);
+  await engine.advance("1m");
+  await engine.call(shop.stop, id);
+  isFixed = true;
+  assert.equal(
+    outcomeOf(engine, await restart(engine, id, { ...REPAIR, keep: ["late signal stop"] })),
+    "shipped",
+  );
+});
+
 test("a restart delivers no late message, and warns only about those that have arrived", async (t) => {
   const { engine, id, respond, fix } = await failed(t);
   assert.equal(await warningsOf(engine, id), "");

@@ -1,7 +1,13 @@
 /** Plans which events, signals and awakeable results a restart receives. See "Signals, events and promises" in restarts.md. */
 import { rejectOldRestateRestart, type PausableWork, type Tables } from "@holdfast/engine";
 
-import { isStepDone, mayOverrideEffect, type Step } from "../journal/journal-step.ts";
+import {
+  isCancelStep,
+  isStateRead,
+  isStepDone,
+  mayOverrideEffect,
+  type Step,
+} from "../journal/journal-step.ts";
 import { findUndoneWork, isOpenCall, mayBeUndone, type LocalUndoneWork } from "./find-undone-work.ts";
 import type { MessageAnswer } from "./message-questions.ts";
 import { callsBefore, expiredTimeout } from "./plan-doubts.ts";
@@ -53,8 +59,7 @@ export function* withRestartMessages(
   // For the signals that followed its own repeated step, a restart keeps the copy that it made in 0.6.
   const unchangedFrom = choices.given.isRepair === true ? Infinity : (repeated?.issuedAt ?? Infinity);
   const keepsLateSignals = lateSignals.length > late.length;
-  // The handler may have stopped waiting for a late message. The timer ends again at once, but now follows that message.
-  const timeouts = keepsLateSignals ? [expiredTimeout(decisions)?.doneAt ?? []].flat() : [];
+  const timeouts = keepsLateSignals ? reopenedTimeout(decisions) : [];
   const changed = [...events, ...timeouts, ...received.filter((at) => at < unchangedFrom)];
   const changedAt = changed.reduce((least, at) => Math.min(least, at), Infinity);
   return {
@@ -67,6 +72,19 @@ export function* withRestartMessages(
       lastUndone: last,
     },
   };
+}
+
+/**
+ * Returns the position of the timeout after which the handler threw, unless it has acted on that timeout. Without this result, the
+ * timer ends again at once, but follows the late messages.
+ */
+function reopenedTimeout(decisions: RestartPlanContext): readonly number[] {
+  const timeout = expiredTimeout(decisions);
+  if (timeout === undefined) return [];
+  const hasActed = decisions.history.work.some(
+    (step) => step.issuedAt > timeout.doneAt && !isStateRead(step) && !isCancelStep(step),
+  );
+  return hasActed ? [] : [timeout.doneAt];
 }
 
 /** Returns the positions that a restart from a chosen command drops. `before` is the first command that it does not copy. */
