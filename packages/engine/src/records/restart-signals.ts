@@ -27,6 +27,8 @@ export function inheritSignals(
     const { first, entries } = tables.journalPart(aborted, at);
     for (const { type, body, cause } of entries.slice(at - first).filter(isUserSignal)) {
       const { index, signalName: name, result } = decodeMessage(type, body) as SignalNotification;
+      // The aborted restart never ran, so all of its awakeable results were sent to old IDs.
+      if (row.inherited.closedAwakeables?.includes(index ?? 0) === true) continue;
       sendSignal(context, { id: row.id, index, name }, result, cause);
     }
     at = first + entries.length;

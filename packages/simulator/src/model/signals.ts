@@ -98,6 +98,7 @@ export function passSignalsOn(state: ModelState, outdated: ModelInvocation, id: 
   for (const { message, cause: sender } of outdated.journal.slice(outdated.copiedEntries)) {
     if (message.type !== MessageType.Signal) continue;
     const { index, signalName: name, result } = message;
+    if (state.invocation(id).inherited?.closedAwakeables?.includes(index ?? 0) === true) continue;
     applySignal(state, { kind: "signal", id, index, name, result, sender });
   }
 }

@@ -134,6 +134,25 @@ test("the next restart of a workflow receives the signals of its outdated restar
   );
 });
 
+test("a restart receives no result for a closed awakeable ID, not even from an outdated restart", () => {
+  const world = newWorld();
+  const original = completed(world, "flow/a/run");
+  restart(world, original, "outdated", { ...expecting(balance("1")), takesSignals: true });
+  world.signal(original, 17, "before");
+  world.signal(original, 18, "open");
+  world.advance(0);
+  restart(world, original, "next", { takesSignals: true, closedAwakeables: [17] });
+  world.signal(original, 17, "after");
+  world.signal("next", 17, "new");
+  assert.deepEqual(
+    world
+      .journal("next")
+      .join()
+      .match(/before|open|after|new/g),
+    ["open", "new"],
+  );
+});
+
 for (const partition of [0, 1]) {
   const setUp = () => {
     const cluster = new Partitions(2, services);
