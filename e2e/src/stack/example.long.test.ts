@@ -13,7 +13,7 @@ import { renderChart } from "../kubernetes/holdfast-chart/chart.ts";
 import { toolMissing } from "../servers/kubernetes-tools.ts";
 import { EXAMPLE, readPageCommands } from "./testing/example-page.ts";
 import { copyExample } from "./testing/go-image.ts";
-import { ADD_STEP, REMOVALS } from "./testing/releases.ts";
+import { ADD_POLICY_CHECK, ADD_STEP, REMOVALS } from "./testing/releases.ts";
 
 it("the chart accepts the example's values", { skip: toolMissing("helm") }, async () => {
   const values = parse(readFileSync(join(EXAMPLE, "values.yaml"), "utf8"));
@@ -30,7 +30,11 @@ it("the chart accepts the example's values", { skip: toolMissing("helm") }, asyn
 });
 
 it("the stack test's edits apply to the example", () => {
-  for (const { file, from } of [ADD_STEP, ...Object.values(REMOVALS).map(({ edit }) => edit)])
+  for (const { file, from } of [
+    ADD_STEP,
+    ADD_POLICY_CHECK,
+    ...Object.values(REMOVALS).map(({ edit }) => edit),
+  ])
     assert.match(readFileSync(join(EXAMPLE, file), "utf8"), from);
 });
 

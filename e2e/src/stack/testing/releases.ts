@@ -36,6 +36,27 @@ export const ADD_STEP: Edit = {
 $&`,
 };
 
+/**
+ * Every failure of the example undoes its build, so a repair must build again. This step fails for the images in the table
+ * `blocked_images`, and keeps their builds.
+ */
+export const ADD_POLICY_CHECK: Edit = {
+  file: "deploy.go",
+  from: /\tif err := rollOut\(ctx, image\)/,
+  to: `\tif err := hf.Do(ctx, "check policy", func(ctx context.Context) error {
+		if blocked, err := exists(ctx, a.Pool, "blocked_images WHERE image = ?", image); err != nil || !blocked {
+			return err
+		}
+		return hf.Terminal(fmt.Errorf("%s is blocked", image))
+	}); err != nil {
+		if err := hf.DiscardUndos(ctx); err != nil {
+			return "", err
+		}
+		return "", err
+	}
+$&`,
+};
+
 /** Parts of the example without which the judge must object, and what it must then find. */
 export const REMOVALS: Readonly<Record<string, Removal>> = {
   "build-undo": {
@@ -74,17 +95,17 @@ export const REMOVALS: Readonly<Record<string, Removal>> = {
 };
 
 /** Leaves the project's files as they were. */
-export async function releaseWith(stack: Stack, { file, from, to }: Edit): Promise<void> {
-  const path = join(stack.project, file);
-  const original = readFileSync(path, "utf8");
-  const edited = original.replace(from, to);
-  if (edited === original) throw new Error(`${file} does not contain ${from}`);
-  writeFileSync(path, edited);
-  try {
-    await stack.shell(`bash release.sh ${++lastVersion}`);
-  } finally {
-    writeFileSync(path, original);
+export async function releaseWith(stack: Stack, ...edits: readonly Edit[]): Promise<void> {
+  using restoration = new DisposableStack();
+  for (const { file, from, to } of edits) {
+    const path = join(stack.project, file);
+    const original = readFileSync(path, "utf8");
+    const edited = original.replace(from, to);
+    if (edited === original) throw new Error(`${file} does not contain ${from}`);
+    restoration.defer(() => writeFileSync(path, original));
+    writeFileSync(path, edited);
   }
+  await stack.shell(`bash release.sh ${++lastVersion}`);
   // The script does not wait for the pods of the versions that it removes.
   const versions = (
     await stack.kubectl("get", "deployments", "--output=jsonpath={.items[*].metadata.name}")

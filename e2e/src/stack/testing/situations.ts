@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
 
-import { type Books, readBooks, readBooksAfterRestore } from "./books.ts";
+import { type Books, readBooks, readBooksAfterRestore, readRegions } from "./books.ts";
 import { CURRENT_VERSION, readPageCommands } from "./example-page.ts";
 import {
   arrangePods,
@@ -17,7 +17,7 @@ import {
 } from "./faults.ts";
 import { loseLog } from "./lost-log.ts";
 import { installPreviousRelease, PREVIOUS_RELEASE } from "./previous-release.ts";
-import { ADD_STEP, releaseWith } from "./releases.ts";
+import { ADD_POLICY_CHECK, ADD_STEP, releaseWith } from "./releases.ts";
 import { assertVersion, ROLLING_UPDATE_EXITS, ServerExits } from "./rolling-update.ts";
 import { addVolumes } from "./services.ts";
 import { SERVERS, type Stack } from "./stack.ts";
@@ -200,6 +200,53 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
       const { actions } = await readBooks(stack);
       const announced = [before, during, after].map(({ image }) => actions.get(`eu/announcements/${image}`));
       assert.deepEqual(announced, [undefined, ["PUT"], undefined]);
+    },
+  },
+
+  "repair-after-release": {
+    description: "A deployment fails after its build, a release adds a step, and `repair` finishes it.",
+    async cause(stack, traffic) {
+      const { primary } = stack.services.mysql;
+      // This workflow keeps the two releases from removing version 1.
+      const waiting = await startWaiting(stack, traffic, "waiting");
+      await primary.query("CREATE TABLE shop.blocked_images (image VARCHAR(64) PRIMARY KEY)");
+      await releaseWith(stack, ADD_POLICY_CHECK);
+
+      const failed = await traffic.start(`${traffic.prefix}repaired`, 1);
+      const { image, invocationId } = failed;
+      await primary.query("INSERT INTO shop.blocked_images VALUES (?)", [image]);
+      await traffic.finish(failed);
+      assert.equal(failed.report, "invocation-failed");
+      const original = await stack.holdfast<{ deployment: string }>(`invocations describe ${invocationId}`);
+      // The books omit a request that repeats its idempotency key.
+      const readBuilds = async (list: "books" | "requests") =>
+        (await readRegions(stack, list)).get(`eu/images/${image}`);
+      const requests = await readBuilds("requests");
+      assert.deepEqual(await readBuilds("books"), ["PUT"]);
+
+      await releaseWith(stack, ADD_POLICY_CHECK, ADD_STEP);
+      await primary.query("DELETE FROM shop.blocked_images");
+      const output = await stack.shell(`holdfast repair deploy/${image} --yes`);
+      assert.match(
+        output,
+        new RegExp(
+          `deploy/run runs on the original's deployment ${original.deployment}, because .* cannot replay the kept work .*announce`,
+        ),
+      );
+      assert.match(output, /^Restarted 1 invocation\.$/m);
+      await traffic.finishRestart(failed);
+      assert.equal(failed.report, "succeeded");
+      assert.match(await stack.shell(`holdfast repair deploy/${image} --yes`), /^Nothing needs repair\.$/m);
+      assert.deepEqual(await readBuilds("books"), ["PUT"]);
+      assert.deepEqual(await readBuilds("requests"), requests);
+
+      const later = await traffic.start(`${traffic.prefix}later`, 1);
+      await traffic.finish(later);
+      const { actions } = await readBooks(stack);
+      const announced = [failed, later].map((each) => actions.get(`eu/announcements/${each.image}`));
+      assert.deepEqual(announced, [undefined, ["PUT"]]);
+      await stack.shell(readPageCommands().rollback);
+      await traffic.finish(waiting);
     },
   },
 

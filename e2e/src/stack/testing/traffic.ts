@@ -144,6 +144,11 @@ export class Traffic implements AsyncDisposable {
     await this.repeat(deployment, interruptions);
   }
 
+  /** Waits for the result of a deployment that an operator has restarted. */
+  async finishRestart(deployment: Deployment): Promise<void> {
+    deployment.report = await this.#result(deployment.image);
+  }
+
   /** Abandons all requests, because the log is lost. */
   interrupt(): void {
     this.#outage = Promise.withResolvers();
