@@ -60,10 +60,11 @@ export function printRepairPlan({ repair, table, reasons = [], done }: RepairPro
       ["ERROR", ({ error }) => error, "shrinks"],
     ]);
   else out.print(undecided + omitted.length === 0 ? "Nothing needs repair." : "Nothing can be repaired now.");
-  if (table !== undefined) for (const line of ["", ...restartTableLines(table)]) out.print(line);
+  const shown = reasons.slice(0, REASONS_SHOWN);
+  const printed = shown.map(({ reason }) => reason).join("\n");
+  if (table !== undefined) for (const line of ["", ...restartTableLines(table, printed)]) out.print(line);
   if (reasons.length > 0) out.print();
-  for (const { count, reason } of reasons.slice(0, REASONS_SHOWN))
-    out.print(`${countNoun(count, "restart")}: ${reason}`);
+  for (const { count, reason } of shown) out.print(`${countNoun(count, "restart")}: ${reason}`);
   if (reasons.length > REASONS_SHOWN) out.print(`… use --json to list ${reasons.length} explanations`);
   if (restarts.inFlight + restarts.succeeded > 0)
     out.print(`Earlier restarts: ${restarts.succeeded} succeeded, ${restarts.inFlight} still in flight.`);
