@@ -55,6 +55,7 @@ export type RestartQuestion = {
     | "old-signal"
     | "late-signal"
     | "old-awakeable"
+    | "expired-timeout"
     | "state-changed"
     | "state-write"
     | "cannot-keep"

@@ -118,10 +118,13 @@ test("a confirmed message does not change the path of a handler that has acted o
   await engine.advance("1m");
   await engine.call(shop.stop, id);
   isFixed = true;
-  assert.equal(
-    outcomeOf(engine, await restart(engine, id, { ...REPAIR, keep: ["late signal stop"] })),
-    "shipped",
-  );
+  const keep = ["late signal stop"];
+  assert.deepEqual(await questionsOf(restart(engine, id, { ...REPAIR, keep })), [
+    "expired-timeout: expired timeout",
+    "after-failure: shop/ship",
+  ]);
+  const newId = await restart(engine, id, { ...REPAIR, keep: [...keep, "expired timeout"] });
+  assert.equal(outcomeOf(engine, newId), "shipped");
 });
 
 test("a restart delivers no late message, and warns only about those that have arrived", async (t) => {

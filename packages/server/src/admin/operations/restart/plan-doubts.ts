@@ -5,13 +5,7 @@
 import type { RestartStateBasis } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import {
-  hasStepSucceeded,
-  keepOrRerunStepName,
-  mayOverrideEffect,
-  stepLabel,
-  type Step,
-} from "../journal/journal-step.ts";
+import { keepOrRerunStepName, mayOverrideEffect, stepLabel, type Step } from "../journal/journal-step.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
 import type { RestartPlanContext } from "./step-decisions.ts";
 import { doubtOutdatedResult, doubtRecognition, raiseDoubt, sharedLabel } from "./step-doubts.ts";
@@ -81,14 +75,6 @@ export function timedOutWaits(
       sleep.doneAt < Math.min(doneAt, lastKeptAt)
     );
   });
-}
-
-/** Returns the sleep or timeout whose end was the last result that the handler received before it threw its own error. */
-export function expiredTimeout({ history, cause }: RestartPlanContext): Step | undefined {
-  const last = history.work
-    .slice(0, cause.end)
-    .findLast((step) => hasStepSucceeded(step) && "completionId" in step.command);
-  return cause.kind === "threw" && last?.command.type === MessageType.Sleep ? last : undefined;
 }
 
 /** Covers the state that the handler reads again. */

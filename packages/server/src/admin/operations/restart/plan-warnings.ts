@@ -8,26 +8,24 @@ import { hasStepSucceeded, mayOverrideEffect, stepLabel, type Step } from "../jo
 import {
   callsBefore,
   describeOwnWrite,
-  expiredTimeout,
   OLD_STATE,
   REPEATED_TIMEOUT,
   timedOutWaits,
   unknownStepsAfterRead,
 } from "./plan-doubts.ts";
 import { handlerOf } from "./plan-rows.ts";
-import type { RestartDecisions } from "./restart-messages.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
 import { undoneStepBefore, type RestartPlanContext } from "./step-decisions.ts";
 
 /** Adds the warnings to the table. Returns them for the response's `reason`, where they also name the option to use. */
 export function addRestartPlanWarnings(
-  decisions: RestartDecisions,
+  decisions: RestartPlanContext,
   { read, rereads, expected }: RestartStatePlan,
   { state, seedId }: RestartInheritance,
   keptLater: ReadonlySet<Step>,
   { before, uuidWarning }: { readonly before: number; readonly uuidWarning: string | undefined },
 ): readonly string[] {
-  const { cause, fates, horizon, choices, depth, messages } = decisions;
+  const { history, cause, fates, horizon, choices, depth, takesAnotherPath = false } = decisions;
   // A repair asks about these cases instead.
   const unlessRepair = (warning: string | undefined): string | undefined =>
     choices.given.isRepair === true ? undefined : warning;
@@ -41,13 +39,16 @@ export function addRestartPlanWarnings(
   const [unknown] = unknownStepsAfterRead(decisions, read);
   const [wait] = timedOutWaits(decisions, before, (step) => keptLater.has(step));
   const write = rereads ? state?.writes?.find(({ entry }) => expected.has(entry)) : undefined;
-  const last = expiredTimeout(decisions);
-  const isExpired = last !== undefined && last.issuedAt < horizon && !messages.dropped.includes(last.doneAt);
+  const last = history.work
+    .slice(0, cause.end)
+    .findLast((step) => hasStepSucceeded(step) && "completionId" in step.command);
+  const isExpired =
+    cause.kind === "threw" &&
+    last?.command.type === MessageType.Sleep &&
+    last.issuedAt < horizon &&
+    !takesAnotherPath;
   const isAllKept =
-    depth === 0 &&
-    !choices.runsRecordedWork &&
-    !messages.keepsLateSignals &&
-    [...fates.values()].includes("keep");
+    depth === 0 && !choices.runsRecordedWork && !takesAnotherPath && [...fates.values()].includes("keep");
   const aboutKept = [
     unlessRepair(stale && `${stepLabel(stale)} is kept, although it followed a step that runs again`),
     isAllKept
@@ -56,7 +57,7 @@ export function addRestartPlanWarnings(
   ].filter((warning) => warning !== undefined);
   const others = [
     isExpired
-      ? `the last sleep or timeout remains expired. To wait again, restart the invocation of ${handlerOf(decisions.history)} from command ${last.index - 1}`
+      ? `the last sleep or timeout remains expired. To wait again, restart the invocation of ${handlerOf(history)} from command ${last.index - 1}`
       : undefined,
     unlessRepair(wait && `the wait for ${stepLabel(wait)} ${REPEATED_TIMEOUT}`),
     unlessRepair(unknown && `${stepLabel(unknown)} ${OLD_STATE}`),

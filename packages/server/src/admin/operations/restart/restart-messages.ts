@@ -1,16 +1,11 @@
 /** Plans which events, signals and awakeable results a restart receives. See "Signals, events and promises" in restarts.md. */
 import { rejectOldRestateRestart, type PausableWork, type Tables } from "@holdfast/engine";
 
-import {
-  isCancelStep,
-  isStateRead,
-  isStepDone,
-  mayOverrideEffect,
-  type Step,
-} from "../journal/journal-step.ts";
+import { isStepDone, mayOverrideEffect, type Step } from "../journal/journal-step.ts";
+import { planExpiredTimeout } from "./expired-timeout.ts";
 import { findUndoneWork, isOpenCall, mayBeUndone, type LocalUndoneWork } from "./find-undone-work.ts";
 import type { MessageAnswer } from "./message-questions.ts";
-import { callsBefore, expiredTimeout } from "./plan-doubts.ts";
+import { callsBefore } from "./plan-doubts.ts";
 import { planRestartEvents } from "./restart-events.ts";
 import { doubtPromises, planLateSignals, planReceivedSignals } from "./restart-signals.ts";
 import { withDroppedMessage, type RestartPlanContext, type RestartQuestionArgs } from "./step-decisions.ts";
@@ -59,32 +54,22 @@ export function* withRestartMessages(
   // For the signals that followed its own repeated step, a restart keeps the copy that it made in 0.6.
   const unchangedFrom = choices.given.isRepair === true ? Infinity : (repeated?.issuedAt ?? Infinity);
   const keepsLateSignals = lateSignals.length > late.length;
-  const timeouts = keepsLateSignals ? reopenedTimeout(decisions) : [];
-  const changed = [...events, ...timeouts, ...received.filter((at) => at < unchangedFrom)];
+  const changed = [...events, ...received.filter((at) => at < unchangedFrom)];
   const changedAt = changed.reduce((least, at) => Math.min(least, at), Infinity);
+  const revised =
+    changedAt === Infinity ? decisions : yield* withDroppedMessage(tables, decisions, changedAt);
+  const timeout = planExpiredTimeout(tables, revised, keepsLateSignals);
   return {
-    ...(changedAt === Infinity ? decisions : yield* withDroppedMessage(tables, decisions, changedAt)),
+    ...revised,
+    ...(timeout && { horizon: timeout.doneAt, takesAnotherPath: true }),
     messages: {
-      dropped: [...events, ...timeouts, ...received, ...late],
+      dropped: [...events, ...received, ...late, ...(timeout === undefined ? [] : [timeout.doneAt])],
       waits,
       keepsSignals: signals.length + lateSignals.length > received.length + late.length,
       keepsLateSignals,
       lastUndone: last,
     },
   };
-}
-
-/**
- * Returns the position of the timeout after which the handler threw, unless it has acted on that timeout. Without this result, the
- * timer ends again at once, but follows the late messages.
- */
-function reopenedTimeout(decisions: RestartPlanContext): readonly number[] {
-  const timeout = expiredTimeout(decisions);
-  if (timeout === undefined) return [];
-  const hasActed = decisions.history.work.some(
-    (step) => step.issuedAt > timeout.doneAt && !isStateRead(step) && !isCancelStep(step),
-  );
-  return hasActed ? [] : [timeout.doneAt];
 }
 
 /** Returns the positions that a restart from a chosen command drops. `before` is the first command that it does not copy. */
