@@ -12,6 +12,7 @@ import { replacementOf, hasNewerDebouncedCall } from "../dispatch/call-groups.ts
 import { cancellingEvent } from "../events/cancel-on-filters.ts";
 import {
   findSuccessorRestartId,
+  findSupersedingRestartId,
   firstOfRestarts,
   latestRestartId,
   newestContinuation,
@@ -31,10 +32,17 @@ const UNDECIDED = ["abandoned", "attached", "debounced", "maybe-replaced", "orig
  * - `debounced`: a newer debounced call has followed it. A restart may overwrite that call's work, or complete its own.
  * - `maybe-replaced`: it failed before replacements were recorded.
  * - `original-overtaken`: it is the failure handler of work that is no longer wanted, but it may be needed as cleanup.
+ * - `restarted-again`: it is a restart, and a newer restart of the same original has taken over the work.
  * - `original-restarted`: it is a failure handler, and would report a failure that no longer holds.
  */
 export type RepairExclusion = {
-  readonly kind: StopEnding | "cancel-event" | "handled" | "original-restarted" | (typeof UNDECIDED)[number];
+  readonly kind:
+    | StopEnding
+    | "cancel-event"
+    | "handled"
+    | "restarted-again"
+    | "original-restarted"
+    | (typeof UNDECIDED)[number];
   readonly by?: string;
 };
 
@@ -46,6 +54,7 @@ export function repairExclusions(tables: Tables, row: Readonly<Invocation>): Rep
   const others =
     row.result?.kind === "failure"
       ? [
+          newerRestart(tables, row),
           overtakingStop(tables, row),
           callerExclusion(row),
           possibleReplacement(tables, row),
@@ -113,6 +122,11 @@ function laterCancelEvent(tables: Tables, { target, extras }: Readonly<Invocatio
     return marker !== undefined && marker.position > Math.max(after, appliedUpTo);
   });
   return (expired ?? cancellingEvent(tables, target, extras.cancelKey))?.name;
+}
+
+function newerRestart(tables: Tables, row: Readonly<Invocation>): RepairExclusion | undefined {
+  const by = findSupersedingRestartId(tables, row);
+  return by === undefined ? undefined : { kind: "restarted-again", by };
 }
 
 function callerExclusion(row: Readonly<Invocation>): RepairExclusion | undefined {

@@ -90,3 +90,14 @@ it("asks the questions of a caller before it restarts the callee that the caller
   await repair({ ...answerAll(report, "restart"), [report.questions[0].id]: "skip" });
   assert.deepEqual(outage.done, []);
 });
+
+it("leaves the failed restarts of an original that an operator has restarted again", async (t) => {
+  const { outage, engine, calls, repair } = await start(t);
+  const id = await calls.callee("ship");
+  for (const _ of ["first", "second"]) await repair();
+  outage.end();
+  await runCallAction(engine.engine, rowOf(engine, id), { action: "restart" });
+  await engine.advance("1s");
+  const { restarted, outcome } = await repair();
+  assert.deepEqual([restarted, outcome, outage.done], [0, "complete", ["ship"]]);
+});

@@ -129,6 +129,8 @@ export function describeExclusion({ kind, by }: RepairExclusion, subject = "it")
       return `${subject} failed before the upgrade to 0.6, so it is unknown whether a newer call has replaced it`;
     case "original-overtaken":
       return `it is the failure handler of ${by}, which has since been cancelled or replaced`;
+    case "restarted-again":
+      return `${subject} is a restart whose original was restarted again as ${by}`;
     case "original-restarted":
       return `it is the failure handler of ${by}, which is restarted`;
   }
