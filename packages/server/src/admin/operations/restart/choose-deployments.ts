@@ -15,6 +15,7 @@ import type { RestartAnswers, RestartQuestionCommand } from "./operator-choices.
 import { isOriginalCode, type ReplayResult, type RestartReplays } from "./restart-replays.ts";
 
 const CONCURRENT_CHECKS = 16;
+const ROLLED_BACK = "was rolled back";
 /** The names of the questions begin with these words, which are followed by the handler. */
 const SUBJECTS = { "changed-code": "changed code of", "unchecked-code": "unchecked code of" } as const;
 
@@ -152,7 +153,9 @@ export class RestartDeployments {
     for (const deployment of originalDeployments(work.row, newest)) {
       const result = await this.#tryOriginal(work, deployment);
       if (typeof result === "object") return { deployment, result };
-      problem ??= `the original's deployment ${deployment} ${result}`;
+      const advice =
+        result === ROLLED_BACK ? `. If its code is safe for this work, restart with --on ${deployment}` : "";
+      problem ??= `the original's deployment ${deployment} ${result}${advice}`;
     }
     return problem ?? "the original ran on no other deployment";
   }
@@ -198,7 +201,7 @@ function isKeptOn(tables: Tables, row: Readonly<Invocation>, deployment: string)
 
 function whyUnusable(tables: Tables, row: Readonly<Invocation>, deployment: string): string | undefined {
   if (tables.deployments.get(deployment) === undefined) return "was removed";
-  if (isDeploymentRolledBack(tables, row.target.service, deployment)) return "was rolled back";
+  if (isDeploymentRolledBack(tables, row.target.service, deployment)) return ROLLED_BACK;
   return checkCanRunOnDeployment(tables, deployment, row) && "no longer supports the handler";
 }
 
