@@ -86,7 +86,7 @@ export const repair: CliCommand = defineCommand({
     const result = await run(session, { plan: plan.id });
     out.result(result, () => {
       out.print();
-      printRepairResult(result, out, flags);
+      printRepairResult(result, out, flags, plan);
     });
     return result.stopped === undefined ? EXIT_CODES[result.repair.outcome] : ExitCode.failed;
   },

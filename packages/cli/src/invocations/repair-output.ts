@@ -1,4 +1,6 @@
 /** Prints the plan of a repair, its result, and the work that remains. */
+import { isDeepStrictEqual } from "node:util";
+
 import {
   cliCommandText,
   countNoun,
@@ -97,7 +99,13 @@ export function printQuestion(
   }
 }
 
-export function printRepairResult(result: RepairProgress, out: CliOutput, flags: RepeatedFlags = {}): void {
+/** `plan` has already been printed, so its omissions are not repeated. */
+export function printRepairResult(
+  result: RepairProgress,
+  out: CliOutput,
+  flags: RepeatedFlags = {},
+  plan?: RepairProgress,
+): void {
   const { repair, stopped, failed, failedCount, skippedCallees, waitingForLock, finished } = result;
   out.print(`${describeRepairWork(repair, "result")}.`);
   if (stopped !== undefined) out.print(`Stopped early: ${stopped}`);
@@ -110,7 +118,14 @@ export function printRepairResult(result: RepairProgress, out: CliOutput, flags:
       `${countNoun(waitingForLock, "restart")} had to wait for a lock, and will stop if the state has changed.`,
     );
   if (!finished) return;
-  printOmissions({ ...repair, omitted: repair.omitted.filter(({ kind }) => kind !== "excluded") }, out);
+  const changed = (plan?.done ?? 0) - repair.resumed - repair.restarted - failedCount;
+  if (stopped === undefined && changed > 0)
+    out.print(`Not repaired, because they had changed since the plan or had to wait: ${changed}`);
+  const printed = plan?.repair.omitted ?? [];
+  const omitted = repair.omitted.filter(
+    (omission) => omission.kind !== "excluded" && !printed.some((each) => isDeepStrictEqual(each, omission)),
+  );
+  printOmissions({ ...repair, omitted }, out);
   printRepairRemainder(result, out, flags);
   out.print("\nTo see whether the work has succeeded, and to repair what has failed again, run:");
   out.print(`  ${repairCommand(repair.selection, {}, flags)}`);
