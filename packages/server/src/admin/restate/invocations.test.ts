@@ -202,7 +202,7 @@ describe("changing many invocations", () => {
       [caller],
     );
     assert.equal(first.failed[0].invocation_id, callee);
-    assert.match(first.failed[0].error, new RegExp(`its upstream caller ${caller} is also being restarted`));
+    assert.match(first.failed[0].error, new RegExp(`its upstream caller ${caller} is also selected`));
 
     const second = (await batch("restart-as-new", { invocation_ids: [caller, callee] })).json;
     assert.deepEqual([second.succeeded.length, second.failed.length], [0, 2]);

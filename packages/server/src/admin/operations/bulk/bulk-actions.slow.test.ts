@@ -446,7 +446,7 @@ test("restarting all failures skips callees that a restarted caller calls again,
   const first = await finished(engine, failed);
   assert.deepEqual([first.matched, first.done, first.leftOutCount], [2, 1, 1]);
   assert.equal(first.leftOut[0]?.id, payment);
-  assert.match(first.leftOut[0].reason, new RegExp(`^its upstream caller ${order} is also being restarted`));
+  assert.match(first.leftOut[0].reason, new RegExp(`^its upstream caller ${order} is also selected`));
   const [again] = engine.log.flatMap(restartsIn).map(({ newId }) => newId);
 
   const second = await finished(engine, failed);

@@ -210,7 +210,7 @@ function* whyRepeated(
   const callersRestart = graph.node(caller)?.restart;
   const does =
     callersRestart === undefined
-      ? "is also being restarted, and repeats this call if it needs it"
+      ? "is also selected, and its restart repeats this call if it needs it"
       : `was already restarted as ${callersRestart}`;
   const reason = `its upstream caller ${caller} ${does}`;
   if (keepsSends || node?.hasIdempotencyKey !== true) return routineSkip(reason);
