@@ -107,7 +107,7 @@ test("a confirmed message does not change the path of a handler that has acted o
   const shop = service("shop", {
     order: async (ctx) => {
       if ((await ctx.signal("stop", { timeout: "10s" })).ok) return "refunded";
-      ctx.send(shop.ship);
+      await ctx.send(shop.ship);
       return isFixed ? "shipped" : Promise.reject(new TerminalError("bug"));
     },
     ship: () => {},
