@@ -33,8 +33,7 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
     rerun: "Only undone work has used the ID. The handler accepts a result only for its new ID.",
   },
   "expired-timeout": {
-    keep: "The timeout still applies, and the handler takes the same path.",
-    rerun: "The message counts as having arrived in time. Work that followed the timeout stays in effect.",
+    rerun: "The event counts as having arrived in time, and the handler continues with it.",
   },
   "state-changed": { keep: "The handler uses the old value, and can overwrite the change." },
   "state-write": { keep: "The write is not applied again.", rerun: "The write is applied." },

@@ -1,75 +1,75 @@
-/** Tests the repair of a handler that has failed because of a timeout, after which its message has arrived. */
+/** Tests the repair of a handler that has failed because of a timeout, after which its event has arrived. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { event, TerminalError, workflow } from "@holdfast/sdk";
+import { event, service, TerminalError } from "@holdfast/sdk";
 
 import { FROM_FAILED, questionsOf, restart } from "../../hosts/embedded/testing/bank.ts";
 import { engineWith, outcomeOf, REPAIR } from "./testing/message-repair.ts";
 
-const paid = event("paid");
+const [paid, declined] = [event("paid"), event("declined")];
 const TIMEOUT = "expired timeout";
+const once = (ctx) => ctx.waitFor(paid, "1", { timeout: "10s" }).then(({ ok }) => ok);
 
-/** Each channel has a wait, a sender, and the answers that its message needs. */
-const CHANNELS = {
-  event: [
-    (ctx) => ctx.waitFor(paid, ctx.key, { timeout: "10s" }).then(({ ok }) => ok),
-    (engine) => engine.emit(paid, true, { key: "1" }),
-    [],
-  ],
-  callback: [
-    (ctx, { promise }) => Promise.race([promise, ctx.sleep("10s")]),
-    (engine, id) => assert.rejects(engine.resolveAwakeable(id, true)),
-    ["late awakeable 1"],
-  ],
-};
-
-async function expired(t, wait, reminds) {
+async function expired(t, wait) {
   const done: string[] = [];
-  let awakeable = "";
-  const order = workflow("order", async (ctx) => {
-    const step = (name) => ctx.run(name, () => void done.push(name));
-    const callback = ctx.awakeable("paid");
-    awakeable ||= callback.id;
-    await step("charge");
-    if (await wait(ctx, callback)) return step("ship").then(() => "shipped");
-    if (reminds) await step("remind");
-    throw new TerminalError("expired");
+  const shop = service("shop", {
+    order: async (ctx) => {
+      const step = (name) => ctx.run(name, () => void done.push(name));
+      await step("charge");
+      if (!(await wait(ctx, step))) throw new TerminalError("expired");
+      return step("ship").then(() => "shipped");
+    },
   });
-  const engine = await engineWith(t, { services: [order] });
-  const { invocationId: id } = await engine.send(order, "1");
+  const engine = await engineWith(t, { services: [shop] });
+  const { invocationId: id } = await engine.send(shop.order);
   await engine.advance("1m");
-  return { engine, id, done, awakeable };
+  return { engine, id, done, pay: () => engine.emit(paid, true, { key: "1" }) };
 }
 
-for (const [channel, [wait, send, keep]] of Object.entries(CHANNELS))
-  for (const answer of ["keep", "rerun"])
-    test(`a repair can deliver the ${channel} after a reminder, which is answered with "${answer}"`, async (t) => {
-      const { engine, id, done, awakeable } = await expired(t, wait, true);
-      await send(engine, awakeable);
-      const asked = await questionsOf(restart(engine, id, { ...REPAIR, keep }));
-      assert.equal(asked[0], `expired-timeout: ${TIMEOUT}`);
-      const how = { ...REPAIR, keep: [...keep], rerun: [TIMEOUT] };
-      how[answer].push("remind");
-      const newId = await restart(engine, id, how);
-      assert.deepEqual([outcomeOf(engine, newId), done], ["shipped", ["charge", "remind", "ship"]]);
-    });
+const WAITS = {
+  "a timeout": [once, []],
+  "a race of several events": [
+    (ctx) => Promise.race([ctx.sleep("10s"), ctx.waitFor(paid, "1"), ctx.waitFor(declined, "1")]),
+    [],
+  ],
+  "a loop with reminders": [
+    async (ctx, step) => (await once(ctx)) || (await step("remind"), once(ctx)),
+    ["remind"],
+  ],
+};
+for (const [name, [wait, reminders]] of Object.entries(WAITS))
+  test(`a repair delivers the event that has followed ${name}`, async (t) => {
+    const { engine, id, done, pay } = await expired(t, wait);
+    await pay();
+    assert.deepEqual(await questionsOf(restart(engine, id, REPAIR)), [`expired-timeout: ${TIMEOUT}`]);
+    const newId = await restart(engine, id, { ...REPAIR, rerun: [TIMEOUT] });
+    assert.deepEqual([outcomeOf(engine, newId), done], ["shipped", ["charge", ...reminders, "ship"]]);
+  });
 
-test("a repair asks only once the message has arrived, also if it has already failed again", async (t) => {
-  const [wait, send] = CHANNELS.event;
-  const { engine, id } = await expired(t, wait, false);
+test("a repair keeps a timeout on which the handler has acted", async (t) => {
+  const { engine, id, done, pay } = await expired(
+    t,
+    async (ctx, step) => (await once(ctx)) || step("release"),
+  );
+  await pay();
+  assert.deepEqual(
+    [outcomeOf(engine, await restart(engine, id, REPAIR)), done],
+    ["expired", ["charge", "release"]],
+  );
+});
+
+test("a repair asks only once the event has arrived, also if it has already failed again", async (t) => {
+  const { engine, id, pay } = await expired(t, once);
   const second = await restart(engine, id, REPAIR);
-  await send(engine);
+  await pay();
   assert.deepEqual(await questionsOf(restart(engine, second, REPAIR)), [`expired-timeout: ${TIMEOUT}`]);
-  const third = await restart(engine, second, { ...REPAIR, keep: [TIMEOUT] });
-  assert.equal(outcomeOf(engine, third), "expired");
-  assert.equal(outcomeOf(engine, await restart(engine, third, { ...REPAIR, rerun: [TIMEOUT] })), "shipped");
+  assert.equal(outcomeOf(engine, await restart(engine, second, { ...REPAIR, rerun: [TIMEOUT] })), "shipped");
 });
 
 test("a restart keeps the timeout, unless the operator names it", async (t) => {
-  const [wait, send] = CHANNELS.event;
-  const { engine, id } = await expired(t, wait, false);
-  await send(engine);
+  const { engine, id, pay } = await expired(t, once);
+  await pay();
   const second = await restart(engine, id);
   assert.equal(outcomeOf(engine, second), "expired");
   const third = await restart(engine, second, { ...FROM_FAILED, rerun: [TIMEOUT] });

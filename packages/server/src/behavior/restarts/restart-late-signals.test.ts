@@ -118,12 +118,7 @@ test("a confirmed message does not change the path of a handler that has acted o
   await engine.advance("1m");
   await engine.call(shop.stop, id);
   isFixed = true;
-  const keep = ["late signal stop"];
-  assert.deepEqual(await questionsOf(restart(engine, id, { ...REPAIR, keep })), [
-    "expired-timeout: expired timeout",
-    "after-failure: shop/ship",
-  ]);
-  const newId = await restart(engine, id, { ...REPAIR, keep: [...keep, "expired timeout"] });
+  const newId = await restart(engine, id, { ...REPAIR, keep: ["late signal stop"] });
   assert.equal(outcomeOf(engine, newId), "shipped");
 });
 

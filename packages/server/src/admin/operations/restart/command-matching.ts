@@ -106,8 +106,7 @@ export function* createRestartCommandMatcher(
     canKeep && ((issuedAt < horizon && (role === "clock" || index < reread)) || index < lastDependent);
   const firstOpen =
     [...fates].find(([step, decision]) => !isStepDone(step) && decision !== "keep")?.[0].index ?? cause.end;
-  const isPathKnown =
-    raced.size === 0 && edit === undefined && afterRace === Infinity && decisions.takesAnotherPath !== true;
+  const isPathKnown = raced.size === 0 && edit === undefined && afterRace === Infinity;
   const isExpected = (step: Step): boolean =>
     isPathKnown &&
     step.role !== undefined &&

@@ -14,18 +14,19 @@ import {
   unknownStepsAfterRead,
 } from "./plan-doubts.ts";
 import { handlerOf } from "./plan-rows.ts";
+import type { RestartDecisions } from "./restart-messages.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
 import { undoneStepBefore, type RestartPlanContext } from "./step-decisions.ts";
 
 /** Adds the warnings to the table. Returns them for the response's `reason`, where they also name the option to use. */
 export function addRestartPlanWarnings(
-  decisions: RestartPlanContext,
+  decisions: RestartDecisions,
   { read, rereads, expected }: RestartStatePlan,
   { state, seedId }: RestartInheritance,
   keptLater: ReadonlySet<Step>,
   { before, uuidWarning }: { readonly before: number; readonly uuidWarning: string | undefined },
 ): readonly string[] {
-  const { history, cause, fates, horizon, choices, depth, takesAnotherPath = false } = decisions;
+  const { history, cause, fates, horizon, choices, depth, messages } = decisions;
   // A repair asks about these cases instead.
   const unlessRepair = (warning: string | undefined): string | undefined =>
     choices.given.isRepair === true ? undefined : warning;
@@ -46,9 +47,12 @@ export function addRestartPlanWarnings(
     cause.kind === "threw" &&
     last?.command.type === MessageType.Sleep &&
     last.issuedAt < horizon &&
-    !takesAnotherPath;
+    !messages.reopensTimeout;
   const isAllKept =
-    depth === 0 && !choices.runsRecordedWork && !takesAnotherPath && [...fates.values()].includes("keep");
+    depth === 0 &&
+    !choices.runsRecordedWork &&
+    !messages.reopensTimeout &&
+    [...fates.values()].includes("keep");
   const aboutKept = [
     unlessRepair(stale && `${stepLabel(stale)} is kept, although it followed a step that runs again`),
     isAllKept

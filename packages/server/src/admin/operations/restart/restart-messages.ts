@@ -19,6 +19,7 @@ type RestartMessagePlan = {
   /** True if the restart receives a signal or awakeable result of its original. */
   readonly keepsSignals: boolean;
   readonly keepsLateSignals: boolean;
+  readonly reopensTimeout: boolean;
   readonly lastUndone: LocalUndoneWork["last"];
 };
 
@@ -58,15 +59,16 @@ export function* withRestartMessages(
   const changedAt = changed.reduce((least, at) => Math.min(least, at), Infinity);
   const revised =
     changedAt === Infinity ? decisions : yield* withDroppedMessage(tables, decisions, changedAt);
-  const timeout = planExpiredTimeout(tables, revised, keepsLateSignals);
+  const timeout = yield* planExpiredTimeout(tables, revised, keepsLateSignals);
   return {
     ...revised,
-    ...(timeout && { horizon: timeout.doneAt, takesAnotherPath: true }),
+    ...(timeout && { horizon: timeout.doneAt }),
     messages: {
       dropped: [...events, ...received, ...late, ...(timeout === undefined ? [] : [timeout.doneAt])],
       waits,
       keepsSignals: signals.length + lateSignals.length > received.length + late.length,
       keepsLateSignals,
+      reopensTimeout: timeout !== undefined,
       lastUndone: last,
     },
   };

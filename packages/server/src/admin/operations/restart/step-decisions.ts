@@ -90,8 +90,6 @@ export type RestartPlanContext = RestartPlanOptions & {
   readonly canKeep: boolean;
   /** True if the restart runs on another deployment than the original did. */
   readonly isRedeployed: boolean;
-  /** Set if the restart gives up a timeout, so the handler may not reach the work that followed it. */
-  readonly takesAnotherPath?: true;
 };
 
 export type RestartQuestionArgs = Pick<RestartPlanContext, "choices" | "history" | "depth">;
