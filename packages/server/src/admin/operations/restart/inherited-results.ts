@@ -50,7 +50,7 @@ import { keptWorkOf } from "./kept-work.ts";
 import { doubtComputedInputs, doubtKeptWork, doubtState } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
-import { withRestartMessages, type RestartDecisions } from "./restart-messages.ts";
+import { doubtLostEvents, withRestartMessages, type RestartDecisions } from "./restart-messages.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
   askAboutUndoneWorkflows,
@@ -341,6 +341,7 @@ function* inheritedCall(
       step,
       "it would lose its signals and awakeable IDs, unless you restart its callee first",
     );
+  yield* doubtLostEvents(tables, inner);
   const state = yield* planRestartState(tables, inner, true);
   const planned = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
   choices.keptWork.push(keptWorkOf(tables, inner.history, undefined, planned.lastMatched));
