@@ -256,9 +256,8 @@ export async function findOvertakenCalls(
     if (!known.some((each) => each.callee === callee && each.cause === cause))
       overtaken.set(root, [...known, { callee, cause }]);
   };
-  const queues = new Map<string, string>();
   const positions = new Map(uses.map(({ root }, position) => [root, position]));
-  const planned: Array<UseResult & Pick<KeyUse, "root">> = [];
+  const planned: Array<PlannedCall & UseResult & Pick<KeyUse, "root">> = [];
   const byId = Map.groupBy(uses, ({ id }) => id);
   for (const ids of groupByPartition(engine, byId.keys()))
     for (let next = 0; next < ids.length; next += USES_EACH) {
@@ -269,17 +268,11 @@ export async function findOvertakenCalls(
         const result = results[index];
         if (result === undefined) continue;
         if (result.cause !== undefined) add(root, result.callee, result.cause);
-        if (id === root) queues.set(root, result.key);
-        planned.push({ ...result, root });
+        planned.push({ ...result, root, position: positions.get(root) ?? 0, isCallee: id !== root });
       }
     }
-  for (const ofKey of Map.groupBy(planned, ({ key }) => key).values()) {
+  for (const calls of Map.groupBy(planned, ({ key }) => key).values()) {
     await engine.pause();
-    const calls = ofKey.map((call) => ({
-      ...call,
-      position: positions.get(call.root) ?? 0,
-      queue: queues.get(call.root),
-    }));
     // Every call gets the question, because the newest one would otherwise run while the others wait for an answer.
     if (mayBeReordered(calls)) for (const { root, callee } of calls) add(root, callee, "reordered");
   }

@@ -12,8 +12,7 @@ export type PlannedCall = {
   readonly order: CallOrder;
   /** The position in the plan of the restart that runs the call. */
   readonly position: number;
-  /** The key for which that restart is queued, if any. It equals `key` unless the call is a callee. */
-  readonly queue: string | undefined;
+  readonly isCallee: boolean;
 };
 
 export function compareCallOrders(a: CallOrder, b: CallOrder): number {
@@ -29,8 +28,6 @@ export function mayBeReordered(calls: readonly PlannedCall[]): boolean {
   return distinct.some((later, at) => at > 0 && !isCertainToPrecede(distinct[at - 1] as PlannedCall, later));
 }
 
-/** The restarts of one queue run one at a time, so their callees keep their order too. */
-function isCertainToPrecede({ key, position, queue }: PlannedCall, later: PlannedCall): boolean {
-  if (position === later.position) return true;
-  return position < later.position && queue !== undefined && (queue === key || queue === later.queue);
+function isCertainToPrecede({ position, isCallee }: PlannedCall, later: PlannedCall): boolean {
+  return position === later.position || (position < later.position && !isCallee);
 }

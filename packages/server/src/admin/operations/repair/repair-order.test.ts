@@ -50,11 +50,11 @@ it("keeps the order without a question if the callers are repaired one at a time
   assert.deepEqual(outage.done, ["first", "second", "third"]);
 });
 
-it("needs no question if the callers share a key", async (t) => {
+it("also asks if the callers share a key, because not every callee waits for their lock", async (t) => {
   const { outage, send, cart, repair } = await start(t);
   for (const value of ["old", "new"]) await send(cart.order, "eve", { value });
   outage.end();
-  assert.deepEqual([openKinds(await repair()), outage.done], [[], ["old", "new"]]);
+  assert.deepEqual([openKinds(await repair()), outage.done], [["call-order 2"], []]);
 });
 
 for (const second of ["direct", "callee"])
