@@ -20,7 +20,14 @@ import {
 import { hasUnreportedCleanupFailure } from "../restarts/unhandled-failures.ts";
 
 /** The exclusions for which the recorded facts do not decide whether a restart is right. */
-const UNDECIDED = ["abandoned", "attached", "debounced", "maybe-replaced", "original-overtaken"] as const;
+const UNDECIDED = [
+  "abandoned",
+  "attached",
+  "debounced",
+  "maybe-replaced",
+  "original-overtaken",
+  "restarted-again",
+] as const;
 
 /**
  * A reason not to restart an invocation. `by` is the name of an event, or the ID of an invocation.
@@ -32,17 +39,11 @@ const UNDECIDED = ["abandoned", "attached", "debounced", "maybe-replaced", "orig
  * - `debounced`: a newer debounced call has followed it. A restart may overwrite that call's work, or complete its own.
  * - `maybe-replaced`: it failed before replacements were recorded.
  * - `original-overtaken`: it is the failure handler of work that is no longer wanted, but it may be needed as cleanup.
- * - `restarted-again`: it is a restart, and a newer restart of the same original has taken over the work.
+ * - `restarted-again`: it is a restart, and another restart of the same original may have done the work.
  * - `original-restarted`: it is a failure handler, and would report a failure that no longer holds.
  */
 export type RepairExclusion = {
-  readonly kind:
-    | StopEnding
-    | "cancel-event"
-    | "handled"
-    | "restarted-again"
-    | "original-restarted"
-    | (typeof UNDECIDED)[number];
+  readonly kind: StopEnding | "cancel-event" | "handled" | "original-restarted" | (typeof UNDECIDED)[number];
   readonly by?: string;
 };
 
@@ -156,5 +157,6 @@ function failureHandlerExclusion(tables: Tables, row: Readonly<Invocation>): Rep
   if (original === undefined) return undefined;
   if (findSuccessorRestartId(tables, original) !== undefined)
     return { kind: "original-restarted", by: source.id };
-  return overtakingStop(tables, original) && { kind: "original-overtaken", by: source.id };
+  const overtaking = overtakingStop(tables, original) ?? newerRestart(tables, original);
+  return overtaking && { kind: "original-overtaken", by: source.id };
 }

@@ -172,24 +172,17 @@ export function firstOfRestarts(tables: Tables, row: Readonly<Invocation>): Read
 
 /**
  * An operator can restart an original again although it already has a restart. Returns the ID of the newer restart if this
- * invocation descends from the older one. An aborted restart neither supersedes another one, nor has work of its own.
+ * invocation descends from the older one. An aborted restart has no work of its own.
  */
 export function findSupersedingRestartId(tables: Tables, row: Readonly<Invocation>): string | undefined {
   for (let current = row; !isAbortedRestart(current);) {
     const original = originalOfRestart(tables, current);
     if (original === undefined) break;
-    const newest = original.events.findLast(
-      (event) => isRestartEvent(event) && !wasAborted(tables, original, event.code),
-    );
-    if (newest !== undefined && newest.code !== current.id) return newest.code;
+    const id = latestRestartId(original) ?? current.id;
+    if (id !== current.id && id !== original.extras?.outdatedRestart?.id) return id;
     current = original;
   }
   return undefined;
-}
-
-function wasAborted({ invocations }: Tables, original: Readonly<Invocation>, id: string): boolean {
-  const restart = invocations.get(id);
-  return restart === undefined ? id === original.extras?.outdatedRestart?.id : isAbortedRestart(restart);
 }
 
 /** The number of direct originals that a restart's Start message lists. */

@@ -98,6 +98,10 @@ it("leaves the failed restarts of an original that an operator has restarted aga
   outage.end();
   await runCallAction(engine.engine, rowOf(engine, id), { action: "restart" });
   await engine.advance("1s");
+  const { omitted } = await repair();
+  const { examples, reason } = omitted.find(({ kind }) => kind === "manual");
+  assert.match(reason, /restarted again as .*cancel this restart/);
+  await assert.rejects(runCallAction(engine.engine, rowOf(engine, examples[0].id), { action: "cancel" }));
   const { restarted, outcome } = await repair();
   assert.deepEqual([restarted, outcome, outage.done], [0, "complete", ["ship"]]);
 });

@@ -154,7 +154,9 @@ export class RestartDeployments {
       const result = await this.#tryOriginal(work, deployment);
       if (typeof result === "object") return { deployment, result };
       const advice =
-        result === ROLLED_BACK ? `. If its code is safe for this work, restart with --on ${deployment}` : "";
+        result === ROLLED_BACK
+          ? `. If its code is safe for this work, restart the invocation of that handler with --on ${deployment}`
+          : "";
       problem ??= `the original's deployment ${deployment} ${result}${advice}`;
     }
     return problem ?? "the original ran on no other deployment";
