@@ -365,14 +365,25 @@ function* askAboutReversal(
   const subject = handlerSubject(history, kept?.index ?? 0, "earlier steps");
   // The confirmation is accepted even if it is not needed.
   choices.named(subject);
-  if (kept === undefined || operatorOutcomesOf(row)?.some(({ outcome }) => outcome === "undone") === true)
-    return;
+  if (kept === undefined) return;
+  if (choices.given.isRepair === true) requireCompletedFailureHandler(tables, failureHandlerIdOf(row));
+  if (operatorOutcomesOf(row)?.some(({ outcome }) => outcome === "undone") === true) return;
   const suspects = [
     handling && stepLabel(handling),
     yield* failureHandlerAction(tables, failureHandlerIdOf(row)),
   ];
   const what = suspects.filter((suspect) => suspect !== undefined).join(" or ");
   if (what !== "") choices.ask(subject, "reversed", `${what} may have reversed an earlier step`, ["keep"]);
+}
+
+/** Nobody can say yet whether a failure handler that is in flight reverses a step, and the restart would only start after it. */
+function requireCompletedFailureHandler(tables: Tables, id: string | undefined): void {
+  const started = id === undefined ? undefined : tables.invocations.get(id);
+  const handler = started && newestSuccessor(tables, started);
+  if (handler !== undefined && handler.status !== "completed")
+    throw new UnsafeRestart(
+      `its failure handler ${handler.id} may still reverse an earlier step. Repair again when that has completed`,
+    );
 }
 
 /** Names the work of a failure handler that may reverse a step. Returns undefined if its complete journal has no such work. */

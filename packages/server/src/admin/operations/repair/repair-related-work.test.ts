@@ -1,0 +1,31 @@
+/** Tests how a repair treats the failure handlers, callees and other restarts of a failure. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { event, handler, service } from "@holdfast/sdk";
+
+import { Outage } from "../../../hosts/embedded/testing/outage.ts";
+import { answerAll, omittedKinds, openKinds, repairsOf } from "./testing/repair-harness.ts";
+
+const PAUSES = { retry: { attempts: 1, whenExhausted: "pause" } };
+
+it("asks about a reversal only after the failure handler has completed", async (t) => {
+  const outage = new Outage();
+  const refunds = service("refunds", {
+    refund: handler(PAUSES, (ctx) => ctx.run("refund", () => outage.retryable("refund"))),
+  });
+  const shop = service("shop", {
+    order: handler({ onFailure: refunds.refund }, async (ctx) => {
+      await ctx.run("charge", () => void outage.done.push("charge"));
+      await outage.step(ctx, "ship");
+    }),
+  });
+  const { engine, send } = await outage.start(t, [shop, refunds]);
+  const { plan, apply } = repairsOf(engine);
+  await send(shop.order);
+  outage.end();
+  const first = await plan();
+  assert.deepEqual([openKinds(first.repair), omittedKinds(first.repair)], [[], ["manual 1"]]);
+  await apply(first);
+  assert.deepEqual([openKinds((await plan()).repair), outage.done], [["reversed 1"], ["charge", "refund"]]);
+});
