@@ -269,6 +269,7 @@ export { canNewCallReplaceFailure } from "./rules/restarts/failure-retention.ts"
 export {
   currentRestartOrSelf,
   findSuccessorRestartId,
+  findSupersedingRestartId,
   firstOfRestarts,
   followRestarts,
   isAbortedRestart,

@@ -3,6 +3,7 @@
 import {
   findCurrentFailure,
   findPauseRules,
+  findSupersedingRestartId,
   firstOfRestarts,
   hashText,
   hasUnstoredResult,
@@ -33,6 +34,7 @@ import { resumeRecord } from "../actions/invocation-actions.ts";
 import type { RepairScope } from "../bulk/bulk-job.ts";
 import { isDeploymentRolledBack } from "../history/release-health.ts";
 import { matchingCalls } from "../invocations/invocation-search.ts";
+import { describeExclusion } from "../restart/bulk-exclusions.ts";
 import { pendingEventQuestion } from "../restart/event-question.ts";
 import {
   type CaseQuestion,
@@ -177,6 +179,13 @@ function omissionOf(tables: Tables, row: Readonly<Invocation>): CaseOmission | u
       kind: "paused",
       reason: "an operator has paused it",
       command: cliCommandText("invocations", "resume", row.id),
+    };
+  const other = row.status === "completed" ? undefined : findSupersedingRestartId(tables, row);
+  if (other !== undefined)
+    return {
+      kind: "manual",
+      reason: describeExclusion({ kind: "restarted-again", by: other }),
+      command: cliCommandText("invocations", "describe", other),
     };
   const [rule] = findPauseRules(tables, row.target);
   if (rule === undefined) return undefined;

@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { event, handler, service } from "@holdfast/sdk";
+import { event, handler, service, TerminalError } from "@holdfast/sdk";
 
 import { Outage } from "../../../hosts/embedded/testing/outage.ts";
+import { rowOf } from "../../../hosts/embedded/testing/semantics-harness.ts";
+import { runCallAction } from "../actions/invocation-actions.ts";
 import { answerAll, omittedKinds, openKinds, repairsOf } from "./testing/repair-harness.ts";
 
 const PAUSES = { retry: { attempts: 1, whenExhausted: "pause" } };
@@ -28,4 +30,20 @@ it("asks about a reversal only after the failure handler has completed", async (
   assert.deepEqual([openKinds(first.repair), omittedKinds(first.repair)], [[], ["manual 1"]]);
   await apply(first);
   assert.deepEqual([openKinds((await plan()).repair), outage.done], [["reversed 1"], ["charge", "refund"]]);
+});
+
+it("does not resume a paused restart whose original was restarted again", async (t) => {
+  const outage = new Outage();
+  let isRejected = true;
+  const ship = () => (isRejected ? Promise.reject(new TerminalError("closed")) : outage.retryable("ship"));
+  const shop = service("shop", { order: handler(PAUSES, (ctx) => ctx.run("ship", ship)) });
+  const { engine, send } = await outage.start(t, [shop]);
+  const { repair } = repairsOf(engine);
+  const id = await send(shop.order);
+  isRejected = false;
+  await repair();
+  outage.end();
+  await runCallAction(engine.engine, rowOf(engine, id), { action: "restart" });
+  await engine.advance("1s");
+  assert.deepEqual([omittedKinds(await repair()), outage.done], [["manual 1"], ["ship"]]);
 });

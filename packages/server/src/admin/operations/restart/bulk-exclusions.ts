@@ -130,7 +130,7 @@ export function describeExclusion({ kind, by }: RepairExclusion, subject = "it")
     case "original-overtaken":
       return `it is the failure handler of ${by}, which has since been cancelled or replaced`;
     case "restarted-again":
-      return `${subject} is a restart whose original was restarted again as ${by}. If that has done the work, cancel this restart`;
+      return `${subject} is a restart whose original was restarted again as ${by}. If that has done the work, cancel this restart, or kill it if it is in flight`;
     case "original-restarted":
       return `it is the failure handler of ${by}, which is restarted`;
   }
