@@ -56,6 +56,7 @@ export type RestartQuestion = {
     | "late-signal"
     | "old-awakeable"
     | "expired-timeout"
+    | "lost-messages"
     | "state-changed"
     | "state-write"
     | "cannot-keep"

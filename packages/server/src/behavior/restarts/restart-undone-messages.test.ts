@@ -166,31 +166,6 @@ test("a new callee pauses if it looks back to an event of its caller's undone wo
   assert.equal(outcomeOf(engine, newId), "new");
 });
 
-test("a repair asks before a new callee replaces one that has received an event", async (t) => {
-  let isOpen = false;
-  const depot = service("depot", {
-    ship: async (ctx) => {
-      await ctx.waitFor(approved, "1");
-      await ctx.run("ship", () => (isOpen ? undefined : Promise.reject(new TerminalError("closed"))));
-    },
-  });
-  const shop = service("shop", {
-    order: (ctx) => ctx.run("reserve", () => {}, { undo() {} }).then(() => ctx.call(depot.ship)),
-  });
-  const engine = await engineWith(t, { services: [shop, depot] });
-  const { invocationId: id } = await engine.send(shop.order);
-  await engine.advance("1m");
-  await engine.emit(approved, "yes", { key: "1" });
-  await engine.advance("1m");
-  isOpen = true;
-  const asked = await questionsOf(restart(engine, id, { ...REPAIR, keep: ["received event approved"] }));
-  assert.deepEqual(asked, ["old-signal: earlier events of depot/ship"]);
-  assert.equal(
-    outcomeOf(engine, await restart(engine, id, { ...REPAIR, rerun: ["received event approved"] })),
-    "suspended",
-  );
-});
-
 const CONCURRENT = {
   "its own wait": (ctx) => ctx.waitFor(debited, ctx.key),
   "the wait of a callee": (ctx, { bank }) => ctx.call(bank.confirm),

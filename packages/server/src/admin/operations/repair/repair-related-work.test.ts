@@ -47,3 +47,57 @@ it("does not resume a paused restart whose original was restarted again", async 
   await engine.advance("1s");
   assert.deepEqual([omittedKinds(await repair()), outage.done], [["manual 1"], ["ship"]]);
 });
+
+const paid = event("paid");
+const CONFIRMATIONS = {
+  event: [(ctx) => ctx.waitFor(paid, "1"), (engine) => engine.emit(paid, true, { key: "1" })],
+  callback: [
+    (ctx, callback) => callback.promise,
+    (engine, id) => assert.rejects(engine.resolveAwakeable(id, true)),
+  ],
+};
+for (const [name, [wait, confirm]] of Object.entries(CONFIRMATIONS))
+  it(`delivers a late ${name} to a callee whose caller has an undone step`, async (t) => {
+    const outage = new Outage();
+    const note = (ctx, step, options?) => ctx.run(step, () => void outage.done.push(step), options);
+    let awakeable = "";
+    const payments = service("payments", {
+      pay: async (ctx) => {
+        const callback = ctx.awakeable("paid");
+        awakeable ||= callback.id;
+        await note(ctx, "charge");
+        if (!(await Promise.race([wait(ctx, callback), ctx.sleep("10s")])))
+          throw new TerminalError("expired");
+      },
+    });
+    const shop = service("shop", {
+      order: async (ctx) => {
+        await note(ctx, "reserve", { undo() {} });
+        await ctx.call(payments.pay);
+        await note(ctx, "ship");
+      },
+    });
+    const { engine, send } = await outage.start(t, [shop, payments]);
+    const { plan, apply } = repairsOf(engine);
+    await send(shop.order);
+    await engine.advance("1m");
+    await confirm(engine, awakeable);
+    const asked = new Set();
+    for (const _ of ["callee", "caller"]) {
+      let [answers, current] = [{}, await plan()];
+      while (openKinds(current.repair).length > 0) {
+        for (const {
+          id,
+          kind,
+          answers: [{ value }],
+        } of current.repair.questions) {
+          asked.add(kind);
+          answers = { ...answers, [id]: value };
+        }
+        current = await plan(answers);
+      }
+      await apply(current);
+    }
+    assert.ok(asked.has("lost-messages") && asked.has("callee-first"), [...asked].join());
+    assert.deepEqual(outage.done, ["reserve", "charge", "reserve", "ship"]);
+  });

@@ -47,10 +47,11 @@ import {
 } from "./collect-inherited.ts";
 import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
 import { keptWorkOf } from "./kept-work.ts";
+import { doubtLostMessages, hasEarlierEvents } from "./lost-messages.ts";
 import { doubtComputedInputs, doubtKeptWork, doubtState } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
-import { doubtLostEvents, withRestartMessages, type RestartDecisions } from "./restart-messages.ts";
+import { withRestartMessages, type RestartDecisions } from "./restart-messages.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
   askAboutUndoneWorkflows,
@@ -335,13 +336,14 @@ function* inheritedCall(
     (each) =>
       inner.fates.get(each) !== "repeat" && each.command.positions?.some(([key]) => key === "awakeable"),
   );
-  if (hasAwakeable || inner.messages.keepsSignals)
+  const losesSignals = hasAwakeable || inner.messages.keepsSignals;
+  if (losesSignals && choices.given.isRepair !== true)
     cannotKeep(
       decisions,
       step,
       "it would lose its signals and awakeable IDs, unless you restart its callee first",
     );
-  yield* doubtLostEvents(tables, inner);
+  else if (losesSignals || (yield* hasEarlierEvents(tables, inner))) doubtLostMessages(inner);
   const state = yield* planRestartState(tables, inner, true);
   const planned = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
   choices.keptWork.push(keptWorkOf(tables, inner.history, undefined, planned.lastMatched));

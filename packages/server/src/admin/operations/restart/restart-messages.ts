@@ -1,14 +1,11 @@
 /** Plans which events, signals and awakeable results a restart receives. See "Signals, events and promises" in restarts.md. */
-import { rejectOldRestateRestart, ROW_READ_COST, type PausableWork, type Tables } from "@holdfast/engine";
-import { MessageType } from "@holdfast/protocol";
+import { rejectOldRestateRestart, type PausableWork, type Tables } from "@holdfast/engine";
 
-import { findCooperatively } from "../journal/cooperative-work.ts";
 import { isStepDone, mayOverrideEffect, type Step } from "../journal/journal-step.ts";
-import { hasEventArrived, planExpiredTimeout } from "./expired-timeout.ts";
+import { planExpiredTimeout } from "./expired-timeout.ts";
 import { findUndoneWork, isOpenCall, mayBeUndone, type LocalUndoneWork } from "./find-undone-work.ts";
 import type { MessageAnswer } from "./message-questions.ts";
 import { callsBefore } from "./plan-doubts.ts";
-import { handlerOf } from "./plan-rows.ts";
 import { planRestartEvents } from "./restart-events.ts";
 import { doubtPromises, planLateSignals, planReceivedSignals } from "./restart-signals.ts";
 import { withDroppedMessage, type RestartPlanContext, type RestartQuestionArgs } from "./step-decisions.ts";
@@ -75,22 +72,6 @@ export function* withRestartMessages(
       lastUndone: last,
     },
   };
-}
-
-/** For a callee that its caller's restart calls again. The new callee sees only the events that follow its creation. */
-export function* doubtLostEvents(
-  tables: Tables,
-  { history, choices, messages }: RestartDecisions,
-): PausableWork<void> {
-  const { row, work } = history;
-  const isLost = (wait: Step): boolean =>
-    messages.waits.get(wait) !== "rerun" && hasEventArrived(tables, row, wait);
-  const waits = work.filter(({ command }) => command.type === MessageType.RequestEvent);
-  if ((yield* findCooperatively(waits, ROW_READ_COST, isLost)) === undefined) return;
-  const handler = handlerOf(history);
-  const subject = { invocationId: row.id, commandIndex: 0, name: `earlier events of ${handler}` };
-  const reason = `the handler ${handler} is called again, and may not receive the events that have already arrived. To keep them, restart that callee first`;
-  choices.doubt(subject, { kind: "old-signal", reason, answers: ["rerun"], assumed: "rerun" });
 }
 
 /** Returns the positions that a restart from a chosen command drops. `before` is the first command that it does not copy. */
