@@ -5,6 +5,7 @@
 
 import {
   cliCommandText,
+  type FailureKind,
   type RepairAnswers,
   type RestartTable,
   RestartTableBuilder,
@@ -65,6 +66,7 @@ type RestartPreview = {
   readonly table: RestartTable | undefined;
   readonly reason: string | undefined;
   readonly uses: readonly KeyUse[];
+  readonly calleeFailures: readonly FailureKind[];
 };
 
 /** The number of restarts that are previewed with one request. */
@@ -95,8 +97,9 @@ export const PREVIEW_REPAIR_RESTARTS_RPC: Rpc<
     for (const { found, questions, preview } of await Promise.all(reviews)) {
       const { id } = found;
       const { error, table, reason } = preview;
-      const callees = table === undefined ? [] : await findRepeatedCallees(engine, id, table);
-      const uses = [...(found.key === "" ? [] : [{ id }]), ...callees].map((call) => ({ ...call, root: id }));
+      const { calls = [], failures = [] } =
+        table === undefined ? {} : await findRepeatedCallees(engine, id, table);
+      const uses = [...(found.key === "" ? [] : [{ id }]), ...calls].map((call) => ({ ...call, root: id }));
       previews.set(id, {
         questions,
         rejection: error?.message,
@@ -104,6 +107,7 @@ export const PREVIEW_REPAIR_RESTARTS_RPC: Rpc<
         table,
         reason,
         uses,
+        calleeFailures: failures,
       });
     }
     return previews;
@@ -116,13 +120,16 @@ export async function findRestartDoubts(
   cases: readonly RepairCase[],
   uses: readonly KeyUse[],
   assumesLater: boolean,
+  previews?: ReadonlyMap<string, RestartPreview>,
 ): Promise<ReadonlyMap<string, readonly CaseQuestion[]>> {
   const isExpected = await readExpectedFailures(engine);
   const overtaken = await findOvertakenCalls(engine, uses, assumesLater);
   const doubtsOf = (found: RepairCase): CaseQuestion[] => [
-    ...(found.failure !== undefined && isExpected(found.failure)
-      ? [expectedFailureQuestion(found, found.failure)]
-      : []),
+    ...[found.failure ?? [], previews?.get(found.id)?.calleeFailures ?? []]
+      .flat()
+      .filter((failure) => isExpected(failure))
+      .slice(0, 1)
+      .map((failure) => expectedFailureQuestion(found, failure)),
     ...(overtaken.get(found.id) ?? []).map(({ callee, cause }) =>
       cause === "reordered"
         ? callOrderQuestion(found, callee)
@@ -194,7 +201,7 @@ class RepairPlanner {
       if (!calleeQuestions.has(found.id)) this.report.addOmission(found, omission);
     }
     const uses = cases.flatMap(({ id }) => previews.get(id)?.uses ?? []);
-    const doubts = await findRestartDoubts(this.#engine, cases, uses, true);
+    const doubts = await findRestartDoubts(this.#engine, cases, uses, true, previews);
     for (const found of cases) {
       await this.#engine.pause();
       const [omission, preview] = [this.#omissionOf(found), previews.get(found.id)];

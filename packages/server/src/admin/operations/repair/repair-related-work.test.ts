@@ -7,7 +7,8 @@ import { event, handler, service, TerminalError } from "@holdfast/sdk";
 import { Outage } from "../../../hosts/embedded/testing/outage.ts";
 import { rowOf } from "../../../hosts/embedded/testing/semantics-harness.ts";
 import { runCallAction } from "../actions/invocation-actions.ts";
-import { answerAll, omittedKinds, openKinds, repairsOf } from "./testing/repair-harness.ts";
+import { expectedFailureChange } from "../incidents/expected-failures.ts";
+import { omittedKinds, openKinds, repairsOf } from "./testing/repair-harness.ts";
 
 const PAUSES = { retry: { attempts: 1, whenExhausted: "pause" } };
 
@@ -101,3 +102,22 @@ for (const [name, [wait, confirm]] of Object.entries(CONFIRMATIONS))
     assert.ok(asked.has("lost-messages") && asked.has("callee-first"), [...asked].join());
     assert.deepEqual(outage.done, ["reserve", "charge", "reserve", "ship"]);
   });
+
+it("asks before it restarts the caller of a failure that is marked as expected", async (t) => {
+  const outage = new Outage();
+  const payments = service("payments", { pay: (ctx) => outage.step(ctx, "pay") });
+  const shop = service("shop", { order: (ctx) => ctx.call(payments.pay) });
+  const { engine, send } = await outage.start(t, [shop, payments]);
+  await send(shop.order);
+  const mark = {
+    id: "exp_1",
+    service: "payments",
+    handler: "pay",
+    step: "request",
+    code: "500",
+    markedAt: "",
+  };
+  await engine.engine.propose({ kind: "keep-documents" }, [expectedFailureChange(mark.id, mark)]);
+  outage.end();
+  assert.deepEqual([openKinds(await repairsOf(engine).repair()), outage.done], [["expected-failure 1"], []]);
+});

@@ -1,8 +1,9 @@
 /** Finds the calls to objects and workflows that a restart would run again. */
 
-import { newestSuccessor, type PausableWork, type Tables } from "@holdfast/engine";
-import { MessageType, type RestartRow, type RestartTable } from "@holdfast/protocol";
+import { findCurrentFailure, newestSuccessor, type PausableWork, type Tables } from "@holdfast/engine";
+import { type FailureKind, MessageType, type RestartRow, type RestartTable } from "@holdfast/protocol";
 
+import { failureKindOf } from "../../../base/index.ts";
 import { type EngineAccess, type Rpc, rpcToOwner } from "../../../runtime/index.ts";
 import { analyzeJournal, callFailureOf } from "../journal/command-history.ts";
 import { runYielding } from "../journal/cooperative-work.ts";
@@ -31,6 +32,8 @@ type CalleeQuery = {
 };
 
 type Callees = {
+  /** The failure of the invocation itself. */
+  readonly failure?: FailureKind | undefined;
   /** The callees that have a key. */
   readonly keyed: readonly RepeatedCall[];
   /** The callees that did not succeed, whose own callees may run again too. */
@@ -68,7 +71,8 @@ function* repeatedCallees(tables: Tables, query: CalleeQuery): PausableWork<Call
     // The search does not follow successful sends, because a chain of them can be endless.
     if (command.type === MessageType.Call && (isRerun || isStepDone(step))) rerun.push(callee);
   }
-  return { keyed, failed, rerun };
+  const current = isRerun ? undefined : findCurrentFailure(row, () => tables.journalFromEnd(row));
+  return { keyed, failed, rerun, failure: current && failureKindOf(row, current) };
 }
 
 export const READ_REPEATED_CALLEES_RPC: Rpc<CalleeQuery, Callees> = {
@@ -76,12 +80,12 @@ export const READ_REPEATED_CALLEES_RPC: Rpc<CalleeQuery, Callees> = {
   run: async (engine, query) => runYielding(engine, () => repeatedCallees(engine.tables, query)),
 };
 
-/** Returns the callees that have a key, at any depth. `table` is the plan of the restart. */
+/** Returns the callees that have a key, and the failures of all callees, at any depth. `table` is the plan of the restart. */
 export async function findRepeatedCallees(
   engine: EngineAccess,
   rootId: string,
   { rows, isTruncated }: RestartTable,
-): Promise<RepeatedCall[]> {
+): Promise<{ readonly calls: readonly RepeatedCall[]; readonly failures: readonly FailureKind[] }> {
   const identityOf = ({ handler, name, outcome }: RestartRow): string =>
     rowIdentity(handler, name, outcome === "done");
   const repeated = rows
@@ -89,13 +93,15 @@ export async function findRepeatedCallees(
     .map(identityOf);
   const plan = { repeated, listed: isTruncated ? rows.map(identityOf) : undefined };
   const calls: RepeatedCall[] = [];
+  const failures = new Map<string, FailureKind>();
   const callers = new Map([[rootId, false]]);
   for (const [id, isRerun] of callers) {
     const query = { id, isRerun, ...plan };
-    const { keyed, failed, rerun } = await rpcToOwner(engine, id, READ_REPEATED_CALLEES_RPC, query);
+    const { keyed, failed, rerun, failure } = await rpcToOwner(engine, id, READ_REPEATED_CALLEES_RPC, query);
+    if (failure !== undefined && id !== rootId) failures.set(JSON.stringify(failure), failure);
     for (const call of keyed) calls.push(call);
     for (const callee of failed) callers.set(callee, false);
     for (const callee of rerun) callers.set(callee, true);
   }
-  return calls;
+  return { calls, failures: [...failures.values()] };
 }
