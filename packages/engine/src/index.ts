@@ -221,6 +221,7 @@ export {
   earliestEventPosition,
   type EventWaiterFields,
   findRetainedEvent,
+  firstVisibleEventPosition,
   findUnconfirmedEvent,
 } from "./rules/journal/event-waits.ts";
 export { rejectCompleted } from "./rules/core/rejections.ts";

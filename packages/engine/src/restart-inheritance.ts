@@ -18,6 +18,8 @@ export type RestartInheritance = {
   readonly closedAwakeables?: readonly number[];
   /** For a call that a restart makes again: the failed callee, if its work was still wanted when the restart was planned. */
   readonly repeats?: string;
+  /** For a call that a repair makes again: the position after which the failed callee saw events. Requires the behavior `undoneEvents`. */
+  readonly eventsAfter?: number;
   /** Unlike `calls`, these remain after the handler has reached them. */
   readonly kept?: readonly InheritedCommand[];
   readonly state?: RestartStateBasis;

@@ -35,10 +35,6 @@ const DESCRIPTIONS: Readonly<Record<RestartQuestion["kind"], Descriptions>> = {
   "expired-timeout": {
     rerun: "The event counts as having arrived in time, and the handler continues with it.",
   },
-  "lost-messages": {
-    keep: "The callee needs them, and is restarted before its caller.",
-    rerun: "They are outdated. The new call waits for new messages.",
-  },
   "state-changed": { keep: "The handler uses the old value, and can overwrite the change." },
   "state-write": { keep: "The write is not applied again.", rerun: "The write is applied." },
   "cannot-keep": {},

@@ -117,6 +117,7 @@ const inheritance: fc.Arbitrary<RestartInheritance> = fc
     ],
     takesSignals: true,
     closedAwakeables: [count],
+    eventsAfter: count,
   }));
 const extras = fc.record({ queueing: fc.record({ expireAfterMs: number, group: anyText }, PLAIN) }, PLAIN);
 const lostCommit = fc.record(

@@ -56,7 +56,6 @@ export type RestartQuestion = {
     | "late-signal"
     | "old-awakeable"
     | "expired-timeout"
-    | "lost-messages"
     | "state-changed"
     | "state-write"
     | "cannot-keep"

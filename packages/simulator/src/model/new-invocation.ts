@@ -69,7 +69,10 @@ export function newInvocation(state: ModelState, submission: Submission): ModelI
     requests: [],
     streams: [],
     lists: new Set(submission.lists),
-    eventsAfter: submission.eventsAfter ?? Math.max(state.eventPosition, state.now * POSITIONS_PER_MS - 1),
+    eventsAfter:
+      submission.eventsAfter ??
+      submission.inherited?.eventsAfter ??
+      Math.max(state.eventPosition, state.now * POSITIONS_PER_MS - 1),
     undoneEvents: submission.undoneEvents,
     result: undefined,
     journalUntil: 0,

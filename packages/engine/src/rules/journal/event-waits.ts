@@ -32,13 +32,19 @@ import { completeCommand } from "./journal.ts";
 const NO_PERIODS: readonly UndoneEventPeriod[] = [];
 
 /** The fields of an invocation that determine which events its waits can receive. */
-export type EventWaiterFields = Pick<Readonly<Invocation>, "extras" | "createdAt">;
+export type EventWaiterFields = Pick<Readonly<Invocation>, "extras" | "createdAt"> &
+  Partial<Pick<Readonly<Invocation>, "inherited">>;
 
 type Cursor = Pick<WaitForEventCommand, "after" | "lookBackMs">;
 
 /** Returns the position after which the events of an invocation's lifetime begin. */
-export function callEventsStartPosition({ extras, createdAt }: EventWaiterFields): number {
-  return extras?.eventsAfter ?? createdAt * EVENT_POSITIONS_PER_MS - 1;
+export function callEventsStartPosition({ extras, inherited, createdAt }: EventWaiterFields): number {
+  return extras?.eventsAfter ?? inherited?.eventsAfter ?? createdAt * EVENT_POSITIONS_PER_MS - 1;
+}
+
+/** Returns the position after which a wait without a cursor and without `lookBack` finds events. */
+export function firstVisibleEventPosition(tables: Tables, row: EventWaiterFields): number {
+  return requestPosition(tables, row, { after: 0, lookBackMs: 0 });
 }
 
 /** Returns the position after which a request looks for an event. */

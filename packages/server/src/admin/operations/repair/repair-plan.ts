@@ -217,7 +217,7 @@ class RepairPlanner {
     }
   }
 
-  /** Adds the failed callees that a new call cannot replace, because a key refers to them, or because they have messages. */
+  /** Adds the failed callees to which the restarts' keys refer. Only a restart of such a callee gives its caller another result. */
   async #previewWithCallees(needed: readonly RepairCase[]): Promise<{
     readonly cases: readonly RepairCase[];
     readonly previews: ReadonlyMap<string, RestartPreview>;

@@ -150,7 +150,7 @@ export function callOrderQuestion(subject: QuestionSubject, callee: string | und
 export function calleeFirstQuestion(subject: QuestionSubject, caller: string): CaseQuestion {
   return questionOf(subject, {
     kind: "callee-first",
-    text: `A failed invocation of ${caller} needs the result of this one, and cannot obtain it by calling again.`,
+    text: `A failed invocation of ${caller} calls this one with a key, and would receive the same failure again.`,
     answers: [
       {
         value: "restart",

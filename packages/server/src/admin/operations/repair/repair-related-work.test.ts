@@ -49,58 +49,55 @@ it("does not resume a paused restart whose original was restarted again", async 
   assert.deepEqual([omittedKinds(await repair()), outage.done], [["manual 1"], ["ship"]]);
 });
 
-const paid = event("paid");
-const CONFIRMATIONS = {
-  event: [(ctx) => ctx.waitFor(paid, "1"), (engine) => engine.emit(paid, true, { key: "1" })],
-  callback: [
-    (ctx, callback) => callback.promise,
-    (engine, id) => assert.rejects(engine.resolveAwakeable(id, true)),
-  ],
-};
-for (const [name, [wait, confirm]] of Object.entries(CONFIRMATIONS))
-  it(`delivers a late ${name} to a callee whose caller has an undone step`, async (t) => {
+const [approved, paid] = [event("approved"), event("paid")];
+
+/** Repairs until nothing is left. `answerOf` returns the answer for a question's text, unless it is the first one. */
+async function repairFully(engine, answerOf) {
+  const { plan, apply } = repairsOf(engine);
+  for (let round = 0; round < 3; round++) {
+    let [given, current] = [{}, await plan()];
+    while (openKinds(current.repair).length > 0) {
+      for (const { id, text, answers } of current.repair.questions)
+        given = { ...given, [id]: answerOf(text) ?? answers[0].value };
+      current = await plan(given);
+    }
+    if (current.done > 0) await apply(current);
+  }
+}
+
+for (const failsAt of ["prepare", "timeout", "book"])
+  it(`gives a new callee the valid events of its predecessor, which has failed at "${failsAt}"`, async (t) => {
     const outage = new Outage();
-    const note = (ctx, step, options?) => ctx.run(step, () => void outage.done.push(step), options);
-    let awakeable = "";
-    const payments = service("payments", {
-      pay: async (ctx) => {
-        const callback = ctx.awakeable("paid");
-        awakeable ||= callback.id;
-        await note(ctx, "charge");
-        if (!(await Promise.race([wait(ctx, callback), ctx.sleep("10s")])))
-          throw new TerminalError("expired");
+    const booked: unknown[] = [];
+    const step = (ctx, name) => (name === failsAt ? outage.step(ctx, name) : undefined);
+    const books = service("books", {
+      book: async (ctx) => {
+        await ctx.sleep("5s");
+        await step(ctx, "prepare");
+        const approval = await ctx.waitFor(approved, "1", { timeout: "10s" });
+        if (!approval.ok) throw new TerminalError("expired");
+        const payment = await ctx.waitFor(paid, "1");
+        await step(ctx, "book");
+        await ctx.run("note", () => void booked.push(approval.value, payment));
       },
     });
     const shop = service("shop", {
-      order: async (ctx) => {
-        await note(ctx, "reserve", { undo() {} });
-        await ctx.call(payments.pay);
-        await note(ctx, "ship");
-      },
+      order: (ctx) => ctx.run("charge", () => {}, { undo() {} }).then(() => ctx.call(books.book)),
     });
-    const { engine, send } = await outage.start(t, [shop, payments]);
-    const { plan, apply } = repairsOf(engine);
+    const { engine, send } = await outage.start(t, [shop, books]);
     await send(shop.order);
+    await engine.emit(paid, "refunded", { key: "1" });
+    if (failsAt === "timeout") await engine.advance("1m");
+    await engine.emit(approved, "yes", { key: "1" });
     await engine.advance("1m");
-    await confirm(engine, awakeable);
-    const asked = new Set();
-    for (const _ of ["callee", "caller"]) {
-      let [answers, current] = [{}, await plan()];
-      while (openKinds(current.repair).length > 0) {
-        for (const {
-          id,
-          kind,
-          answers: [{ value }],
-        } of current.repair.questions) {
-          asked.add(kind);
-          answers = { ...answers, [id]: value };
-        }
-        current = await plan(answers);
-      }
-      await apply(current);
-    }
-    assert.ok(asked.has("lost-messages") && asked.has("callee-first"), [...asked].join());
-    assert.deepEqual(outage.done, ["reserve", "charge", "reserve", "ship"]);
+    outage.end();
+    const answerOf = (text) => (text.includes("`paid`") ? "rerun" : undefined);
+    await repairFully(engine, answerOf);
+    await engine.advance("6s");
+    await repairFully(engine, answerOf);
+    await engine.emit(paid, "new", { key: "1" });
+    await engine.advance("1s");
+    assert.deepEqual(booked, ["yes", "new"]);
   });
 
 it("asks before it restarts the caller of a failure that is marked as expected", async (t) => {

@@ -44,7 +44,7 @@ export function* planExpiredTimeout(
 }
 
 /** Returns true for a wait that has received an event, or would receive one now. */
-export function hasEventArrived(tables: Tables, row: Readonly<Invocation>, wait: Step): boolean {
+function hasEventArrived(tables: Tables, row: Readonly<Invocation>, wait: Step): boolean {
   const { command } = wait;
   if (command.type !== MessageType.RequestEvent) return false;
   const topic = { name: command.event, key: command.key, scope: command.scope };

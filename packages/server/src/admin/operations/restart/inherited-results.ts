@@ -47,10 +47,10 @@ import {
 } from "./collect-inherited.ts";
 import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
 import { keptWorkOf } from "./kept-work.ts";
-import { doubtLostMessages, hasEarlierEvents } from "./lost-messages.ts";
 import { doubtComputedInputs, doubtKeptWork, doubtState } from "./plan-doubts.ts";
 import { addPlanRows } from "./plan-rows.ts";
 import { doubtRandomValues, inheritNewSeeds, planRandomValueChange } from "./random-values.ts";
+import { inheritEventPosition } from "./restart-events.ts";
 import { withRestartMessages, type RestartDecisions } from "./restart-messages.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
@@ -336,19 +336,21 @@ function* inheritedCall(
     (each) =>
       inner.fates.get(each) !== "repeat" && each.command.positions?.some(([key]) => key === "awakeable"),
   );
-  const losesSignals = hasAwakeable || inner.messages.keepsSignals;
-  if (losesSignals && choices.given.isRepair !== true)
+  if (hasAwakeable || inner.messages.keepsSignals)
     cannotKeep(
       decisions,
       step,
       "it would lose its signals and awakeable IDs, unless you restart its callee first",
     );
-  else if (losesSignals || (yield* hasEarlierEvents(tables, inner))) doubtLostMessages(inner);
   const state = yield* planRestartState(tables, inner, true);
   const planned = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
   choices.keptWork.push(keptWorkOf(tables, inner.history, undefined, planned.lastMatched));
   const change = yield* planRandomValueChange(tables, inner, 1);
-  const inherited = { ...planned.inherited, ...inheritNewSeeds(callee, change) };
+  const inherited = {
+    ...planned.inherited,
+    ...inheritNewSeeds(callee, change),
+    ...inheritEventPosition(tables, inner),
+  };
   const warning = doubtRandomValues(inner, change);
   if (warning !== undefined) choices.table.addWarning(truncateForList(warning));
   if (renamed !== undefined && (inheritsResults(inherited) || inherited.keys.steps.length > 0))

@@ -4,11 +4,13 @@
  */
 import {
   findUnconfirmedEvent,
+  firstVisibleEventPosition,
   ROW_READ_COST,
   undoneEventsOf,
   withEventAnswer,
   type Invocation,
   type PausableWork,
+  type RestartInheritance,
   type Tables,
   type UndoneEvents,
 } from "@holdfast/engine";
@@ -19,6 +21,7 @@ import type { Step } from "../journal/journal-step.ts";
 import { receivedPosition } from "./find-undone-work.ts";
 import { askAboutMessage, RECEIVED_EVENT_PREFIX, type MessageAnswer } from "./message-questions.ts";
 import type { PlanChoices, RestartAnswers } from "./operator-choices.ts";
+import { handlerOf } from "./plan-rows.ts";
 import type { RestartQuestionArgs } from "./step-decisions.ts";
 import { mayRespondTo, mergeUndoneWork, type UndoneWork } from "./undone-work.ts";
 
@@ -108,6 +111,30 @@ function doubtOtherEvents(
   if (choices.given.isRepair !== true) return choices.table.addWarning(truncateForList(reason));
   const subject = { invocationId: history.row.id, commandIndex: 0, name: "other events" };
   choices.doubt(subject, { kind: "old-signal", reason, answers: ["keep"], assumed: "keep" });
+}
+
+/**
+ * For a failed callee whose call is issued again. In a repair, the new callee sees the same events, and its caller's periods keep it
+ * from receiving those of undone work unasked. Those periods do not cover a callee that was restarted separately.
+ */
+export function inheritEventPosition(
+  tables: Tables,
+  { history, choices }: RestartQuestionArgs,
+): Pick<RestartInheritance, "eventsAfter"> {
+  const { row, work } = history;
+  const hasOwnPeriods = row.source.kind === "restart" && undoneEventsOf(row) !== undefined;
+  if (choices.given.isRepair === true && tables.hasBehavior("undoneEvents") && !hasOwnPeriods)
+    return { eventsAfter: firstVisibleEventPosition(tables, row) };
+  if (
+    tables.events.log.position > 0 &&
+    work.some(({ command }) => command.type === MessageType.RequestEvent)
+  ) {
+    const handler = handlerOf(history);
+    const subject = { invocationId: row.id, commandIndex: 0, name: `earlier events of ${handler}` };
+    const reason = `the handler ${handler} is called again, and does not receive the events that have already arrived`;
+    choices.doubt(subject, { kind: "old-signal", reason, answers: ["rerun"], assumed: "rerun" });
+  }
+  return {};
 }
 
 /** Returns the periods of the invocation's earlier restarts, followed by that of this plan. */
