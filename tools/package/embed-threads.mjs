@@ -2,20 +2,33 @@
 
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { brotliCompressSync, constants } from "node:zlib";
 
 /** Matches the URL argument of `startWorker` (packages/storage/src/start-worker.ts). */
 const THREAD_URL = /(?<=startWorker\()new URL\("(\.[^"]+)", import\.meta\.url\)/g;
+const DECOMPRESS_IMPORT = 'import { brotliDecompressSync as decompressThread } from "node:zlib";';
+
+/**
+ * Returns an expression that decompresses the text. The highest quality would add seconds to each build.
+ *
+ * @param {string} text
+ */
+function compressedExpression(text) {
+  const bytes = brotliCompressSync(text, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } });
+  return `decompressThread(Buffer.from("${bytes.toString("base64")}", "base64")).toString()`;
+}
 
 /**
  * An esbuild plugin that replaces the file URL of a worker thread with its bundled code. `build` is esbuild's function. The
- * threads' source paths are added to `inputs`.
+ * threads' source paths are added to `inputs`. With `compresses`, a thread's code is decompressed whenever it starts.
  *
  * @param {typeof import("esbuild").build} build
  * @param {import("esbuild").BuildOptions} options
  * @param {Set<string>} [inputs]
+ * @param {{ compresses?: boolean }} [how]
  * @returns {import("esbuild").Plugin}
  */
-export function embedThreads(build, options, inputs = new Set()) {
+export function embedThreads(build, options, inputs = new Set(), { compresses = false } = {}) {
   return {
     name: "embed-threads",
     setup({ onLoad }) {
@@ -25,8 +38,15 @@ export function embedThreads(build, options, inputs = new Set()) {
         if (files.length === 0) return undefined;
         const threads = await Promise.all(files.map(bundled));
         const warnings = threads.flatMap((thread) => thread.warnings);
-        const texts = threads.map(({ text }) => JSON.stringify(text));
-        return { contents: source.replaceAll(THREAD_URL, () => texts.shift() ?? ""), loader: "ts", warnings };
+        const texts = threads.map(({ text }) =>
+          compresses ? compressedExpression(text) : JSON.stringify(text),
+        );
+        const contents = source.replaceAll(THREAD_URL, () => texts.shift() ?? "");
+        return {
+          contents: compresses ? `${contents}\n${DECOMPRESS_IMPORT}` : contents,
+          loader: "ts",
+          warnings,
+        };
       });
     },
   };

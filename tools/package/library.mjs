@@ -173,7 +173,11 @@ async function compile(build) {
       metafile: true,
       write: false,
       logLevel: "silent",
-      plugins: [embedThreads(build, options, inputs), embedConsole(page), embedGoSources(build, root)],
+      plugins: [
+        embedThreads(build, options, inputs, { compresses: true }),
+        embedConsole(page),
+        embedGoSources(build, root),
+      ],
     });
     for (const input of Object.keys(metafile.inputs)) inputs.add(input);
     for (const { path, contents, text } of outputFiles) {
