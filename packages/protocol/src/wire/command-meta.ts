@@ -41,7 +41,7 @@ export type CommandMeta = {
   readonly waitsBeforeCancel?: number;
   /**
    * How many random values, awakeables and signals the handler had used before this command. Only the SDK interprets and compares
-   * the pairs (`CtxCallPositions`). Older SDKs do not set this.
+   * the pairs (`CallPositions`). Older SDKs do not set this.
    */
   readonly positions?: readonly HeaderPair[];
   /**

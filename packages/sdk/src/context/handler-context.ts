@@ -425,7 +425,7 @@ export class HandlerContext implements Context {
     const [name, schema] = typeof first === "string" ? [first.toWellFormed(), second] : [undefined, first];
     checkAwakeableName(enter(this, "ctx.awakeable"), name);
     if (schema?.["~standard"] === undefined) checkCtxOptions(this.#session, schema, {}, "ctx.awakeable");
-    this.#session.positions.count("awakeable", name);
+    this.#session.callPositions.count("awakeable", name);
     const index = this.#root.#nextSignal;
     this.#root.#nextSignal += 1;
     const id = formatAwakeableId(this.invocationId, index);
@@ -511,12 +511,12 @@ export class HandlerContext implements Context {
   }
 
   random(...args: readonly unknown[]): number {
-    enter(this, "ctx.random").positions.count("random", randomValueName(args));
+    enter(this, "ctx.random").callPositions.count("random", randomValueName(args));
     return this.#seeded().next();
   }
 
   uuid(...args: readonly unknown[]): string {
-    enter(this, "ctx.uuid").positions.count("uuid", randomValueName(args));
+    enter(this, "ctx.uuid").callPositions.count("uuid", randomValueName(args));
     return this.#seeded().uuid();
   }
 
@@ -555,8 +555,8 @@ export class HandlerContext implements Context {
 
   /** Returns the generator of the value that was just counted. */
   #seeded(): SeededRandom {
-    const { start, positions } = this.#session;
-    const newSeed = start.newSeeds?.find(({ after }) => after + 1 === positions.randomValues);
+    const { start, callPositions } = this.#session;
+    const newSeed = start.newSeeds?.find(({ after }) => after + 1 === callPositions.randomValues);
     if (newSeed !== undefined) this.#root.#random = new SeededRandom(newSeed.randomSeed);
     this.#root.#random ??= new SeededRandom(start.randomSeed);
     return this.#root.#random;

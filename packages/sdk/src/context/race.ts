@@ -86,7 +86,7 @@ async function run(
   }
   const { contestant: winner, part } = first;
   if (part.isCancelled) return await winner.promise;
-  session.positions.raceWon(part.awaits);
+  session.callPositions.raceWon(part.awaits);
   part.resume();
   session.namedSignals.deliverTo(part);
   // Count the race as a use now, so that another race of this round does not pause the winner.

@@ -338,7 +338,7 @@ class Replay implements EngineSessionPort {
     else if (lookAhead !== undefined)
       problem ??= unconfirmedWaitFinding(forecast, awaitedBefore && awaitedSignalIds(awaitedBefore));
     const doubt =
-      (session.positions.doubt && toInconclusiveFinding(session.positions.doubt)) ?? this.#deadlock;
+      (session.callPositions.doubt && toInconclusiveFinding(session.callPositions.doubt)) ?? this.#deadlock;
     return {
       ...(problem ?? doubt ?? COMPATIBLE_VERDICT),
       outlook: { ...forecast, ...this.#storedData.result(), ...(doubt && { doubt }) },

@@ -12,6 +12,7 @@ import {
   type Verdict,
 } from "@holdfast/protocol";
 
+import type { InconclusiveChange } from "../replay/call-positions.ts";
 import { errorString } from "../replay/error-conversion.ts";
 import {
   isSameCommand,
@@ -20,7 +21,6 @@ import {
   type JournalMismatch,
 } from "../replay/journal-mismatch.ts";
 import type { SchemaMismatch } from "../replay/schema-notes.ts";
-import type { InconclusiveChange } from "../replay/unjournaled-call-tracker.ts";
 
 /** The maximum length of a suggested name, in characters. */
 const NAME_LENGTH_MAX = 60;

@@ -16,10 +16,10 @@ import {
   type StepRole,
 } from "@holdfast/protocol";
 
+import type { CallPositions } from "./call-positions.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import { InheritedCommandMatcher } from "./inherited-commands.ts";
 import { isSameCommand, journalMismatchError, type JournalMismatch } from "./journal-mismatch.ts";
-import type { CtxCallPositions } from "./unjournaled-call-tracker.ts";
 
 export type IssuedCommand = Exclude<Command, InputCommand>;
 
@@ -72,7 +72,7 @@ export class CommandTracker {
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #callSites: CallSites;
-  readonly #positions: CtxCallPositions;
+  readonly #callPositions: CallPositions;
   /** The commands of earlier attempts. Each is cleared once the code has reissued it, to free memory. */
   readonly #recorded: Array<Command | undefined> = [];
   #next = 0;
@@ -85,13 +85,13 @@ export class CommandTracker {
     start: StartMessage,
     environment: Environment,
     callSites: CallSites,
-    positions: CtxCallPositions,
+    callPositions: CallPositions,
   ) {
     this.kept = start.kept && new InheritedCommandMatcher(start.kept);
     this.#start = start;
     this.#environment = environment;
     this.#callSites = callSites;
-    this.#positions = positions;
+    this.#callPositions = callPositions;
   }
 
   /** Sets the rules that the first command will record. Call before `load`, which replaces them with the recorded rules. */
@@ -202,7 +202,7 @@ export class CommandTracker {
     if (this.#environment.callSites && entry !== undefined) addCallSite(command, this.#callSites, entry);
     // Do not record positions for commands that the SDK issues itself, such as undo steps. They can follow a failure that a
     // replay does not reproduce.
-    const positions = entry === undefined ? undefined : this.#positions.record();
+    const positions = entry === undefined ? undefined : this.#callPositions.record();
     if (this.#rules !== undefined && this.#index === 1)
       meta.positions = [[RULES_KEY, this.#rules], ...(positions ?? [])];
     else if (positions !== undefined) meta.positions = positions;
@@ -224,7 +224,9 @@ export class CommandTracker {
     // Report a position shift first, because it would also explain different arguments.
     const isComparable =
       entry !== undefined && (difference === undefined || isSameCommand(recorded, command));
-    const shift = isComparable ? this.#positions.compare(recorded, command, this.beganOnOlderSdk) : undefined;
+    const shift = isComparable
+      ? this.#callPositions.compare(recorded, command, this.beganOnOlderSdk)
+      : undefined;
     if (difference !== undefined || shift !== undefined)
       return this.mismatch(
         recorded,

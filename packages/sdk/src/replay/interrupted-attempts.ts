@@ -4,7 +4,7 @@ import { MessageType, type EngineMessage, type StartMessage } from "@holdfast/pr
 import { isNotificationOrAck } from "./incoming-messages.ts";
 import { isSchemaSignal } from "./schema-notes.ts";
 
-export class PriorExecutionTracker {
+export class InterruptedAttempts {
   readonly #failedEntries: number;
   readonly #lostEntries: number;
   #entries = 0;
@@ -19,11 +19,11 @@ export class PriorExecutionTracker {
     lostEntries,
     attempt,
     knownEntries,
-  }: StartMessage): PriorExecutionTracker | undefined {
+  }: StartMessage): InterruptedAttempts | undefined {
     // An older engine does not say how the earlier attempts ended.
     const lost = lostEntries ?? (attempt > 1 ? knownEntries : 0);
     const failed = Math.max(failedEntries, lost);
-    return failed === 0 ? undefined : new PriorExecutionTracker(failed, lost);
+    return failed === 0 ? undefined : new InterruptedAttempts(failed, lost);
   }
 
   private constructor(failedEntries: number, lostEntries: number) {

@@ -45,7 +45,7 @@ const END_CALLS_ID = 999_999_999;
 // Created once, because capturing a stack would cost more than the rest of an attempt.
 export const HANDLER_RETURNED_ERROR: Error = new Error("the handler has returned");
 
-export interface SdkFinalizerOptions {
+export interface FinalizerOptions {
   readonly output: StandardSchema | undefined;
   readonly warnings?: boolean | undefined;
 }
@@ -77,7 +77,7 @@ type Outcome =
   /** The attempt fails. The invocation is retried or paused. */
   | { readonly kind: "threw"; readonly error: unknown };
 
-export class SdkInvocationFinalizer {
+export class InvocationFinalizer {
   /** True once the handler has ended. Its remaining branches can then issue no commands, except for strict cleanup. */
   hasBegun = false;
   /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
@@ -85,7 +85,7 @@ export class SdkInvocationFinalizer {
   /** Cancels the wait for aborted steps. Call when the attempt ends. */
   stopWaiting: (() => void) | undefined = undefined;
   readonly #host: Host;
-  readonly #options: SdkFinalizerOptions;
+  readonly #options: FinalizerOptions;
   readonly #commands: CommandTracker;
   readonly #operations: DurableOperationTable;
   readonly #steps: PendingSteps;
@@ -97,7 +97,7 @@ export class SdkInvocationFinalizer {
 
   constructor(
     host: Host,
-    options: SdkFinalizerOptions,
+    options: FinalizerOptions,
     commands: CommandTracker,
     operations: DurableOperationTable,
     steps: PendingSteps,

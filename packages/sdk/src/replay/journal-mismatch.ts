@@ -13,7 +13,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-/** How the code differs from the `CtxCallPositions` of a recorded command. */
+/** How the code differs from the `CallPositions` of a recorded command. */
 export interface CallOrderDiff {
   /** Completes the sentence "the new code …". It contains no data from the invocation. */
   readonly change: string;

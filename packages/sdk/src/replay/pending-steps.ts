@@ -18,11 +18,11 @@ import { ignoreReads, isWatchingReads } from "./development/read-warnings.ts";
 import type { DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
 import { logError } from "./error-conversion.ts";
-import { PriorExecutionTracker } from "./interrupted-attempts.ts";
+import { InterruptedAttempts } from "./interrupted-attempts.ts";
 import { checkCtxOptions, type CheckedAttempt } from "./option-checks.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
 import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-items.ts";
-import type { SessionSerde } from "./session-codec.ts";
+import type { SessionCodec } from "./session-codec.ts";
 import { FencingTokenSource, type StepStreamOutput } from "./step-executions.ts";
 import type { StepRunner } from "./step-runner.ts";
 import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./stream-write-target.ts";
@@ -34,9 +34,9 @@ export class PendingSteps {
   readonly environment: Environment;
   /** The group whose executions must not run concurrently. See `OrphanedExecutions`. */
   readonly group: string;
-  readonly values: SessionSerde;
+  readonly values: SessionCodec;
   readonly fencingTokens: FencingTokenSource;
-  readonly interruptions: PriorExecutionTracker | undefined;
+  readonly interruptedAttempts: InterruptedAttempts | undefined;
   readonly send: (message: SdkMessage) => void;
   /** Called when the state of a step changes, because that can affect when the attempt ends. */
   readonly changed: (step: StepRunner) => void;
@@ -75,7 +75,7 @@ export class PendingSteps {
     this.group = of.group;
     this.values = of.values;
     this.fencingTokens = new FencingTokenSource(of.start);
-    this.interruptions = PriorExecutionTracker.of(of.start);
+    this.interruptedAttempts = InterruptedAttempts.of(of.start);
     this.send = of.send;
     this.changed = of.changed;
     this.drain = of.drain;
@@ -228,7 +228,7 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** The approximate memory that an item needs in addition to its value, in bytes. */
 const ITEM_OVERHEAD = 100;
 
-type Attempt = CheckedAttempt & { readonly values: SessionSerde };
+type Attempt = CheckedAttempt & { readonly values: SessionCodec };
 
 class StepStreamBuffer implements StepStreamOutput {
   readonly #attempt: Attempt;

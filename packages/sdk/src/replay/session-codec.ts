@@ -33,23 +33,23 @@ const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
 /** The handlers and kinds of values for which a rounded integer has been logged. */
 const warnedSubjects = new Set<string>();
 
-interface SerdeSession {
+interface CodecHost {
   readonly isV1: boolean;
   readonly received: { addDecoded(value: unknown): void } | undefined;
   failWith(error: PauseError): void;
 }
 
-export class SessionSerde {
+export class SessionCodec {
   readonly #start: StartMessage;
   readonly #environment: Environment;
-  readonly #session: SerdeSession;
+  readonly #session: CodecHost;
   /**
    * The random seed as a string, used as `ValuePlace.journal`. It is the same for an invocation and for restarts that keep
    * part of its journal.
    */
   #journal: string | undefined = undefined;
 
-  constructor(start: StartMessage, environment: Environment, session: SerdeSession) {
+  constructor(start: StartMessage, environment: Environment, session: CodecHost) {
     this.#start = start;
     this.#environment = environment;
     this.#session = session;

@@ -46,6 +46,7 @@ import { rejectedCommandName, rejectedWaitName } from "./abandoned-steps.ts";
 import { safeAbortController } from "./abort-listeners.ts";
 import type { CapturedAsyncContext } from "./async-contexts.ts";
 import { AttemptEndConditions } from "./attempt-end-conditions.ts";
+import { CallPositions } from "./call-positions.ts";
 import { AttemptCancellationState } from "./cancellations.ts";
 import { runInCleanupScope } from "./cleanup-session.ts";
 import {
@@ -86,9 +87,9 @@ import {
 } from "./incoming-messages.ts";
 import type { StepInterceptors } from "./interceptors/step-interceptors.ts";
 import {
-  SdkInvocationFinalizer,
+  InvocationFinalizer,
   HANDLER_RETURNED_ERROR,
-  type SdkFinalizerOptions,
+  type FinalizerOptions,
 } from "./invocation-finalizer.ts";
 import { queueMicrotask } from "./microtask-drain.ts";
 import type { NamedSignalDispatcher } from "./named-signals.ts";
@@ -96,16 +97,15 @@ import { DurableOperationTable } from "./operation-table.ts";
 import { PendingSteps } from "./pending-steps.ts";
 import { ReceivedValues } from "./received-values.ts";
 import { isSchemaSignal, ValidationNoteTracker } from "./schema-notes.ts";
-import { SessionSerde } from "./session-codec.ts";
+import { SessionCodec } from "./session-codec.ts";
 import { stepExecutionGroupKey } from "./step-executions.ts";
 import { StepRunner, type ParsedStepOptions } from "./step-runner.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideSdkAttemptEnd, type SuspendDecision } from "./suspension.ts";
 import { UndoStack } from "./undo-stack.ts";
 import { UNDO_IDS_FROM, type UndoStepRunner } from "./undo.ts";
-import { CtxCallPositions } from "./unjournaled-call-tracker.ts";
 
-export interface RunnableHandler extends SdkFinalizerOptions, DeclaredRules {
+export interface RunnableHandler extends FinalizerOptions, DeclaredRules {
   /** The current "service/handler", if the program is served under a former name. */
   readonly currentName?: string | undefined;
   readonly callSites: CallSites;
@@ -121,7 +121,8 @@ const QUEUE_RENEWED_AT = 16;
 export class HandlerSession implements SdkSessionPort {
   readonly start: StartMessage;
   readonly environment: Environment;
-  readonly values: SessionSerde;
+  /** Other installed copies of the SDK read this field by its name. */
+  readonly values: SessionCodec;
   readonly notes: ValidationNoteTracker;
   /** If set, collects the results of `ctx.since` in this attempt, by name. */
   sinceAnswers: Map<string, boolean> | undefined = undefined;
@@ -133,7 +134,7 @@ export class HandlerSession implements SdkSessionPort {
   readonly #commands: CommandTracker;
   readonly #operations = new DurableOperationTable();
   readonly namedSignals: NamedSignalDispatcher = this.#operations.named;
-  readonly positions: CtxCallPositions;
+  readonly callPositions: CallPositions;
   readonly #steps: PendingSteps;
   /** Undefined unless the attempt reports development warnings. */
   readonly unconsumed: UnconsumedHandleTracker | undefined;
@@ -155,9 +156,9 @@ export class HandlerSession implements SdkSessionPort {
       ? new UnconsumedHandleTracker(this, this.#operations.receipts)
       : undefined;
     this.received = start.commitHistory && this.#trackReceivedValues(start.commitHistory);
-    this.values = new SessionSerde(start, environment, this);
-    this.positions = new CtxCallPositions(this.#operations.named);
-    this.#commands = new CommandTracker(start, environment, program.callSites, this.positions);
+    this.values = new SessionCodec(start, environment, this);
+    this.callPositions = new CallPositions(this.#operations.named);
+    this.#commands = new CommandTracker(start, environment, program.callSites, this.callPositions);
     this.notes = new ValidationNoteTracker(start, environment, engine, this.#commands);
     this.#steps = new PendingSteps(
       {
@@ -172,7 +173,7 @@ export class HandlerSession implements SdkSessionPort {
       },
       this.notes,
     );
-    this.#ending = new SdkInvocationFinalizer(this, program, this.#commands, this.#operations, this.#steps);
+    this.#finalizer = new InvocationFinalizer(this, program, this.#commands, this.#operations, this.#steps);
     this.#commands.proposeRules(program);
     this.#entriesMissing = start.knownEntries;
     environment.left.attemptBegins(this);
@@ -182,7 +183,7 @@ export class HandlerSession implements SdkSessionPort {
   #trackReceivedValues(rules: CommitHistoryRules): ReceivedValues {
     const { start } = this;
     const progress = (): string => {
-      const { randomValues, hasAwakeables } = this.positions;
+      const { randomValues, hasAwakeables } = this.callPositions;
       const { randomSeed } = start.newSeeds?.findLast(({ after }) => after < randomValues) ?? start;
       return `${this.#commands.cancels} ${randomValues > 0 ? randomSeed : ""}${hasAwakeables ? start.invocationId : ""}`;
     };
@@ -218,7 +219,7 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   branchRejected(promise: Promise<unknown>, error: object): void {
-    this.#ending.branchRejected(promise, error);
+    this.#finalizer.branchRejected(promise, error);
   }
 
   // -- 1. messages from the engine ------------------------------------------------------------------------------------
@@ -230,7 +231,7 @@ export class HandlerSession implements SdkSessionPort {
     if (this.isOver) return;
     if (message.type === MessageType.SuspendRequest) {
       this.#steps.isDraining ||= message.drains === true;
-      this.#triggers.request(message.early);
+      this.#endConditions.request(message.early);
       this.#decideWhenQuiet();
     } else if (message.type === MessageType.AwaitingRequest) {
       this.#reportAwaitedWhenQuiet();
@@ -259,7 +260,8 @@ export class HandlerSession implements SdkSessionPort {
 
   /** If the handler is waiting outside `ctx`, returns a number that changes when the handler continues. */
   progressAtOutsideWait(): number | undefined {
-    if (this.#entriesMissing > 0 || this.#ending.hasBegun || this.#steps.active.length > 0) return undefined;
+    if (this.#entriesMissing > 0 || this.#finalizer.hasBegun || this.#steps.active.length > 0)
+      return undefined;
     return this.#operations.awaited().length > 0
       ? undefined
       : this.#commands.nextIndex + this.#operations.receipts.count;
@@ -281,7 +283,7 @@ export class HandlerSession implements SdkSessionPort {
     else if (isNotificationOrAck(message)) this.#loadNotification(message);
     else if (message.type === MessageType.Input) this.#input = message;
     else this.#commands.load(message as Command);
-    this.#steps.interruptions?.load(message);
+    this.#steps.interruptedAttempts?.load(message);
     this.#cancellations?.loaded(message);
     if (this.#entriesMissing === 0) queueMicrotask(() => this.#begin());
   }
@@ -296,7 +298,7 @@ export class HandlerSession implements SdkSessionPort {
     this.received?.addInput(input);
     this.namedSignals.isAlwaysToNewest = this.#commands.cancellation !== undefined;
     if (this.#commands.cancellation === "strict")
-      this.cancellations.strict = new StrictCancellation(this, this.#ending, this.#operations);
+      this.cancellations.strict = new StrictCancellation(this, this.#finalizer, this.#operations);
     if (this.#known === 0 && this.#commands.remaining === 0) this.#steps.release();
     const { contexts } = this.environment;
     const call = (): unknown => this.program.invoke(this, input);
@@ -305,12 +307,12 @@ export class HandlerSession implements SdkSessionPort {
     try {
       result = contexts === undefined ? invoke() : contexts.runHandler(this, invoke, this.outerContext);
     } catch (error) {
-      this.#ending.finish({ kind: "threw", error });
+      this.#finalizer.finish({ kind: "threw", error });
       return;
     }
     Promise.resolve(result).then(
-      (value) => this.#ending.finish({ kind: "returned", value }),
-      (error: unknown) => this.#ending.finish({ kind: "threw", error }),
+      (value) => this.#finalizer.finish({ kind: "returned", value }),
+      (error: unknown) => this.#finalizer.finish({ kind: "threw", error }),
     );
   }
 
@@ -364,7 +366,7 @@ export class HandlerSession implements SdkSessionPort {
 
   /** Appends a live notification. The engine is the caller, so this must not call back into the engine. */
   #push(message: NotificationOrRunAck): void {
-    this.#triggers.notified();
+    this.#endConditions.notified();
     this.#enqueue(message);
     if (!this.#hasHandlerStarted || this.#isDeliveryScheduled || this.#holds > 0) return;
     if (!this.#hasPendingTasks && !mayTriggerSyncSend(message)) this.#deliverNext();
@@ -500,8 +502,8 @@ export class HandlerSession implements SdkSessionPort {
       throw new NestedOperationError(
         `${what} cannot be used inside a ctx.run step, because a step is recorded as a single result. ${advice}`,
       );
-    if (!this.#ending.reportsLateCall) return;
-    this.#ending.reportsLateCall = false;
+    if (!this.#finalizer.reportsLateCall) return;
+    this.#finalizer.reportsLateCall = false;
     logCallAfterReturn(this, what);
   }
 
@@ -521,7 +523,7 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   #ignores(entry: StackCutoffFn | undefined): boolean {
-    if (!this.#ending.hasBegun || entry === undefined) return this.isOver;
+    if (!this.#finalizer.hasBegun || entry === undefined) return this.isOver;
     return !(this.isInCleanup && this.strict?.isOpen === true);
   }
 
@@ -569,7 +571,7 @@ export class HandlerSession implements SdkSessionPort {
       kind === "event request" &&
       this.strict !== undefined &&
       !this.isInCleanup &&
-      (this.refuses() || this.#ending.hasBegun)
+      (this.refuses() || this.#finalizer.hasBegun)
     )
       if (this.namedSignals.needs(name))
         return runInCleanupScope(this, () => this.request(kind, name, build, read, entry));
@@ -615,7 +617,7 @@ export class HandlerSession implements SdkSessionPort {
   pause(operation: DurableOp): void {
     if (operation.isPaused) return;
     const restore = this.namedSignals.withdraw(operation);
-    this.#triggers.clearBlocker();
+    this.#endConditions.clearBlocker();
     this.#continueDeliveries();
     operation.pause(() => {
       restore?.();
@@ -716,7 +718,7 @@ export class HandlerSession implements SdkSessionPort {
       this.#fail(this.#failure);
       return;
     }
-    if (step.state === "failed" || step.state === "put off") this.#triggers.clearBlocker();
+    if (step.state === "failed" || step.state === "put off") this.#endConditions.clearBlocker();
     if (step.state === "failed") this.#recordEndReason();
     else this.#reconsiderEnd();
   }
@@ -798,7 +800,7 @@ export class HandlerSession implements SdkSessionPort {
   refuses(): boolean {
     if (this.#cancellations?.strict === undefined || this.isInCleanup) return false;
     const isOverdue =
-      this.isCancelAhead && !this.#ending.hasBegun && (this.#commands.peek()?.cancelsBefore ?? 0) > 0;
+      this.isCancelAhead && !this.#finalizer.hasBegun && (this.#commands.peek()?.cancelsBefore ?? 0) > 0;
     if (isOverdue && !this.isStopped) this.cancellations.interrupt();
     return this.isStopped;
   }
@@ -848,17 +850,17 @@ export class HandlerSession implements SdkSessionPort {
   #cancel(): void {
     const outcome = this.cancellations.dequeue();
     if (this.#failure !== undefined) this.#fail(this.#failure);
-    if (this.#ending.hasBegun && outcome === undefined) return; // Undo functions and the like are not interrupted.
+    if (this.#finalizer.hasBegun && outcome === undefined) return; // Undo functions and the like are not interrupted.
     this.cancellations.interrupt();
-    if (outcome !== undefined) this.#ending.fail(outcome);
+    if (outcome !== undefined) this.#finalizer.fail(outcome);
   }
 
   /** Ends a cancelled invocation whose handler has failed, possibly before it was called. */
   #endAsCancelled(error: ErrorMessage): void {
-    this.#ending.hasBegun = this.#hasHandlerStarted = true;
+    this.#finalizer.hasBegun = this.#hasHandlerStarted = true;
     this.#failure = undefined;
     const outcome = this.cancellations.beginEnding(error);
-    if (outcome !== undefined) this.#ending.fail(outcome);
+    if (outcome !== undefined) this.#finalizer.fail(outcome);
     this.#continueDeliveries();
     this.#checkReplayWhenQuiet();
   }
@@ -875,7 +877,7 @@ export class HandlerSession implements SdkSessionPort {
   /** A hook that awaits cleanup before the output is recorded, because no later replay could complete that cleanup. */
   beforeOutput: (() => Promise<void>) | undefined = undefined;
   successChecks: Array<() => Promise<void>> | undefined = undefined;
-  readonly #ending: SdkInvocationFinalizer;
+  readonly #finalizer: InvocationFinalizer;
   readonly undos: UndoStack = new UndoStack(this);
 
   discardUndos(entry: StackCutoffFn): void {
@@ -886,7 +888,7 @@ export class HandlerSession implements SdkSessionPort {
         this.strict !== undefined &&
         !this.isInCleanup &&
         !this.isStopped &&
-        !this.#ending.hasBegun;
+        !this.#finalizer.hasBegun;
       if (isCancelDue && this.undos.rejectEarly(this.#commands.remaining === 0))
         this.cancellations.interrupt();
       if (this.refuses()) this.#rejectCommand("discardUndos");
@@ -922,7 +924,7 @@ export class HandlerSession implements SdkSessionPort {
 
   // -- 6. ending the attempt early ------------------------------------------------------------------------------------
 
-  readonly #triggers = new AttemptEndConditions();
+  readonly #endConditions = new AttemptEndConditions();
   #isDecisionScheduled = false;
   #stopDecisionTimer: (() => void) | undefined = undefined;
 
@@ -932,13 +934,13 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   #recordEndReason(): void {
-    this.#triggers.recordReason();
+    this.#endConditions.recordReason();
     this.#decideWhenQuiet();
   }
 
   /** Reevaluates whether the attempt should end. Call when any state that affects this decision has changed. */
   #reconsiderEnd(): void {
-    if (this.#triggers.mayEnd) this.#decideWhenQuiet();
+    if (this.#endConditions.mayEnd) this.#decideWhenQuiet();
   }
 
   #decideWhenQuiet(): void {
@@ -949,7 +951,7 @@ export class HandlerSession implements SdkSessionPort {
       if (this.isOver) return;
       // An earlier `whenQuiet` callback in the same round may have delivered a notification.
       if (this.#hasPendingTasks) this.#decideWhenQuiet();
-      else if (this.#isUpToDate && !this.#triggers.hasBlocker) this.#decide();
+      else if (this.#isUpToDate && !this.#endConditions.hasBlocker) this.#decide();
     });
   }
 
@@ -961,7 +963,7 @@ export class HandlerSession implements SdkSessionPort {
 
   #decide(): void {
     const awaited = this.#steps.withHeld(this.#operations.awaited());
-    const { isRequested, flags } = this.#triggers.evaluate(this.#operations.isBlockedOn(awaited));
+    const { isRequested, flags } = this.#endConditions.evaluate(this.#operations.isBlockedOn(awaited));
     const waiting = {
       environment: this.environment,
       awaited,
@@ -971,7 +973,7 @@ export class HandlerSession implements SdkSessionPort {
       isRequested,
     };
     const decision = decideSdkAttemptEnd(waiting);
-    this.#triggers.findBlocker(waiting);
+    this.#endConditions.findBlocker(waiting);
     if (decision.kind === "suspend" && this.environment.wake?.() === true) return;
     if (decision.kind === "suspend") this.#suspend(this.#operations.awaitingSet(awaited), awaited, flags);
     else if (decision.kind === "hand over") this.#handOver(awaited);
@@ -1053,7 +1055,7 @@ export class HandlerSession implements SdkSessionPort {
 
   #fail(error: ErrorMessage): void {
     if (this.isOver || this.#cancellations?.waitingOutcome !== undefined) return;
-    const verdict = this.#cancellations?.classifyError(error, this.#ending.hasBegun);
+    const verdict = this.#cancellations?.classifyError(error, this.#finalizer.hasBegun);
     if (verdict === "final") return this.#endAsCancelled(error);
     if (isFromThrownError(error) && this.#mustWaitForSteps()) {
       this.#failure = error;
@@ -1096,7 +1098,7 @@ export class HandlerSession implements SdkSessionPort {
     this.#endGrace();
     this.notes.close();
     this.strict?.close();
-    this.#ending.stopWaiting?.();
+    this.#finalizer.stopWaiting?.();
     this.#stopDecisionTimer?.();
     this.#steps.close(abortReason ?? HANDLER_RETURNED_ERROR, blocks);
     if (abortReason === undefined) return;

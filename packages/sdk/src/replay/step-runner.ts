@@ -48,8 +48,8 @@ import {
   withLegacyRetryMarker,
 } from "./error-conversion.ts";
 import { inheritedStepResult } from "./inherited-commands.ts";
-import type { PriorExecutionTracker } from "./interrupted-attempts.ts";
-import type { SessionSerde } from "./session-codec.ts";
+import type { InterruptedAttempts } from "./interrupted-attempts.ts";
+import type { SessionCodec } from "./session-codec.ts";
 import {
   type PriorExecutionEffect,
   type StepCaller,
@@ -104,9 +104,9 @@ interface Attempt extends StepOwnerAttempt, StepCaller {
   readonly environment: Environment;
   readonly invocationId: string;
   readonly group: string;
-  readonly values: SessionSerde;
+  readonly values: SessionCodec;
   readonly fencingTokens: FencingTokenSource;
-  readonly interruptions: PriorExecutionTracker | undefined;
+  readonly interruptedAttempts: InterruptedAttempts | undefined;
   readonly isDraining: boolean;
   readonly cancelReason: TerminalError | undefined;
   send(message: SdkMessage): void;
@@ -176,11 +176,11 @@ export class StepRunner {
     const keptKey =
       steps.start.keptKeys && steps.keyOf(this.name, options?.role ?? "step", step.completionId);
     this.#keptKey = keptKey;
-    const { interruptions } = steps;
-    this.#wasInterrupted = this.failures > 0 || interruptions?.follow(step.commandIndex) === true;
+    const { interruptedAttempts } = steps;
+    this.#wasInterrupted = this.failures > 0 || interruptedAttempts?.follow(step.commandIndex) === true;
     // An `atMostOnce` step cannot have run without a recorded command.
     const mayBeLost =
-      !this.#policy.isAtMostOnce && interruptions?.mayHaveReached(step.receivedPosition) === true;
+      !this.#policy.isAtMostOnce && interruptedAttempts?.mayHaveReached(step.receivedPosition) === true;
     // The causes of earlier failures are unknown here, so assume that one of them may have been a timeout.
     if (this.#wasInterrupted) this.#earlier = this.#policy.timeoutMs === undefined ? "unknown" : "timed-out";
     else

@@ -14,7 +14,7 @@ import { requireBoolean } from "../definition/execution-options.ts";
 import { MessageTooLargeError, describeArg, UsageError } from "../errors.ts";
 import type { StreamOptions } from "../stream-types.ts";
 import { logWarning, type LogContext, errorString } from "./error-conversion.ts";
-import type { SessionSerde } from "./session-codec.ts";
+import type { SessionCodec } from "./session-codec.ts";
 
 export type StreamWriteTarget = Omit<StreamWrite, "items">;
 
@@ -58,7 +58,7 @@ const warned = new WeakSet<StartMessage>();
  * failure would stop a program that expects to catch that exception. It throws only if the codec also rejects the marker.
  */
 export function streamItemEncoder(
-  attempt: LogContext & { readonly values: SessionSerde },
+  attempt: LogContext & { readonly values: SessionCodec },
   { key, scope }: StreamWriteTarget,
 ): (item: unknown) => Uint8Array {
   const { values, start } = attempt;

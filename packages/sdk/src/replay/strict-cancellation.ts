@@ -28,7 +28,7 @@ interface StrictHost {
   inTurn<Value>(work: Promise<Value>): Promise<Value>;
 }
 
-interface Ending {
+interface Finalizer {
   /** True if the journal shows that an earlier attempt stopped waiting for the handler at this point. */
   readonly isRecorded: boolean;
   /** Ends the invocation without waiting for the handler. `why` is logged. */
@@ -43,7 +43,7 @@ export class StrictCancellation {
   /** One message for each cleanup that threw or could not run after the handler was stopped. */
   readonly failures: string[] = [];
   readonly #host: StrictHost;
-  readonly #ending: Ending;
+  readonly #finalizer: Finalizer;
   readonly #operations: DurableOperationTable;
   #running = 0;
   #onIdle: (() => void) | undefined = undefined;
@@ -53,9 +53,9 @@ export class StrictCancellation {
   #yield: Promise<void> | undefined = undefined;
   #stopTimer: (() => void) | undefined = undefined;
 
-  constructor(host: StrictHost, ending: Ending, operations: DurableOperationTable) {
+  constructor(host: StrictHost, finalizer: Finalizer, operations: DurableOperationTable) {
     this.#host = host;
-    this.#ending = ending;
+    this.#finalizer = finalizer;
     this.#operations = operations;
   }
 
@@ -93,7 +93,7 @@ export class StrictCancellation {
     this.#throws += 1;
     if (this.#hasCleanedUp) this.#retriesLeft -= 1;
     this.#hasCleanedUp = false;
-    if (this.#isExhausted) this.#ending.abandon(KEEPS_CATCHING);
+    if (this.#isExhausted) this.#finalizer.abandon(KEEPS_CATCHING);
     if (this.#isExhausted || !this.isOpen) return neverSettles();
     if (this.#throws % THROWS_PER_SLICE === 0) this.#yield ??= this.#yieldToEventLoop();
     return this.#yield;
@@ -165,7 +165,7 @@ export class StrictCancellation {
 
   /** Spares a replay the wait for a handler that an earlier attempt has abandoned. */
   #followJournal(): void {
-    if (this.#ending.isRecorded) this.#host.environment.turns.whenQuiet(() => this.#ending.abandon());
+    if (this.#finalizer.isRecorded) this.#host.environment.turns.whenQuiet(() => this.#finalizer.abandon());
   }
 
   #watch(idleTicks: number, throwingTicks: number): void {
@@ -180,9 +180,9 @@ export class StrictCancellation {
       if (this.isCleaningUp) return this.#watch(0, 0);
       const throwing = throwingTicks + (this.#throws > throws ? 1 : 0);
       this.#watch(idleTicks + 1, throwing);
-      if (throwing >= THROWING_TICKS_MAX && !this.#host.isReplaying) this.#ending.abandon(KEEPS_CATCHING);
+      if (throwing >= THROWING_TICKS_MAX && !this.#host.isReplaying) this.#finalizer.abandon(KEEPS_CATCHING);
       else if (idleTicks + 1 >= IDLE_TICKS_MAX)
-        this.#ending.abandon("it has waited outside ctx for a minute. Pass ctx.cancelSignal to that wait");
+        this.#finalizer.abandon("it has waited outside ctx for a minute. Pass ctx.cancelSignal to that wait");
     });
   }
 }

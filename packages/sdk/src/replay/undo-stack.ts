@@ -18,13 +18,13 @@ import { undoCall, type CompensationHost, type UndoableCall } from "./compensati
 import { errorString, logWarning } from "./error-conversion.ts";
 import { OperationsWithoutUndo } from "./remaining-effects.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
-import type { SessionSerde } from "./session-codec.ts";
+import type { SessionCodec } from "./session-codec.ts";
 import type { StepRunner } from "./step-runner.ts";
 import { undoStep, type UndoableStep, type UndoStepRunner } from "./undo.ts";
 
 interface Host extends CompensationHost {
   readonly notes: ValidationNoteTracker;
-  readonly values: SessionSerde;
+  readonly values: SessionCodec;
   runUndo(undoes: StepRunner, ...step: Parameters<UndoStepRunner>): Promise<unknown>;
 }
 

@@ -107,7 +107,7 @@ const RACE = "race";
 const SIGNAL = "signal ";
 const FNV_PRIME = 0x01000193;
 
-export class CtxCallPositions {
+export class CallPositions {
   readonly #signals: NamedSignalDispatcher;
   #methods: Map<Method, CallSequence> | undefined = undefined;
   #order = 0;
