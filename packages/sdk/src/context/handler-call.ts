@@ -30,7 +30,7 @@ export function startHandlerCall(
     throw new UsageError(
       `The call to ${name} cannot have both undo and idempotencyKey, because a later call with the key would receive the undone result. Remove idempotencyKey.`,
     );
-  const invocationIdCompletionId = session.nextCompletionId(entry);
+  const invocationIdCompletionId = session.nextCompletionId();
   const build = (completionId: number) =>
     ({
       type: MessageType.Call,

@@ -218,7 +218,7 @@ export class HandlerContext implements Context {
 
   get cancelSignal(): AbortSignal {
     return this.#root === this
-      ? this.#session.cancelSignal
+      ? this.#session.lifecycle.cancellations.signal
       : (this.#cleanupSignal ??= new AbortController().signal);
   }
 
@@ -394,7 +394,7 @@ export class HandlerContext implements Context {
     if (strict === undefined) {
       if (
         session.environment.isDevelopment === true &&
-        !declaresStrictCancellation(session) &&
+        !session.rules.expectsStrictCancellation &&
         program.warnings !== false
       )
         warnOfUnprotectedCleanup(session);
@@ -409,11 +409,11 @@ export class HandlerContext implements Context {
 
   discardUndos(): void {
     const session = enter(this, "ctx.discardUndos");
-    if (!declaresStrictCancellation(session))
+    if (!session.rules.expectsStrictCancellation)
       throw new UsageError(
         'ctx.discardUndos requires cancellation: "strict". Set that option on the handler or its service.',
       );
-    session.discardUndos(this.discardUndos);
+    session.discardUndos();
   }
 
   race(items: unknown, options?: RaceOptions): Promise<never> {
@@ -561,13 +561,6 @@ export class HandlerContext implements Context {
     this.#root.#random ??= new SeededRandom(start.randomSeed);
     return this.#root.#random;
   }
-}
-
-/** Returns true if the code may rely on strict cancellation, even though an in-flight invocation may have the older rule. */
-function declaresStrictCancellation({ program, isV1 }: HandlerSession): boolean {
-  return program.cancellation === undefined
-    ? program.isV1 === true || isV1
-    : program.cancellation === "strict";
 }
 
 function toTarget(invocation: InvocationRef, what: string): AttachTarget {

@@ -33,7 +33,7 @@ export function raceDurableOperations(
   checkCtxOptions(session, options, RACE_OPTION_KEYS, "ctx.race");
   const values = Symbol.iterator in Object(input) ? [...(input as Iterable<unknown>)] : [];
   for (const value of values) if (value instanceof Promise) suppressUnhandledRejection(value);
-  if (session.isStopped) return session.refused("sleep", "", undefined).promise;
+  if (session.isStopped) return session.lifecycle.rejectOperation("sleep", "", undefined).promise;
   if (values.length === 0)
     throw new UsageError(
       'ctx.race requires at least one operation: ctx.race([ctx.signal("stop"), ctx.sleep("1h")]).',

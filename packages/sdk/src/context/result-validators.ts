@@ -101,7 +101,7 @@ export class ResultValidators {
       if (result.kind === "failure") return decode();
       const onInvalid: StoredValueToValidate["onInvalid"] = (issues) => {
         // The cleanup must be able to continue with the recorded value.
-        if (session.isCancelAhead || session.isCancelDelivered) return { value: decode() };
+        if (session.lifecycle.isCancelled) return { value: decode() };
         const detail = schemaIssuesText(issues);
         const message = `${what} does not match its output schema: ${detail}. Change the schema to accept the recorded result, and resume the invocation. The step has run, and does not run again.`;
         session.notes.mismatch ??= { what, detail, message };
@@ -195,11 +195,11 @@ export class ResultValidators {
     value: unknown,
   ): TerminalError {
     const session = this.#session;
-    if (!session.notes.isReplaying || session.isCancelAhead) {
+    if (!session.notes.isReplaying || session.lifecycle.isCancelAhead) {
       const result = wasOther();
       const mismatches = result === "no" ? [] : shapeChangeIssues(issues, value, result === "yes");
       // Leave the wait pending, so that the cancellation interrupts it.
-      if (mismatches.length > 0 && session.isCancelAhead) throw new AttemptOver();
+      if (mismatches.length > 0 && session.lifecycle.isCancelAhead) throw new AttemptOver();
       if (mismatches.length > 0) pauseOnSchemaMismatch(session, what, mismatches);
     }
     // Earlier SDKs recorded no note, so only the replay can show whether the original schema also rejected the value.

@@ -149,7 +149,7 @@ export class HandlerStateAccessor implements OpenState {
    * that was recorded. A new read is eager if the value is known.
    */
   #isEager(eagerType: number, isKnown: boolean): boolean {
-    if (this.#session.refuses()) return false; // A lazy read rejects instead of throwing.
+    if (this.#session.admit() === "reject") return false; // A lazy read rejects instead of throwing.
     const recorded = this.#session.peekRecorded();
     const lazyType =
       eagerType === MessageType.GetEagerState ? MessageType.GetLazyState : MessageType.GetLazyStateKeys;

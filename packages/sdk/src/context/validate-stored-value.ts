@@ -136,12 +136,16 @@ class Validation {
     if (note.isUnstorable === true)
       return this.#run(
         (checked) => this.#recreate(checked),
-        (error) => (this.#session.isCancelAhead ? this.#stored.decode() : this.#failed(error)),
+        (error) => (this.#session.lifecycle.isCancelAhead ? this.#stored.decode() : this.#failed(error)),
         false,
       );
     // Skip revalidation if a cancellation is pending. The cleanup must see the recorded value that the earlier work used,
     // regardless of the current schema.
-    if (note.schema !== this.#fingerprint && result.kind !== "failure" && !this.#session.isCancelAhead)
+    if (
+      note.schema !== this.#fingerprint &&
+      result.kind !== "failure" &&
+      !this.#session.lifecycle.isCancelAhead
+    )
       return this.#run(
         (checked) => this.#compare(noted, checked),
         (error) => this.#onRevalidationError(noted, error),
@@ -170,7 +174,7 @@ class Validation {
     const result = session.notes.withTimeout(
       checked,
       this.#stored.what,
-      () => yieldsToCancel && session.isCancelAhead,
+      () => yieldsToCancel && session.lifecycle.isCancelAhead,
     );
     return session.inTurn(result).then(use, threw);
   }
@@ -186,7 +190,7 @@ class Validation {
    * cancellation is delivered, so that the handler sees the cancellation only once.
    */
   #recordedError(failure: Failure): unknown {
-    const { isCancelAhead, isCancelDelivered } = this.#session;
+    const { isCancelAhead, isCancelDelivered } = this.#session.lifecycle;
     const staysOpen =
       failure.message === GAVE_WAY && this.#stored.isAwaited && isCancelAhead && !isCancelDelivered;
     return staysOpen ? new AttemptOver() : failureToError(failure);
@@ -274,7 +278,7 @@ class Validation {
 
   #recreate(checked: StandardResult<unknown>): unknown {
     if (checked.issues === undefined) return checked.value;
-    if (this.#session.isCancelAhead) return this.#stored.decode();
+    if (this.#session.lifecycle.isCancelAhead) return this.#stored.decode();
     return pauseOnSchemaMismatch(this.#session, this.#stored.what, checked.issues);
   }
 

@@ -238,12 +238,12 @@ function toProgram(
         decode,
         onInvalid: (issues) => {
           const hasStarted = session.notes.isReplaying;
-          if (events !== undefined && isEventBatch(events) && !hasStarted && !session.isCancelAhead)
+          if (events !== undefined && isEventBatch(events) && !hasStarted && !session.lifecycle.isCancelAhead)
             failInvalidEvents(session, what, events, issues);
           // Failing a whole batch could also fail valid events, so the invocation pauses instead.
           if (!hasStarted && !isEventBatch(events) && !mayHaveBeenValid(session, schema))
             return invalidInputError(handler, issues);
-          if (!session.isCancelAhead)
+          if (!session.lifecycle.isCancelAhead)
             pauseOnSchemaMismatch(
               session,
               what,

@@ -186,10 +186,10 @@ export class LookAheadRun {
   }
 
   #nextWork(): Pick<LookAheadResult, "detour" | "nextWork"> {
-    const { firstNewSend, firstNewWork, start, isCancelAhead, isCancelDelivered } = this.#session;
+    const { firstNewSend, firstNewWork, start, lifecycle } = this.#session;
     const next = firstNewSend?.block === "catch" ? firstNewSend : (firstNewWork ?? firstNewSend);
     // A cancelled invocation is expected to run cleanup code.
-    if (next === undefined || start.lookAhead === undefined || isCancelAhead || isCancelDelivered) return {};
+    if (next === undefined || start.lookAhead === undefined || lifecycle.isCancelled) return {};
     const { command, block: kind } = next;
     const nextWork = [firstNewSend, firstNewWork].flatMap((work) =>
       work ? [formatJournalCommand(work.command)] : [],

@@ -329,7 +329,7 @@ class Replay implements EngineSessionPort {
     }
     if (failed === undefined && this.#lookAhead.hasDisplacedSleep(hasEnded)) return MOVED_SLEEP_FINDING;
     let problem: ReplayFinding | undefined = failed?.alone;
-    const isCancelled = session.isCancelAhead || session.isCancelDelivered;
+    const isCancelled = session.lifecycle.isCancelled;
     const { rejected = [] } = session.notes;
     if (rejected.length > 0 && !isCancelled && problem?.kind !== "stops")
       problem = invalidValuesReplayFinding(rejected);

@@ -77,7 +77,7 @@ async function run(verify: Verifier | undefined, key: string, input: InputComman
  */
 export function requireVerifiedWebhook(session: HandlerSession, input: InputCommand): void {
   if (isVerifiedWebhook(input) || session.notes.isReplaying) return;
-  if (session.isCancelAhead) throw new CancelledError();
+  if (session.lifecycle.isCancelAhead) throw new CancelledError();
   const message =
     "the handler has a verify option, but the server did not verify this call. Cancel the invocation. Then register the " +
     "deployment again on a server that supports webhooks, and call the handler only with signed requests.";

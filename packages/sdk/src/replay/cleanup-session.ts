@@ -5,24 +5,24 @@
 
 /** The members of a session whose behavior depends on `isInCleanup`. */
 const SCOPED: ReadonlySet<PropertyKey> = new Set([
+  "admit",
   "cancelInvocation",
   "discardUndos",
   "expect",
   "isStopped",
   "issue",
   "nextCompletionId",
-  "refuses",
   "request",
   "run",
 ]);
 
 type Scoped = { isInCleanup: boolean };
 
-export function sessionForCleanup<Session extends Scoped>(session: Session): Session {
+export function sessionForCleanup<Session extends { readonly lifecycle: Scoped }>(session: Session): Session {
   return new Proxy(session, {
     get(_, key): unknown {
       const within = (call: () => unknown): unknown =>
-        SCOPED.has(key) ? runInCleanupScope(session, call) : call();
+        SCOPED.has(key) ? runInCleanupScope(session.lifecycle, call) : call();
       const member = within(() => Reflect.get(session, key));
       if (typeof member !== "function") return member;
       return (...args: unknown[]) => within(() => Reflect.apply(member, session, args));
@@ -30,12 +30,12 @@ export function sessionForCleanup<Session extends Scoped>(session: Session): Ses
   });
 }
 
-export function runInCleanupScope<Value>(session: Scoped, call: () => Value): Value {
-  const { isInCleanup } = session;
-  session.isInCleanup = true;
+export function runInCleanupScope<Value>(lifecycle: Scoped, call: () => Value): Value {
+  const { isInCleanup } = lifecycle;
+  lifecycle.isInCleanup = true;
   try {
     return call();
   } finally {
-    session.isInCleanup = isInCleanup;
+    lifecycle.isInCleanup = isInCleanup;
   }
 }

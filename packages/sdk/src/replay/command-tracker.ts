@@ -3,7 +3,6 @@
  * with the command that the code issues now.
  */
 import {
-  type CancellationMode,
   type Command,
   commandDifference,
   type CommandDifference,
@@ -19,6 +18,7 @@ import {
 import type { CallPositions } from "./call-positions.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import { InheritedCommandMatcher } from "./inherited-commands.ts";
+import type { InvocationRules } from "./invocation-rules.ts";
 import { isSameCommand, journalMismatchError, type JournalMismatch } from "./journal-mismatch.ts";
 
 export type IssuedCommand = Exclude<Command, InputCommand>;
@@ -37,35 +37,12 @@ export function newRunCommand(
     : { type: MessageType.Run, completionId, name, role, hasNoUndo: true, undoes };
 }
 
-/**
- * The key under which the first command records the invocation's rules. It is an entry of `positions`, because older
- * servers drop unknown fields when they re-encode a command.
- */
-const RULES_KEY = "rules";
-
-/** The rules that a handler's current code selects. */
-export interface DeclaredRules {
-  /** True if new invocations get the rules of `holdfast/v1`. For this invocation, see `HandlerSession.isV1`. */
-  readonly isV1?: boolean | undefined;
-  readonly cancellation?: CancellationMode | undefined;
-  readonly undoIfUnknown?: boolean | undefined;
-}
-
-function recordedRules(firstCommand: Command): string | undefined {
-  return firstCommand.positions?.find(([key]) => key === RULES_KEY)?.[1];
-}
-
 export class CommandTracker {
-  /** "v1", or "undo-if-unknown" if the invocation began on a handler of `holdfast` with that option. */
-  #rules: string | undefined = undefined;
+  readonly rules: InvocationRules;
   /** The number of cancellations that have been delivered. */
   cancels = 0;
   /** The value of `DurableOperationTable.waitsWithoutCommand` when the last cancellation was delivered. */
   waitsBeforeCancel = 0;
-  /** True if the first command was recorded by an SDK that does not set `cancelsBefore`. */
-  beganOnOlderSdk = false;
-  /** The rule in the first command. Undefined if the invocation began on an earlier release of the SDK or the server. */
-  cancellation: CancellationMode | undefined = undefined;
   /** The number of calls in the journal, less the results that have arrived for them. */
   pendingCalls = 0;
   readonly kept: InheritedCommandMatcher | undefined;
@@ -84,9 +61,11 @@ export class CommandTracker {
   constructor(
     start: StartMessage,
     environment: Environment,
+    rules: InvocationRules,
     callSites: CallSites,
     callPositions: CallPositions,
   ) {
+    this.rules = rules;
     this.kept = start.kept && new InheritedCommandMatcher(start.kept);
     this.#start = start;
     this.#environment = environment;
@@ -94,30 +73,8 @@ export class CommandTracker {
     this.#callPositions = callPositions;
   }
 
-  /** Sets the rules that the first command will record. Call before `load`, which replaces them with the recorded rules. */
-  proposeRules({ isV1 = false, cancellation: option, undoIfUnknown }: DeclaredRules): void {
-    const cancellation = option ?? (isV1 ? "strict" : "once");
-    if (isV1) this.#rules = "v1";
-    else if (undoIfUnknown === true) this.#rules = "undo-if-unknown";
-    this.cancellation =
-      this.#start.endsCalls === true || cancellation === "strict" ? cancellation : undefined;
-  }
-
-  get isV1(): boolean {
-    return this.#rules === "v1";
-  }
-
-  /** Returns the default for steps. A switch to `holdfast/v1` makes the option redundant, so its removal must not turn it off. */
-  undoesUnknownSteps({ isV1, undoIfUnknown }: DeclaredRules): boolean {
-    return undoIfUnknown ?? (this.isV1 || (isV1 === true && this.#rules === "undo-if-unknown"));
-  }
-
   load(command: Command): void {
-    if (this.#recorded.length === 0) {
-      this.beganOnOlderSdk = command.cancelsBefore === undefined;
-      this.cancellation = command.cancellation;
-      this.#rules = recordedRules(command);
-    }
+    if (this.#recorded.length === 0) this.rules.load(command);
     if (command.type === MessageType.Call) this.pendingCalls += 1;
     this.kept?.count(command);
     this.#recorded.push(command);
@@ -192,8 +149,9 @@ export class CommandTracker {
     this.#index += 1;
     if (command.type === MessageType.Call) this.pendingCalls += 1;
     if (this.kept?.count(command) === true) meta.isKept = true;
-    if (this.cancellation !== undefined && (this.#index === 1 || command.type === MessageType.Call))
-      meta.cancellation = this.cancellation;
+    const { cancellation } = this.rules;
+    if (cancellation !== undefined && (this.#index === 1 || command.type === MessageType.Call))
+      meta.cancellation = cancellation;
     if (delivered === undefined) meta.isAlongside = true;
     else if (delivered > 0) meta.afterResult = delivered;
     if (delivered === 0 || this.cancels > 0 || command.type === MessageType.Call)
@@ -202,10 +160,9 @@ export class CommandTracker {
     if (this.#environment.callSites && entry !== undefined) addCallSite(command, this.#callSites, entry);
     // Do not record positions for commands that the SDK issues itself, such as undo steps. They can follow a failure that a
     // replay does not reproduce.
-    const positions = entry === undefined ? undefined : this.#callPositions.record();
-    if (this.#rules !== undefined && this.#index === 1)
-      meta.positions = [[RULES_KEY, this.#rules], ...(positions ?? [])];
-    else if (positions !== undefined) meta.positions = positions;
+    const reached = entry === undefined ? undefined : this.#callPositions.record();
+    const positions = this.#index === 1 ? this.rules.record(reached) : reached;
+    if (positions !== undefined) meta.positions = positions;
     const hash = commandInputHash(command);
     if (hash !== undefined) meta.inputHash = hash;
   }
@@ -225,7 +182,7 @@ export class CommandTracker {
     const isComparable =
       entry !== undefined && (difference === undefined || isSameCommand(recorded, command));
     const shift = isComparable
-      ? this.#callPositions.compare(recorded, command, this.beganOnOlderSdk)
+      ? this.#callPositions.compare(recorded, command, this.rules.beganOnOlderSdk)
       : undefined;
     if (difference !== undefined || shift !== undefined)
       return this.mismatch(

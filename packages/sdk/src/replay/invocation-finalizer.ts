@@ -15,7 +15,11 @@ import {
 import { schemaIssuesText, type StandardResult, type StandardSchema } from "../standard-schema.ts";
 import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
 import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
-import { cancelledOutcome, cancellationToFailure, type AttemptCancellationState } from "./cancellations.ts";
+import {
+  cancelledOutcome,
+  cancellationToFailure,
+  type AttemptCancellations,
+} from "./attempt-cancellations.ts";
 import type { CommandTracker } from "./command-tracker.ts";
 import type { CompensationHost } from "./compensating-calls.ts";
 import { hasDevelopmentWarnings, warnOfSwallowedCancellation } from "./development-warnings.ts";
@@ -32,6 +36,8 @@ import {
   markThrownBySchema,
 } from "./error-conversion.ts";
 import { FailedBranchTracker } from "./failed-branches.ts";
+import type { HandlerLifecycle } from "./handler-lifecycle.ts";
+import type { InvocationRules } from "./invocation-rules.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
 import type { PendingSteps } from "./pending-steps.ts";
 import { type ValidationNoteTracker, ValidationTimeout } from "./schema-notes.ts";
@@ -54,13 +60,10 @@ export interface FinalizerOptions {
 interface Host extends CompensationHost {
   readonly undos: UndoStack;
   readonly notes: ValidationNoteTracker;
-  readonly cancellations: AttemptCancellationState;
-  readonly strict: StrictCancellation | undefined;
+  readonly lifecycle: HandlerLifecycle;
+  readonly rules: InvocationRules;
   readonly unconsumed: UnconsumedHandleTracker | undefined;
-  readonly isV1: boolean;
   readonly isOver: boolean;
-  readonly isCancelAhead: boolean;
-  readonly isCancelDelivered: boolean;
   /** Checks that can reject the handler's result before it is first recorded. */
   readonly successChecks: ReadonlyArray<() => Promise<void>> | undefined;
   beforeOutput: (() => Promise<void>) | undefined;
@@ -78,13 +81,12 @@ type Outcome =
   | { readonly kind: "threw"; readonly error: unknown };
 
 export class InvocationFinalizer {
-  /** True once the handler has ended. Its remaining branches can then issue no commands, except for strict cleanup. */
-  hasBegun = false;
   /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
   reportsLateCall = false;
   /** Cancels the wait for aborted steps. Call when the attempt ends. */
   stopWaiting: (() => void) | undefined = undefined;
   readonly #host: Host;
+  readonly #lifecycle: HandlerLifecycle;
   readonly #options: FinalizerOptions;
   readonly #commands: CommandTracker;
   readonly #operations: DurableOperationTable;
@@ -103,6 +105,7 @@ export class InvocationFinalizer {
     steps: PendingSteps,
   ) {
     this.#host = host;
+    this.#lifecycle = host.lifecycle;
     this.#options = options;
     this.#commands = commands;
     this.#operations = operations;
@@ -110,19 +113,19 @@ export class InvocationFinalizer {
   }
 
   /** Undefined unless a cancellation has arrived. */
-  get #cancelled(): AttemptCancellationState | undefined {
-    return this.#host.isCancelAhead || this.#host.isCancelDelivered ? this.#host.cancellations : undefined;
+  get #cancelled(): AttemptCancellations | undefined {
+    return this.#lifecycle.isCancelled ? this.#lifecycle.cancellations : undefined;
   }
 
   /** True if the next recorded command belongs to the ending. */
   get isRecorded(): boolean {
-    return this.#commands.peek()?.type === MessageType.Output || this.#host.cancellations.isUndoNext;
+    return this.#commands.peek()?.type === MessageType.Output || this.#lifecycle.cancellations.isUndoNext;
   }
 
   /** Call when the handler has returned or thrown. */
   finish(result: Outcome): void {
-    if (this.#host.isOver || this.hasBegun) return;
-    const { strict } = this.#host;
+    if (this.#host.isOver || this.#lifecycle.hasEnded) return;
+    const { strict } = this.#lifecycle;
     if (result.kind === "returned" && strict?.isCleaningUp === true && strict.error === undefined) {
       // The handler counts as running until its cleanup has finished, and no branch starts more. Nothing here rejects.
       void strict
@@ -131,7 +134,7 @@ export class InvocationFinalizer {
         .then(() => this.finish(result));
       return;
     }
-    this.hasBegun = true;
+    this.#lifecycle.end();
     this.#conclude(this.#toOutcome(result)).catch((error: unknown) => this.#host.failWith(error));
   }
 
@@ -146,7 +149,9 @@ export class InvocationFinalizer {
   abandon(why?: string): void {
     if (why !== undefined && !this.#hasLoggedAbandonment) {
       this.#hasLoggedAbandonment = true;
-      this.#host.strict?.failures.push(`any remaining cleanup: the handler was abandoned, because ${why}`);
+      this.#lifecycle.strict?.failures.push(
+        `any remaining cleanup: the handler was abandoned, because ${why}`,
+      );
       logWarning(
         this.#host,
         `the cancelled handler was abandoned, because ${why}. Its remaining cleanup may not run.`,
@@ -161,7 +166,7 @@ export class InvocationFinalizer {
   }
 
   #toOutcome(result: Outcome): Outcome {
-    const stop = this.#host.strict?.error;
+    const stop = this.#lifecycle.strict?.error;
     if (result.kind !== "threw") return stop === undefined ? result : { kind: "failed", error: stop };
     const error = toSafelyReadableError(result.error);
     const terminal = asTerminalError(error);
@@ -177,7 +182,7 @@ export class InvocationFinalizer {
   async #conclude(outcome: Outcome): Promise<void> {
     const host = this.#host;
     if (outcome.kind === "threw") return host.failWith(outcome.error);
-    const { strict } = host;
+    const { strict } = this.#lifecycle;
     if (outcome.kind === "failed") this.#steps.abandon(outcome.error);
     else strict?.close();
     this.reportsLateCall = strict?.isOpen !== true;
@@ -207,7 +212,7 @@ export class InvocationFinalizer {
         `ending as cancelled, because the result cannot be recorded: ${errorString(error)}`,
       );
     }
-    const { isEnding, reason } = this.#host.cancellations;
+    const { isEnding, reason } = this.#lifecycle.cancellations;
     if (!this.#host.isOver && !isEnding)
       await this.#conclude({ kind: "failed", error: new CancelledError(undefined, reason) });
   }
@@ -215,10 +220,14 @@ export class InvocationFinalizer {
   async #succeed(value: unknown): Promise<void> {
     const host = this.#host;
     const { output } = this.#options;
-    if (host.isCancelDelivered && host.strict === undefined && hasDevelopmentWarnings(host, this.#options))
+    if (
+      this.#lifecycle.isCancelDelivered &&
+      this.#lifecycle.strict === undefined &&
+      hasDevelopmentWarnings(host, this.#options)
+    )
       warnOfSwallowedCancellation(host);
     // A replay can know of more failures than the attempt that recorded the output.
-    const includesFailed = host.isV1 && this.#commands.remaining === 0;
+    const includesFailed = host.rules.isV1 && this.#commands.remaining === 0;
     // Before reporting an unawaited operation, let runnable code finish. Another branch may be about to await it.
     if (findUnawaited(this.#operations, includesFailed) !== undefined) await host.whenQuiet();
     if (this.#cancelled === undefined) host.unconsumed?.handlerReturned();
@@ -238,7 +247,7 @@ export class InvocationFinalizer {
 
   async #failTerminally(error: TerminalError): Promise<void> {
     const host = this.#host;
-    if (host.strict !== undefined) await this.#finishCleanup(host.strict, error);
+    if (this.#lifecycle.strict !== undefined) await this.#finishCleanup(this.#lifecycle.strict, error);
     this.#withdrawWaits();
     const recorded = this.#cancelled?.skipToRecordedOutput();
     if (recorded !== undefined) return this.#output(recorded.result);
@@ -251,7 +260,7 @@ export class InvocationFinalizer {
       );
     if (calls !== undefined) await calls;
     const { failed, unknown, hasRemainingEffect } = await host.undos.runAll();
-    const notUndone = [...new Set(host.strict?.failures), ...failed];
+    const notUndone = [...new Set(this.#lifecycle.strict?.failures), ...failed];
     if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
     const cancelled = this.#cancelled;
     const failure =
@@ -265,7 +274,10 @@ export class InvocationFinalizer {
     const reported = withSkippedUndos(withFailedUndos(marked, notUndone), unknown);
     this.#output({
       kind: "failure",
-      failure: withAbandonedSteps(reported, this.#steps.abandoned, { extendsMessage, isV1: this.#host.isV1 }),
+      failure: withAbandonedSteps(reported, this.#steps.abandoned, {
+        extendsMessage,
+        isV1: this.#host.rules.isV1,
+      }),
     });
   }
 
@@ -275,18 +287,18 @@ export class InvocationFinalizer {
    */
   get #waitsForSteps(): boolean {
     if (
-      this.#commands.cancellation === undefined ||
+      this.#host.rules.cancellation === undefined ||
       this.#commands.remaining > 0 ||
       this.#host.start.isTrial === true
     )
       return false;
-    return this.#host.strict !== undefined || (this.#cancelled?.reason ?? "request") !== "request";
+    return this.#lifecycle.strict !== undefined || (this.#cancelled?.reason ?? "request") !== "request";
   }
 
   async #finishCleanup(strict: StrictCancellation, error: TerminalError): Promise<void> {
     // After a cancellation, the engine has already cancelled the calls.
     this.#hasCancelledCalls = strict.error !== undefined;
-    if (strict.error === undefined) this.#host.cancellations.interrupt("failure");
+    if (strict.error === undefined) this.#lifecycle.interrupt("failure");
     await strict.finish(() => {
       if (!this.#hasCancelledCalls && this.#needs(MessageType.CancelCalls))
         this.#host.issue({ type: MessageType.CancelCalls, call: 0 });
@@ -300,8 +312,8 @@ export class InvocationFinalizer {
   #needs(type: typeof MessageType.CancelCalls | typeof MessageType.EndCalls): boolean {
     const recorded = this.#commands.peek();
     if (recorded !== undefined) return recorded.type === type && recorded.isCleanup !== true;
-    const { cancellation, pendingCalls } = this.#commands;
-    return pendingCalls > 0 && cancellation !== undefined && this.#host.start.endsCalls === true;
+    const { rules, start } = this.#host;
+    return this.#commands.pendingCalls > 0 && rules.cancellation !== undefined && start.endsCalls === true;
   }
 
   #endCalls(): Promise<unknown> {

@@ -34,7 +34,7 @@ const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
 const warnedSubjects = new Set<string>();
 
 interface CodecHost {
-  readonly isV1: boolean;
+  readonly rules: { readonly isV1: boolean };
   readonly received: { addDecoded(value: unknown): void } | undefined;
   failWith(error: PauseError): void;
 }
@@ -71,7 +71,7 @@ export class SessionCodec {
    * that error, its journal lacks the command, so every replay must throw again.
    */
   encodeArgument(value: unknown, root: string, location: ValuePlace): Uint8Array {
-    if (this.#session.isV1) return this.encode(value, root, location);
+    if (this.#session.rules.isV1) return this.encode(value, root, location);
     return withInstancesRejected(() => this.encode(value, root, location));
   }
 

@@ -12,7 +12,7 @@
  * 1. Engine messages arrive: the journal is loaded, and the handler is called.
  * 2. Notifications are delivered.
  * 3. The handler issues commands, which are compared with the journal or sent.
- * 4. A cancellation rejects the pending operations, and makes a failure outside a step final.
+ * 4. A cancellation rejects the pending operations, and makes a failure outside a step final (`handler-lifecycle.ts`).
  * 5. The handler finishes (`invocation-finalizer.ts`).
  * 6. The attempt ends early, because the handler is only waiting.
  * 7. The attempt fails, and the session is closed.
@@ -45,15 +45,14 @@ import { CancelledError, NestedOperationError, toSafelyReadableError, TimeoutErr
 import { rejectedCommandName, rejectedWaitName } from "./abandoned-steps.ts";
 import { safeAbortController } from "./abort-listeners.ts";
 import type { CapturedAsyncContext } from "./async-contexts.ts";
+import type { AttemptCancellations } from "./attempt-cancellations.ts";
 import { AttemptEndConditions } from "./attempt-end-conditions.ts";
 import { CallPositions } from "./call-positions.ts";
-import { AttemptCancellationState } from "./cancellations.ts";
 import { runInCleanupScope } from "./cleanup-session.ts";
 import {
   CommandTracker,
   newRunCommand,
   type CallSites,
-  type DeclaredRules,
   type StackCutoffFn,
   type IssuedCommand,
 } from "./command-tracker.ts";
@@ -79,6 +78,7 @@ import {
   logWarning,
   protocolViolationError,
 } from "./error-conversion.ts";
+import { type Admission, HandlerLifecycle } from "./handler-lifecycle.ts";
 import {
   isCancelNotification,
   isNotificationOrAck,
@@ -91,6 +91,7 @@ import {
   HANDLER_RETURNED_ERROR,
   type FinalizerOptions,
 } from "./invocation-finalizer.ts";
+import { type DeclaredRules, InvocationRules } from "./invocation-rules.ts";
 import { queueMicrotask } from "./microtask-drain.ts";
 import type { NamedSignalDispatcher } from "./named-signals.ts";
 import { DurableOperationTable } from "./operation-table.ts";
@@ -131,6 +132,8 @@ export class HandlerSession implements SdkSessionPort {
   stepInterceptors: StepInterceptors | undefined = undefined;
   readonly #engine: EngineSessionPort;
   readonly program: RunnableHandler;
+  readonly rules: InvocationRules;
+  readonly lifecycle: HandlerLifecycle;
   readonly #commands: CommandTracker;
   readonly #operations = new DurableOperationTable();
   readonly namedSignals: NamedSignalDispatcher = this.#operations.named;
@@ -152,13 +155,20 @@ export class HandlerSession implements SdkSessionPort {
     this.environment = environment;
     this.#engine = engine;
     this.program = program;
+    this.rules = new InvocationRules(start, program);
     this.unconsumed = hasDevelopmentWarnings(this, program)
       ? new UnconsumedHandleTracker(this, this.#operations.receipts)
       : undefined;
     this.received = start.commitHistory && this.#trackReceivedValues(start.commitHistory);
     this.values = new SessionCodec(start, environment, this);
     this.callPositions = new CallPositions(this.#operations.named);
-    this.#commands = new CommandTracker(start, environment, program.callSites, this.callPositions);
+    this.#commands = new CommandTracker(
+      start,
+      environment,
+      this.rules,
+      program.callSites,
+      this.callPositions,
+    );
     this.notes = new ValidationNoteTracker(start, environment, engine, this.#commands);
     this.#steps = new PendingSteps(
       {
@@ -173,8 +183,8 @@ export class HandlerSession implements SdkSessionPort {
       },
       this.notes,
     );
+    this.lifecycle = new HandlerLifecycle(this, this.#commands, this.#operations, this.#steps);
     this.#finalizer = new InvocationFinalizer(this, program, this.#commands, this.#operations, this.#steps);
-    this.#commands.proposeRules(program);
     this.#entriesMissing = start.knownEntries;
     environment.left.attemptBegins(this);
     if (start.knownEntries < 1) this.#failProtocol("a journal must contain at least the input entry");
@@ -196,14 +206,18 @@ export class HandlerSession implements SdkSessionPort {
     return this.start.invocationId;
   }
 
-  /** True if the invocation started under the rules of `holdfast/v1`, whichever entry point the code imports now. */
-  get isV1(): boolean {
-    return this.#commands.isV1;
+  // Other installed copies of the SDK use the next three members.
+
+  rejectsMisuse(): boolean {
+    return this.rules.rejectsMisuse;
   }
 
-  /** The code must also import `holdfast/v1`, so that a rollback to older code does not pause the invocation. */
-  rejectsMisuse(): boolean {
-    return this.isV1 && this.program.isV1 === true;
+  get strict(): StrictCancellation | undefined {
+    return this.lifecycle.strict;
+  }
+
+  get isStopped(): boolean {
+    return this.lifecycle.isStopped;
   }
 
   warn(message: string, details?: string): void {
@@ -260,7 +274,7 @@ export class HandlerSession implements SdkSessionPort {
 
   /** If the handler is waiting outside `ctx`, returns a number that changes when the handler continues. */
   progressAtOutsideWait(): number | undefined {
-    if (this.#entriesMissing > 0 || this.#finalizer.hasBegun || this.#steps.active.length > 0)
+    if (this.#entriesMissing > 0 || this.lifecycle.hasEnded || this.#steps.active.length > 0)
       return undefined;
     return this.#operations.awaited().length > 0
       ? undefined
@@ -296,9 +310,9 @@ export class HandlerSession implements SdkSessionPort {
       return;
     }
     this.received?.addInput(input);
-    this.namedSignals.isAlwaysToNewest = this.#commands.cancellation !== undefined;
-    if (this.#commands.cancellation === "strict")
-      this.cancellations.strict = new StrictCancellation(this, this.#finalizer, this.#operations);
+    this.namedSignals.isAlwaysToNewest = this.rules.cancellation !== undefined;
+    if (this.rules.cancellation === "strict")
+      this.lifecycle.useStrictRule(new StrictCancellation(this, this.#finalizer, this.#operations));
     if (this.#known === 0 && this.#commands.remaining === 0) this.#steps.release();
     const { contexts } = this.environment;
     const call = (): unknown => this.program.invoke(this, input);
@@ -378,7 +392,7 @@ export class HandlerSession implements SdkSessionPort {
     if (message.type === MessageType.CallCompletion) this.#commands.pendingCalls -= 1;
     else if (message.type === MessageType.RunAck) this.received?.updateLinks(message.links);
     else if (message.type === MessageType.Signal && isCancelNotification(message))
-      this.cancellations.enqueue(message.reason);
+      this.lifecycle.cancellations.enqueue(message.reason);
   }
 
   /** Call when deliveries are no longer blocked, or when a new wait may match a signal that arrived early. */
@@ -513,8 +527,8 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   /** Allocates the first completion id of a command that has two. */
-  nextCompletionId(entry: StackCutoffFn): number {
-    return this.refuses() || this.#ignores(entry) ? 0 : this.#takeCompletionId();
+  nextCompletionId(): number {
+    return this.lifecycle.admit() === "start" ? this.#takeCompletionId() : 0;
   }
 
   #takeCompletionId(): number {
@@ -522,9 +536,10 @@ export class HandlerSession implements SdkSessionPort {
     return this.#lastCompletionId;
   }
 
-  #ignores(entry: StackCutoffFn | undefined): boolean {
-    if (!this.#finalizer.hasBegun || entry === undefined) return this.isOver;
-    return !(this.isInCleanup && this.strict?.isOpen === true);
+  /** The SDK's own commands, which have no `entry`, start until the attempt is over. */
+  #admit(entry: StackCutoffFn | undefined): Admission {
+    if (entry !== undefined) return this.lifecycle.admit();
+    return this.isOver ? "ignore" : "start";
   }
 
   /**
@@ -534,8 +549,9 @@ export class HandlerSession implements SdkSessionPort {
    * @param entry The SDK function that the user called, or undefined for commands that the SDK issues itself.
    */
   issue(command: IssuedCommand, entry?: StackCutoffFn): Command | undefined {
-    if (entry !== undefined && this.refuses()) return this.#rejectCommand(rejectedCommandName(command));
-    if (this.#ignores(entry)) return undefined;
+    const admission = this.#admit(entry);
+    if (admission === "reject") return this.lifecycle.rejectCommand(rejectedCommandName(command));
+    if (admission === "ignore") return undefined;
     const recorded = this.#commands.peek();
     if (recorded === undefined) {
       const undecided = this.#commands.reusePayload(command, this.values);
@@ -544,7 +560,7 @@ export class HandlerSession implements SdkSessionPort {
         return undefined;
       }
       this.#hasAddedEntries = true;
-      if (this.isInCleanup) (command as { isCleanup?: true }).isCleanup = true;
+      if (this.lifecycle.isInCleanup) (command as { isCleanup?: true }).isCleanup = true;
       this.received?.addNewCommand(command);
       this.#commands.add(command, entry);
       this.#send(command);
@@ -566,19 +582,20 @@ export class HandlerSession implements SdkSessionPort {
     read: ResultDecoder<Value>,
     entry: StackCutoffFn,
   ): DurableOp<Value> {
+    const { lifecycle } = this;
+    const admission = lifecycle.admit();
+    const isEventRequest = kind === "event request";
     // Once the handler is stopped or has ended, only a wait in its cleanup can need another event.
-    if (
-      kind === "event request" &&
-      this.strict !== undefined &&
-      !this.isInCleanup &&
-      (this.refuses() || this.#finalizer.hasBegun)
-    )
-      if (this.namedSignals.needs(name))
-        return runInCleanupScope(this, () => this.request(kind, name, build, read, entry));
+    if (isEventRequest && lifecycle.admitsOnlyCleanup && this.namedSignals.needs(name))
+      return runInCleanupScope(lifecycle, () => this.request(kind, name, build, read, entry));
     // An event request is a part of its wait, which is named.
-    if (this.refuses())
-      return this.refused(kind, name, kind === "event request" ? undefined : rejectedCommandName(build(0)));
-    const completionId = this.nextCompletionId(entry);
+    if (admission === "reject")
+      return lifecycle.rejectOperation(
+        kind,
+        name,
+        isEventRequest ? undefined : rejectedCommandName(build(0)),
+      );
+    const completionId = admission === "start" ? this.#takeCompletionId() : 0;
     const operation = new DurableOp(kind, name, { kind: "completion", id: completionId }, read);
     if (this.#cancellations?.rejects(operation as DurableOp) === true) return operation;
     const issued = this.issue(build(completionId), entry);
@@ -599,7 +616,8 @@ export class HandlerSession implements SdkSessionPort {
     awaits: AwaitedNotification,
     read: ResultDecoder<Value>,
   ): DurableOp<Value> {
-    if (this.isStopped) return this.refused(kind, name, rejectedWaitName(kind, name));
+    if (this.lifecycle.isStopped)
+      return this.lifecycle.rejectOperation(kind, name, rejectedWaitName(kind, name));
     const operation = new DurableOp(kind, name, awaits, read);
     if (!this.isOver && this.#cancellations?.rejects(operation as DurableOp) !== true)
       this.register(operation as DurableOp);
@@ -607,7 +625,7 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   register(operation: DurableOp): void {
-    operation.isCleanup = this.isInCleanup;
+    operation.isCleanup = this.lifecycle.isInCleanup;
     this.#operations.add(operation);
     if (operation.awaits.kind !== "completion") this.#continueDeliveries();
     this.#reconsiderEnd();
@@ -634,10 +652,11 @@ export class HandlerSession implements SdkSessionPort {
     entry?: StackCutoffFn,
     undoes?: StepRunner,
   ): DurablePromise<unknown> {
-    if (entry !== undefined && this.refuses()) return this.refused("run", name, name).promise;
+    const admission = this.#admit(entry);
+    if (admission === "reject") return this.lifecycle.rejectOperation("run", name, name).promise;
     if (this.environment.isDevelopment === true && this.program.warnings !== false)
       warnOfLostRaceWait(this, name, this.namedSignals.findAwaited());
-    const completionId = this.#ignores(entry) ? 0 : this.#takeCompletionId();
+    const completionId = admission === "start" ? this.#takeCompletionId() : 0;
     const location = this.values.step(completionId);
     const role = options?.role ?? "step";
     const isTicket = role === "ticket" || role === "undo-ticket";
@@ -654,9 +673,7 @@ export class HandlerSession implements SdkSessionPort {
       completionId,
       commandIndex: this.#commands.nextIndex,
       receivedPosition: this.#operations.receipts.position,
-      undoIfUnknown:
-        options?.undo !== undefined &&
-        (options.undoIfUnknown ?? this.#commands.undoesUnknownSteps(this.program)),
+      undoIfUnknown: options?.undo !== undefined && (options.undoIfUnknown ?? this.rules.undoesUnknownSteps),
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
@@ -667,8 +684,8 @@ export class HandlerSession implements SdkSessionPort {
       options?.undo !== undefined,
       undoes?.completionId,
     );
-    step.followsCancel = this.isCancelDelivered;
-    operation.isCleanup = this.isInCleanup;
+    step.followsCancel = this.lifecycle.isCancelDelivered;
+    operation.isCleanup = this.lifecycle.isInCleanup;
     if (completionId === 0) this.#steps.abandoned.push(step);
     const renamed = this.#commands.rejectRenamed(command, this.#operations.failures);
     if (renamed !== undefined) this.failWith(renamed);
@@ -769,97 +786,36 @@ export class HandlerSession implements SdkSessionPort {
 
   // -- 4. cancellation ------------------------------------------------------------------------------------------------
 
-  #cancellations: AttemptCancellationState | undefined = undefined;
-
-  get cancellations(): AttemptCancellationState {
-    this.#cancellations ??= new AttemptCancellationState(
-      this.#commands,
-      this.#operations,
-      this.#steps,
-      this.undos,
-    );
-    return this.#cancellations;
+  get #cancellations(): AttemptCancellations | undefined {
+    return this.lifecycle.existingCancellations;
   }
 
-  /** True during a call through `sessionForCleanup`. */
-  isInCleanup = false;
-
-  get strict(): StrictCancellation | undefined {
-    return this.#cancellations?.strict;
-  }
-
-  /** True if the strict rule rejects new operations. */
-  get isStopped(): boolean {
-    return this.strict?.error !== undefined && !this.isInCleanup;
-  }
-
-  /**
-   * Like `isStopped`, but for an operation with a command. If the next recorded command follows a cancellation, the first run
-   * was stopped here, during an unrecorded wait that was shorter in this replay.
-   */
-  refuses(): boolean {
-    if (this.#cancellations?.strict === undefined || this.isInCleanup) return false;
-    const isOverdue =
-      this.isCancelAhead && !this.#finalizer.hasBegun && (this.#commands.peek()?.cancelsBefore ?? 0) > 0;
-    if (isOverdue && !this.isStopped) this.cancellations.interrupt();
-    return this.isStopped;
-  }
-
-  #rejectCommand(name: string): undefined {
-    this.#steps.abandoned.push({ name, followsCancel: true, isOtherOperation: true });
-    return this.strict?.throwUnlessThrottled();
-  }
-
-  /** Returns an operation that the strict rule has rejected. It uses no completion id. The failure lists `reportedName`. */
-  refused<Value>(kind: DurableOpKind, name: string, reportedName: string | undefined): DurableOp<Value> {
-    if (reportedName !== undefined)
-      this.#steps.abandoned.push({
-        name: reportedName,
-        followsCancel: true,
-        isOtherOperation: kind !== "run",
-      });
-    const operation = new DurableOp(kind, name, { kind: "completion", id: 0 }, () => undefined as Value);
-    this.strict?.reject(operation as DurableOp);
-    return operation;
-  }
-
-  get isCancelAhead(): boolean {
-    return this.#cancellations?.isQueued === true;
-  }
-
-  get isCancelDelivered(): boolean {
-    return this.#cancellations?.isDelivered === true;
-  }
-
-  get #isCancelled(): boolean {
-    return this.isCancelAhead || this.isCancelDelivered;
-  }
-
-  get cancelSignal(): AbortSignal {
-    return this.cancellations.signal;
+  /** Like `HandlerLifecycle.admit`, in the scope of the calling context. See `sessionForCleanup`. */
+  admit(): Admission {
+    return this.lifecycle.admit();
   }
 
   /** Returns true if the next cancellation must wait. Code that never reissues the preceding commands fails with a mismatch. */
   #holdCancel(): boolean {
     this.#endGrace();
-    if (this.cancellations.hold()) this.#beginGrace();
+    if (this.lifecycle.cancellations.hold()) this.#beginGrace();
     else this.#checkReplayWhenQuiet();
-    return this.cancellations.isHeld;
+    return this.lifecycle.cancellations.isHeld;
   }
 
   #cancel(): void {
-    const outcome = this.cancellations.dequeue();
+    const outcome = this.lifecycle.cancellations.dequeue();
     if (this.#failure !== undefined) this.#fail(this.#failure);
-    if (this.#finalizer.hasBegun && outcome === undefined) return; // Undo functions and the like are not interrupted.
-    this.cancellations.interrupt();
+    if (this.lifecycle.hasEnded && outcome === undefined) return; // Undo functions and the like are not interrupted.
+    this.lifecycle.interrupt();
     if (outcome !== undefined) this.#finalizer.fail(outcome);
   }
 
   /** Ends a cancelled invocation whose handler has failed, possibly before it was called. */
   #endAsCancelled(error: ErrorMessage): void {
-    this.#finalizer.hasBegun = this.#hasHandlerStarted = true;
+    this.#hasHandlerStarted = true;
     this.#failure = undefined;
-    const outcome = this.cancellations.beginEnding(error);
+    const outcome = this.lifecycle.endAsCancelled(error);
     if (outcome !== undefined) this.#finalizer.fail(outcome);
     this.#continueDeliveries();
     this.#checkReplayWhenQuiet();
@@ -880,23 +836,8 @@ export class HandlerSession implements SdkSessionPort {
   readonly #finalizer: InvocationFinalizer;
   readonly undos: UndoStack = new UndoStack(this);
 
-  discardUndos(entry: StackCutoffFn): void {
-    this.undos.discard(this.#lastCompletionId, () => {
-      // After a pause, a replay can arrive here on results that precede an old cancellation.
-      const isCancelDue =
-        this.isCancelAhead &&
-        this.strict !== undefined &&
-        !this.isInCleanup &&
-        !this.isStopped &&
-        !this.#finalizer.hasBegun;
-      if (isCancelDue && this.undos.rejectEarly(this.#commands.remaining === 0))
-        this.cancellations.interrupt();
-      if (this.refuses()) this.#rejectCommand("discardUndos");
-      // The invocation began before its handler became strict.
-      if (this.strict === undefined && this.isCancelDelivered)
-        throw new CancelledError(undefined, this.cancellations.reason);
-      return this.isStopped || this.#ignores(entry);
-    });
+  discardUndos(): void {
+    this.undos.discard(this.#lastCompletionId, () => !this.lifecycle.admitDiscard());
   }
 
   /** Call before a compensating call. Its id is derived from the original call, so those of later undo steps are derived too. */
@@ -906,8 +847,15 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   runUndo(undoes: StepRunner, ...[name, run, options]: Parameters<UndoStepRunner>): Promise<unknown> {
-    if (this.#isCancelled || this.strict !== undefined || this.#lastCompletionId > UNDO_IDS_FROM) {
-      this.#lastCompletionId = this.cancellations.skipToUndo(this.#lastCompletionId, undoes.completionId);
+    if (
+      this.lifecycle.isCancelled ||
+      this.lifecycle.strict !== undefined ||
+      this.#lastCompletionId > UNDO_IDS_FROM
+    ) {
+      this.#lastCompletionId = this.lifecycle.cancellations.skipToUndo(
+        this.#lastCompletionId,
+        undoes.completionId,
+      );
       this.#checkReplayWhenQuiet(); // The last recorded commands may have been skipped.
     }
     return this.run(name, run, options, undefined, undoes);
@@ -1055,7 +1003,7 @@ export class HandlerSession implements SdkSessionPort {
 
   #fail(error: ErrorMessage): void {
     if (this.isOver || this.#cancellations?.waitingOutcome !== undefined) return;
-    const verdict = this.#cancellations?.classifyError(error, this.#finalizer.hasBegun);
+    const verdict = this.#cancellations?.classifyError(error);
     if (verdict === "final") return this.#endAsCancelled(error);
     if (isFromThrownError(error) && this.#mustWaitForSteps()) {
       this.#failure = error;
@@ -1078,7 +1026,7 @@ export class HandlerSession implements SdkSessionPort {
     // the error, because the engine then asks which invocations still have functions running here.
     if (isFromThrownError(error)) this.#steps.leave();
     this.notes.flush();
-    this.#engine.receive(this.#isCancelled ? { ...error, sawCancel: true } : error);
+    this.#engine.receive(this.lifecycle.isCancelled ? { ...error, sawCancel: true } : error);
     this.#close(new Error(error.message));
   }
 
@@ -1097,7 +1045,7 @@ export class HandlerSession implements SdkSessionPort {
     if (this.environment.isDevelopment === true) stopWatchingReads(this);
     this.#endGrace();
     this.notes.close();
-    this.strict?.close();
+    this.lifecycle.strict?.close();
     this.#finalizer.stopWaiting?.();
     this.#stopDecisionTimer?.();
     this.#steps.close(abortReason ?? HANDLER_RETURNED_ERROR, blocks);

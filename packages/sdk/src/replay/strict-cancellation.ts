@@ -67,8 +67,8 @@ export class StrictCancellation {
     return this.#throws > THROWS_MAX || this.#retriesLeft < 0;
   }
 
+  /** Only `HandlerLifecycle` calls this, at most once. */
   stop(error: CancelledError): void {
-    if (this.error !== undefined || !this.isOpen) return;
     this.error = error;
     for (const operation of this.#operations.unsettled()) {
       // The event of an open request is kept for a wait in the cleanup.

@@ -2,7 +2,7 @@
 
 import type { Mutant } from "./mutant.ts";
 
-const CANCELLATIONS = "packages/sdk/src/replay/cancellations.ts";
+const CANCELLATIONS = "packages/sdk/src/replay/attempt-cancellations.ts";
 const RECEIPT = "packages/sdk/src/replay/once-cancellation.ts";
 
 export const cancelMutants: readonly Mutant[] = [

@@ -181,7 +181,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "cleaning-up-interrupted",
     breaks: "A cancellation interrupts the undo of steps after a failure.",
     file: `${REPLAY}session.ts`,
-    find: "if (this.#finalizer.hasBegun && outcome === undefined) return; // Undo functions and the like are not interrupted.",
+    find: "if (this.lifecycle.hasEnded && outcome === undefined) return; // Undo functions and the like are not interrupted.",
     replace: "",
   },
   {

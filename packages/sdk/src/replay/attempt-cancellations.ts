@@ -45,6 +45,14 @@ import type { PendingSteps } from "./pending-steps.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
 import { IDS_PER_UNDO, UNDO_IDS_FROM, undoStepNames, type UndoableStep } from "./undo.ts";
 
+/** The queries of `HandlerLifecycle`. */
+interface Lifecycle {
+  readonly strict: StrictCancellation | undefined;
+  readonly hasEnded: boolean;
+  readonly isCancelled: boolean;
+  readonly isCancelDelivered: boolean;
+}
+
 interface Queued {
   readonly reason: CancelReason;
   /** The number of recorded commands that the handler issued before it received this cancellation. */
@@ -61,7 +69,7 @@ interface Queued {
 }
 
 /** Created on the first cancellation or the first use of `ctx.cancelSignal`, because most attempts have neither. */
-export class AttemptCancellationState {
+export class AttemptCancellations {
   /** True if the next notification is a cancellation that is waiting for the preceding commands to be replayed. */
   isHeld = false;
   /** True if the handler has failed. The session then ends the invocation and ignores the handler. */
@@ -71,9 +79,8 @@ export class AttemptCancellationState {
    * queued.
    */
   waitingOutcome: CancelledError | undefined = undefined;
-  /** Set before the handler starts, if its rule is strict. Otherwise, each cancellation gets a `DeliverOnceCancellation`. */
-  strict: StrictCancellation | undefined = undefined;
   #deliveredReason: CancelReason | undefined = undefined;
+  readonly #lifecycle: Lifecycle;
   readonly #commands: CommandTracker;
   readonly #operations: DurableOperationTable;
   readonly #steps: PendingSteps;
@@ -92,11 +99,13 @@ export class AttemptCancellationState {
   #reason: CancelledError | undefined = undefined;
 
   constructor(
+    lifecycle: Lifecycle,
     commands: CommandTracker,
     operations: DurableOperationTable,
     steps: PendingSteps,
     undos: { readonly steps: readonly UndoableStep[] },
   ) {
+    this.#lifecycle = lifecycle;
     this.#commands = commands;
     this.#operations = operations;
     this.#steps = steps;
@@ -111,10 +120,6 @@ export class AttemptCancellationState {
   /** True if a cancellation is waiting to be delivered. */
   get isQueued(): boolean {
     return this.#queued.length > 0;
-  }
-
-  get isDelivered(): boolean {
-    return this.#commands.cancels > 0;
   }
 
   /** The reason of the last cancellation that was delivered, or else of the next one. */
@@ -184,18 +189,16 @@ export class AttemptCancellationState {
     return waitingOutcome;
   }
 
-  /** Rejects the in-flight operations, and aborts their steps and the signal. */
-  interrupt(reason: CancelReason | undefined = this.reason): void {
-    const error = new CancelledError(undefined, reason);
-    if (this.strict !== undefined) {
-      this.strict.stop(error);
+  /** Aborts the running steps and the signal. Under the rule "once", also rejects the in-flight operations. */
+  abortWork(error: CancelledError): void {
+    if (this.#lifecycle.strict !== undefined) {
       this.#steps.abandon(error);
       return this.#abortSignal(error);
     }
     const { turns } = this.#steps.environment;
     this.#receipt = new DeliverOnceCancellation(error, this.#operations, turns, {
       hasSignal: this.#controller !== undefined,
-      beganOnOlderSdk: this.#commands.beganOnOlderSdk,
+      beganOnOlderSdk: this.#commands.rules.beganOnOlderSdk,
     });
     this.#isAborting = true;
     this.#steps.abandon(error);
@@ -207,7 +210,7 @@ export class AttemptCancellationState {
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = safeAbortController(this.#steps);
-      if (this.strict === undefined)
+      if (this.#lifecycle.strict === undefined)
         watchAbortSignalUse(this.#controller.signal, (use) => {
           // Ignore uses inside a step, because a step function does not run on replay.
           if (!this.#steps.isInside) this.#receipt?.signalUsed(use, this.#isInListener);
@@ -242,7 +245,7 @@ export class AttemptCancellationState {
    * older engine does not cancel a call that it records after the cancellation.
    */
   lateCallee({ call }: DurableOp, result: NotificationResult): string | undefined {
-    if (this.#commands.cancellation !== undefined) return undefined;
+    if (this.#commands.rules.cancellation !== undefined) return undefined;
     // Do not cancel the callee if an undo step is next in the journal. In that case, an earlier attempt failed before it
     // reached the call, and recorded its undo steps without a cancel command.
     return result.kind === "invocation-id" && call?.isCancelled === true && !this.isUndoNext
@@ -256,12 +259,9 @@ export class AttemptCancellationState {
    * Returns "final" if this failure outside a step ends the invocation. Otherwise only the attempt fails, with the returned
    * note if there is one.
    */
-  classifyError(
-    error: ErrorMessage,
-    hasHandlerEnded: boolean,
-  ): "final" | { readonly note: string } | undefined {
+  classifyError(error: ErrorMessage): "final" | { readonly note: string } | undefined {
     const { start, environment, hasBegunUndo, isClosed } = this.#steps;
-    if ((!this.isQueued && !this.isDelivered) || this.isEnding || hasBegunUndo || isClosed) return undefined;
+    if (!this.#lifecycle.isCancelled || this.isEnding || hasBegunUndo || isClosed) return undefined;
     const { code } = error;
     if (!isFromThrownError(error) && code !== JOURNAL_MISMATCH_CODE) return undefined;
     const unreached = this.#unreached();
@@ -270,9 +270,10 @@ export class AttemptCancellationState {
     if (start.isTrial === true && unreached.length > 0) return undefined;
     if (code === JOURNAL_MISMATCH_CODE && (start.isTrial === true || environment.isWatched === true))
       return undefined;
-    if (this.strict !== undefined) {
+    const { strict, hasEnded } = this.#lifecycle;
+    if (strict !== undefined) {
       // `StrictCancellation` ends a stopped handler. An error that blocks a cleanup fails only the attempt.
-      const isBlocked = this.strict.error !== undefined || (this.strict.isCleaningUp && !hasHandlerEnded);
+      const isBlocked = strict.error !== undefined || (strict.isCleaningUp && !hasEnded);
       const hasReplayed = this.#commands.replayed >= (this.#queued[0]?.commandsBefore ?? 0);
       if (code !== JOURNAL_MISMATCH_CODE && hasReplayed && !isBlocked) return "final";
       return {
@@ -312,13 +313,12 @@ export class AttemptCancellationState {
     this.isEnding = true;
     this.#skipUnreached();
     this.#steps.abandon(outcome);
-    if (!this.isDelivered) {
+    if (!this.#lifecycle.isCancelDelivered) {
       this.waitingOutcome = outcome;
       return undefined;
     }
     // If the handler failed before the delivery, the signal has not been aborted yet, and steps may be waiting on it.
-    if (this.strict === undefined) this.#abortSignal(outcome);
-    else this.interrupt();
+    if (this.#lifecycle.strict === undefined) this.#abortSignal(outcome);
     return outcome;
   }
 
@@ -374,8 +374,8 @@ export class AttemptCancellationState {
   #idBeforeNewUndo(lastId: number, undoneId: number): number {
     const isDerived = this.#steps.hasBegunUndo
       ? lastId > UNDO_IDS_FROM
-      : this.isEnding || (this.isDelivered && !this.#commands.beganOnOlderSdk);
-    if (!isDerived && this.strict === undefined) return Math.max(lastId, this.#highestSkippedId);
+      : this.isEnding || (this.#lifecycle.isCancelDelivered && !this.#commands.rules.beganOnOlderSdk);
+    if (!isDerived && this.#lifecycle.strict === undefined) return Math.max(lastId, this.#highestSkippedId);
     const first = UNDO_IDS_FROM + undoneId * IDS_PER_UNDO;
     return lastId > first && lastId < first + IDS_PER_UNDO ? lastId : first;
   }
@@ -394,7 +394,7 @@ export class AttemptCancellationState {
   #isUndo(command: Command): boolean {
     const { type, undoes, name = "" } = command;
     if (type === MessageType.EndCalls) return true;
-    if (this.strict !== undefined || type === MessageType.Call) return undoes !== undefined;
+    if (this.#lifecycle.strict !== undefined || type === MessageType.Call) return undoes !== undefined;
     return (
       type === MessageType.Run &&
       isUndoStep(command) &&
@@ -403,7 +403,7 @@ export class AttemptCancellationState {
   }
 
   #skipUnreached(): void {
-    if (!this.isEnding || this.strict !== undefined) return;
+    if (!this.isEnding || this.#lifecycle.strict !== undefined) return;
     const commands = this.#unreached();
     for (const id of commands.flatMap(getCompletionIds))
       this.#highestSkippedId = Math.max(this.#highestSkippedId, id);
