@@ -165,8 +165,8 @@ export interface Context {
    */
   discardUndos(): void;
   /**
-   * Returns the result of the first step, call, sleep or wait to complete. Unlike with `Promise.race`, the losers consume no
-   * signal or event. A `.then()` on an item converts its result, and is not part of the race.
+   * Returns the result of the first step, call, sleep or wait to complete. The losers consume no signal or event. Unlike
+   * in `Promise.race`, a `.then()` on an item only converts its result, and does not keep a losing wait active.
    *
    * @example const song = await ctx.race([ctx.signal("song"), ctx.signal("stop").then(() => undefined)]);
    */

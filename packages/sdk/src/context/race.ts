@@ -93,8 +93,7 @@ async function run(
   winner.operation.use();
   for (const { operation } of contestants) {
     if (operation === winner.operation) continue;
-    if (operation.uses === 0 && (operation.races?.size ?? 0) === 0)
-      for (const each of operation.parts) session.pause(each);
+    session.pauseLoser(operation, false);
     if (cancelledBy !== undefined) cancel(session, operation, cancelledBy);
   }
   return await winner.promise;

@@ -85,6 +85,7 @@ export class WaitsWithTimeout {
       }, reject);
     });
     operation.timeout = clock as DurableOp;
+    operation.timedPromise = wait;
     return linkDerivedPromise(wait, operation, operation.uses);
   }
 }

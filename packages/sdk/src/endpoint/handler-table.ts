@@ -46,7 +46,7 @@ import { schemaTraits } from "../definition/schema-traits.ts";
 import { requireTagEntries, type TagsFunction } from "../definition/tag-paths.ts";
 import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError, UnencryptedValueError } from "../errors.ts";
-import { catchUnhandledRejections } from "../replay/async-contexts.ts";
+import { catchUnhandledRejections, systemAsyncContexts } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/command-tracker.ts";
 import {
   isProductionProcess,
@@ -69,6 +69,7 @@ import {
   eventPayloadDecoders,
 } from "../replay/event-payloads.ts";
 import { interceptorHooks, type InterceptorHooks } from "../replay/interceptors/chain.ts";
+import { observeNativeRaces } from "../replay/native-races.ts";
 import { callInputLocation } from "../replay/session-codec.ts";
 import { type RunnableHandler, HandlerSession } from "../replay/session.ts";
 import {
@@ -201,11 +202,13 @@ function toProgram(
   handler: RuntimeHandler,
   { options: defaults, state }: ServiceSpec,
 ): ReplayCheckSetup["program"] {
+  const seesRaces = observeNativeRaces(systemAsyncContexts);
   return {
     callSites: new CallSites(),
     currentName: handler.currentName,
     output: handler.output,
     isV1: handler.isV1,
+    flags: handler.isV1 === true && seesRaces ? ["races"] : undefined,
     cancellation: handler.options.cancellation ?? defaults.cancellation,
     undoIfUnknown: handler.options.undoIfUnknown ?? defaults.undoIfUnknown,
     warnings: handler.options.warnings ?? defaults.warnings,

@@ -39,8 +39,10 @@ interface HandlerOwner {
   unhandledRejection(reason: unknown): void;
   /** Called instead of `unhandledRejection` for the error of an operation, because the handler may still await the promise. */
   branchRejected?(promise: Promise<unknown>, error: object): void;
-  /** See `UnconsumedHandleTracker`. */
-  readonly unconsumed?: { nativeRaceStarted(): void } | undefined;
+  /** See `NativeRaces`. Absent in the code of attempt interceptors. */
+  readonly nativeRaces?: {
+    run(combinator: "race" | "any", items: unknown[], native: (items: unknown[]) => unknown): unknown;
+  };
 }
 
 /** The handler and the step that the calling code belongs to. */

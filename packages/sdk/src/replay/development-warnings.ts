@@ -1,4 +1,4 @@
-/** Warns in `holdfast dev` and in the test engine about code that is probably wrong. */
+/** Warns about code that is probably wrong. Most warnings appear only in `holdfast dev` and in the test engine. */
 import { isFirstWarning } from "@holdfast/protocol";
 
 import { describeOperation, type DurableOp } from "./durable-operations.ts";

@@ -133,15 +133,19 @@ export class DurableOp<Value = unknown> {
   throttle: (() => Promise<void> | undefined) | undefined = undefined;
   /** For a wait with a timeout, the sleep. */
   timeout: DurableOp | undefined = undefined;
+  /** For a wait with a timeout, the promise that the handler holds. */
+  timedPromise: Promise<unknown> | undefined = undefined;
   /** The position of the result among the journal's notifications. `Infinity` if a cancellation rejected the operation. */
   position: number | undefined = undefined;
   /** How often code has called `await` or `then` on `promise`, or on a promise that derives from it. See `excludeRaceFromUseCount`. */
   uses = 0;
+  /** The uses by `Promise.race` and `Promise.any`, if they may pause the operation. */
+  nativeRaceUses = 0;
   /** The uses without a rejection handler, which only pass a failure on to a derived promise. */
   #forwardingUses = 0;
   /** The error with which the operation was rejected. */
   failure: unknown = undefined;
-  /** True if the handler need not await the operation, because `ctx.race` or `transaction` deals with its outcome. */
+  /** True if the handler need not await the operation, because a race or `transaction` deals with its outcome. */
   isExempt = false;
   /** Receives the first argument of each `then`. Set only for development warnings. */
   onSubscribed: ((onFulfilled: unknown) => void) | undefined = undefined;
@@ -172,7 +176,12 @@ export class DurableOp<Value = unknown> {
     return this.timeout === undefined ? [this as DurableOp] : [this as DurableOp, this.timeout];
   }
 
-  /** True if the operation lost a `ctx.race`, and the handler has not awaited it since. */
+  /** The promise that `ctx` returned, as opposed to one that the handler has derived from it. */
+  get handle(): Promise<unknown> {
+    return this.timedPromise ?? this.exposed;
+  }
+
+  /** True if the operation lost a race, and the handler has not awaited it since. */
   get isPaused(): boolean {
     return this.#pause !== undefined;
   }

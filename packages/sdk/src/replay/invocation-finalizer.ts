@@ -38,11 +38,12 @@ import {
 import { FailedBranchTracker } from "./failed-branches.ts";
 import type { HandlerLifecycle } from "./handler-lifecycle.ts";
 import type { InvocationRules } from "./invocation-rules.ts";
+import type { NativeRaces } from "./native-races.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
 import type { PendingSteps } from "./pending-steps.ts";
 import { type ValidationNoteTracker, ValidationTimeout } from "./schema-notes.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
-import { findUnawaited, unawaitedOperationError } from "./unawaited-operations.ts";
+import { findUnawaited, unawaitedOperationError, warnOfAbandonedWork } from "./unawaited-operations.ts";
 import type { UndoStack } from "./undo-stack.ts";
 
 /** The completion id of `EndCalls`. It is fixed, so that the ids and keys of undo steps do not depend on that command. */
@@ -63,6 +64,8 @@ interface Host extends CompensationHost {
   readonly lifecycle: HandlerLifecycle;
   readonly rules: InvocationRules;
   readonly unconsumed: UnconsumedHandleTracker | undefined;
+  readonly nativeRaces: NativeRaces;
+  readonly existingNativeRaces: NativeRaces | undefined;
   readonly isOver: boolean;
   /** Checks that can reject the handler's result before it is first recorded. */
   readonly successChecks: ReadonlyArray<() => Promise<void>> | undefined;
@@ -182,6 +185,7 @@ export class InvocationFinalizer {
   async #conclude(outcome: Outcome): Promise<void> {
     const host = this.#host;
     if (outcome.kind === "threw") return host.failWith(outcome.error);
+    if (this.#options.warnings !== false) host.existingNativeRaces?.warnOfConsumedMessages();
     const { strict } = this.#lifecycle;
     if (outcome.kind === "failed") this.#steps.abandon(outcome.error);
     else strict?.close();
@@ -235,6 +239,9 @@ export class InvocationFinalizer {
     if (unawaited !== undefined) throw unawaitedOperationError(unawaited, host.start.invocationId);
     this.#reportsFailedBranches = this.#cancelled === undefined;
     if (this.#reportsFailedBranches) this.#failedBranches?.report();
+    // In development, `unconsumed` has reported these operations, with their locations.
+    if (this.#reportsFailedBranches && host.unconsumed === undefined && this.#options.warnings !== false)
+      warnOfAbandonedWork(host, this.#operations);
     this.#withdrawWaits();
     host.undos.warnOfLostRaces();
     const { values } = this.#steps;

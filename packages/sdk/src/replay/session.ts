@@ -94,6 +94,7 @@ import {
 import { type DeclaredRules, InvocationRules } from "./invocation-rules.ts";
 import { queueMicrotask } from "./microtask-drain.ts";
 import type { NamedSignalDispatcher } from "./named-signals.ts";
+import { NativeRaces } from "./native-races.ts";
 import { DurableOperationTable } from "./operation-table.ts";
 import { PendingSteps } from "./pending-steps.ts";
 import { ReceivedValues } from "./received-values.ts";
@@ -143,6 +144,7 @@ export class HandlerSession implements SdkSessionPort {
   readonly unconsumed: UnconsumedHandleTracker | undefined;
   /** Undefined unless the engine has a restore window. */
   readonly received: ReceivedValues | undefined;
+  existingNativeRaces: NativeRaces | undefined = undefined;
   isOver = false;
 
   constructor(
@@ -156,9 +158,7 @@ export class HandlerSession implements SdkSessionPort {
     this.#engine = engine;
     this.program = program;
     this.rules = new InvocationRules(start, program);
-    this.unconsumed = hasDevelopmentWarnings(this, program)
-      ? new UnconsumedHandleTracker(this, this.#operations.receipts)
-      : undefined;
+    this.unconsumed = hasDevelopmentWarnings(this, program) ? new UnconsumedHandleTracker(this) : undefined;
     this.received = start.commitHistory && this.#trackReceivedValues(start.commitHistory);
     this.values = new SessionCodec(start, environment, this);
     this.callPositions = new CallPositions(this.#operations.named);
@@ -218,6 +218,11 @@ export class HandlerSession implements SdkSessionPort {
 
   get isStopped(): boolean {
     return this.lifecycle.isStopped;
+  }
+
+  /** Created on first use, because most attempts have no native race. */
+  get nativeRaces(): NativeRaces {
+    return (this.existingNativeRaces ??= new NativeRaces(this, this.#operations));
   }
 
   warn(message: string, details?: string): void {
@@ -631,10 +636,15 @@ export class HandlerSession implements SdkSessionPort {
     this.#reconsiderEnd();
   }
 
-  /** Pauses the loser of a race. */
-  pause(operation: DurableOp): void {
+  /** Pauses the loser of a race, unless other code or another race uses it. See `NamedSignalDispatcher.withdraw`. */
+  pauseLoser(loser: DurableOp, resumesImmediately: boolean): void {
+    if (loser.uses > loser.nativeRaceUses || (loser.races?.size ?? 0) > 0) return;
+    for (const part of loser.parts) this.#pause(part, resumesImmediately);
+  }
+
+  #pause(operation: DurableOp, resumesImmediately: boolean): void {
     if (operation.isPaused) return;
-    const restore = this.namedSignals.withdraw(operation);
+    const restore = this.namedSignals.withdraw(operation, resumesImmediately);
     this.#endConditions.clearBlocker();
     this.#continueDeliveries();
     operation.pause(() => {

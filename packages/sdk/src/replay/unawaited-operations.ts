@@ -1,9 +1,10 @@
-/** Keeps a handler from succeeding if that would lose the outcome of an operation that it never awaited. */
+/** Keeps a handler from succeeding if that would lose the outcome of an operation that it never awaited, and reports abandoned ones. */
 import { truncateText } from "@holdfast/protocol";
 
 import { UnawaitedOperationError } from "../errors.ts";
+import { warnOnce } from "./development-warnings.ts";
 import { describeOperation, type DurableOp, type DurableOpKind } from "./durable-operations.ts";
-import { errorString } from "./error-conversion.ts";
+import { errorString, type LogContext } from "./error-conversion.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
 
 /** Operations that must either finish or be awaited before the handler returns. */
@@ -19,6 +20,22 @@ const MUST_BE_AWAITED: ReadonlySet<DurableOpKind> = new Set([
 
 /** Leaves room for the advice where a message is truncated. */
 const FAILURE_LENGTH_MAX = 120;
+
+export const AWAIT_BRANCH =
+  "Await the async function that contains it. Instead of forEach(async …), use for … of or await Promise.all(items.map(…)).";
+export const ABANDONED_BRANCH: string = `was still running when the handler returned, so its branch was abandoned. ${AWAIT_BRANCH} If a Promise.all has failed, use Promise.allSettled.`;
+
+/** Call when the handler succeeds. This only warns, because a best-effort branch that nothing awaits looks the same. */
+export function warnOfAbandonedWork(
+  attempt: LogContext & { readonly nativeRaces: { mayHaveLost(operation: DurableOp): boolean } },
+  operations: DurableOperationTable,
+): void {
+  for (const operation of operations.awaited()) {
+    const isWork = operation.kind === "run" || operation.kind === "call";
+    if (isWork && !attempt.nativeRaces.mayHaveLost(operation))
+      return warnOnce(attempt, "abandoned", `${describeOperation(operation)} ${ABANDONED_BRANCH}`);
+  }
+}
 
 export function findUnawaited(
   operations: DurableOperationTable,

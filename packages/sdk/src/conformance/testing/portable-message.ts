@@ -23,7 +23,7 @@ export function toPortableMessage(sent: SdkMessage): SdkMessage {
   return {
     ...message,
     ...("positions" in message && {
-      positions: sortPairs(message.positions?.filter(([key]) => key !== "rules") ?? []),
+      positions: sortPairs(message.positions?.filter(([key]) => key !== "rules" && key !== "flags") ?? []),
     }),
     ...("wakeUpAt" in message && { wakeUpAt: 0 }),
     ...("invokeAt" in message && { invokeAt: 0 }),

@@ -6,36 +6,33 @@
  */
 import { derivedPromiseOrigin } from "../derived-promise.ts";
 import { warnOnce } from "../development-warnings.ts";
-import { DurableOp, DurablePromise, type SettledOperationCounter } from "../durable-operations.ts";
+import { DurableOp, DurablePromise } from "../durable-operations.ts";
 import type { LogContext } from "../error-conversion.ts";
 import { observeUse } from "../failed-branches.ts";
-import { describeFailure } from "../unawaited-operations.ts";
+import { ABANDONED_BRANCH, AWAIT_BRANCH, describeFailure } from "../unawaited-operations.ts";
 import { captureCallSite, describeCallSite, type CallSite } from "./call-site.ts";
-import { observeNativeRaces } from "./native-races.ts";
 
 const PRUNE_AT_MIN = 64;
 /** Bounds the stack traces that one attempt formats. */
 const REPORTS_MAX = 100;
 
-const AWAIT_BRANCH =
-  "Await the async function that contains it. Instead of forEach(async …), use for … of or await Promise.all(items.map(…)).";
+interface Attempt extends LogContext {
+  readonly nativeRaces: { mayHaveLost(operation: DurableOp): boolean };
+}
 
 export class WatchedHandle {
   /** For example, `ctx.run("pay")`. */
   readonly label: string;
   readonly site: CallSite;
-  /** The number of outcomes that the handler had received when it created the handle. */
-  readonly receiptsBefore: number;
   isConsumed: () => boolean = () => false;
   /** The operation that the handle is currently waiting for. */
   operation: DurableOp | undefined = undefined;
   /** True for a wait with a callback, such as `ctx.signal("stop").then(…)`, which need not finish. */
   isListener = false;
 
-  constructor(label: string, site: CallSite, receiptsBefore: number) {
+  constructor(label: string, site: CallSite) {
     this.label = label;
     this.site = site;
-    this.receiptsBefore = receiptsBefore;
   }
 
   markConsumed(): void {
@@ -67,33 +64,23 @@ export function watchPromise<Watched extends Promise<unknown>>(
 }
 
 export class UnconsumedHandleTracker {
-  readonly #attempt: LogContext;
-  readonly #receipts: SettledOperationCounter;
+  readonly #attempt: Attempt;
   #handles: WatchedHandle[] = [];
   #pruneAt = PRUNE_AT_MIN;
   /** The pruned handles of failed operations, by error. */
   readonly #failed = new WeakMap<object, WatchedHandle>();
-  /** The number of outcomes that the handler had received at its last native race. */
-  #receiptsAtRace: number | undefined;
   #reports = 0;
 
-  constructor(attempt: LogContext, receipts: SettledOperationCounter) {
+  constructor(attempt: Attempt) {
     this.#attempt = attempt;
-    this.#receipts = receipts;
-    // If races cannot be observed, assume that there has been one.
-    this.#receiptsAtRace = observeNativeRaces(attempt.environment.contexts) ? undefined : -1;
   }
 
   add(entry: object, method: string, name?: string): WatchedHandle {
     if (this.#handles.length >= this.#pruneAt) this.#prune();
     const label = `${method}(${name === undefined ? "…" : JSON.stringify(name)})`;
-    const handle = new WatchedHandle(label, captureCallSite(entry), this.#receipts.count);
+    const handle = new WatchedHandle(label, captureCallSite(entry));
     this.#handles.push(handle);
     return handle;
-  }
-
-  nativeRaceStarted(): void {
-    this.#receiptsAtRace = this.#receipts.count;
   }
 
   /** Warns that nothing awaited a branch that failed with `error`. Returns false if no watched operation has that error. */
@@ -126,15 +113,8 @@ export class UnconsumedHandleTracker {
       return operation?.kind === "call"
         ? "was never awaited. Add `await`, or use ctx.send if you do not need the result."
         : `was never awaited, so the handler continued without it. Add \`await\`${operation?.kind === "awakeable" ? " before its promise" : ""}.`;
-    if (operation === undefined || operation.isExempt) return undefined;
-    if (operation.isSettled || handle.isListener || this.#mayHaveLostRace(handle)) return undefined;
-    return `was still running when the handler returned, so its branch was abandoned. ${AWAIT_BRANCH} If a Promise.all has failed, use Promise.allSettled.`;
-  }
-
-  /** An operation has certainly not lost if it started after the last race, and no outcome has arrived since. */
-  #mayHaveLostRace({ receiptsBefore }: WatchedHandle): boolean {
-    if (this.#receiptsAtRace === undefined) return false;
-    return receiptsBefore <= this.#receiptsAtRace || receiptsBefore < this.#receipts.count;
+    if (operation === undefined || operation.isSettled || handle.isListener) return undefined;
+    return this.#attempt.nativeRaces.mayHaveLost(operation) ? undefined : ABANDONED_BRANCH;
   }
 
   #prune(): void {
