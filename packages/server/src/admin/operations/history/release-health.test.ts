@@ -177,3 +177,8 @@ test("a reconstructed history uses the stored invocations, and does not guess af
     hint: /To finish that rollback, add --to release-3/,
   });
 });
+
+test("the plan names the permanent failures of a release that is healthy by its totals", () => {
+  const { warnings } = planOf(worldOf([GOOD, `${GOOD}tt${GOOD}`]));
+  assert.match(warnings, /counts as healthy \(60 of 62 calls succeeded\), but 2 calls failed permanently/);
+});

@@ -47,11 +47,7 @@ export function buildRollbackWarnings(
     ...(isNameLost
       ? [`${target.info.url} no longer reports a release name, so different code may be running there.`]
       : []),
-    ...(isCurrentHealthy
-      ? [
-          `The calls so far do not show that release ${history.current.info.name} of ${history.service} is broken (${history.current.info.healthReason}). Rejected requests are not counted.`,
-        ]
-      : []),
+    ...(isCurrentHealthy ? [healthyReleaseWarning(history)] : []),
     ...staying,
     ...found.services.flatMap((service) => retirementWarnings(tables, service)),
     ...found.services
@@ -161,4 +157,15 @@ export function formerServiceNames({ name, handlers }: ServiceManifest): string[
     renamedFrom.map((each) => each.split("/")[0] ?? ""),
   );
   return [...new Set(names)].filter((each) => each !== name);
+}
+
+/** A release that fails every call of one group of customers can still be healthy by its totals. */
+function healthyReleaseWarning({ service, current }: ServiceRollback["history"]): string {
+  const { name, healthReason } = current.info;
+  const failed = current.handlers.reduce((sum, { outcomes }) => sum + outcomes.failed, 0);
+  const finding =
+    failed === 0
+      ? `The calls so far do not show that release ${name} of ${service} is broken (${healthReason}).`
+      : `Release ${name} of ${service} counts as healthy (${healthReason}), but ${countNoun(failed, "call")} failed permanently.`;
+  return `${finding} Rejected requests are not counted.`;
 }
