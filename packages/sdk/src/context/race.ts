@@ -93,7 +93,8 @@ async function run(
   winner.operation.use();
   for (const { operation } of contestants) {
     if (operation === winner.operation) continue;
-    session.pauseLoser(operation, false);
+    if (operation.uses === 0 && (operation.races?.size ?? 0) === 0)
+      for (const each of operation.parts) session.pause(each);
     if (cancelledBy !== undefined) cancel(session, operation, cancelledBy);
   }
   return await winner.promise;

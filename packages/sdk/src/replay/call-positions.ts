@@ -105,6 +105,11 @@ export type InconclusiveChange =
 
 const RACE = "race";
 const SIGNAL = "signal ";
+/**
+ * Marks the first command after a wait has received a signal that, for an SDK of release 0.6, a loser of `Promise.race` consumes. That
+ * SDK reads the entry as a signal that the code did not wait for, and reports a mismatch instead of continuing with another signal.
+ */
+const RECOVERED_SIGNAL = `${SIGNAL}(kept from a lost Promise.race by a newer SDK)`;
 const FNV_PRIME = 0x01000193;
 
 export class CallPositions {
@@ -113,6 +118,7 @@ export class CallPositions {
   #order = 0;
   /** The winners of the races since the last command. */
   #winners: string[] | undefined = undefined;
+  #hasRecoveredSignal = false;
   #inconclusive: InconclusiveChange | undefined = undefined;
   #hasUncounted = false;
 
@@ -151,6 +157,10 @@ export class CallPositions {
     (this.#winners ??= []).push(name);
   }
 
+  signalRecovered(): void {
+    this.#hasRecoveredSignal = true;
+  }
+
   /** Returns the positions for a new command, if there are any. */
   record(): readonly HeaderPair[] | undefined {
     const received = this.#signals.takeReceivedNames();
@@ -159,6 +169,10 @@ export class CallPositions {
     if ((this.#methods ?? received ?? winner) === undefined) return undefined;
     const positions: HeaderPair[] = winner === undefined ? [] : [[RACE, winner]];
     for (const name of received ?? []) positions.push([SIGNAL + name, String(this.#signals.consumed(name))]);
+    if (this.#hasRecoveredSignal && received !== undefined) {
+      positions.push([RECOVERED_SIGNAL, "1"]);
+      this.#hasRecoveredSignal = false;
+    }
     if (this.#calls("uuid") > 0 && this.#calls("random") > 0)
       positions.push(["order", this.#order.toString(36)]);
     for (const sequence of this.#methods?.values() ?? []) sequence.record(positions);
@@ -189,6 +203,7 @@ export class CallPositions {
           detail: `${value} recorded, ${winners.at(-1)} now`,
           isReordered: false,
         };
+      else if (key === RECOVERED_SIGNAL) this.#hasRecoveredSignal = false;
       else if (key.startsWith(SIGNAL))
         shift ??= this.#unconsumedSignal(key.slice(SIGNAL.length), Number(value));
     }

@@ -139,8 +139,6 @@ export class DurableOp<Value = unknown> {
   position: number | undefined = undefined;
   /** How often code has called `await` or `then` on `promise`, or on a promise that derives from it. See `excludeRaceFromUseCount`. */
   uses = 0;
-  /** The uses by `Promise.race` and `Promise.any`, if they may pause the operation. */
-  nativeRaceUses = 0;
   /** The uses without a rejection handler, which only pass a failure on to a derived promise. */
   #forwardingUses = 0;
   /** The error with which the operation was rejected. */

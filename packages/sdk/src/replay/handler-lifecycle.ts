@@ -21,7 +21,7 @@ import type { PendingSteps } from "./pending-steps.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
 import type { UndoStack } from "./undo-stack.ts";
 
-export type HandlerPhase = "running" | "stopped" | "ended" | "unwinding";
+type HandlerPhase = "running" | "stopped" | "ended" | "unwinding";
 
 const TRANSITIONS: Record<"stop" | "end", Partial<Record<HandlerPhase, HandlerPhase>>> = {
   stop: { running: "stopped", ended: "unwinding" },

@@ -65,7 +65,6 @@ interface Host extends CompensationHost {
   readonly rules: InvocationRules;
   readonly unconsumed: UnconsumedHandleTracker | undefined;
   readonly nativeRaces: NativeRaces;
-  readonly existingNativeRaces: NativeRaces | undefined;
   readonly isOver: boolean;
   /** Checks that can reject the handler's result before it is first recorded. */
   readonly successChecks: ReadonlyArray<() => Promise<void>> | undefined;
@@ -185,7 +184,6 @@ export class InvocationFinalizer {
   async #conclude(outcome: Outcome): Promise<void> {
     const host = this.#host;
     if (outcome.kind === "threw") return host.failWith(outcome.error);
-    if (this.#options.warnings !== false) host.existingNativeRaces?.warnOfConsumedMessages();
     const { strict } = this.#lifecycle;
     if (outcome.kind === "failed") this.#steps.abandon(outcome.error);
     else strict?.close();

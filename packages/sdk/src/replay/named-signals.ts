@@ -11,7 +11,7 @@ type Progress = { readonly position: number; readonly round: number };
 /**
  * Decides which wait receives a named signal.
  *
- * A wait that lost a `Promise.race` may be indistinguishable from one that is still needed. A signal therefore goes to the waits
+ * A wait that lost a `Promise.race` can be indistinguishable from one that is still needed. A signal therefore goes to the waits
  * from the newest round. Waits in the same round receive signals in creation order. Signals that arrive before their wait
  * are delivered one at a time, like notifications. If several waits race for signals that have already arrived, only the
  * winner consumes one.
@@ -111,11 +111,8 @@ export class NamedSignalDispatcher {
   /**
    * Takes the loser of a race out of its queue. If it consumed a message before the race started, the message returns to the
    * buffer. The returned function reverses this.
-   *
-   * With `resumesImmediately`, that function also delivers a buffered message, as if the wait had never been withdrawn. A native
-   * race between the wait and a finished step would otherwise get another winner.
    */
-  withdraw(operation: DurableOp, resumesImmediately: boolean): (() => void) | undefined {
+  withdraw(operation: DurableOp): (() => void) | undefined {
     if (operation.awaits.kind !== "named signal") return undefined;
     const { name } = operation.awaits;
     const waits = this.#waits(name);
@@ -126,8 +123,8 @@ export class NamedSignalDispatcher {
         operation.round = this.#progress.round;
         if (!operation.isSettled) this.add(name, operation);
         // If the timeout has passed during the pause, a message that preceded it still counts.
-        const deadline = operation.timeout?.position ?? (resumesImmediately ? Infinity : 0);
-        if ((this.positionFor(operation) ?? Infinity) < deadline) this.deliverTo(operation);
+        if ((this.positionFor(operation) ?? Infinity) < (operation.timeout?.position ?? 0))
+          this.deliverTo(operation);
       };
     }
     waits.consumed -= 1;

@@ -2,12 +2,14 @@
  * Observes a handler's calls of `Promise.race` and `Promise.any`. Their losers look like operations that are still needed: a losing
  * wait would consume the next message, and a losing step would be reported as abandoned.
  *
- * The native function still decides the race, after the same number of microtasks. Under the rule "races", a wait for a signal or
- * an event that is itself an item, and loses, is then paused like a loser of `ctx.race`. A wait with a callback stays active,
- * because the callback may be a listener. A wait inside an async function is not visible here.
+ * The native function still decides the race, after the same number of microtasks. A wait for a signal or an event that has lost stays
+ * active, because the handler may await it again. Under the rule "races", a new wait for the same name replaces it: the loser is
+ * then paused like one of `ctx.race`, which returns its message. A loser with a callback is never paused, because the callback may be
+ * a listener. A wait inside an async function or another combinator is not visible here.
  */
 import type { AsyncContexts } from "./async-contexts.ts";
-import { derivedPromiseOrigin, excludeRaceFromUseCount } from "./derived-promise.ts";
+import type { CallPositions } from "./call-positions.ts";
+import { derivedPromiseOrigin } from "./derived-promise.ts";
 import { warnOnce } from "./development-warnings.ts";
 import { describeOperation, DurableOp, DurablePromise } from "./durable-operations.ts";
 import type { LogContext } from "./error-conversion.ts";
@@ -48,7 +50,16 @@ function wrap(name: Combinator, contexts: AsyncContexts): unknown {
 
 interface Host extends LogContext {
   readonly rules: InvocationRules;
-  pauseLoser(operation: DurableOp, resumesImmediately: boolean): void;
+  readonly callPositions: CallPositions;
+  readonly program: { readonly warnings?: boolean | undefined };
+  pause(operation: DurableOp): void;
+}
+
+/** The losers that wait for one name. */
+interface Losers {
+  /** The waits that have lost since the last new wait, each with its uses at that time. */
+  active: Map<DurableOp, number>;
+  hasPaused: boolean;
 }
 
 export class NativeRaces {
@@ -56,8 +67,9 @@ export class NativeRaces {
   readonly #operations: DurableOperationTable;
   /** The round of the last race with an item that may contain operations. */
   #roundOfHiddenItem: number | undefined;
-  /** The waits that lost a race and stayed active, each with its uses at that time. */
-  readonly #activeLosers = new Map<DurableOp, number>();
+  /** The uses of each wait that come from being an item of native races. NaN if the wait must never be paused. */
+  readonly #raceUses = new WeakMap<DurableOp, number>();
+  readonly #losers = new Map<string, Losers>();
 
   constructor(host: Host, operations: DurableOperationTable) {
     this.#host = host;
@@ -73,23 +85,24 @@ export class NativeRaces {
   }
 
   run(combinator: Combinator, items: unknown[], native: (items: unknown[]) => unknown): unknown {
-    const waits = new Map<DurableOp, number>();
+    const usesBefore = new Map<DurableOp, number>();
     for (const item of items) {
       const operation = this.#sourceOf(item);
-      if (operation !== undefined && item === operation.handle) operation.isExempt = true;
-      else this.#roundOfHiddenItem = this.#operations.round;
-      if (operation?.awaits.kind === "named signal") waits.set(operation, operation.uses);
+      if (operation !== undefined) usesBefore.set(operation, operation.uses);
+      if (typeof item === "object" && item !== operation?.handle)
+        this.#roundOfHiddenItem = this.#operations.round;
     }
-    if (waits.size === 0) return native(items);
-    const result = native(this.#watch(combinator, items, new Set(waits.keys())));
-    if (!this.#host.rules.has("races")) return result;
-    for (const item of new Set(items)) {
-      const wait = this.#sourceOf(item);
-      const usesBefore = wait && waits.get(wait);
-      if (wait === undefined || usesBefore === undefined || item !== wait.handle) continue;
+    if (usesBefore.size === 0) return native(items);
+    const result = native(this.#watch(combinator, items, new Set(usesBefore.keys())));
+    const direct = new Set(items);
+    const waits = Map.groupBy(usesBefore.keys(), messageName);
+    for (const [name, [wait, ...others]] of waits) {
+      if (name === undefined || wait === undefined || !direct.has(wait.handle)) continue;
+      // Several waits for one name are a pool, whose losers expect the next messages.
+      if (others.length > 0) for (const each of [wait, ...others]) this.#raceUses.set(each, NaN);
       // The native function subscribes to a `DurablePromise` in a later microtask.
-      wait.nativeRaceUses += wait.uses - usesBefore + (item === wait.promise ? 1 : 0);
-      excludeRaceFromUseCount(item as Promise<unknown>);
+      const added = wait.uses - (usesBefore.get(wait) ?? 0) + (wait.handle === wait.promise ? 1 : 0);
+      this.#raceUses.set(wait, (this.#raceUses.get(wait) ?? 0) + added);
     }
     return result;
   }
@@ -109,24 +122,23 @@ export class NativeRaces {
    */
   #watch(combinator: Combinator, items: unknown[], contestants: Set<DurableOp>): unknown[] {
     const membership = (): void => undefined;
-    for (const wait of contestants) (wait.races ??= new Set()).add(membership);
+    for (const each of contestants)
+      if (messageName(each) !== undefined) (each.races ??= new Set()).add(membership);
     let isDecided = false;
     const settled = (item: unknown, decides: boolean): void => {
       if (isDecided) return;
       const received = this.#sourceOf(item);
       if (received !== undefined && contestants.delete(received)) {
         received.races?.delete(membership);
-        // Count the race as a use, so that another race does not pause the winner.
-        if (this.#host.rules.has("races")) received.use();
+        this.#raceUses.set(received, NaN);
       }
       isDecided = decides;
       if (!decides) return;
       // This runs after the native function has subscribed to every item, and before the handler continues.
       queueMicrotask(() => {
-        const direct = new Set(items);
         for (const loser of contestants) {
           loser.races?.delete(membership);
-          if (!loser.isCancelled) this.#lose(loser, direct.has(loser.handle));
+          this.#lose(loser);
         }
       });
     };
@@ -140,19 +152,50 @@ export class NativeRaces {
     });
   }
 
-  #lose(wait: DurableOp, isItem: boolean): void {
-    if (isItem && this.#host.rules.has("races")) this.#host.pauseLoser(wait, true);
-    else this.#activeLosers.set(wait, wait.uses);
+  #lose(loser: DurableOp): void {
+    loser.isExempt = true;
+    const name = messageName(loser);
+    if (name === undefined) return;
+    const losers = this.#losers.get(name) ?? { active: new Map<DurableOp, number>(), hasPaused: false };
+    this.#losers.set(name, losers);
+    losers.active.set(loser, handlerUses(loser));
   }
 
-  /** Call when the handler has ended. */
-  warnOfConsumedMessages(): void {
-    for (const [wait, uses] of this.#activeLosers) {
-      if (wait.uses !== uses || wait.position === undefined || wait.isPaused || wait.isCancelled) continue;
-      const message =
-        `${describeOperation(wait)} lost a Promise.race or Promise.any, but still consumed a message. ` +
-        "Unless a callback has handled that message, it is lost. Use ctx.race([…]) instead.";
-      return warnOnce(this.#host, "lost-message", message);
+  /** Call before a new wait is registered. Pauses the losers for its name, or warns if one has consumed a message. */
+  waitStarts(wait: DurableOp): void {
+    const name = messageName(wait);
+    const losers = name === undefined ? undefined : this.#losers.get(name);
+    if (losers === undefined) return;
+    const { active } = losers;
+    losers.active = new Map();
+    for (const [loser, uses] of active) {
+      if (handlerUses(loser) !== uses || loser.isCancelled || (loser.races?.size ?? 0) > 0) continue;
+      if (this.#host.rules.has("races") && uses === this.#raceUses.get(loser)) {
+        for (const part of loser.parts) this.#host.pause(part);
+        losers.hasPaused = true;
+      } else if (loser.position !== undefined) this.#warnOfConsumedMessage(loser);
+      // Only the newest open loser is kept, because it is the first to receive a message.
+      else if (!loser.isSettled) losers.active = new Map([[loser, uses]]);
     }
+    if (losers.hasPaused && wait.kind === "signal" && this.#operations.named.positionFor(wait) !== undefined)
+      this.#host.callPositions.signalRecovered();
   }
+
+  #warnOfConsumedMessage(loser: DurableOp): void {
+    if (this.#host.program.warnings === false) return;
+    const message =
+      `${describeOperation(loser)} lost a Promise.race or Promise.any, but still consumed a message, which the next wait does not receive. ` +
+      "Unless other code handles the loser's result, that message is lost. To keep it for the next wait, use ctx.race([…]).";
+    warnOnce(this.#host, "lost-message", message);
+  }
+}
+
+/** Returns undefined unless the operation waits for a signal or an event. */
+function messageName({ awaits }: DurableOp): string | undefined {
+  return awaits.kind === "named signal" ? awaits.name : undefined;
+}
+
+/** Returns the uses of a wait, without those that implement its timeout. */
+function handlerUses(wait: DurableOp): number {
+  return wait.uses - (derivedPromiseOrigin(wait.handle)?.uses ?? 0);
 }

@@ -144,7 +144,7 @@ export class HandlerSession implements SdkSessionPort {
   readonly unconsumed: UnconsumedHandleTracker | undefined;
   /** Undefined unless the engine has a restore window. */
   readonly received: ReceivedValues | undefined;
-  existingNativeRaces: NativeRaces | undefined = undefined;
+  #nativeRaces: NativeRaces | undefined = undefined;
   isOver = false;
 
   constructor(
@@ -222,7 +222,7 @@ export class HandlerSession implements SdkSessionPort {
 
   /** Created on first use, because most attempts have no native race. */
   get nativeRaces(): NativeRaces {
-    return (this.existingNativeRaces ??= new NativeRaces(this, this.#operations));
+    return (this.#nativeRaces ??= new NativeRaces(this, this.#operations));
   }
 
   warn(message: string, details?: string): void {
@@ -631,20 +631,16 @@ export class HandlerSession implements SdkSessionPort {
 
   register(operation: DurableOp): void {
     operation.isCleanup = this.lifecycle.isInCleanup;
+    this.#nativeRaces?.waitStarts(operation);
     this.#operations.add(operation);
     if (operation.awaits.kind !== "completion") this.#continueDeliveries();
     this.#reconsiderEnd();
   }
 
-  /** Pauses the loser of a race, unless other code or another race uses it. See `NamedSignalDispatcher.withdraw`. */
-  pauseLoser(loser: DurableOp, resumesImmediately: boolean): void {
-    if (loser.uses > loser.nativeRaceUses || (loser.races?.size ?? 0) > 0) return;
-    for (const part of loser.parts) this.#pause(part, resumesImmediately);
-  }
-
-  #pause(operation: DurableOp, resumesImmediately: boolean): void {
+  /** Pauses the loser of a race. */
+  pause(operation: DurableOp): void {
     if (operation.isPaused) return;
-    const restore = this.namedSignals.withdraw(operation, resumesImmediately);
+    const restore = this.namedSignals.withdraw(operation);
     this.#endConditions.clearBlocker();
     this.#continueDeliveries();
     operation.pause(() => {

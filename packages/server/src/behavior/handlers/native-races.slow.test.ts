@@ -143,6 +143,59 @@ for (const replay of [{}, { replay: "always" }])
           ));
       }
 
+      it("two waits for one name keep their order if the first has lost", () =>
+        expect(
+          async (ctx) => {
+            const [first, second] = [wait(ctx, "a"), wait(ctx, "a")];
+            await Promise.race([first, ctx.sleep("1s")]);
+            await ctx.sleep("1h");
+            return [await first, await second];
+          },
+          ["a1", "a2"],
+          ["a1", "a2"],
+        ));
+
+      it("a pool of waits for one name receives every message", async () => {
+        const texts = ["a1", "a2", "a3", "a4"];
+        const run = async (ctx) => {
+          const [pool, received] = [[wait(ctx, "a"), wait(ctx, "a")], []];
+          await ctx.sleep("1h");
+          while (received.length < texts.length) {
+            received.push(await Promise.race(pool));
+            pool.splice(0, 2, pool[1], wait(ctx, "a"));
+            await ctx.run("work", ignore);
+          }
+          pool[1].catch(ignore);
+          return received;
+        };
+        assert.deepEqual((await play(run, texts, options)).result, texts);
+      });
+
+      it("a timed loser whose message has arrived wins against a value", () =>
+        expect(
+          async (ctx) => {
+            const stop = wait(ctx, "a", { timeout: "1d" });
+            await Promise.race([stop, ctx.sleep("1s")]);
+            await ctx.sleep("1h");
+            return (await Promise.race([stop, {}])).value;
+          },
+          ["a1"],
+          "a1",
+        ));
+
+      it("a cleanup receives the message that a loser had before the cancellation", async () => {
+        let refunded;
+        const run = async (ctx) => {
+          const paid = wait(ctx, "a");
+          await Promise.race([paid, ctx.sleep("1s")]);
+          await ctx.sleep("1h");
+          ctx.cancel(ctx.invocationId);
+          await ctx.sleep("1h").finally(() => ctx.cleanup(async () => (refunded = await paid)));
+        };
+        await play(run, ["a1"], options);
+        assert.equal(refunded, "a1");
+      });
+
       it("a loser whose timeout came first leaves the message for the next wait", () =>
         expect(
           async (ctx) => {
@@ -155,13 +208,17 @@ for (const replay of [{}, { replay: "always" }])
           ["timeout", "a1"],
         ));
 
-      it("a loser with a callback consumes its message, with a warning", async () => {
-        const lose = (ctx) => Promise.race([wait(ctx, "a").then(String), ctx.sleep("1s")]);
-        const { result, logged } = await play(loseThenWait(lose, wait), ["a1"], options);
-        assert.equal(result, "nothing");
-        assert.match(logged.join(), /lost a Promise\.race or Promise\.any, but still consumed a message/);
-        assert.deepEqual((await play(loseThenWait(lose, wait), [], options)).logged, []);
-      });
+      for (const [callback, wrap] of Object.entries({
+        fulfillment: (loser) => loser.then(String),
+        rejection: (loser) => (loser.catch(ignore), loser),
+      }))
+        it(`a loser with a ${callback} callback consumes its message, with a warning`, async () => {
+          const lose = (ctx) => Promise.race([wrap(wait(ctx, "a")), ctx.sleep("1s")]);
+          const { result, logged } = await play(loseThenWait(lose, wait), ["a1"], options);
+          assert.equal(result, "nothing");
+          assert.match(logged.join(), /lost a Promise\.race or Promise\.any, but still consumed a message/);
+          assert.deepEqual((await play(loseThenWait(lose, wait), [], options)).logged, []);
+        });
 
       it("an invocation that began without the rule keeps its behavior, with a warning", async () => {
         const lose = (ctx) => Promise.race([wait(ctx, "a"), ctx.sleep("1s")]);
@@ -227,6 +284,8 @@ describe("abandoned work in production", () => {
     "a call": async (ctx) => void (async () => await ctx.call(post.slow))(),
     "a transaction": async (ctx) =>
       void (async () => await transaction(ctx, new DatabaseSync(":memory:"), "charge", ignore))(),
+    "a step in an undecided race": async (ctx) =>
+      void Promise.race([ctx.run("charge", never), ctx.sleep("1h")]),
     "a step before a race of operations": async (ctx) => {
       void work(ctx);
       await Promise.race([ctx.signal("a"), ctx.run("quick", ignore)]);
