@@ -154,6 +154,8 @@ const BEHAVIORS = {
   pauseAfterError: 10,
   /** A partition stores how recent the removed calls of each service are. See `lifecycle/removed-successes.ts`. */
   removedSuccesses: 10,
+  /** A failed handler can make a compensating call while it waits for its cancelled callees. */
+  earlyUndos: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

@@ -134,6 +134,7 @@ export {
   STEP_START_NOTE_PREFIX,
   UNDO_DISCARD_NOTE_PREFIX,
   REJECTED_DISCARD_NOTE_PREFIX,
+  POINT_OF_NO_RETURN_NOTE_PREFIX,
   stepStartNoteKey,
   type SuspensionFlags,
   type SuspensionMessage,

@@ -29,8 +29,8 @@ export function SkipUndoPanel({ detail, onDone }: SkipUndoProps): JSX.Element {
         <section class="notice retry">
           <h2>An undo has not finished</h2>
           <p>
-            Any remaining undos wait for the step “<SafeText>{pendingUndo.name}</SafeText>”. Fix its cause, or
-            skip it.
+            The undos of earlier work wait for the step “<SafeText>{pendingUndo.name}</SafeText>”. Fix its
+            cause, or skip it.
           </p>
           {mayAct && (
             <button disabled={isBusy} onClick={() => setRequested(pendingUndo)}>

@@ -289,6 +289,7 @@ const start = fc.record(
     isDevelopment: fc.constant(true as const),
     commitHistory,
     isFromIngress: fc.constant(true as const),
+    takesEarlyUndos: fc.constant(true as const),
     mayBeReplaced: fc.constant(true as const),
     recordedOn: text,
     deployment: text,

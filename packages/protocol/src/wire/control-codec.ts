@@ -79,6 +79,7 @@ type StartFlag =
   | "isCodeReplaced"
   | "isMetered"
   | "endsCalls"
+  | "takesEarlyUndos"
   | "mayBeReplaced"
   | "isDevelopment"
   | "isFromIngress";
@@ -89,6 +90,7 @@ const START_FLAGS = new Map<number, StartFlag>([
   [127, "endsCalls"],
   [128, "mayBeReplaced"],
   [129, "isFromIngress"],
+  [131, "takesEarlyUndos"],
   [171, "isDevelopment"],
 ]);
 
@@ -232,6 +234,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.bool(127, start.endsCalls === true);
   writer.bool(128, start.mayBeReplaced === true);
   writer.bool(129, start.isFromIngress === true);
+  writer.bool(131, start.takesEarlyUndos === true);
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
     writeProtoPairs(writer, 1, Object.entries(start.tags));

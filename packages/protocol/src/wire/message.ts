@@ -175,6 +175,8 @@ export type StartMessage = FlowControl & {
   takesSchemaNotes?: true;
   /** The engine supports `CancelCalls` and `EndCalls`. Older engines do not. */
   endsCalls?: true;
+  /** The engine accepts a compensating call before `EndCalls` has completed. Older engines do not. */
+  takesEarlyUndos?: true;
   /** The journal records strict cancellation. See `strict-cancellation.ts`. */
   isStrict?: true;
   /** The schemas that the handler had when the invocation was accepted. */
@@ -260,6 +262,8 @@ export const LATE_RESULT_NOTE_PREFIX = "late result of step ";
 export const UNDO_DISCARD_NOTE_PREFIX = "undo discard ";
 /** The prefix of the note that records a discard which a cancellation rejected before its delivery. */
 export const REJECTED_DISCARD_NOTE_PREFIX = "rejected discard ";
+/** Records that the work of `ctx.pointOfNoReturn` has begun. It has the number and the `schema` of a discard at that point. */
+export const POINT_OF_NO_RETURN_NOTE_PREFIX = "point of no return ";
 export const STEP_START_NOTE_PREFIX = "start of step ";
 
 /** Returns the subject of the note that records the start of a step that waits until its command is durable. */

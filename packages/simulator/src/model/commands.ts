@@ -73,7 +73,9 @@ export function applyCommand(
   const open = pendingCommands(invocation);
   if (ids.some((id) => id === 0 || open.has(id)) || new Set(ids).size < ids.length) throw violation();
   const changesCalls = message.type === MessageType.Call || message.type === MessageType.EndCalls;
-  if (changesCalls && invocation.ending?.isWaiting === true) throw violation();
+  const isEarlyUndo =
+    message.type === MessageType.Call && message.undoes !== undefined && state.settings.edition >= 10;
+  if (changesCalls && !isEarlyUndo && invocation.ending?.isWaiting === true) throw violation();
   const record = (): void => {
     invocation.journal.push(entry);
     if (readsState(message.type)) noteStateRead(state, invocation);

@@ -37,6 +37,7 @@ type Start struct {
 
 	TakesSchemaNotes bool
 	EndsCalls        bool
+	TakesEarlyUndos  bool // a compensating call may precede the completion of EndCalls
 	IsStrict         bool // the journal records strict cancellation
 	IsFromIngress    bool
 	IsDevelopment    bool

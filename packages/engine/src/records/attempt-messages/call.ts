@@ -16,6 +16,7 @@ import { colocateId } from "../../partition-placement.ts";
 import type { RemoteInvoke } from "../../partition-rows.ts";
 import type { HandlerTarget, InheritedCall, Invocation, InvocationExtras } from "../../rows.ts";
 import { getCallCancelMode, setCallOwnershipMode } from "../../rules/calls/call-cancellation-modes.ts";
+import { getCalleeWait, isWaitingForCallees, updateCalleeWait } from "../../rules/calls/callee-wait-state.ts";
 import { calleeQueueOptions, setCallDeadline } from "../../rules/calls/deadlines.ts";
 import { findCallConflict, restartAncestors } from "../../rules/calls/duplicate-call-conflicts.ts";
 import { addCallWaiter } from "../../rules/calls/waiters.ts";
@@ -242,8 +243,21 @@ function repeatsKeptCall(attempt: CommandContext, command: CallCommand | OneWayC
 
 export function applyCall(attempt: CommandContext, command: CallCommand): Rejection | undefined {
   const { context, row } = attempt;
-  const reused = rejectReusedCompletionIds(row, command) ?? rejectDuringCalleeWait(row);
+  const reused = rejectReusedCompletionIds(row, command);
   if (reused !== undefined) return reused;
+  if (!isWaitingForCallees(row)) return startCall(attempt, command);
+  if (command.undoes === undefined || !context.tables.hasBehavior("earlyUndos"))
+    return rejectDuringCalleeWait(row);
+  // The wait counts every open call. Count this one first, because it can complete immediately.
+  const { calls } = getCalleeWait(row);
+  updateCalleeWait(row, { calls: calls + 1 });
+  const rejection = startCall(attempt, command);
+  if (rejection !== undefined) updateCalleeWait(row, { calls });
+  return rejection;
+}
+
+function startCall(attempt: CommandContext, command: CallCommand): Rejection | undefined {
+  const { context, row } = attempt;
   const mode = getCallCancelMode(context.tables, command);
   const isCancelled = mode !== "cleanup" && wasIssuedBeforeCancel(row, command);
   if (repeatsKeptCall(attempt, command)) {

@@ -121,6 +121,7 @@ function startMessage(context: Pick<ApplyContext, "tables" | "at">, row: Readonl
   if (stepDelays.length > 0) start.stepDelays = stepDelays;
   if (row.idempotencyKey !== undefined) start.idempotencyKey = row.idempotencyKey;
   if (tables.hasBehavior("callOwnership")) start.endsCalls = true;
+  if (tables.hasBehavior("earlyUndos")) start.takesEarlyUndos = true;
   return start;
 }
 

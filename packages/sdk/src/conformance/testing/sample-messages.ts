@@ -136,6 +136,7 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
   "Start: test time": startMessage({ testTime: 1 }),
   "Start: development": startMessage({ isDevelopment: true }),
   "Start: from the ingress": startMessage({ isFromIngress: true }),
+  "Start: takes early undos": startMessage({ takesEarlyUndos: true }),
   "Start: restart": startMessage({ earlierIds: ["inv_b", "inv_a"] }),
   "Start: commit history": startMessage({ commitHistory: HISTORY_RULES }),
   "Start: commit history after a restore": startMessage({

@@ -3,7 +3,10 @@
 import {
   hasDeferredCancel,
   isAnyWaitingForSlot,
+  isNamedUndoStep,
   isWaitingForCallees,
+  type Invocation,
+  type OpenCommand,
   isSlotDeadlocked,
   type WaitSearchBudget,
   type Tables,
@@ -51,10 +54,9 @@ export class AttemptWatchdog {
   *executingSteps({ id }: AttemptSession): Generator<number, void> {
     const now = this.#options.clock.now();
     const row = this.#options.tables.invocations.get(id);
-    // The open steps of a failed handler were abandoned.
-    if (row === undefined || isWaitingForCallees(row)) return;
+    if (row === undefined) return;
     for (const [completionId, operation] of row.open) {
-      if (operation.kind === "run" && operation.nextTryAt <= now) yield completionId;
+      if (isActiveStep(row, operation) && operation.nextTryAt <= now) yield completionId;
     }
   }
 
@@ -173,6 +175,11 @@ function hasExcess({ excess }: AttemptCapacity): boolean {
   return excess > 0;
 }
 
+/** The open steps of a failed handler were abandoned, except for its undo steps. */
+function isActiveStep(row: Readonly<Invocation>, { kind, detail }: OpenCommand): boolean {
+  return kind === "run" && (!isWaitingForCallees(row) || isNamedUndoStep(row, detail));
+}
+
 // Finds attempts that hold a concurrency slot while their handler is waiting for an invocation that needs the same slot.
 // Suspending releases the slot, so such an attempt is asked to suspend before its inactivity timeout.
 
@@ -188,8 +195,7 @@ const WAITERS_VISITED_MAX = 1_000;
 function allowedIdleMs(tables: Tables, id: string, budget: WaitSearchBudget): number {
   const row = tables.invocations.get(id);
   if (row === undefined || !row.hasSlot) return Number.POSITIVE_INFINITY;
-  // The open steps of a failed handler were abandoned.
-  if (!isWaitingForCallees(row))
-    for (const { kind } of row.open.values()) if (kind === "run") return Number.POSITIVE_INFINITY;
+  for (const operation of row.open.values())
+    if (isActiveStep(row, operation)) return Number.POSITIVE_INFINITY;
   return isSlotDeadlocked(tables, row, budget) ? CONTENDED_SLOT_SUSPEND_MS : Number.POSITIVE_INFINITY;
 }

@@ -299,6 +299,7 @@ export function firstAttemptStartMessage(
     deployment: "",
     takesSchemaNotes: true,
     endsCalls: true,
+    takesEarlyUndos: true,
     isTrial: true,
   };
 }

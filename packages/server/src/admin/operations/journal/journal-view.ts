@@ -27,6 +27,7 @@ import {
   UNDO_DISCARD_NOTE_PREFIX,
   tryDecodeJournalEntry,
   REJECTED_DISCARD_NOTE_PREFIX,
+  POINT_OF_NO_RETURN_NOTE_PREFIX,
 } from "@holdfast/protocol";
 
 import { toIso, truncateForList } from "../../../base/index.ts";
@@ -219,6 +220,8 @@ function formatNote(note: SchemaNote): EntryFields {
     return { name: "undos discarded", detail: "the earlier steps and calls are not undone" };
   if (note.subject.startsWith(REJECTED_DISCARD_NOTE_PREFIX))
     return { name: "undos kept", detail: "the cancellation preceded the point of no return" };
+  if (note.subject.startsWith(POINT_OF_NO_RETURN_NOTE_PREFIX))
+    return { name: "point of no return", detail: "a cancellation does not interrupt the protected work" };
   const name = parseVersionMarkerName(note);
   if (name === undefined) return { name: "schema", detail: note.subject };
   const state = note.schema === "known" ? "in the code, not reached yet" : note.schema;

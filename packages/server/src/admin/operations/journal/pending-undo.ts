@@ -7,22 +7,29 @@ import { truncateForList } from "../../../base/index.ts";
 /** Limits the search, because any number of signals can follow the last command. */
 const ENTRIES_MAX = 1_000;
 
-/** Undos run one at a time, after the handler has ended, so only the last command can be a pending undo. */
+/**
+ * Undos follow all commands of the handler. If several are pending, returns the one that the last attempt failed for, or else
+ * the one with the most failures.
+ */
 export function pendingUndoField(
   tables: Tables,
   row: Readonly<Invocation>,
 ): Pick<InvocationDetail, "pendingUndo"> {
   if (row.status === "completed" || row.open.size === 0) return {};
-  let left = ENTRIES_MAX;
+  let pendingUndo: InvocationDetail["pendingUndo"];
+  let [left, commandIndex] = [ENTRIES_MAX, row.commandCount];
   for (const entry of tables.journalFromEnd(row)) {
     if (left-- === 0) break;
     if (!isCommandType(entry.type)) continue;
-    const command = entry.type === MessageType.Run ? tryDecodeJournalEntry(entry) : undefined;
-    if (command?.type !== MessageType.Run || command.undoes === undefined) break;
-    const { name = "", completionId } = command;
-    const failures = row.open.get(completionId)?.failures;
-    if (failures === undefined) break;
-    return { pendingUndo: { commandIndex: row.commandCount - 1, name: truncateForList(name), failures } };
+    commandIndex -= 1;
+    const command = tryDecodeJournalEntry(entry);
+    if (command === undefined || !("undoes" in command)) break;
+    if (command.type !== MessageType.Run) continue;
+    const failures = row.open.get(command.completionId)?.failures;
+    if (failures === undefined) continue;
+    const undo = { commandIndex, name: truncateForList(command.name ?? ""), failures };
+    if (commandIndex === row.lastFailure?.relatedCommandIndex) return { pendingUndo: undo };
+    if (failures > (pendingUndo?.failures ?? -1)) pendingUndo = undo;
   }
-  return {};
+  return pendingUndo === undefined ? {} : { pendingUndo };
 }
