@@ -134,8 +134,10 @@ func startCall[O any](c *handlerContext, kind wire.Type, target Target, key stri
 		defer s.mu.Unlock()
 		if config.undo == nil {
 			s.addWithoutUndo(op)
+			s.noteUndoOrder(op)
 		} else {
-			op.undo, s.undoable = config.undo, append(s.undoable, op)
+			op.undo = config.undo
+			s.addUndoable(op)
 		}
 	}
 	return op

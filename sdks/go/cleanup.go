@@ -10,7 +10,7 @@ import (
 // first, after the handler's own deferred functions and before any [Undo]. An error from fn counts as the handler's.
 //
 // To hold a lock until the undos have run, do not defer its release. Make the release the undo of the operation that
-// acquires it. After a success, call [DiscardUndos], and release it in [Cleanup].
+// acquires it. After a success, release it in [PointOfNoReturn].
 func Defer(ctx Context, fn func(Context) error) {
 	if c, err := enter(ctx, "Defer"); err == nil {
 		c.session.deferred = append(c.session.deferred, func() error { return Cleanup(ctx, fn) })

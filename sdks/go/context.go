@@ -250,6 +250,9 @@ func (c *handlerContext) request(command *wire.Command) *operation {
 	if command.Type == wire.TypeCall || command.Type == wire.TypeOneWayCall {
 		command.InvocationIDCompletionID = s.nextCompletionID()
 	}
+	if command.Type == wire.TypeCall {
+		command.Positions = s.followsPosition()
+	}
 	if command.Type == wire.TypeOneWayCall {
 		// The message has been sent, and a cleanup may need the ID to cancel it.
 		op.key.id, op.isExempt = command.InvocationIDCompletionID, true

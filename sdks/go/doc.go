@@ -60,8 +60,8 @@
 //
 // A [Terminal] error fails a step or an invocation. Any other error or panic is retried, and affects no other
 // invocation. When an invocation fails, its running steps are aborted, its calls are cancelled and awaited, and
-// the [Undo] functions of its steps and the compensating calls of [UndoCall] run, newest first. [DiscardUndos] marks
-// a point of no return.
+// the [Undo] functions of its steps and the compensating calls of [UndoCall] run, newest first. [ConcurrentUndos] lets
+// them overlap, and [PointOfNoReturn] discards them.
 //
 // # Cancellation
 //

@@ -178,6 +178,7 @@ func (b *endpointBuilder) buildService(name string, handlers []*handler) []servi
 		if h.serviceKind != kind {
 			b.problemf(h.target, "the handler is declared for the %s %q, but %s is declared for the %s of that name; use one kind of reference", h.serviceKind, name, handlers[0].target, kind)
 		}
+		h.hasConcurrentUndos = h.hasConcurrentUndos || options.hasConcurrentUndos
 		// A failure handler inherits neither option from a service whose failures it handles.
 		if options.onFailure != h.target {
 			h.timeout = cmp.Or(h.timeout, options.timeout)

@@ -83,7 +83,7 @@ func (s *session) warnOfCancelledEffects() {
 		if !op.isCancelled || op.isReceived && !isOutcomeUnknown(op) {
 			continue
 		}
-		advice := "Wait for every cancelled call at the end of the handler. If one succeeds, call DiscardUndos, and then reverse it in Cleanup."
+		advice := "Wait for every cancelled call at the end of the handler. If one succeeds, reverse it in PointOfNoReturn."
 		if op.step != nil {
 			advice = "Cancel a call that contains the step instead."
 		}

@@ -223,7 +223,7 @@ func (s *session) addMetadata(command *wire.Command, isHandlers bool) {
 	}
 	s.hasReceived = false
 	if isHandlers {
-		command.Positions = s.usage.record()
+		command.Positions = append(s.usage.record(), command.Positions...)
 	}
 	if payload, ok := commandPayload(command); ok && command.Type != wire.TypeEmitEvent {
 		command.InputHash = wire.Some(hash32(payload))

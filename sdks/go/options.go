@@ -32,6 +32,8 @@ type handlerOptions struct {
 	tagInput    reflect.Type
 	tagFunc     func(input any) map[string]string
 	problems    []error
+
+	hasConcurrentUndos bool
 }
 
 func (o *handlerOptions) problemf(format string, args ...any) {

@@ -198,12 +198,12 @@ func (s *session) failInvocation(failure wire.Failure, cause error) {
 	if !s.awaitStoppedSteps() {
 		return
 	}
-	if calls != nil {
+	if calls != nil && !s.undoOrder.isRecorded {
 		if _, ok := s.await([]*operation{calls}); !ok {
 			return
 		}
 	}
-	hasDiscarded, ok := s.undoAll()
+	hasDiscarded, ok := s.undoAll(calls)
 	if !ok {
 		return
 	}

@@ -74,6 +74,9 @@ func (c *handlerContext) startStep(st *step) *operation {
 	}
 	command := st.newCommand(s.nextCompletionID())
 	command.IsCleanup, command.CallSite = c.isCleanup, s.callSite
+	if command.Positions = st.follows; st.undo != nil && st.role != wire.RoleTransaction {
+		command.Positions = s.followsPosition()
+	}
 	// After a cancellation, the handler may take any path.
 	if s.kept != nil && s.peek() == nil && s.cancelPosition == 0 {
 		if err := s.kept.checkRenamed(command, s.cursor); err != nil {

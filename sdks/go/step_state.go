@@ -45,6 +45,8 @@ type step struct {
 	fn     func(context.Context) (any, error)
 	values context.Context
 	undoes *step
+	// follows is set for a transaction, whose work starts with its ticket. See followsKey.
+	follows []wire.Pair
 
 	session        *session
 	op             *operation
@@ -72,11 +74,14 @@ type stepTable struct {
 	stalledSteps map[*step]struct{}
 	undoable     []*operation // steps and calls, in the order in which they started
 	withoutUndo  []*operation // see addWithoutUndo
-	discards     int          // the calls of DiscardUndos so far
-	unknownSteps []string     // whose undo could not decide, newest first
+	undoOrder    undoOrder
+	discards     int      // the calls of DiscardUndos so far
+	unknownSteps []string // whose undo could not decide, newest first
 	abandoned    []abandonedWork
 	keys         *stepKeys
 	origin       *executionOrigin // nil until the first execution
+
+	hasUndoReleases bool // the undo of a transaction is deleting its ticket
 
 	// Fencing tokens are based on a log position. An attempt starts at fence, and the next one at a later position.
 	// An acknowledgement of a result that was proposed after the last increment proves that the log has grown.
@@ -119,7 +124,7 @@ func (s *session) addStep(st *step, command *wire.Command) bool {
 		st.keptKey = s.keys.next(s.start.InvocationID, st.name, st.role, id)
 	}
 	if st.undo != nil {
-		s.undoable = append(s.undoable, st.op)
+		s.addUndoable(st.op)
 	} else if st.role == wire.RoleStep || st.role == wire.RoleAtMostOnce || st.role == wire.RoleTransaction {
 		s.addWithoutUndo(st.op)
 	}

@@ -113,6 +113,7 @@ func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*o
 	}
 	t.session.mu.Lock()
 	isRejected := t.session.stopErr != nil && !c.isCleanup
+	follows := t.session.followsPosition()
 	t.session.mu.Unlock()
 	// The failure of a cancelled invocation names the transaction instead of its ticket.
 	if t.IsReadOnly || isRejected {
@@ -144,7 +145,8 @@ func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*o
 		}
 		st := t.executeStep(t.Name, wire.RoleTransaction, execution)
 		if undo != nil {
-			st.undo = &undoConfig{steps: func(_ *session, undone *step) (wire.Result, bool) { return undo.reverse(undone, execution) }}
+			st.follows = follows
+			st.undo = &undoConfig{steps: func(task *undoTask, done func(wire.Result)) { undo.reverse(task, execution, done) }}
 		}
 		if op, err = runStep(st); !isTicketUsed(err) {
 			t.release(ticket, err == nil)
@@ -190,40 +192,46 @@ func (s *session) requireNoLostUndos() error {
 }
 
 // reverse runs the steps of an undo, which is a transaction with its own ticket. It holds the session's lock.
-func (t *transaction) reverse(undone *step, execution sqlbridge.Execution) (wire.Result, bool) {
-	s := t.session
+func (t *transaction) reverse(task *undoTask, execution sqlbridge.Execution, done func(wire.Result)) {
+	s, undone := t.session, task.work.step
+	fail := func(err error) { s.endWithError(describeError(err).attemptError(), abortSteps) }
 	recorded, err := s.decryptStep(undone.op.result.Result, undone.op.key.id)
 	if err != nil {
-		s.endWithError(describeError(err).attemptError(), abortSteps)
-		return wire.Result{}, false
+		fail(err)
+		return
 	}
 	// A ticket is deleted only after its result is recorded, so one of the two always has a committed result.
 	execution.UndoneTicket, execution.UndoneResult, execution.IsUndoneResult = execution.Ticket, recorded, undone.hasSucceeded()
-	err = t.lostTicketsError(maxUndoTickets)
-	for i := range uint32(maxUndoTickets) {
-		issue := t.issueStep(undoTicketPrefix+undone.name, wire.RoleUndoTicket)
-		result, ok := s.runUndoStep(undone, 2*i+1, issue)
-		if !ok || result.Kind == wire.ResultFailure {
-			return result, ok
+	var useTicket func(i uint32)
+	useTicket = func(i uint32) {
+		if i == maxUndoTickets {
+			fail(t.lostTicketsError(maxUndoTickets))
+			return
 		}
-		var invalid error
-		if execution.Ticket, invalid = t.decodeTicket(result, issue.op.key.id); invalid != nil {
-			err = invalid
-			break
-		}
-		if result, ok = s.runUndoStep(undone, 2*i+2, t.executeStep(undoPrefix+undone.name, wire.RoleUndo, execution)); !ok {
-			return result, false
-		}
-		if isFailure := result.Kind == wire.ResultFailure; !isFailure || !isTicketUsed(fromFailure(*result.Failure)) {
+		executed := func(result wire.Result) {
+			isFailure := result.Kind == wire.ResultFailure
+			if isFailure && isTicketUsed(fromFailure(*result.Failure)) {
+				useTicket(i + 1)
+				return
+			}
+			s.hasUndoReleases = true
 			s.mu.Unlock()
 			t.release(execution.Ticket, !isFailure)
-			s.awaitTicketReleases()
 			s.mu.Lock()
-			return result, !s.isOver
+			done(result)
 		}
+		issue := s.startUndoStep(undone, 2*i+1, t.issueStep(undoTicketPrefix+undone.name, wire.RoleUndoTicket))
+		task.after(issue, func(result wire.Result) {
+			if result.Kind == wire.ResultFailure {
+				done(result)
+			} else if execution.Ticket, err = t.decodeTicket(result, issue.key.id); err != nil {
+				fail(err)
+			} else {
+				task.after(s.startUndoStep(undone, 2*i+2, t.executeStep(undoPrefix+undone.name, wire.RoleUndo, execution)), executed)
+			}
+		})
 	}
-	s.endWithError(describeError(err).attemptError(), abortSteps)
-	return wire.Result{}, false
+	useTicket(0)
 }
 
 func (t *transaction) newStep(name string, role uint32, fn func(context.Context) (any, error)) *step {

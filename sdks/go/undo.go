@@ -15,8 +15,9 @@ import (
 )
 
 // Undo registers fn to reverse the step if the invocation later fails or is cancelled. Undo functions run as
-// steps, newest first, and only after the step's own function has returned. The options apply to fn. If fn
-// returns a terminal error, the other steps are still undone, and the invocation's failure names this one.
+// steps, newest first (see [ConcurrentUndos]), and only after the step's own function has returned. The options
+// apply to fn. If fn returns a terminal error, the other steps are still undone, and the invocation's failure
+// names this one.
 //
 // fn also receives a result that the step returned after it was aborted. result is nil if the step has none but may
 // have taken effect, because it was interrupted, timed out or failed after an earlier execution. fn must then use
@@ -58,21 +59,51 @@ func StepKey(ctx context.Context) string {
 	return ""
 }
 
-// DiscardUndos marks a point of no return: the steps and calls that have started are not undone, however the
-// invocation ends. Later ones are. After a cancellation it fails like any operation, and the undos still run. Put
-// the work that must follow into [Cleanup].
+// PointOfNoReturn runs work that cannot be reversed, and returns its error.
+//
+//   - If the handler is already cancelled, PointOfNoReturn fails without calling fn, and the undos run.
+//   - No cancellation interrupts the operations of the context that fn receives, as in [Cleanup].
+//   - If fn succeeds, the steps and calls that have started are not undone, however the invocation ends. Later ones are.
+//   - If fn fails, the undos are kept. They run if the handler returns the error, or has been cancelled.
+func PointOfNoReturn(ctx Context, fn func(Context) error) error {
+	c, err := enter(ctx, "PointOfNoReturn")
+	if err != nil {
+		return err
+	}
+	if err := c.recordUnlessCancelled(pointOfNoReturnNotePrefix, "pointOfNoReturn"); err != nil {
+		return err
+	}
+	return Cleanup(ctx, func(ctx Context) error {
+		if err := fn(ctx); err != nil {
+			return err
+		}
+		return DiscardUndos(ctx)
+	})
+}
+
+// DiscardUndos ensures that the steps and calls that have started are not undone, however the invocation ends. Later
+// ones are. After a cancellation it fails like any operation, and the undos still run. If work must follow, use
+// [PointOfNoReturn] instead.
 func DiscardUndos(ctx Context) error {
 	c, err := enter(ctx, "DiscardUndos")
 	if err != nil {
 		return err
 	}
+	err = c.recordUnlessCancelled(discardNotePrefix, "discardUndos")
+	c.session.discards++
+	return err
+}
+
+// recordUnlessCancelled records a note with the number of the next discard, unless a cancellation precedes it.
+func (c *handlerContext) recordUnlessCancelled(prefix, operation string) error {
 	s := c.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.discards++
-	subject := fmt.Sprint(discardNotePrefix, s.discards)
-	// The commands do not show whether the discard preceded a cancellation, so a replay follows the note.
-	if s.lastDiscardedID(s.notes[subject]) >= int64(s.lastCompletionID) {
+	number := strconv.Itoa(s.discards + 1)
+	// The commands do not show whether this point preceded a cancellation, so a replay follows the note. Earlier code
+	// may have called DiscardUndos where PointOfNoReturn is now.
+	recordedID := max(s.lastDiscardedID(s.notes[prefix+number]), s.lastDiscardedID(s.notes[discardNotePrefix+number]))
+	if recordedID >= int64(s.lastCompletionID) {
 		return nil
 	}
 	// After a pause, a replay can arrive here on results that precede an old cancellation.
@@ -80,15 +111,18 @@ func DiscardUndos(ctx Context) error {
 		s.stop()
 	}
 	if err := c.rejection(); err != nil {
-		s.reportRejected("discardUndos")
+		s.reportRejected(operation)
 		return err
 	}
 	// If a crash loses the note, the undos can still run, so steps wait until it is durable.
-	s.addNote(subject, fmt.Sprint(s.start.InvocationID, " ", s.lastCompletionID), true)
+	s.addNote(prefix+number, fmt.Sprint(s.start.InvocationID, " ", s.lastCompletionID), true)
 	return nil
 }
 
-const discardNotePrefix = "undo discard "
+const (
+	discardNotePrefix         = "undo discard "
+	pointOfNoReturnNotePrefix = "point of no return "
+)
 
 // lastDiscardedID returns -1 unless this invocation recorded the note. A restart copies those of its original.
 func (s *session) lastDiscardedID(note string) int64 {
@@ -103,9 +137,9 @@ type undoConfig struct {
 	stepConfig
 	resultType reflect.Type
 	fn         func(ctx context.Context, keys *encryption.Keyring, result []byte, hasResult bool) error
-	// steps, if set, replaces the single undo step with up to nine calls of runUndoStep. It holds the session's
-	// lock, and returns the last one's result.
-	steps func(s *session, undone *step) (result wire.Result, ok bool)
+	// steps, if set, replaces the single undo step with up to nine calls of startUndoStep. It holds the session's
+	// lock, and passes the last one's result to done.
+	steps func(t *undoTask, done func(wire.Result))
 }
 
 // A crash can lose the command of an undo step that has run, and the next attempt may fail at another point. The
@@ -115,77 +149,79 @@ const (
 	idsPerUndo  = 10
 )
 
-// undoAll reverses the steps and calls, newest first. ok is false if the attempt ends first.
-func (s *session) undoAll() (hasDiscarded, ok bool) {
+// undoAll reverses the steps and calls, and waits for calls, the EndCalls command. ok is false if the attempt ends first.
+func (s *session) undoAll(calls *operation) (hasDiscarded, ok bool) {
 	lastDiscarded := int64(-1)
 	for subject, note := range s.notes {
 		if strings.HasPrefix(subject, discardNotePrefix) {
 			lastDiscarded = max(lastDiscarded, s.lastDiscardedID(note))
 		}
 	}
-	for _, op := range slices.Backward(s.undoable) {
-		if int64(op.key.id) <= lastDiscarded {
-			break
-		}
-		if op.step != nil {
-			ok = s.undoStep(op.step)
-		} else {
-			ok = s.undoCall(op)
-		}
-		if !ok {
-			return false, false
+	tasks, byID := s.newUndoTasks(lastDiscarded, calls)
+	if !s.runUndoTasks(tasks, byID, calls) {
+		return false, false
+	}
+	for _, t := range tasks {
+		if t.isUnknown {
+			s.unknownSteps = append(s.unknownSteps, t.work.step.name)
+		} else if t.failure != "" {
+			s.notUndone = append(s.notUndone, t.failure)
 		}
 	}
-	return lastDiscarded >= 0, true
+	if s.hasUndoReleases {
+		s.mu.Unlock()
+		s.awaitTicketReleases()
+		s.mu.Lock()
+	}
+	return lastDiscarded >= 0, !s.isOver
 }
 
-// undoStep returns false if the attempt ends first.
-func (s *session) undoStep(st *step) (ok bool) {
+func (s *session) undoStep(t *undoTask) {
+	st := t.work.step
 	recorded, next := st.op.result, s.peek()
 	hadNoEffect := recorded.Kind == wire.ResultFailure &&
 		!slices.ContainsFunc(recorded.Failure.Metadata, func(p wire.Pair) bool { return p.Key == needsUndoKey })
 	if hadNoEffect && (next == nil || next.Undoes != st.op.key.id) {
-		return true
+		return
 	}
-	var result wire.Result
+	done := func(result wire.Result) {
+		switch {
+		case result.Kind != wire.ResultFailure:
+		case reportsUnknownOutcome(result.Failure):
+			s.warn("the undo of " + st.label() + " reported an unknown outcome: " + result.Failure.Message)
+			t.isUnknown = true
+		default:
+			t.failure = st.name + ": " + result.Failure.Message
+		}
+	}
 	if st.undo.steps != nil {
-		result, ok = st.undo.steps(s, st)
-	} else {
-		result, ok = s.runUndoStep(st, 1, &step{
-			stepConfig: st.undo.stepConfig, name: undoPrefix + st.name,
-			fn: func(ctx context.Context) (any, error) {
-				result, hasResult := st.resultForUndo()
-				data, err := s.decryptStep(result, st.op.key.id)
-				if err != nil {
-					return nil, err
-				}
-				return Void{}, st.undo.fn(ctx, s.keyring, data, hasResult)
-			},
-		})
+		st.undo.steps(t, done)
+		return
 	}
-	switch {
-	case !ok || result.Kind != wire.ResultFailure:
-	case reportsUnknownOutcome(result.Failure):
-		s.warn("the undo of " + st.label() + " reported an unknown outcome: " + result.Failure.Message)
-		s.unknownSteps = append(s.unknownSteps, st.name)
-	default:
-		s.notUndone = append(s.notUndone, st.name+": "+result.Failure.Message)
-	}
-	return ok
+	t.after(s.startUndoStep(st, 1, &step{
+		stepConfig: st.undo.stepConfig, name: undoPrefix + st.name,
+		fn: func(ctx context.Context) (any, error) {
+			result, hasResult := st.resultForUndo()
+			data, err := s.decryptStep(result, st.op.key.id)
+			if err != nil {
+				return nil, err
+			}
+			return Void{}, st.undo.fn(ctx, s.keyring, data, hasResult)
+		},
+	}), done)
 }
 
 func reportsUnknownOutcome(failure *wire.Failure) bool {
 	return slices.Contains(failure.Metadata, wire.Pair{Key: metadataCode, Value: codeOutcomeUnknown})
 }
 
-// runUndoStep runs the n-th step that reverses undone, counting from 1. It returns false if the attempt ends first.
-func (s *session) runUndoStep(undone *step, n uint32, st *step) (wire.Result, bool) {
+// startUndoStep starts the n-th step that reverses undone, counting from 1. It returns nil if the attempt has ended.
+func (s *session) startUndoStep(undone *step, n uint32, st *step) *operation {
 	st.undoes, st.values = undone, undone.values
 	command := st.newCommand(firstUndoID + undone.op.key.id*idsPerUndo + n)
 	command.Undoes = undone.op.key.id
 	if !s.addStep(st, command) {
-		return wire.Result{}, false
+		return nil
 	}
-	_, ok := s.await([]*operation{st.op})
-	return st.op.result.Result, ok
+	return st.op
 }

@@ -81,40 +81,43 @@ func (c CompensatingCall) newCommand() (*wire.Command, error) {
 	return command, err
 }
 
-// undoCall makes the compensating call if the callee has succeeded. It returns false if the attempt ends first.
-func (s *session) undoCall(call *operation) bool {
-	// An invocation that began without a cancellation rule has not ended its calls.
+// undoCall makes the compensating call if the callee has succeeded. calls is the EndCalls command, if any.
+func (s *session) undoCall(t *undoTask, calls *operation) {
+	call := t.work
+	retry := func(wire.Result) { s.undoCall(t, calls) }
 	if call.result.position == 0 {
-		call.isExempt = true
-		if _, ok := s.await([]*operation{call}); !ok {
-			return false
-		}
+		t.after(call, retry)
+		return
 	}
 	name := call.command.Target.Service + "/" + call.command.Target.Handler
 	if call.result.Kind == wire.ResultFailure {
 		if mayHaveLeftEffect(call.result.Failure) {
-			s.notUndone = append(s.notUndone, name+": the call has no result, but its callee may have left an effect")
+			t.failure = name + ": the call has no result, but its callee may have left an effect"
 		}
-		return true
+		return
+	}
+	if calls != nil && calls.result.position == 0 && !s.start.TakesEarlyUndos && s.peek() == nil {
+		t.after(calls, retry)
+		return
 	}
 	command, fault := s.newCompensation(call)
 	if fault != nil {
 		s.failAttempt(fault)
-		return false
+		return
 	}
 	id := firstUndoID + call.key.id*idsPerUndo
 	command.InvocationIDCompletionID, command.CompletionID = id+1, id+2
 	command.Undoes, command.IsCleanup = call.key.id, true
 	op := &operation{session: s, key: resultKey{id: command.CompletionID}, isExempt: true}
 	if op.command = s.issue(command, false); op.command == nil {
-		return false
+		return
 	}
 	s.register(op)
-	_, ok := s.await([]*operation{op})
-	if ok && op.result.Kind == wire.ResultFailure {
-		s.notUndone = append(s.notUndone, name+": "+op.result.Failure.Message)
-	}
-	return ok
+	t.after(op, func(result wire.Result) {
+		if result.Kind == wire.ResultFailure {
+			t.failure = name + ": " + result.Failure.Message
+		}
+	})
 }
 
 // newCompensation releases the lock while it runs the application's function.

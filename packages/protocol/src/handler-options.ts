@@ -114,6 +114,7 @@ const OPTIONS = {
   onFailure: { level: "inherited", isNegotiated: true },
   cancellation: {},
   undoIfUnknown: {},
+  concurrentUndos: {},
   warnings: {},
   input: { level: "handler" },
   output: { level: "handler" },

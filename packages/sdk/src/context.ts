@@ -157,11 +157,22 @@ export interface Context {
     work: (context: Self) => Output | PromiseLike<Output>,
   ): Promise<Output>;
   /**
-   * Marks a point of no return: the steps and calls that have started are not undone, however the invocation ends. Later ones are.
-   * Not available under the older rules.
+   * Runs work that cannot be reversed, with a context that no cancellation interrupts. If `work` succeeds, the steps and calls
+   * that have started are not undone, however the invocation ends. If it throws, their undos are kept. Not available under the
+   * older rules.
+   *
+   * @throws CancelledError if the handler has already been cancelled. `work` is then not called, and the undos run.
+   * @example await ctx.pointOfNoReturn((c) => c.run("ship", ship));
+   */
+  pointOfNoReturn<Self extends Context, Output>(
+    this: Self,
+    work: (context: Self) => Output | PromiseLike<Output>,
+  ): Promise<Output>;
+  /**
+   * Ensures that the steps and calls that have started are not undone, however the invocation ends. Later ones are. If work
+   * must follow, use `pointOfNoReturn` instead. Not available under the older rules.
    *
    * @throws CancelledError if the handler has been cancelled. The undos then still run.
-   * @example ctx.discardUndos(); await ctx.cleanup((c) => c.run("ship", ship));
    */
   discardUndos(): void;
   /**

@@ -156,7 +156,9 @@ export class HandlerContexts {
   #recipients(call: CallExpression, context: Node): readonly Node[] {
     const project = this.#project;
     const member = methodCall(call);
-    const isCleanup = member?.method === "cleanup" && project.definition(member.receiver) === context;
+    const isCleanup =
+      (member?.method === "cleanup" || member?.method === "pointOfNoReturn") &&
+      project.definition(member.receiver) === context;
     const callee = project.definition(isCleanup ? (call.arguments[0] ?? call) : call.expression);
     if (!isFunction(callee)) return [];
     if (isCleanup) return callee.parameters.slice(0, 1);

@@ -12,6 +12,7 @@ import type { ResultDecoder } from "../replay/durable-operations.ts";
 import { checkCtxOptions, checkIdempotencyKey } from "../replay/option-checks.ts";
 import { optionalScopeField, readVoidResult } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
+import { withFollows } from "../replay/undo-order.ts";
 import { splitCallArgs } from "./call-arguments.ts";
 import { parseIdempotencyKey, toHeaderPairs } from "./validate-arguments.ts";
 
@@ -31,14 +32,12 @@ export function startHandlerCall(
       `The call to ${name} cannot have both undo and idempotencyKey, because a later call with the key would receive the undone result. Remove idempotencyKey.`,
     );
   const invocationIdCompletionId = session.nextCompletionId();
+  const hasUndo = undo && ({ hasUndo: true } as const);
   const build = (completionId: number) =>
-    ({
-      type: MessageType.Call,
-      ...request,
-      invocationIdCompletionId,
-      completionId,
-      ...(undo && ({ hasUndo: true } as const)),
-    }) as const;
+    withFollows(
+      { type: MessageType.Call, ...request, invocationIdCompletionId, completionId, ...hasUndo } as const,
+      session.follows,
+    );
   // Start waiting for the callee's id before issuing the call. The id notification always arrives first, even on replay,
   // so the id is known when the output is read.
   const idAwaited = { kind: "completion", id: invocationIdCompletionId } as const;

@@ -47,7 +47,7 @@ import { UsageError } from "../errors.ts";
 import { sessionForCleanup } from "../replay/cleanup-session.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
-import type { DurableOp } from "../replay/durable-operations.ts";
+import { neverSettles, type DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { triggeringEvents } from "../replay/event-payloads.ts";
 import { checkAwakeableName, checkCtxOptions, checkIdempotencyKey } from "../replay/option-checks.ts";
@@ -407,13 +407,34 @@ export class HandlerContext implements Context {
     return strict.cleanup(async () => await work(root.#cleanup as never));
   }
 
+  pointOfNoReturn<Output>(work: (context: never) => Output | PromiseLike<Output>): Promise<Output> {
+    const session = this.#enterStrict("ctx.pointOfNoReturn");
+    if (typeof work !== "function")
+      throw new UsageError(
+        'ctx.pointOfNoReturn requires a function: ctx.pointOfNoReturn((c) => c.run("ship", ship)).',
+      );
+    const protect = async (): Promise<Output> => {
+      if (!session.passPointOfNoReturn()) return await neverSettles();
+      return await this.cleanup(async (context: HandlerContext) => {
+        const output = await work(context as never);
+        context.discardUndos();
+        return output;
+      });
+    };
+    return protect();
+  }
+
   discardUndos(): void {
-    const session = enter(this, "ctx.discardUndos");
+    this.#enterStrict("ctx.discardUndos").discardUndos();
+  }
+
+  #enterStrict(what: string): HandlerSession {
+    const session = enter(this, what);
     if (!session.rules.expectsStrictCancellation)
       throw new UsageError(
-        'ctx.discardUndos requires cancellation: "strict". Set that option on the handler or its service.',
+        `${what} requires cancellation: "strict". Set that option on the handler or its service.`,
       );
-    session.discardUndos();
+    return session;
   }
 
   race(items: unknown, options?: RaceOptions): Promise<never> {

@@ -55,6 +55,11 @@ export interface ExecutionOptions extends HandlerFailureOptions {
   readonly cancellation?: CancellationMode;
   /** The default for the step option of the same name. Default: true in `holdfast/v1`, and false in `holdfast`. */
   readonly undoIfUnknown?: boolean;
+  /**
+   * If true, work that ran concurrently is undone concurrently, so an undo that keeps retrying blocks only the undos of work that
+   * had finished before its own started. Requires strict cancellation. Default false: undos run one at a time.
+   */
+  readonly concurrentUndos?: boolean;
   /** Set to false to turn off the development warnings of `holdfast dev` and the test engine. */
   readonly warnings?: boolean;
   /**
@@ -91,6 +96,7 @@ export function toManifestOptions(options: ExecutionOptions): HandlerOptions {
   if (cancellation !== "once" && cancellation !== "strict")
     throw new UsageError(`cancellation must be "strict" or "once", but is ${describeArg(cancellation)}.`);
   requireBoolean(options.undoIfUnknown, "undoIfUnknown");
+  requireBoolean(options.concurrentUndos, "concurrentUndos");
   const retry = options.retry ?? undefined;
   const retryPolicy = retry === undefined ? undefined : manifestRetryPolicy(retry);
   return withoutUndefined({

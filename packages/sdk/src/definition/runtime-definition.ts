@@ -285,6 +285,13 @@ function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): Handler
   const serverSide = serverSchemas(handler);
   const schedules = [handler.options.schedule ?? []].flat().map(declaredSchedule);
   const renamedFrom = listFormerNames(handler, service);
+  const { options } = handler;
+  const cancellation =
+    options.cancellation ?? service.options.cancellation ?? (handler.isV1 ? "strict" : "once");
+  if ((options.concurrentUndos ?? service.options.concurrentUndos) === true && cancellation !== "strict")
+    throw new TypeError(
+      `concurrentUndos of "${service.name}/${handler.name}" requires cancellation: "strict". Set that option, or import from "holdfast/v1".`,
+    );
   return {
     ...webhookManifest(handler, service.options),
     ...toManifestOptions(handler.options),

@@ -211,6 +211,7 @@ function toProgram(
     flags: handler.isV1 === true && seesRaces ? ["races"] : undefined,
     cancellation: handler.options.cancellation ?? defaults.cancellation,
     undoIfUnknown: handler.options.undoIfUnknown ?? defaults.undoIfUnknown,
+    concurrentUndos: handler.options.concurrentUndos ?? defaults.concurrentUndos,
     warnings: handler.options.warnings ?? defaults.warnings,
     isExclusive: handler.kind === "exclusive",
     input: handler.input,

@@ -12,6 +12,7 @@ const SCOPED: ReadonlySet<PropertyKey> = new Set([
   "isStopped",
   "issue",
   "nextCompletionId",
+  "passPointOfNoReturn",
   "request",
   "run",
 ]);

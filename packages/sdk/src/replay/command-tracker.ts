@@ -160,7 +160,8 @@ export class CommandTracker {
     if (this.#environment.callSites && entry !== undefined) addCallSite(command, this.#callSites, entry);
     // Do not record positions for commands that the SDK issues itself, such as undo steps. They can follow a failure that a
     // replay does not reproduce.
-    const reached = entry === undefined ? undefined : this.#callPositions.record();
+    let reached = entry === undefined ? undefined : this.#callPositions.record();
+    if (meta.positions !== undefined) reached = [...(reached ?? []), ...meta.positions];
     const positions = this.#index === 1 ? this.rules.record(reached) : reached;
     if (positions !== undefined) meta.positions = positions;
     const hash = commandInputHash(command);

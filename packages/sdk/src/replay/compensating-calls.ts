@@ -6,6 +6,7 @@ import type { IssuedCommand } from "./command-tracker.ts";
 import { DurableOp, neverSettles } from "./durable-operations.ts";
 import type { LogContext } from "./error-conversion.ts";
 import { mayHaveLeftEffect } from "./remaining-effects.ts";
+import type { UndoTurn } from "./undo-order.ts";
 import { IDS_PER_UNDO, UNDO_IDS_FROM } from "./undo.ts";
 
 export type CallRequest = Omit<CallCommand, "type" | "invocationIdCompletionId" | "completionId">;
@@ -21,21 +22,34 @@ export interface UndoableCall {
 export interface CompensationHost extends LogContext {
   issue(command: IssuedCommand): Command | undefined;
   register(operation: DurableOp): void;
-  beginCallUndo(completionId: number): void;
+  beginUndo(completionId: number): void;
 }
 
 /** Makes the compensating call, if it is due. Rejects with a TerminalError if the original call may still be in effect. */
-export async function undoCall(host: CompensationHost, undoable: UndoableCall): Promise<undefined> {
+export async function undoCall(
+  host: CompensationHost,
+  undoable: UndoableCall,
+  inTurn?: UndoTurn,
+): Promise<undefined> {
   const result = await calleeResult(host, undoable);
   if (result.kind === "failure") {
     if (mayHaveLeftEffect(result.failure))
       throw new TerminalError("the call has no result, but its callee may have left an effect");
     return;
   }
+  const compensate = (): Promise<undefined> => makeCompensatingCall(host, undoable, result);
+  return await (inTurn === undefined ? compensate() : inTurn(compensate));
+}
+
+async function makeCompensatingCall(
+  host: CompensationHost,
+  undoable: UndoableCall,
+  result: NotificationResult,
+): Promise<undefined> {
   const undoes = undoable.completionId;
   const ids = { undoes, invocationIdCompletionId: UNDO_IDS_FROM + undoes * IDS_PER_UNDO + 1 };
   const completionId = ids.invocationIdCompletionId + 1;
-  host.beginCallUndo(completionId);
+  host.beginUndo(completionId);
   const request = undoable.compensate(result);
   const command = { type: MessageType.Call, ...request, ...ids, completionId, isCleanup: true } as const;
   if (host.issue(command) === undefined) return await neverSettles();
@@ -44,9 +58,9 @@ export async function undoCall(host: CompensationHost, undoable: UndoableCall): 
 }
 
 /** The result may be recorded but not delivered yet. Waiting for it makes the decision the same in every replay. */
-async function calleeResult(
+export async function calleeResult(
   host: CompensationHost,
-  { call, completionId }: UndoableCall,
+  { call, completionId }: Pick<UndoableCall, "call" | "completionId">,
 ): Promise<NotificationResult> {
   return (call.callResult ??= await waitForCall(host, call.name, completionId));
 }

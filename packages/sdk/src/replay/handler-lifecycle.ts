@@ -166,13 +166,13 @@ export class HandlerLifecycle {
     return this.admission;
   }
 
-  /** Returns true if the undos may be discarded. Throws if a cancellation came first. */
-  admitDiscard(): boolean {
+  /** Returns true if the discard with this number may be recorded. Throws if a cancellation came first. */
+  admitDiscard(name: string, number: number): boolean {
     // After a pause, a replay can arrive here on results that precede an old cancellation.
-    if (this.#canStopEarly && this.#attempt.undos.rejectEarly(this.#commands.remaining === 0))
+    if (this.#canStopEarly && this.#attempt.undos.rejectEarly(number, this.#commands.remaining === 0))
       this.interrupt();
     const admission = this.admit();
-    if (admission === "reject") this.rejectCommand("discardUndos");
+    if (admission === "reject") this.rejectCommand(name);
     // The invocation began before its handler became strict.
     if (this.#strict === undefined && this.isCancelDelivered)
       throw new CancelledError(undefined, this.cancellations.reason);

@@ -263,8 +263,8 @@ export class InvocationFinalizer {
       await new Promise<void>(
         (resolve) => void (this.stopWaiting = whenStepsStopped(this.#steps, aborted, resolve)),
       );
-    if (calls !== undefined) await calls;
-    const { failed, unknown, hasRemainingEffect } = await host.undos.runAll();
+    if (calls !== undefined && !host.undos.isConcurrent) await calls;
+    const { failed, unknown, hasRemainingEffect } = await host.undos.runAll(calls);
     const notUndone = [...new Set(this.#lifecycle.strict?.failures), ...failed];
     if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
     const cancelled = this.#cancelled;

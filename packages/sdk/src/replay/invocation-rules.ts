@@ -22,6 +22,8 @@ export interface DeclaredRules {
   readonly isV1?: boolean | undefined;
   readonly cancellation?: CancellationMode | undefined;
   readonly undoIfUnknown?: boolean | undefined;
+  /** Not a rule of the invocation, because each step and call records it. See `undo-order.ts`. */
+  readonly concurrentUndos?: boolean | undefined;
   readonly flags?: readonly RuleFlag[] | undefined;
 }
 

@@ -32,6 +32,10 @@ export class OperationsWithoutUndo {
     return this.#operations.some(isOutcomeUnknown);
   }
 
+  get pendingCalls(): readonly DurableOp[] {
+    return this.#operations.filter(({ kind, callResult }) => kind === "call" && callResult === undefined);
+  }
+
   add(operation: DurableOp): void {
     // Drop the finished operations at the end, so that a long attempt does not retain their results.
     // The array is never emptied, because V8 would free its storage and allocate it again for each step.

@@ -104,6 +104,7 @@ import { stepExecutionGroupKey } from "./step-executions.ts";
 import { StepRunner, type ParsedStepOptions } from "./step-runner.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideSdkAttemptEnd, type SuspendDecision } from "./suspension.ts";
+import { withFollows } from "./undo-order.ts";
 import { UndoStack } from "./undo-stack.ts";
 import { UNDO_IDS_FROM, type UndoStepRunner } from "./undo.ts";
 
@@ -605,7 +606,8 @@ export class HandlerSession implements SdkSessionPort {
     if (this.#cancellations?.rejects(operation as DurableOp) === true) return operation;
     const issued = this.issue(build(completionId), entry);
     if (issued === undefined) return operation;
-    if (issued.type === MessageType.Sleep) {
+    if (issued.type === MessageType.Call) this.undos.recordOrder(completionId, issued);
+    else if (issued.type === MessageType.Sleep) {
       const { now, elapsed } = this.environment;
       operation.endsAt = elapsed() + issued.wakeUpAt - now();
       this.#onWaitStarted(operation.endsAt - elapsed());
@@ -683,13 +685,8 @@ export class HandlerSession implements SdkSessionPort {
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
-    const command = newRunCommand(
-      completionId,
-      name,
-      role,
-      options?.undo !== undefined,
-      undoes?.completionId,
-    );
+    let command = newRunCommand(completionId, name, role, options?.undo !== undefined, undoes?.completionId);
+    if (options?.undo !== undefined) command = withFollows(command, options.follows ?? this.follows);
     step.followsCancel = this.lifecycle.isCancelDelivered;
     operation.isCleanup = this.lifecycle.isInCleanup;
     if (completionId === 0) this.#steps.abandoned.push(step);
@@ -704,8 +701,10 @@ export class HandlerSession implements SdkSessionPort {
     if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;
     this.#operations.add(operation);
-    if (options?.undo !== undefined) this.undos.add({ step, undo: options.undo });
-    else if (role === "step" || role === "at-most-once" || role === "transaction")
+    if (options?.undo !== undefined) {
+      this.undos.recordOrder(completionId, issued);
+      this.undos.add({ step, undo: options.undo });
+    } else if (role === "step" || role === "at-most-once" || role === "transaction")
       this.undos.withoutUndo.add(operation);
     if (operation.isCancelled) step.drop(new CancelledError());
     if (operation.isSettled) return operation.promise;
@@ -843,11 +842,31 @@ export class HandlerSession implements SdkSessionPort {
   readonly undos: UndoStack = new UndoStack(this);
 
   discardUndos(): void {
-    this.undos.discard(this.#lastCompletionId, () => !this.lifecycle.admitDiscard());
+    this.undos.discard(this.#lastCompletionId, (number) =>
+      this.lifecycle.admitDiscard("discardUndos", number),
+    );
   }
 
-  /** Call before a compensating call. Its id is derived from the original call, so those of later undo steps are derived too. */
-  beginCallUndo(completionId: number): void {
+  /** Returns true if the protected work may start. Throws if a cancellation came first. */
+  passPointOfNoReturn(): boolean {
+    return this.undos.passPointOfNoReturn(this.#lastCompletionId, (number) =>
+      this.lifecycle.admitDiscard("pointOfNoReturn", number),
+    );
+  }
+
+  /**
+   * The value that work which starts now records for `concurrentUndos`. Cleanup that starts after the handler was stopped records
+   * none, because it also follows the aborted work, which has no result.
+   */
+  get follows(): number | undefined {
+    const { strict } = this.lifecycle;
+    return this.program.concurrentUndos === true && strict !== undefined && strict.error === undefined
+      ? this.undos.order.current(this.#operations.position)
+      : undefined;
+  }
+
+  /** Call with the last derived id of a compensating call or a concurrent undo. The ids of later undo steps are then derived too. */
+  beginUndo(completionId: number): void {
     this.#steps.hasBegunUndo = true;
     this.#lastCompletionId = completionId;
   }

@@ -70,6 +70,8 @@ export type ParsedStepOptions = Pick<
   "retry" | "timeout" | "stopTimeout" | "undoIfUnknown"
 > & {
   readonly undo?: StepUndo;
+  /** The value of `HandlerSession.follows` when the work began, if that was before this step. */
+  readonly follows?: number | undefined;
   /** Default: "step". */
   readonly role?: StepRole;
   /**

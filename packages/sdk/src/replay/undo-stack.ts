@@ -8,27 +8,41 @@
 import {
   LATE_RESULT_NOTE_PREFIX,
   UNDO_DISCARD_NOTE_PREFIX,
+  POINT_OF_NO_RETURN_NOTE_PREFIX,
+  type Command,
   type Result,
   type SchemaNote,
   REJECTED_DISCARD_NOTE_PREFIX,
 } from "@holdfast/protocol";
 
 import { asTerminalError, OUTCOME_UNKNOWN_CODE } from "../errors.ts";
-import { undoCall, type CompensationHost, type UndoableCall } from "./compensating-calls.ts";
+import { calleeResult, undoCall, type CompensationHost, type UndoableCall } from "./compensating-calls.ts";
+import type { DurableOp } from "./durable-operations.ts";
 import { errorString, logWarning } from "./error-conversion.ts";
+import type { DeclaredRules } from "./invocation-rules.ts";
 import { OperationsWithoutUndo } from "./remaining-effects.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
 import type { SessionCodec } from "./session-codec.ts";
 import type { StepRunner } from "./step-runner.ts";
-import { undoStep, type UndoableStep, type UndoStepRunner } from "./undo.ts";
+import { recordedFollows, UndoOrder, type UndoTask, type UndoTurn } from "./undo-order.ts";
+import { IDS_PER_UNDO, UNDO_IDS_FROM, undoStep, type UndoableStep, type UndoStepRunner } from "./undo.ts";
 
 interface Host extends CompensationHost {
   readonly notes: ValidationNoteTracker;
   readonly values: SessionCodec;
+  readonly program: Pick<DeclaredRules, "concurrentUndos">;
+  peekRecorded(): Command | undefined;
   runUndo(undoes: StepRunner, ...step: Parameters<UndoStepRunner>): Promise<unknown>;
 }
 
 type Undoable = UndoableStep<StepRunner> | UndoableCall;
+
+function workOf(entry: Undoable): DurableOp {
+  return "step" in entry ? entry.step.operation : entry.call;
+}
+
+/** Returns true if the discard with this number may be recorded. It is not asked if an earlier attempt has recorded it. */
+type DiscardCheck = (number: number) => boolean;
 
 export interface UndoReport {
   /** "NAME: MESSAGE" for each undo that failed. */
@@ -45,6 +59,7 @@ export class UndoStack {
   /** By completion id, in the order in which the steps and calls started. Most attempts have none. */
   #entries: Map<number, Undoable> | undefined = undefined;
   #discards = 0;
+  #order: UndoOrder | undefined = undefined;
 
   constructor(host: Host) {
     this.#host = host;
@@ -52,6 +67,21 @@ export class UndoStack {
 
   get steps(): ReadonlyArray<UndoableStep<StepRunner>> {
     return [...(this.#entries?.values() ?? [])].filter((entry) => "step" in entry);
+  }
+
+  get order(): UndoOrder {
+    return (this.#order ??= new UndoOrder());
+  }
+
+  /** True if work has started with `concurrentUndos`. */
+  get isConcurrent(): boolean {
+    return this.#order?.isRecorded === true;
+  }
+
+  /** Call with the command that the journal has for a call, or for a step with an undo. */
+  recordOrder(completionId: number, command: Command): void {
+    const follows = recordedFollows(command);
+    if (follows !== undefined) this.order.record(completionId, Number(follows));
   }
 
   /** Call when the handler succeeds. */
@@ -67,7 +97,7 @@ export class UndoStack {
       else if ("call" in entry && entry.call.isCancelledLoser)
         logWarning(
           this.#host,
-          `the call to ${entry.call.name} ${problem} Await every losing call at the end of the handler. If one succeeds, call ctx.discardUndos(), and then reverse it in ctx.cleanup.`,
+          `the call to ${entry.call.name} ${problem} Await every losing call at the end of the handler. If one succeeds, reverse it in ctx.pointOfNoReturn.`,
         );
     }
   }
@@ -75,27 +105,45 @@ export class UndoStack {
   add(entry: Undoable): void {
     const { completionId } = "step" in entry ? entry.step : entry;
     (this.#entries ??= new Map()).set(completionId, entry);
+    if (this.#host.program.concurrentUndos === true) this.order.track(completionId, workOf(entry));
     this.recordLateResult(completionId);
   }
 
-  /** Discards the undos up to a completion id. `isRejected` is not asked if an earlier attempt has recorded this discard. */
-  discard(lastId: number, isRejected: () => boolean): void {
-    const { notes, start } = this.#host;
+  /** Discards the undos up to a completion id. */
+  discard(lastId: number, isAdmitted: DiscardCheck): void {
     this.#discards += 1;
-    const subject = UNDO_DISCARD_NOTE_PREFIX + this.#discards;
-    if (this.#lastDiscardedId(notes.get(subject)?.note) >= lastId || isRejected()) return;
+    this.#recordIfAdmitted(UNDO_DISCARD_NOTE_PREFIX, this.#discards, lastId, isAdmitted);
+  }
+
+  /** Returns true if the point precedes any cancellation. It has the number of the discard that follows the protected work. */
+  passPointOfNoReturn(lastId: number, isAdmitted: DiscardCheck): boolean {
+    return this.#recordIfAdmitted(POINT_OF_NO_RETURN_NOTE_PREFIX, this.#discards + 1, lastId, isAdmitted);
+  }
+
+  #recordIfAdmitted(prefix: string, number: number, lastId: number, isAdmitted: DiscardCheck): boolean {
+    const { notes, start } = this.#host;
+    const isRecorded = (kind: string): boolean =>
+      this.#lastDiscardedId(notes.get(kind + number)?.note) >= lastId;
+    // Earlier code may have called `discardUndos` where `pointOfNoReturn` is now.
+    if (isRecorded(prefix) || isRecorded(UNDO_DISCARD_NOTE_PREFIX)) return true;
+    if (!isAdmitted(number)) return false;
     // If a crash loses the note, the undos can still run. Steps must therefore wait until it is durable.
-    notes.add({ subject, schema: `${start.invocationId} ${lastId}` }, { kind: "void" }, true);
+    notes.add(
+      { subject: prefix + number, schema: `${start.invocationId} ${lastId}` },
+      { kind: "void" },
+      true,
+    );
     notes.flush();
+    return true;
   }
 
   /**
    * Returns true if a cancellation that has not been delivered yet rejects the current discard. The next commands do not count that
    * cancellation, so a note tells a replay.
    */
-  rejectEarly(isNew: boolean): boolean {
+  rejectEarly(number: number, isNew: boolean): boolean {
     const { notes, start } = this.#host;
-    const subject = REJECTED_DISCARD_NOTE_PREFIX + this.#discards;
+    const subject = REJECTED_DISCARD_NOTE_PREFIX + number;
     if (notes.get(subject)?.note.schema === start.invocationId) return true;
     if (!isNew) return false;
     notes.add({ subject, schema: start.invocationId }, { kind: "void" }, false);
@@ -134,17 +182,21 @@ export class UndoStack {
     return recorded?.note.schema === idempotencyKey ? recorded.result : undefined;
   }
 
-  /** Runs the undos one at a time, newest first. A TerminalError from one does not stop the others. */
-  async runAll(): Promise<UndoReport> {
+  /**
+   * Runs the undos, newest first. A TerminalError from one does not stop the others.
+   *
+   * @param endedCalls The result of `EndCalls`, if the handler has issued that command.
+   */
+  async runAll(endedCalls: Promise<unknown> | undefined): Promise<UndoReport> {
     const lastDiscardedId = this.#host.notes
       .withPrefix(UNDO_DISCARD_NOTE_PREFIX)
       .reduce((last, note) => Math.max(last, this.#lastDiscardedId(note)), -1);
     const due = [...(this.#entries ?? [])].filter(([id]) => id > lastDiscardedId);
-    const [failed, unknown]: [string[], string[]] = [[], []];
-    for (const [, entry] of due.toReversed()) {
-      const { name } = "step" in entry ? entry.step : entry.call;
+    const [failures, unknownSteps] = [new Map<number, string>(), new Map<number, string>()];
+    const run = async (id: number, entry: Undoable, inTurn?: UndoTurn): Promise<void> => {
+      const { name } = workOf(entry);
       try {
-        if ((await this.#run(entry)) === "unknown") unknown.push(name);
+        if ((await this.#run(entry, inTurn)) === "unknown") unknownSteps.set(id, name);
       } catch (error) {
         const terminal = asTerminalError(error);
         if (terminal === undefined) throw error;
@@ -153,22 +205,67 @@ export class UndoStack {
             this.#host,
             `the undo of step ${JSON.stringify(name)} reported an unknown outcome: ${terminal.message}`,
           );
-          unknown.push(name);
-        } else failed.push(`${name}: ${terminal.message}`);
+          unknownSteps.set(id, name);
+        } else failures.set(id, `${name}: ${terminal.message}`);
       }
-    }
-    const hasRemainingEffect = lastDiscardedId >= 0 || this.withoutUndo.hasUnknownOutcome;
-    return { failed, unknown: unknown.toReversed(), hasRemainingEffect };
+    };
+    if (this.isConcurrent) {
+      const tasks = due.map(([id, entry]): UndoTask => ({
+        id,
+        work: workOf(entry),
+        run: (inTurn) => run(id, entry, "step" in entry ? inTurn : this.#callTurn(inTurn, endedCalls)),
+      }));
+      await Promise.all([this.#runConcurrently(tasks, endedCalls), endedCalls]);
+    } else for (const [id, entry] of due.toReversed()) await run(id, entry);
+    return {
+      failed: due.flatMap(([id]) => failures.get(id) ?? []).toReversed(),
+      unknown: due.flatMap(([id]) => unknownSteps.get(id) ?? []),
+      hasRemainingEffect: lastDiscardedId >= 0 || this.withoutUndo.hasUnknownOutcome,
+    };
   }
 
-  #run(entry: Undoable): Promise<"unknown" | undefined> {
+  /** A pending call without an undo is a task too, because its callee is undoing work that followed other work. */
+  #runConcurrently(tasks: UndoTask[], endedCalls: Promise<unknown> | undefined): Promise<void> {
     const host = this.#host;
-    if (!("step" in entry)) return undoCall(host, entry);
+    for (const call of this.withoutUndo.pendingCalls) {
+      if (call.awaits.kind !== "completion") continue;
+      const completionId = call.awaits.id;
+      // An operator can end the wait for the callees, whose calls then have no result.
+      const run = async (): Promise<void> =>
+        void (await Promise.race([calleeResult(host, { call, completionId }), endedCalls]));
+      tasks.push({ id: completionId, work: call, run });
+    }
+    const endOf = (id: number): number | undefined => {
+      const entry = this.#entries?.get(id);
+      return entry && workOf(entry).position;
+    };
+    tasks.sort((a, b) => a.id - b.id);
+    return this.order.run(tasks, endOf, () => host.peekRecorded());
+  }
+
+  /** An older engine rejects a call until `EndCalls` has completed. */
+  #callTurn(inTurn: UndoTurn, endedCalls: Promise<unknown> | undefined): UndoTurn {
+    const host = this.#host;
+    if (host.start.takesEarlyUndos === true || endedCalls === undefined) return inTurn;
+    return (issue) => inTurn(() => (host.peekRecorded() === undefined ? endedCalls.then(issue) : issue()));
+  }
+
+  #run(entry: Undoable, inTurn: UndoTurn | undefined): Promise<"unknown" | undefined> {
+    const host = this.#host;
+    if (!("step" in entry)) return undoCall(host, entry, inTurn);
     const { step } = entry;
     const readResult = (): unknown => {
       const result = step.success ?? this.#lateResult(step);
       return result && host.values.reader(step.location)(result);
     };
-    return undoStep(entry, readResult, (...args) => host.runUndo(step, ...args));
+    let lastId = UNDO_IDS_FROM + step.completionId * IDS_PER_UNDO;
+    return undoStep(entry, readResult, (...args) => {
+      if (inTurn === undefined) return host.runUndo(step, ...args);
+      return inTurn(() => {
+        // Another undo may have taken an id since this undo's previous step.
+        host.beginUndo(lastId++);
+        return host.runUndo(step, ...args);
+      });
+    });
   }
 }

@@ -207,6 +207,7 @@ type TicketAttempt = { readonly ticket: string; recorded?: { readonly value: unk
 /** Starts the steps of a transaction. Awaiting the returned promise counts as awaiting whichever step is in flight. */
 function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unknown> {
   const { session, name } = plan;
+  const { follows } = session;
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
   const combined = new DurablePromise((...settle) => void promise.then(...settle));
   const watched = session.unconsumed?.add(transaction, "transaction", name);
@@ -232,6 +233,7 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
         verifiesOutcome: true,
         // The undo reads the ticket, so it does nothing unless the transaction was committed.
         undoIfUnknown: true,
+        follows,
         ...(undo && { undo: toStepUndo(plan, one, undo) }),
       }),
   });

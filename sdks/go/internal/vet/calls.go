@@ -68,7 +68,7 @@ func (t *tracer) callSDK(call *ast.CallExpr) {
 		switch t.object(call.Fun).Name() {
 		case "Run", "Do", "Go":
 			t.runStep(argument)
-		case "Cleanup":
+		case "Cleanup", "PointOfNoReturn":
 			t.mayCall(argument)
 		case "Undo", "UndoCall", "Defer":
 			t.late = append(t.late, argument)

@@ -87,6 +87,24 @@ const trips = object(
         },
       });
     },
+    cancel: handler(
+      { concurrentUndos: true, retry: { initial: "1ms", max: "2ms" } },
+      async (ctx, peer: string) => {
+        const book = (name: string, mayUndo = (): boolean => true): Promise<string> =>
+          ctx.run(name, () => name, {
+            undo: () => (mayUndo() ? record(ctx, `undo ${name}`) : loseConnection()),
+          });
+        await book("visa");
+        await ctx.pointOfNoReturn((c) => c.run("submit", () => {}));
+        await book("trip");
+        await Promise.all([
+          ctx.call(orders.reserve, peer, "flight", { undo: (id, call) => call(orders.release, peer, id) }),
+          book("hotel", () => effects.has(peer)),
+          book("car", () => effects.get(ctx.key)?.includes("undo hotel") === true),
+        ]);
+        throw new DeclinedError("Declined", { code: "declined" });
+      },
+    ),
   },
 );
 
@@ -157,6 +175,11 @@ export const scenarios: readonly Scenario[] = [
       effects.get(peer),
     ],
     [true, [true], ["undo hotel reservation"]],
+  ),
+  inHandler(
+    "a retrying undo blocks only the undos of earlier work",
+    async (ctx, peer) => [await outcomeOf(ctx.call(trips.cancel, ctx.key, peer)), effects.get(ctx.key)],
+    [{ failed: "declined" }, ["undo hotel", "undo car", "undo trip"]],
   ),
   inHandler(
     "exhausted retries kill the callee",

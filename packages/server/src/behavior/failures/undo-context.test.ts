@@ -124,6 +124,69 @@ describe("a result that arrives after the abort", () => {
   });
 });
 
+describe("ctx.pointOfNoReturn", () => {
+  /** Charges, waits an hour for the packing, and then ships. Shipping takes a day, and ends with `finish`. */
+  async function startOrder(finish = () => {}, options = {}) {
+    const events = [];
+    const run = await start(async (ctx) => {
+      await ctx.run("charge", () => {}, { undo: () => events.push("refund") });
+      await ctx.sleep("1h").catch(() => {});
+      const result = await ctx.pointOfNoReturn(async (c) => {
+        await c.run("label", () => events.push("label"), { undo: () => events.push("undo label") });
+        await c.sleep("1d");
+        await c.run("ship", () => (finish(), events.push("ship")));
+        return "shipped";
+      });
+      await ctx.run("notify", () => events.push(result), { undo: () => events.push("undo notify") });
+      reject();
+    }, options);
+    return { ...run, events, pack: () => run.engine.advance("1h") };
+  }
+
+  it("returns the result of the work, and discards only the undos up to its end", async () => {
+    await using run = await startOrder();
+    await run.pack();
+    await run.engine.advance("2d");
+    assert.deepEqual(run.events, ["label", "ship", "shipped", "undo notify"]);
+  });
+
+  it("finishes the work after a cancellation, and undoes nothing", async () => {
+    await using run = await startOrder();
+    await run.pack();
+    await run.handle.cancel();
+    await run.engine.advance("2d");
+    await assert.rejects(run.handle.attach(), /Cancelled/);
+    assert.deepEqual(run.events, ["label", "ship"]);
+  });
+
+  it("does not start the work of a cancelled handler", async () => {
+    await using run = await startOrder();
+    await run.handle.cancel();
+    await run.engine.advance("2d");
+    await assert.rejects(run.handle.attach(), /"pointOfNoReturn"/);
+    assert.deepEqual(run.events, ["refund"]);
+  });
+
+  for (const isCancelled of [false, true]) {
+    it(`keeps the undos if the work fails${isCancelled ? " after a cancellation" : ""}`, async () => {
+      await using run = await startOrder(reject);
+      await run.pack();
+      if (isCancelled) await run.handle.cancel();
+      await run.engine.advance("2d");
+      assert.deepEqual(run.events, ["label", "undo label", "refund"]);
+    });
+  }
+
+  it("requires the strict rule", async () => {
+    await using run = await startOrder(undefined, { cancellation: "once" });
+    await run.pack();
+    assert.match(
+      rowOf(run.engine, run.id).lastFailure.message,
+      /pointOfNoReturn requires cancellation: "strict"/,
+    );
+  });
+});
+
 describe("ctx.discardUndos", () => {
   function recorder() {
     const events = [];
