@@ -50,12 +50,10 @@ func (a *App) deploy(ctx hf.Context, release Release) (string, error) {
 	if err := a.markReady(ctx, image); err != nil {
 		return "", err
 	}
-	// A successful switch is the point of no return. After a rejected one, everything is undone.
-	return image + " is live", hf.Cleanup(ctx, func(ctx hf.Context) error {
-		if _, err := Switch.Call(ctx, release.App, release); err != nil {
-			return err
-		}
-		return hf.DiscardUndos(ctx)
+	// After a successful switch, nothing is undone. After a rejected one, everything is undone.
+	return image + " is live", hf.PointOfNoReturn(ctx, func(ctx hf.Context) error {
+		_, err := Switch.Call(ctx, release.App, release)
+		return err
 	})
 }
 

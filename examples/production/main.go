@@ -33,7 +33,7 @@ type App struct {
 
 func (a *App) Definitions() []hf.Definition {
 	return []hf.Definition{
-		Deploy.Handle(a.deploy, hf.Promises(Upload)),
+		Deploy.Handle(a.deploy, hf.Promises(Upload), hf.ConcurrentUndos()),
 		UploadURL.Handle(a.uploadURL),
 		Start.Handle(a.start, hf.Private()),
 		Stop.Handle(a.stop, hf.Private()),

@@ -353,7 +353,7 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
 
   it("creates a Go project on a machine without Go or a network", async () => {
     await machine.run(`mkdir /root/shop; cd /root/shop; ${page.single("init --go")}`);
-    assert.match(await machine.run("cat /root/shop/deploy.go"), /hf\.DiscardUndos\(/);
+    assert.match(await machine.run("cat /root/shop/deploy.go"), /hf\.PointOfNoReturn\(/);
   });
 
   it("ignores the service's backup location in a development server", async () => {

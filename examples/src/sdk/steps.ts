@@ -28,8 +28,9 @@ export const orders = service("orders", {
     });
     await ctx.call(cards.charge, order, { undo: ({ receipt }, call) => call(cards.refund, receipt) });
     await ctx.sleep("30m", "cancellation period");
-    ctx.discardUndos(); // the point of no return
-    await ctx.cleanup((c) => c.run("ship", ({ idempotencyKey }) => stock.ship(order.id, idempotencyKey)));
+    await ctx.pointOfNoReturn((c) =>
+      c.run("ship", ({ idempotencyKey }) => stock.ship(order.id, idempotencyKey)),
+    );
   },
 });
 

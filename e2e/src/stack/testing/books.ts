@@ -14,9 +14,13 @@ export interface Books {
 }
 
 /** Returns the regions' effective requests, or all of them, in the form of `Books.actions`. */
-export async function readRegions(stack: Stack, list: "books" | "requests"): Promise<Books["actions"]> {
+export async function readRegions(
+  stack: Stack,
+  list: "books" | "requests",
+  regions: readonly string[] = REGIONS,
+): Promise<Books["actions"]> {
   const actions = new Map<string, string[]>();
-  for (const region of REGIONS) {
+  for (const region of regions) {
     const [pod] = await stack.pods(`app=region-${region}`);
     const response = await fetch(`http://${pod?.address}:8000/${list}`);
     for (const { action, path } of (await response.json()) as { action: string; path: string }[])

@@ -251,12 +251,25 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
 
   "unreachable-region": {
-    description: "A region drops all packets until an incident names it.",
+    description:
+      "A region drops all packets until an incident names it, and a cancellation has stopped the other regions.",
     async cause(stack, traffic) {
       const earlier = (await openIncidents(stack)).map(({ id }) => id);
       const [region] = await stack.pods("app=region-us");
       // This deployment is certain to be cancelled during its rollout.
       const deployment = await traffic.start(`${traffic.prefix}stuck`, 1, "cancelled");
+      const { image } = deployment;
+      const healthy = ["eu", "ap"];
+      const readHealthy = () => readRegions(stack, "books", healthy);
+      const untilHealthyRegions = (actions: string) =>
+        until(
+          async () => {
+            const books = await readHealthy();
+            return healthy.every((name) => books.get(`${name}/instances/${image}`)?.join() === actions);
+          },
+          `${actions} for ${image} in the healthy regions`,
+          { pauseMs: 500, msMax: 120_000 },
+        );
       let finished: Promise<void>;
       {
         using _isolation = isolate(region ?? assert.fail("The region has no pod."));
@@ -266,14 +279,16 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
             ({ id, cause }) => !earlier.includes(id) && cause?.includes("region-us"),
           );
         await until(isNamed, "an incident that names the region", { pauseMs: 2_000, msMax: 600_000 });
+        await untilHealthyRegions("PUT");
         await stack.holdfast(`invocations cancel ${deployment.invocationId} --yes`);
+        await untilHealthyRegions("PUT,DELETE");
+        // The unreachable region may be running the image, so the build is not undone yet.
+        assert.deepEqual((await readHealthy()).get(`eu/images/${image}`), ["PUT"]);
+        assert.equal(deployment.report, undefined);
       }
       await finished;
       assert.equal(deployment.report, "cancelled");
-      assert.deepEqual((await readBooks(stack)).actions.get(`eu/instances/${deployment.image}`), [
-        "PUT",
-        "DELETE",
-      ]);
+      assert.deepEqual((await readHealthy()).get(`eu/images/${image}`), ["PUT", "DELETE"]);
     },
   },
 

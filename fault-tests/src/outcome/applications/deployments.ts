@@ -24,7 +24,7 @@ export function deployments(scenario: Scenario): Application {
   });
   const apps = object(
     "apps",
-    { ...RECOMMENDED, lazyState: scenario.has("deployments.lazy-state") },
+    { ...RECOMMENDED, concurrentUndos: true, lazyState: scenario.has("deployments.lazy-state") },
     {
       deploy: handler({ tags }, async (ctx: ObjectContext, version: Item) => {
         if ((await ctx.state.get("live")) === version.value) return;

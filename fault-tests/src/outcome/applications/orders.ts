@@ -135,11 +135,7 @@ function defineOrders(
 
   async function ship(ctx: Context, order: Item): Promise<unknown> {
     if (!scenario.has("point-of-no-return")) return bookWithUndo(ctx, carrier, order);
-    ctx.cancelSignal.throwIfAborted();
-    return ctx.cleanup(async (uninterrupted) => {
-      await bookWithUndo(uninterrupted, carrier, order);
-      uninterrupted.discardUndos();
-    });
+    return ctx.pointOfNoReturn((uninterrupted) => bookWithUndo(uninterrupted, carrier, order));
   }
 
   async function place(ctx: Context, order: Item): Promise<void> {

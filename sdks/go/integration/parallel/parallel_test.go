@@ -158,10 +158,7 @@ func TestCallThatIsCancelledTooLateIsReversedOnce(t *testing.T) {
 		if _, err := call.Get(ctx); err != nil {
 			return hf.Void{}, err
 		}
-		if err := hf.DiscardUndos(ctx); err != nil {
-			return hf.Void{}, err
-		}
-		err := hf.Cleanup(ctx, func(ctx hf.Context) error {
+		err := hf.PointOfNoReturn(ctx, func(ctx hf.Context) error {
 			_, err := release.Call(ctx, hf.Void{})
 			return err
 		})
@@ -210,10 +207,7 @@ func TestLockIsReleasedAfterTheUndos(t *testing.T) {
 		if err != nil || fails {
 			return hf.Void{}, errDeclined
 		}
-		if err := hf.DiscardUndos(ctx); err != nil {
-			return hf.Void{}, err
-		}
-		return hf.Void{}, hf.Cleanup(ctx, func(ctx hf.Context) error { return hf.Do(ctx, "unlock", e.step("unlock")) })
+		return hf.Void{}, hf.PointOfNoReturn(ctx, func(ctx hf.Context) error { return hf.Do(ctx, "unlock", e.step("unlock")) })
 	}))
 	for fails, want := range map[bool]string{true: "lock write revert unlock", false: "lock write unlock"} {
 		hftest.SendService(s, order, fails)

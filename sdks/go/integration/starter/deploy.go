@@ -63,12 +63,9 @@ func (a *App) deploy(ctx hf.Context, release Release) (string, error) {
 		return "", err
 	}
 
-	// The point of no return: the image may be running from here on, so a cancellation must not delete it.
-	if err := hf.DiscardUndos(ctx); err != nil {
-		return "", err
-	}
-	// Cleanup lets the step finish after a cancellation. The workflow then ends as cancelled, but the image runs.
-	err = hf.Cleanup(ctx, func(ctx hf.Context) error {
+	// A cancellation neither interrupts this step nor deletes the image afterward. The workflow then ends as
+	// cancelled, but the image runs. If the step fails with a terminal error, the build is undone.
+	err = hf.PointOfNoReturn(ctx, func(ctx hf.Context) error {
 		return hf.Do(ctx, "start", func(ctx context.Context) error {
 			return a.Platform.Start(ctx, image)
 		})

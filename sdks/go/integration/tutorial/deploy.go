@@ -45,10 +45,8 @@ func (a *App) deploy(ctx hf.Context, release Release) (string, error) {
 	if err := rollOut(ctx, image); err != nil {
 		return "", err
 	}
-	return image + " is live", hf.Cleanup(ctx, func(ctx hf.Context) error {
-		if _, err := Switch.Call(ctx, release.App, image); err != nil {
-			return err
-		}
-		return hf.DiscardUndos(ctx)
+	return image + " is live", hf.PointOfNoReturn(ctx, func(ctx hf.Context) error {
+		_, err := Switch.Call(ctx, release.App, image)
+		return err
 	})
 }

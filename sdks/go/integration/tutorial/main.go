@@ -20,7 +20,7 @@ type App struct{ Platform Platform }
 
 func (a *App) Definitions() []hf.Definition {
 	return []hf.Definition{
-		Deploy.Handle(a.deploy, hf.Promises(Upload)),
+		Deploy.Handle(a.deploy, hf.Promises(Upload), hf.ConcurrentUndos()),
 		Start.Handle(a.start, hf.Private()),
 		Stop.Handle(a.stop, hf.Private()),
 		Switch.Handle(a.switchTo),

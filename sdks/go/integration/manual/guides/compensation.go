@@ -28,10 +28,7 @@ func place(ctx hf.Context, order Order) (hf.Void, error) {
 	if err := hf.Sleep(ctx, 30*time.Minute); err != nil {
 		return hf.Void{}, err
 	}
-	if err := hf.DiscardUndos(ctx); err != nil { // the point of no return
-		return hf.Void{}, err
-	}
-	return hf.Void{}, hf.Cleanup(ctx, func(ctx hf.Context) error {
+	return hf.Void{}, hf.PointOfNoReturn(ctx, func(ctx hf.Context) error {
 		return hf.Do(ctx, "ship", func(ctx context.Context) error {
 			return stock.Ship(ctx, order.ID, hf.IdempotencyKey(ctx))
 		})
