@@ -106,7 +106,7 @@ export type InconclusiveChange =
 const RACE = "race";
 const SIGNAL = "signal ";
 /**
- * Marks the first command after a wait has received a signal that, for an SDK of release 0.6, a loser of `Promise.race` consumes. That
+ * Marks the first command after a wait has received a signal or an event that, for an SDK of release 0.6, a loser of `Promise.race` consumes. That
  * SDK reads the entry as a signal that the code did not wait for, and reports a mismatch instead of continuing with another signal.
  */
 const RECOVERED_SIGNAL = `${SIGNAL}(kept from a lost Promise.race by a newer SDK)`;
@@ -205,7 +205,11 @@ export class CallPositions {
         };
       else if (key === RECOVERED_SIGNAL) this.#hasRecoveredSignal = false;
       else if (key.startsWith(SIGNAL))
-        shift ??= this.#unconsumedSignal(key.slice(SIGNAL.length), Number(value));
+        shift ??= this.#unconsumedSignal(
+          key.slice(SIGNAL.length),
+          Number(value),
+          entries.has(RECOVERED_SIGNAL),
+        );
     }
     return shift;
   }
@@ -239,13 +243,13 @@ export class CallPositions {
   /**
    * Reports a signal that the code no longer consumes. A signal with a pending wait is not reported, because that wait will
    * consume it. A replay can consume a signal later than the original run did if another branch of the handler awaits a
-   * non-`ctx` promise.
+   * non-`ctx` promise. With `isExact`, an additional signal is also reported, because a loser has then kept its signal.
    */
-  #unconsumedSignal(name: string, before: number): CallOrderDiff | undefined {
+  #unconsumedSignal(name: string, before: number, isExact: boolean): CallOrderDiff | undefined {
     const now = this.#signals.consumed(name);
-    if (now >= before || this.#signals.isAwaited(name)) return undefined;
+    if (now > before ? !isExact : now === before || this.#signals.isAwaited(name)) return undefined;
     return {
-      change: "removes a wait for a signal",
+      change: now > before ? "consumes a signal that a lost race had kept" : "removes a wait for a signal",
       detail: `${JSON.stringify(name)} signals received up to this command: ${before} recorded, ${now} now`,
       isReordered: false,
     };

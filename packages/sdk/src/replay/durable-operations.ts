@@ -149,6 +149,8 @@ export class DurableOp<Value = unknown> {
   onSubscribed: ((onFulfilled: unknown) => void) | undefined = undefined;
   /** The callbacks of the undecided races that contain the operation. */
   races: Set<() => void> | undefined = undefined;
+  /** Called once, when the handler first asks for the result. */
+  onNeeded: (() => void) | undefined = undefined;
   /** Called when a paused operation resumes. */
   onResumed: (() => void) | undefined = undefined;
   /** Set while the operation is paused. A result that arrives during that time is kept here. */
@@ -190,11 +192,19 @@ export class DurableOp<Value = unknown> {
   }
 
   resume(): void {
+    const { onNeeded } = this;
+    this.onNeeded = undefined;
+    onNeeded?.();
     const pause = this.#pause;
     if (pause === undefined) return;
     this.#pause = undefined;
     this.promise.markAwaited();
-    pause.restore();
+    try {
+      pause.restore();
+    } catch (error) {
+      this.#pause = pause;
+      throw error;
+    }
     if (pause.result !== undefined) this.settle(pause.result, this.position ?? 0);
     this.onResumed?.();
   }

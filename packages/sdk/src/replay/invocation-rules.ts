@@ -13,7 +13,7 @@ const FLAGS_KEY = "flags";
 
 /** The rules since release 0.7. Journals store these names, separated by spaces. */
 export type RuleFlag =
-  /** A wait that loses a `Promise.race` or `Promise.any` consumes no message. See `native-races.ts`. */
+  /** A wait that loses a `Promise.race` or `Promise.any` leaves its message to the next wait. See `native-races.ts`. */
   "races";
 
 /** The rules that a handler's current code selects. */

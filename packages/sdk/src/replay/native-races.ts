@@ -3,7 +3,7 @@
  * wait would consume the next message, and a losing step would be reported as abandoned.
  *
  * The native function still decides the race, after the same number of microtasks. A wait for a signal or an event that has lost stays
- * active, because the handler may await it again. Under the rule "races", a new wait for the same name replaces it: the loser is
+ * active, because the handler may await it again. Under the rule "races", awaiting a new wait for the same name replaces it: the loser is
  * then paused like one of `ctx.race`, which returns its message. A loser with a callback is never paused, because the callback may be
  * a listener. A wait inside an async function or another combinator is not visible here.
  */
@@ -161,23 +161,33 @@ export class NativeRaces {
     losers.active.set(loser, handlerUses(loser));
   }
 
-  /** Call before a new wait is registered. Pauses the losers for its name, or warns if one has consumed a message. */
+  /** Call for each new operation. A wait replaces the losers for its name when the handler first awaits it. */
   waitStarts(wait: DurableOp): void {
     const name = messageName(wait);
     const losers = name === undefined ? undefined : this.#losers.get(name);
-    if (losers === undefined) return;
+    if (losers !== undefined) wait.onNeeded = () => this.#replace(losers, wait);
+  }
+
+  /** Pauses the losers, or warns if one has consumed a message and cannot return it. */
+  #replace(losers: Losers, wait: DurableOp): void {
     const { active } = losers;
     losers.active = new Map();
     for (const [loser, uses] of active) {
-      if (handlerUses(loser) !== uses || loser.isCancelled || (loser.races?.size ?? 0) > 0) continue;
-      if (this.#host.rules.has("races") && uses === this.#raceUses.get(loser)) {
+      const hasTimedOut = loser.isSettled && loser.position === undefined;
+      if (hasTimedOut || handlerUses(loser) !== uses || loser.isCancelled || (loser.races?.size ?? 0) > 0)
+        continue;
+      if (
+        this.#host.rules.has("races") &&
+        wait.position === undefined &&
+        uses === this.#raceUses.get(loser)
+      ) {
         for (const part of loser.parts) this.#host.pause(part);
         losers.hasPaused = true;
       } else if (loser.position !== undefined) this.#warnOfConsumedMessage(loser);
       // Only the newest open loser is kept, because it is the first to receive a message.
       else if (!loser.isSettled) losers.active = new Map([[loser, uses]]);
     }
-    if (losers.hasPaused && wait.kind === "signal" && this.#operations.named.positionFor(wait) !== undefined)
+    if (losers.hasPaused && this.#operations.named.positionFor(wait) !== undefined)
       this.#host.callPositions.signalRecovered();
   }
 

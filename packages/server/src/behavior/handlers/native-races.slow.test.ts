@@ -16,12 +16,15 @@ const post = service("post", {
   slow: async (ctx) => ctx.sleep("1h"),
 });
 
-/** Sends one message per minute, without development warnings. The first letter of a message is its name or key. */
+/**
+ * Sends one message per minute, without development warnings. The first letter of a message is its name or key.
+ * `upgrade` is the code that continues the invocation after the last message.
+ */
 async function play(body, texts, { kind = "signal", define = service, upgrade, handler, ...options } = {}) {
   const logged = [];
   let result;
-  const run = async (ctx) => (result = await body(ctx));
-  const player = define("player", handler ?? {}, { run });
+  const recording = (code) => ({ run: async (ctx) => (result = await code(ctx)) });
+  const player = define("player", handler ?? {}, recording(body));
   let engine = await createTestEngine({
     services: [player, post],
     warnings: false,
@@ -34,7 +37,7 @@ async function play(body, texts, { kind = "signal", define = service, upgrade, h
       await engine.advance("1m");
       await engine.call(post[kind], { id, text });
     }
-    if (upgrade) engine = await engine.restart([service("player", { run }), post]);
+    if (upgrade) engine = await engine.restart([service("player", recording(upgrade)), post]);
     await engine.advance("12h");
     const { status } = engine.describe(id);
     return { result: status === "completed" ? result : status, logged };
@@ -155,6 +158,50 @@ for (const replay of [{}, { replay: "always" }])
           ["a1", "a2"],
         ));
 
+      it("a new wait takes nothing from a loser before it is awaited", () =>
+        expect(
+          async (ctx) => {
+            const first = wait(ctx, "a");
+            await Promise.race([first, ctx.sleep("1s")]);
+            await ctx.sleep("90s");
+            const second = wait(ctx, "a");
+            await ctx.run("ask", ignore);
+            return [await first, await second];
+          },
+          ["a1", "a2"],
+          ["a1", "a2"],
+        ));
+
+      it("a loser never also delivers the message that a later wait has taken", () =>
+        expect(
+          async (ctx) => {
+            const loser = wait(ctx, "a");
+            await Promise.race([loser, ctx.sleep("1s")]);
+            await ctx.sleep("1h");
+            const read = async () => await loser;
+            const errorName = ({ name }) => name;
+            return [await wait(ctx, "a"), await read().catch(errorName), await read().catch(errorName)];
+          },
+          ["a1"],
+          ["a1", "UsageError", "UsageError"],
+        ));
+
+      it("code that no longer returns a loser's message cannot continue with another one", async () => {
+        const book = (wrap) => async (ctx) => {
+          await Promise.race([wrap(wait(ctx, "a")), ctx.sleep("1s")]);
+          await ctx.sleep("90s");
+          const payment = await wait(ctx, "a");
+          await ctx.run("book", () => payment);
+          await ctx.sleep("5h");
+          return payment;
+        };
+        const upgrade = book((loser) => loser.then(String));
+        const direct = book((loser) => loser);
+        const texts = ["a1", "a2", "a3"];
+        assert.equal((await play(direct, texts, { ...options, upgrade: direct })).result, "a1");
+        assert.equal((await play(direct, texts, { ...options, upgrade })).result, "paused");
+      });
+
       it("a pool of waits for one name receives every message", async () => {
         const texts = ["a1", "a2", "a3", "a4"];
         const run = async (ctx) => {
@@ -222,8 +269,9 @@ for (const replay of [{}, { replay: "always" }])
 
       it("an invocation that began without the rule keeps its behavior, with a warning", async () => {
         const lose = (ctx) => Promise.race([wait(ctx, "a"), ctx.sleep("1s")]);
-        for (const upgrade of [false, true]) {
-          const { result, logged } = await play(loseThenWait(lose, wait), ["a1", "a2"], {
+        const run = loseThenWait(lose, wait);
+        for (const upgrade of [undefined, run]) {
+          const { result, logged } = await play(run, ["a1", "a2"], {
             ...options,
             define: olderService,
             upgrade,
