@@ -62,3 +62,41 @@ it("has a redacted message without values and without the keys of maps", () => {
   for (const [text, message, redactedMessage] of cases)
     assert.throws(() => checkInput(Buffer.from(text), undefined, input, 10), { message, redactedMessage });
 });
+
+const note = closed({
+  text: { type: "string", maxLength: 2, pattern: "^..$" },
+  count: { type: "integer" },
+  "a/b~ é": { type: "string" },
+  list: { type: "array", items: { type: "string" } },
+  owner: { anyOf: [closed({ name: { type: "string", minLength: 2 } }), { type: "null" }] },
+});
+
+it("rejects a mismatch that an emoji or a tagged value elsewhere does not explain", () => {
+  for (const other of ['"text":"😀"', '"text":"\\ud83d\\ude00"', '"text":"$5"', '"text":{"$date":null}']) {
+    assert.deepEqual(problemsOf(`{${other},"count":"1"}`, note), ["/count"], other);
+    assert.deepEqual(problemsOf(`{${other},"cuont":1}`, note), ["/cuont"], other);
+    assert.deepEqual(problemsOf(`{${other}}`, { ...note, required: ["count"] }), [""], other);
+    assert.ok(problemsOf(`{${other},"owner":{"nmae":"ada"}}`, note).includes("/owner/nmae"), other);
+  }
+  assert.deepEqual(problemsOf('{"$schema":"a","count":1}', note), ["/$schema"]);
+  assert.deepEqual(problemsOf('{"count":"$5"}', note), ["/count"]);
+  assert.deepEqual(problemsOf('{"list":["$5",5]}', note), ["/list/1"]);
+  assert.deepEqual(problemsOf('{"text":"$50"}', note), ["/text", "/text"]);
+});
+
+it("leaves tagged values, and the lengths and patterns of a body with an emoji, to the handler", () => {
+  for (const text of [
+    '{"text":"😀"}',
+    '{"owner":{"name":"😀"}}',
+    '{"owner":{"name":{"$url":"https://example.com"}}}',
+    '{"count":{"$bigint":"1"}}',
+    '{"a/b~ é":{"$bytes":""}}',
+    '{"list":["$codec",{}]}',
+    '{"list":[{"$date":null}]}',
+    '{"removed":{"$undefined":true}}',
+    '{"$object":[["count",1]]}',
+    '["$encrypted","v1","key","AAAA"]',
+  ])
+    assert.deepEqual(problemsOf(text, note), [], text);
+  assert.deepEqual(problemsOf('"😀"', { not: { maxLength: 1 } }), []);
+});

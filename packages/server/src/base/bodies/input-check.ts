@@ -9,6 +9,7 @@ import { HoldfastError, type ServerSideSchema } from "@holdfast/protocol";
 import { isJsonType, jsonErrorReason } from "../http/json-request.ts";
 import { isCertainlyJson } from "../json-scan.ts";
 import { countJsonValues, tryDecodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "../strict-json.ts";
+import { conclusiveErrorTest } from "./conclusive-errors.ts";
 import { parseJsonLazily } from "./lazy-json.ts";
 
 export type InputCheckSpec = {
@@ -34,12 +35,6 @@ const PROBLEMS_MAX = 20;
 const FULL_REPORT_LENGTH_MAX = 128 * 1024;
 /** The same applies to a text with more keys and values, because each "{}" has one mismatch per required field. */
 const FULL_REPORT_VALUES_MAX = 5_000;
-/**
- * Matches JSON text for which a failed schema check is not conclusive. A `$` key may encode a non-JSON value
- * (docs/reference/http-api.md, Values). A character beyond U+FFFF counts as one character in some libraries and patterns,
- * and as two in others.
- */
-const INCONCLUSIVE_TEXT = /"\$|[\ud800-\udfff]|\\u[dD][89a-fA-F]/;
 /** Keywords whose errors only report that a nested value does not match. */
 const SUMMARIES = new Set(["properties", "items", "prefixItems", "$ref", "allOf", "additionalProperties"]);
 /** Keywords whose errors quote only the schema. Others can quote the value, or one of its keys. */
@@ -95,7 +90,7 @@ export function checkInput(
 
 function checkSchema(text: string, value: unknown, input: InputCheckSpec): void {
   const problems = schemaProblems(input.certain?.schema, value, text);
-  if (problems.length > 0 && !INCONCLUSIVE_TEXT.test(text)) throw inputInvalid(input, problems);
+  if (problems.length > 0) throw inputInvalid(input, problems);
 }
 
 /** Like `checkInput`, for a value that this process has encoded. Throws `input-invalid`. */
@@ -128,7 +123,11 @@ function schemaProblems(schema: unknown, value: unknown, text: string): readonly
   const isSmall =
     text.length <= FULL_REPORT_LENGTH_MAX && countJsonValues(text, "").values <= FULL_REPORT_VALUES_MAX;
   const all = isSmall ? errorsOf(reportsAll, value) : [];
-  return describe(all.length > 0 ? all : first, schemaText);
+  const errors = all.length > 0 ? all : first;
+  const specific = innermostErrors(errors);
+  const isConclusive = conclusiveErrorTest(errors, value, text);
+  if (isConclusive !== undefined) return describe(specific.filter(isConclusive), schemaText);
+  return describe(specific.length > 0 ? specific : errors, schemaText);
 }
 
 function errorsOf(validator: Validator | undefined, value: unknown): readonly OutputUnit[] {
@@ -154,11 +153,13 @@ function createValidators(schema: object): Validators | undefined {
   }
 }
 
-/** Returns the innermost locations that do not match. */
-function describe(errors: readonly OutputUnit[], schemaText: string): readonly FoundProblem[] {
+function innermostErrors(errors: readonly OutputUnit[]): readonly OutputUnit[] {
   const innermost = errors.filter(({ keyword }) => !SUMMARIES.has(keyword) && keyword !== "false");
-  const specific = [...innermost, ...unknownFields(errors)];
-  return (specific.length > 0 ? specific : errors).slice(0, PROBLEMS_MAX).map((unit, index) => {
+  return [...innermost, ...unknownFields(errors)];
+}
+
+function describe(errors: readonly OutputUnit[], schemaText: string): readonly FoundProblem[] {
+  return errors.slice(0, PROBLEMS_MAX).map((unit, index) => {
     const problem = { at: unit.instanceLocation.replace(/^#/, ""), message: unit.error };
     // Only the first problem appears in the error's message.
     return index === 0 ? { ...problem, redacted: redactProblem(problem, unit.keyword, schemaText) } : problem;
@@ -187,7 +188,6 @@ function unknownFields(errors: readonly OutputUnit[]): readonly OutputUnit[] {
       ({ keyword }, index) => keyword === "false" && errors[index - 1]?.keyword === "additionalProperties",
     )
     .filter(({ instanceLocation }) => !invalid.has(instanceLocation))
-    .slice(0, PROBLEMS_MAX)
     .map((unit) => ({ ...unit, error: "Unknown field. Check its spelling and case." }));
 }
 
