@@ -42,9 +42,9 @@ func checkNumberVector[T any](t *testing.T, encoded, decimal string) {
 
 func TestValueVectors(t *testing.T) {
 	var vectors struct {
-		Tagged, Escaped []struct{ Encoded, Plain string }
-		Ordinary        []string
-		Numbers         []struct{ Type, Decimal, Encoded string }
+		Tagged, Escaped   []struct{ Encoded, Plain string }
+		Ordinary, Invalid []string
+		Numbers           []struct{ Type, Decimal, Encoded string }
 	}
 	readVectors(t, "values.json", &vectors)
 	for _, vector := range vectors.Tagged {
@@ -59,6 +59,9 @@ func TestValueVectors(t *testing.T) {
 	}
 	for _, text := range vectors.Ordinary {
 		checkBothDirections[any](t, text, text)
+	}
+	for _, text := range vectors.Invalid {
+		checkDecoding[any](t, text, text)
 	}
 	for _, vector := range vectors.Numbers {
 		switch {

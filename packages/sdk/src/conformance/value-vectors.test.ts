@@ -8,6 +8,7 @@ const vectors = readProtocolVectors("values") as {
   tagged: Array<{ encoded: string; plain?: string }>;
   escaped: Array<{ encoded: string; plain: string }>;
   ordinary: string[];
+  invalid: string[];
   numbers: Array<{ type: "integer" | "float"; decimal: string; encoded: string }>;
 };
 
@@ -59,6 +60,10 @@ test("ordinary data is unchanged", () => {
     assert.deepEqual(decode(text), JSON.parse(text));
     assert.deepEqual(decode(encode(JSON.parse(text))), JSON.parse(text));
   }
+});
+
+test("a tag with invalid content is read as ordinary data", () => {
+  for (const text of vectors.invalid) assert.deepEqual(decode(text), JSON.parse(text));
 });
 
 test("only marked integers become bigints", () => {

@@ -17,6 +17,7 @@ import (
 var (
 	tagPrefix = []byte(`"$`)
 	integer   = regexp.MustCompile(`^(-?)0*(\d+)$`)
+	urlScheme = regexp.MustCompile(`^[\x00- ]*[A-Za-z][A-Za-z\d+.-]*:`)
 	isoDate   = regexp.MustCompile(`^(\d{4}|[+-]\d{6})-\d\d-\d\d(T[\d:.]+(Z|[+-]\d\d:\d\d))?$`)
 )
 
@@ -25,7 +26,8 @@ type undefined struct{}
 
 func (undefined) MarshalJSON() ([]byte, error) { return []byte("null"), nil }
 
-// tagOf returns the tag and the content of a well-formed tagged value.
+// tagOf returns the tag and the content of an object that has the form of a tagged value. The writer escapes every such
+// object, and replays compare its output, so further checks belong in [isReadable].
 func tagOf(object map[string]any) (tag string, content any, ok bool) {
 	if len(object) != 1 {
 		return "", nil, false
@@ -63,6 +65,12 @@ func tagOf(object map[string]any) (tag string, content any, ok bool) {
 		}
 	}
 	return tag, content, ok
+}
+
+// isReadable returns false for content that the TypeScript SDK reads as ordinary data.
+func isReadable(tag string, content any) bool {
+	text, _ := content.(string)
+	return tag != "$url" || urlScheme.MatchString(text)
 }
 
 func is[T any](value any) bool {
@@ -133,7 +141,7 @@ func (r *rewriter) untag(value any) any {
 			value[i] = r.untag(item)
 		}
 	case map[string]any:
-		if tag, content, ok := tagOf(value); ok {
+		if tag, content, ok := tagOf(value); ok && isReadable(tag, content) {
 			r.changed = true
 			return r.untagContent(tag, content)
 		}
