@@ -91,10 +91,14 @@ func TestStructVersions(t *testing.T) {
 	oldClient, newClient := ingress.Service(s.Client, record[oldUsage]()), ingress.Service(s.Client, record[newUsage]())
 	key := ingress.IdempotencyKey("k")
 	first := must(oldClient.Call(ctx, oldUsage{"shop", true}, key))
-	for _, app := range []string{"shop", "$shop"} { // The server leaves the second body to the handler.
+	for _, app := range []string{"shop", "$shop", "😀"} {
 		if _, err := newClient.Call(ctx, newUsage{App: app}); !errors.Is(err, hf.ErrInputInvalid) {
 			t.Errorf("an unknown field at the ingress: %v", err)
 		}
+	}
+	// The server leaves a body that looks like a tagged value to the handler.
+	if _, err := ingress.Service(s.Client, record[any]()).Call(ctx, map[string]int{"$id": 1}); !hf.IsTerminal(err) || !errors.Is(err, hf.ErrInputInvalid) {
+		t.Errorf("an unknown field at the handler: %v", err)
 	}
 	expectHandled(emit("", "completed"), "")
 	paused := emit("eu", "paused")
@@ -197,8 +201,14 @@ func TestRestartKeepsEventsOfAnotherStructVersion(t *testing.T) {
 func TestDelayedSendWaitsForItsField(t *testing.T) {
 	s := hftest.Start(t, billing[oldUsage]())
 	// The server leaves this body to the handler, as it does for every type with a codec.
-	usage := newUsage{App: "$shop", Region: "eu"}
-	sent := must(ingress.Service(s.Client, record[newUsage]()).Send(t.Context(), usage, ingress.Delay(time.Second)))
+	body := strings.NewReader(`{"$object":[["app","shop"],["region","eu"]]}`)
+	response := must(http.Post(s.IngressURL+"/billing/record/send?delay=1s", "application/json", body))
+	defer response.Body.Close()
+	var accepted struct{ InvocationID string }
+	if err := json.NewDecoder(response.Body).Decode(&accepted); err != nil {
+		t.Fatal(err)
+	}
+	sent := ingress.Attach[string](s.Client, accepted.InvocationID)
 	awaitStatus(t, s, sent.ID, "paused")
 
 	// The invocation also resumes if the outcome of its handler is an error.
