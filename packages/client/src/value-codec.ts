@@ -22,7 +22,7 @@ export const DEFAULT_VALUE_CODEC: ClientCodec = {
   parse: (text) => JSON.parse(tagMarkedIntegers(text)) as unknown,
   encode: encodeValue,
   decode: decodeValue,
-  scheduleJson: toScheduleJson,
+  scheduleJson: (options) => toScheduleJson(options, parseExactJson),
 };
 
 export const EXACT_NUMBER_JSON_CODEC: ClientCodec = {

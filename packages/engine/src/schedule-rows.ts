@@ -2,13 +2,16 @@
  * The stored rows of schedules. Each schedule has its own row, one timer, and a ring buffer of history rows, so the cost of
  * firing a schedule does not depend on how many schedules exist.
  */
-import type { OverlapPolicy, ScheduleSettings } from "@holdfast/protocol";
+import type { OverlapPolicy, StoredScheduleSettings } from "@holdfast/protocol";
 
 /** An occurrence of a schedule. `at` is the time at which it fires: `due` plus jitter. */
 export type PlannedOccurrence = { readonly due: number; readonly at: number };
 
 /** The settings that determine when a schedule fires. */
-export type ScheduleTiming = Pick<ScheduleSettings, "cron" | "every" | "zone" | "start" | "end" | "jitter">;
+export type ScheduleTiming = Pick<
+  StoredScheduleSettings,
+  "cron" | "every" | "zone" | "start" | "end" | "jitter"
+>;
 
 /** A timing that applied from `after` (exclusive) to `until` (inclusive). */
 export type PastScheduleTiming = {
@@ -34,7 +37,7 @@ export type ScheduleRunPeriod = {
 export type BackfillProfile = {
   readonly name: string;
   readonly isDeclared: boolean;
-  readonly settings: Pick<ScheduleSettings, "service" | "handler" | "key"> & ScheduleTiming;
+  readonly settings: Pick<StoredScheduleSettings, "service" | "handler" | "key"> & ScheduleTiming;
   /** Hash of `key`, `scope`, `limitKey` and `input`. A collision only makes a backfill ask for confirmation. */
   readonly argumentsHash: number;
   readonly createdAt: number;
@@ -51,9 +54,9 @@ export type ScheduleRow = {
   /** The names that a declared schedule had before it was renamed, oldest first. */
   readonly formerNames?: readonly string[];
   /** The settings that the code declares, or last declared. Absent for a schedule that was created at run time. */
-  declared?: ScheduleSettings;
+  declared?: StoredScheduleSettings;
   /** The settings that were set at run time. They override the declared settings. */
-  set: Partial<ScheduleSettings>;
+  set: Partial<StoredScheduleSettings>;
   readonly createdAt: number;
   modifiedAt: number;
   /** When the timing last changed. The current timing applies only to later occurrences. */
@@ -166,14 +169,14 @@ export type DueOccurrence = {
 export type ScheduleChange =
   | {
       readonly op: "create";
-      readonly settings: ScheduleSettings;
+      readonly settings: StoredScheduleSettings;
       readonly replace: boolean;
       readonly paused: boolean;
     }
   | {
       readonly op: "update";
-      readonly set: Partial<ScheduleSettings>;
-      readonly unset: ReadonlyArray<keyof ScheduleSettings>;
+      readonly set: Partial<StoredScheduleSettings>;
+      readonly unset: ReadonlyArray<keyof StoredScheduleSettings>;
     }
   | { readonly op: "pause"; readonly reason: string }
   | { readonly op: "resume" }

@@ -156,6 +156,8 @@ const BEHAVIORS = {
   removedSuccesses: 10,
   /** A failed handler can make a compensating call while it waits for its cancelled callees. */
   earlyUndos: 10,
+  /** A schedule stores the text of an input that has marks. See `StoredScheduleSettings`. */
+  encodedScheduleInputs: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

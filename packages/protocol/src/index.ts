@@ -313,7 +313,12 @@ export {
   WEBHOOK_VERIFY_SUFFIX,
   type Verification,
 } from "./wire/webhook-verification.ts";
-export { stripIntegerMarks, tagMarkedIntegers, toUntypedValueBytes } from "./values/value-type-markers.ts";
+export {
+  hasMarkedBuffer,
+  stripIntegerMarks,
+  tagMarkedIntegers,
+  toUntypedValueBytes,
+} from "./values/value-type-markers.ts";
 export { VALUE_TYPE_TAGS } from "./values/value-type-tags.ts";
 export { QUERY_EXAMPLES } from "./query-examples.ts";
 export { toCsv, formatQueryValue, rowsAsObjects } from "./admin/query-result-format.ts";
@@ -488,6 +493,9 @@ export {
   SCHEDULE_NAME_HEADER,
   type ScheduleJson,
   toScheduleJson,
+  encodeScheduleInput,
+  scheduleInputText,
+  type StoredScheduleSettings,
   type ScheduleOptions,
   type ScheduleSettings,
 } from "./schedules.ts";

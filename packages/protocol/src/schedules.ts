@@ -59,6 +59,12 @@ export type ScheduleJson = Omit<ScheduleOptions, "every" | "start" | "end" | "ji
 
 export type ScheduleSettings = ScheduleJson & { readonly service: string; readonly handler: string };
 
+/** The settings in the log and in a schedule's row. */
+export type StoredScheduleSettings = ScheduleSettings & {
+  /** The text that each run receives. Present only if it has a mark that `input` has lost. See `value-type-markers.ts`. */
+  readonly encodedInput?: string;
+};
+
 /** A schedule in a manifest. `name` distinguishes several schedules of one handler. */
 export type DeclaredSchedule = ScheduleJson & {
   readonly name?: string;
@@ -79,14 +85,22 @@ export function declaredScheduleName(service: string, handler: string, name: str
   return name === undefined ? `${service}/${handler}` : `${service}/${handler}/${name}`;
 }
 
-/** Prepares options for `JSON.stringify`, which serializes the dates. The input is encoded like the input of any call. */
+/** Encodes a schedule's input like the input of any call. */
+export function encodeScheduleInput(input: unknown): string {
+  return new TextDecoder().decode(encodeValue(input, "input"));
+}
+
+/** Returns the text that each run receives. */
+export function scheduleInputText({ input, encodedInput }: Partial<StoredScheduleSettings>): string {
+  return encodedInput ?? (input === undefined ? "" : JSON.stringify(input));
+}
+
+/** Prepares options for `JSON.stringify`, which serializes the dates. `parse` reads the encoded input. */
 export function toScheduleJson<Options extends { readonly input?: unknown; readonly end?: unknown }>(
   raw: Options,
+  parse: (text: string) => unknown = JSON.parse,
 ): Options {
   const options = raw.end === Infinity ? { ...raw, end: null } : raw;
   if (options.input === undefined) return options;
-  return {
-    ...options,
-    input: JSON.parse(new TextDecoder().decode(encodeValue(options.input, "input"))) as unknown,
-  };
+  return { ...options, input: parse(encodeScheduleInput(options.input)) };
 }

@@ -46,7 +46,11 @@ func (s *ScheduleClient) Update(ctx context.Context, name string, changes Schedu
 	if err := s.encryptPatch(ctx, name, changes, patch); err != nil {
 		return nil, err
 	}
-	return s.change(ctx, scheduleRequest(http.MethodPatch, patch, name))
+	input := patch["input"]
+	if input != nil {
+		delete(patch, "input")
+	}
+	return s.change(ctx, scheduleRequest(http.MethodPatch, patch, name).withInput(input))
 }
 
 func (c ScheduleChanges) patch() (patch map[string]json.RawMessage, err error) {
@@ -66,6 +70,9 @@ func (c ScheduleChanges) patch() (patch map[string]json.RawMessage, err error) {
 		return nil, invalidRequest("cannot encode the changes: %v", err)
 	}
 	delete(patch, "name")
+	if settings.Input != nil {
+		patch["input"] = settings.Input // Marshaling has removed its marks.
+	}
 	if c.ContinueOnFailure {
 		patch["pauseOnFailure"] = json.RawMessage("false")
 	}

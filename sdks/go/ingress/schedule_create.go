@@ -72,7 +72,7 @@ func (h *HandlerClient[I, O]) createSchedule(ctx context.Context, input I, sched
 		option(&body)
 	}
 	schedules := Schedules(h.client)
-	info, err := schedules.change(ctx, scheduleRequest(http.MethodPost, body))
+	info, err := schedules.change(ctx, body.request())
 	if e, ok := err.(*Error); !ok || e.Code != CodeScheduleExists || h.client.keys() == nil {
 		return info, err
 	}
@@ -85,11 +85,17 @@ func (h *HandlerClient[I, O]) createSchedule(ctx context.Context, input I, sched
 		return nil, err
 	}
 	body.Input = existing.input
-	return schedules.change(ctx, scheduleRequest(http.MethodPost, body))
+	return schedules.change(ctx, body.request())
 }
 
 // CreateSchedule is like [HandlerClient.CreateSchedule]. Each run has the key "KEY@TIME", where KEY is the client's key,
 // or the schedule's name if that key is empty.
 func (w *WorkflowClient[I, O]) CreateSchedule(ctx context.Context, input I, schedule holdfast.Schedule, options ...ScheduleOption) (*ScheduleInfo, error) {
 	return w.run.createSchedule(ctx, input, schedule, true, options)
+}
+
+func (b createScheduleBody) request() *request {
+	input := b.Input
+	b.Input = nil
+	return scheduleRequest(http.MethodPost, b).withInput(input)
 }

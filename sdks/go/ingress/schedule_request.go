@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"unicode/utf8"
 
 	"holdfast"
@@ -21,6 +22,20 @@ func scheduleRequest(method string, body any, path ...string) *request {
 			r.err = invalidRequest("cannot encode the request: %v", err)
 		}
 	}
+	return r
+}
+
+// withInput adds the field "input" to the body of r, a JSON object without that field. Marshaling the input would
+// remove the marks of its large integers, which are whitespace.
+func (r *request) withInput(input []byte) *request {
+	if len(input) == 0 || r.err != nil {
+		return r
+	}
+	rest := r.body[1:]
+	if len(rest) > 1 {
+		rest = slices.Concat([]byte(","), rest)
+	}
+	r.body = slices.Concat([]byte(`{"input":`), input, rest)
 	return r
 }
 

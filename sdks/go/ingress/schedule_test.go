@@ -1,7 +1,11 @@
 package ingress_test
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
+	"io"
+	"math"
 	"net/http"
 	"testing"
 	"time"
@@ -92,6 +96,30 @@ func TestScheduleBoundsInOtherSpellings(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		} else if !page[0].Start.Equal(want) || !page[0].End.Equal(want) {
 			t.Errorf("%s: got %v to %v", text, page[0].Start, page[0].End)
+		}
+	}
+}
+
+func TestScheduleInputKeepsIntegerMarks(t *testing.T) {
+	bodies := make(chan []byte, 3)
+	url, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		bodies <- body
+		fmt.Fprint(w, `{"name":"s"}`)
+	})
+	client, input := connect(t, url, ingress.Admin(url)), []int64{math.MinInt64}
+	handler, schedules := ingress.Service(client, hf.NewHandler[[]int64, hf.Void]("orders", "load")), ingress.Schedules(client)
+	for _, err := range []error{
+		errorOf(handler.CreateSchedule(t.Context(), input, hf.Schedule{Name: "s", Every: time.Hour})),
+		errorOf(schedules.Update(t.Context(), "s", ingress.ScheduleChanges{Set: hf.Schedule{Input: input}})),
+		errorOf(schedules.Update(t.Context(), "s", ingress.ScheduleChanges{Set: hf.Schedule{Input: input}, Unset: []string{"jitter"}})),
+	} {
+		if err != nil {
+			t.Fatal(err)
+		}
+		body := <-bodies
+		if !json.Valid(body) || bytes.Count(body, []byte(`"input"`)) != 1 || !bytes.Contains(body, []byte("[-9223372036854775808\t \t  \t]")) {
+			t.Errorf("the body is %q", body)
 		}
 	}
 }

@@ -1,5 +1,5 @@
 /** Applies schedule changes requested by operators and programs. The server has already validated the settings. */
-import type { ScheduleSettings } from "@holdfast/protocol";
+import type { StoredScheduleSettings } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { ChangeScheduleRecord } from "../log-record.ts";
@@ -14,7 +14,7 @@ import {
   pauseSchedule,
   replanSchedule,
   scheduleSettings,
-  withoutReplacedTiming,
+  withoutReplacedFields,
 } from "../rules/schedules/schedules.ts";
 import type { ScheduleChange, ScheduleRow } from "../schedule-rows.ts";
 import { compareCodeUnits } from "../tables/key-order.ts";
@@ -121,7 +121,11 @@ function request(
   return leftOut.length === 0 ? OK : { ok: true, detail: { leftOut } };
 }
 
-function replaceSet(context: ApplyContext, row: ScheduleRow, set: Partial<ScheduleSettings>): ApplyOutcome {
+function replaceSet(
+  context: ApplyContext,
+  row: ScheduleRow,
+  set: Partial<StoredScheduleSettings>,
+): ApplyOutcome {
   if (isSame(row.set, set)) return NO_OP_RESULT;
   changeScheduleSettings(context, row, { set });
   return OK;
@@ -131,9 +135,9 @@ function replaceSet(context: ApplyContext, row: ScheduleRow, set: Partial<Schedu
 export function updatedScheduleOverrides(
   { declared, set: before, formerZone }: Pick<ScheduleRow, "declared" | "set" | "formerZone">,
   { set, unset }: Pick<ScheduleChange & { op: "update" }, "set" | "unset">,
-): Partial<ScheduleSettings> {
-  const kept = Object.entries(withoutReplacedTiming(before, set)).filter(
-    ([name]) => !unset.some((each) => each === name),
+): Partial<StoredScheduleSettings> {
+  const kept = Object.entries(withoutReplacedFields(before, set)).filter(
+    ([name]) => !unset.some((each) => each === (name === "encodedInput" ? "input" : name)),
   );
   const updated = { ...Object.fromEntries(kept), ...set };
   const hasCron =

@@ -24,7 +24,9 @@ export function applyEngineStarted(
     !isBehaviorOn(before, "emptyObjectRemoval") && isBehaviorOn(settings, "emptyObjectRemoval");
   if (removesEmptyObjects && tables.objects.scan("", "\uffff", 1).length > 0)
     tables.editMeta().mayHaveEmptyObjects = true;
-  if (!isBehaviorOn(before, "declaredSchedules")) syncDeclaredSchedules(context);
+  const addsEncodedInputs =
+    !isBehaviorOn(before, "encodedScheduleInputs") && isBehaviorOn(settings, "encodedScheduleInputs");
+  if (!isBehaviorOn(before, "declaredSchedules") || addsEncodedInputs) syncDeclaredSchedules(context);
   if (!isBehaviorOn(before, "removedSuccesses") && isBehaviorOn(settings, "removedSuccesses"))
     assumeEarlierRemovals(context);
   reconstructReleases(context);

@@ -4,6 +4,7 @@ import {
   MessageType,
   SCHEDULE_DUE_HEADER,
   SCHEDULE_NAME_HEADER,
+  scheduleInputText,
   type HeaderPair,
   type OverlapPolicy,
   type ScheduleSettings,
@@ -244,7 +245,7 @@ function start(context: ApplyContext, row: ScheduleRow, due: ScheduleRun): void 
     [SCHEDULE_NAME_HEADER, row.name],
     [SCHEDULE_DUE_HEADER, new Date(run.due).toISOString()],
   ];
-  const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
+  const value = utf8.encode(scheduleInputText(settings));
   // Add the run first, because an invocation can complete in the record that creates it.
   row.running.push(to === undefined ? run : { ...run, isSent: true });
   const submission: NewInvocation = {

@@ -31,21 +31,26 @@ export function dedupeByFormerNames<Item extends Renamed>(items: readonly Item[]
     .sort(byName);
 }
 
-type ActiveSchedule = Renamed & { readonly settings: ScheduleSettings };
+type ActiveSchedule = Renamed & {
+  readonly settings: ScheduleSettings;
+  readonly encodedInput: string | undefined;
+};
 
 /** Returns the declared schedules that run if these services receive new calls, sorted by name. */
 export function activeSchedules(services: readonly ServiceManifest[]): ActiveSchedule[] {
   return dedupeByFormerNames(
     services.flatMap(({ name: service, handlers }) =>
-      handlers.flatMap(({ name: handler, renamedFrom: formerHandlers = [], schedules = [] }) =>
-        schedules.map(({ name, renamedFrom = [], ...fields }) => ({
-          name: declaredScheduleName(service, handler, name),
-          formerNames: [
-            ...[renamedFrom].flat(),
-            ...formerHandlers.map((former) => (name === undefined ? former : `${former}/${name}`)),
-          ],
-          settings: { ...fields, service, handler },
-        })),
+      handlers.flatMap(
+        ({ name: handler, renamedFrom: formerHandlers = [], schedules = [], encodedScheduleInputs }) =>
+          schedules.map(({ name, renamedFrom = [], ...fields }, index) => ({
+            name: declaredScheduleName(service, handler, name),
+            formerNames: [
+              ...[renamedFrom].flat(),
+              ...formerHandlers.map((former) => (name === undefined ? former : `${former}/${name}`)),
+            ],
+            settings: { ...fields, service, handler },
+            encodedInput: encodedScheduleInputs?.[index] ?? undefined,
+          })),
       ),
     ),
   );

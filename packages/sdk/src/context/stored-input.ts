@@ -7,6 +7,7 @@ import {
   requireRawBytes,
   SCHEDULE_NAME_HEADER,
   toScheduleJson,
+  encodeScheduleInput,
   WEBHOOK_VERIFIED_HEADER,
 } from "@holdfast/protocol";
 
@@ -76,5 +77,9 @@ function isDeclared({ options }: RuntimeHandler, bytes: Uint8Array): boolean {
   const text = new TextDecoder().decode(bytes);
   return [options.schedule ?? []]
     .flat()
-    .some((schedule) => JSON.stringify(toScheduleJson(schedule).input) === text);
+    .some(
+      (schedule) =>
+        text === encodeScheduleInput(schedule.input) ||
+        text === JSON.stringify(toScheduleJson(schedule).input),
+    );
 }

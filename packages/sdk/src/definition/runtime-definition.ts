@@ -3,6 +3,8 @@ import {
   HANDLER_NAME_PATTERN,
   isReservedName,
   toScheduleJson,
+  encodeScheduleInput,
+  hasMarkedBuffer,
   SERVICE_NAME_PATTERN,
   stringifyRequest,
   warnOfUnknownOptions,
@@ -283,7 +285,6 @@ function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): Handler
   const inputSchema = toJsonSchema(handler.input, "input");
   const outputSchema = toJsonSchema(handler.output, "output");
   const serverSide = serverSchemas(handler);
-  const schedules = [handler.options.schedule ?? []].flat().map(declaredSchedule);
   const renamedFrom = listFormerNames(handler, service);
   const { options } = handler;
   const cancellation =
@@ -301,7 +302,7 @@ function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): Handler
     kind: handler.kind,
     ...copiedOptions(handler.options, "handler"),
     ...withoutUndefined({ inputSchema, outputSchema, certain: serverSide }),
-    ...(schedules.length === 0 ? {} : { schedules }),
+    ...schedulesManifest([handler.options.schedule ?? []].flat()),
     ...(renamedFrom.length === 0 ? {} : { renamedFrom }),
     ...(subscription === undefined ? {} : { on: subscription.events.map(({ name }) => name) }),
     ...(subscription?.batch === undefined ? {} : { batch: subscription.batch }),
@@ -311,6 +312,14 @@ function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): Handler
       : { tags: inferTagPaths(handler.tags, `"${handler.service}/${handler.name}"`) }),
     ...(handler.kind === "run" ? { promises: promiseSchemas(handler.promises ?? {}) } : {}),
   };
+}
+
+function schedulesManifest(declared: readonly HandlerSchedule[]): Partial<HandlerManifest> {
+  if (declared.length === 0) return {};
+  const schedules = declared.map(declaredSchedule);
+  const inputs = declared.map(({ input }) => encodeScheduleInput(input));
+  if (!inputs.some(hasMarkedBuffer)) return { schedules };
+  return { schedules, encodedScheduleInputs: inputs.map((text) => (hasMarkedBuffer(text) ? text : null)) };
 }
 
 /**

@@ -31,11 +31,13 @@ export const scheduleHistories: HistoryTheme = {
   },
 };
 
+const BUFFER_INPUT = { input: { $bytes: "aGk=" }, encodedInput: '{ "$bytes":"aGk="}' };
+
 function drawFields(draws: Draws): ScheduleJson {
   return {
     ...draws.oneOf([{ every: "1s" }, { cron: "* * * * *" }, { cron: "* * * * *", zone: "UTC" }]),
     overlap: draws.oneOf(["skip", ...OVERLAP_POLICIES]),
-    ...draws.oneOf([{}, { pauseOnFailure: true }, { input: 7 }, { catchUp: "1d" }]),
+    ...draws.oneOf([{}, { pauseOnFailure: true }, { input: 7 }, BUFFER_INPUT, { catchUp: "1d" }]),
   };
 }
 

@@ -30,7 +30,7 @@ import type {
   RateLimit,
   Result,
   RunAttemptFailedMessage,
-  ScheduleSettings,
+  StoredScheduleSettings,
 } from "@holdfast/protocol";
 
 import { objectName, type ObjectAddress } from "../object-name.ts";
@@ -253,8 +253,8 @@ export type ModelTimer = {
 
 export type ModelSchedule = {
   readonly name: string;
-  code: ScheduleSettings | undefined;
-  operator: Partial<ScheduleSettings>;
+  code: StoredScheduleSettings | undefined;
+  operator: Partial<StoredScheduleSettings>;
   /**
    * Set while the schedule is paused. If a failure caused the pause, `reason` is undefined, because the model does not
    * predict the product's wording.

@@ -3,26 +3,27 @@
  * running and waiting occurrences are derived from that list.
  */
 
-import type { ScheduleSettings } from "@holdfast/protocol";
+import type { StoredScheduleSettings } from "@holdfast/protocol";
 
 import { summarizeEnding } from "./endings.ts";
 import type { ModelInvocation, ModelSchedule, ModelState, ModelTime } from "./model-state.ts";
 
 const MISSED = new Set(["late", "backlog", "refused", "unreadable"]);
 
-export function settingsOf({ code, operator }: ModelSchedule): ScheduleSettings {
+export function settingsOf({ code, operator }: ModelSchedule): StoredScheduleSettings {
   const settings: Record<string, unknown> = { ...code };
   overlay(settings, operator);
-  return settings as ScheduleSettings;
+  return settings as StoredScheduleSettings;
 }
 
 /** Applies `set` to `settings`. An interval replaces a cron expression and its zone, and vice versa. */
-export function overlay(settings: Record<string, unknown>, set: Partial<ScheduleSettings>): void {
+export function overlay(settings: Record<string, unknown>, set: Partial<StoredScheduleSettings>): void {
   if (set.cron !== undefined) delete settings["every"];
   else if (set.every !== undefined) {
     delete settings["cron"];
     delete settings["zone"];
   }
+  if (set.input !== undefined) delete settings["encodedInput"];
   Object.assign(settings, set);
 }
 

@@ -10,7 +10,7 @@ import {
   MessageType,
   type HeaderPair,
   type OverlapPolicy,
-  type ScheduleSettings,
+  type StoredScheduleSettings,
 } from "@holdfast/protocol";
 
 import { entryOf } from "./journal.ts";
@@ -52,6 +52,7 @@ export function changeSchedule(
     case "update": {
       const set: Record<string, unknown> = { ...schedule.operator };
       for (const option of change.unset) delete set[option];
+      if (change.unset.includes("input")) delete set["encodedInput"];
       overlay(set, change.set);
       const zone = change.unset.includes("zone")
         ? undefined
@@ -137,7 +138,7 @@ function isSame(one: object, other: object): boolean {
 function setByOperator(
   state: ModelState,
   schedule: ModelSchedule,
-  operator: Partial<ScheduleSettings>,
+  operator: Partial<StoredScheduleSettings>,
 ): Unchanged {
   if (isSame(schedule.operator, operator)) return { unchanged: true };
   change(state, schedule, { operator });
@@ -178,7 +179,7 @@ function restartTiming(state: ModelState, schedule: ModelSchedule): void {
  * the others.
  */
 export function syncDeclaredSchedules(state: ModelState): void {
-  const declared = new Map<string, ScheduleSettings>();
+  const declared = new Map<string, StoredScheduleSettings>();
   for (const { manifest } of state.deployments.values())
     for (const { name: service } of manifest.services.filter(({ name }) => !state.retired.has(name)))
       for (const { name: handler, schedules = [] } of serviceOf(state, service)?.manifest.handlers ?? [])
@@ -303,7 +304,7 @@ function admitWaiting(state: ModelState, schedule: ModelSchedule): void {
 
 function begin(state: ModelState, schedule: ModelSchedule, time: ModelTime): void {
   const settings = settingsOf(schedule);
-  const { service, handler, input } = settings;
+  const { service, handler, input, encodedInput } = settings;
   const iso = new Date(time.due).toISOString();
   const isRun = handlerOf(serviceOf(state, service)?.manifest, handler)?.kind === "run";
   const key = isRun
@@ -324,7 +325,8 @@ function begin(state: ModelState, schedule: ModelSchedule, time: ModelTime): voi
       ["x-holdfast-schedule", schedule.name],
       ["x-holdfast-due", iso],
     ];
-    const first = entryOf({ type: MessageType.Input, headers, value: encodeValue(input) }, 0, {
+    const value = encodedInput === undefined ? encodeValue(input) : new TextEncoder().encode(encodedInput);
+    const first = entryOf({ type: MessageType.Input, headers, value }, 0, {
       cause: schemaStamp(state, target),
     });
     const source = { kind: "schedule", id: schedule.name } as const;

@@ -33,7 +33,10 @@ export function syncDeclaredSchedules(context: ApplyContext): void {
   const active = activeSchedules(activeManifests(context.tables.services));
   const desired = new Set(active.map(({ name }) => name));
   renameSchedules(context, active);
-  for (const { name, settings: declared } of active) {
+  const storesEncodedInputs = context.tables.hasBehavior("encodedScheduleInputs");
+  for (const { name, settings, encodedInput } of active) {
+    const declared =
+      storesEncodedInputs && encodedInput !== undefined ? { ...settings, encodedInput } : settings;
     const known = schedules.get(name);
     if (known === undefined) insertSchedule(context, name, { declared, set: {} });
     else if (

@@ -5,7 +5,7 @@
  * record both starts them and replaces the timer. That record is atomic across a crash, and a record for a timer that no
  * longer exists does nothing. Every occurrence therefore fires at most once and gets an outcome.
  */
-import { truncateText, type ScheduleSettings } from "@holdfast/protocol";
+import { truncateText, type StoredScheduleSettings } from "@holdfast/protocol";
 
 import { COORDINATOR_ID } from "../../partition-placement.ts";
 import type { Invocation } from "../../rows.ts";
@@ -34,17 +34,21 @@ const MISSED: ReadonlySet<RunSkipReason> = new Set(["late", "backlog", "refused"
 const TIMING_FIELDS: ReadonlySet<string> = new Set(["cron", "every", "zone", "start", "end", "jitter"]);
 
 /** Returns the effective settings: the declared settings with the runtime overrides applied. */
-export function scheduleSettings({ declared, set }: Pick<ScheduleRow, "declared" | "set">): ScheduleSettings {
-  if (declared === undefined) return set as ScheduleSettings;
-  return { ...withoutReplacedTiming(declared, set), ...set } as ScheduleSettings;
+export function scheduleSettings({
+  declared,
+  set,
+}: Pick<ScheduleRow, "declared" | "set">): StoredScheduleSettings {
+  if (declared === undefined) return set as StoredScheduleSettings;
+  return { ...withoutReplacedFields(declared, set), ...set } as StoredScheduleSettings;
 }
 
-/** Returns `before` without the fields that `cron` or `every` in `set` replaces. */
-export function withoutReplacedTiming(
-  before: Partial<ScheduleSettings>,
-  set: Partial<ScheduleSettings>,
-): Partial<ScheduleSettings> {
+/** Returns `before` without the fields that `cron`, `every` or `input` in `set` replaces. */
+export function withoutReplacedFields(
+  before: Partial<StoredScheduleSettings>,
+  set: Partial<StoredScheduleSettings>,
+): Partial<StoredScheduleSettings> {
   const replaced = set.cron !== undefined ? ["every"] : set.every !== undefined ? ["cron", "zone"] : [];
+  if (set.input !== undefined) replaced.push("encodedInput");
   return Object.fromEntries(Object.entries(before).filter(([name]) => !replaced.includes(name)));
 }
 

@@ -49,6 +49,7 @@ import {
   type CancelReason,
   type Failure,
   toScheduleJson,
+  encodeScheduleInput,
   stringifyRequest,
   type ScheduleInfo,
 } from "@holdfast/protocol";
@@ -582,11 +583,19 @@ function localSchedules(backend: ClientBackend, warn: (message: string) => void)
   };
   return {
     create: async (name, { service, handler }, options) =>
-      reported(await change("create", cloneJson({ ...toScheduleJson(options), name, service, handler }))),
+      reported(
+        await change(
+          "create",
+          cloneJson({ ...toScheduleJson(options), name, service, handler }),
+          encodeScheduleInput(options.input),
+        ),
+      ),
     get: (name) => read("get", name),
     list: (filter) => read("list", filter),
     update: async (name, changes) =>
-      reported(await change("update", name, cloneJson(toScheduleJson(changes)))),
+      reported(
+        await change("update", name, cloneJson(toScheduleJson(changes)), encodeScheduleInput(changes.input)),
+      ),
     pause: async (name, reason) => cloneJson(await change("pause", name, { reason })),
     resume: async (name) => cloneJson(await change("resume", name, {})),
     run: (name, options) => change("run", name, options),

@@ -22,3 +22,16 @@ it("rejects a manifest in which exactIntegers is not true", () => {
   const text = manifestText('"documentation":""', '"yes"');
   assert.throws(() => parseEndpointManifest("http://there", text), { code: "deployment-incompatible" });
 });
+
+it("accepts the encoded input of a schedule only if it has the value of the input", () => {
+  const parse = (inputs: unknown) =>
+    parseEndpointManifest(
+      "http://there",
+      manifestText(
+        `"schedules":[{"every":"1h","input":[1]}],"encodedScheduleInputs":${JSON.stringify(inputs)}`,
+      ),
+    );
+  for (const inputs of [["[ 1]"], [null]]) parse(inputs);
+  for (const inputs of [["[2]"], ["["], [[1]], [null, "[1]"], "[1]"])
+    assert.throws(() => parse(inputs), { code: "deployment-incompatible" });
+});

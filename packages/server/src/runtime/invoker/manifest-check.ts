@@ -10,6 +10,8 @@ import {
   type HandlerManifest,
   HoldfastError,
   isJsonObject,
+  isSameJson,
+  type DeclaredSchedule,
   isManifestHeaderName,
   isReleaseName,
   isReservedName,
@@ -149,8 +151,26 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
     formerNamesProblem(owner, handler) ??
     onFailureProblem(owner, handler) ??
     optionsProblem(owner, handler, "handler") ??
-    declaredScheduleProblem(service, name, handler["kind"] as HandlerKind, handler["schedules"])
+    declaredScheduleProblem(service, name, handler["kind"] as HandlerKind, handler["schedules"]) ??
+    encodedInputsProblem(owner, handler)
   );
+}
+
+/** Operators see `input`, so the text that the runs receive must have the same value. The schedules are already valid. */
+function encodedInputsProblem(
+  owner: string,
+  { schedules = [], encodedScheduleInputs = [] }: JsonObject,
+): string | undefined {
+  const matches = (text: unknown, index: number): boolean => {
+    try {
+      const input = (schedules as readonly DeclaredSchedule[])[index]?.input;
+      return text === null || (typeof text === "string" && isSameJson(JSON.parse(text), input));
+    } catch {
+      return false; // The text is not JSON.
+    }
+  };
+  if (Array.isArray(encodedScheduleInputs) && encodedScheduleInputs.every(matches)) return undefined;
+  return `encodedScheduleInputs of ${owner} must list the input of each schedule as JSON text, or null`;
 }
 
 function webhookProblem(owner: string, handler: JsonObject): string | undefined {

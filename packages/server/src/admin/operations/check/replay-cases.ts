@@ -48,6 +48,7 @@ import {
   type Result,
   SCHEDULE_DUE_HEADER,
   SCHEDULE_NAME_HEADER,
+  scheduleInputText,
   type StartMessage,
   type Verdict,
 } from "@holdfast/protocol";
@@ -262,7 +263,7 @@ function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): ReplayC
         [SCHEDULE_NAME_HEADER, name],
         [SCHEDULE_DUE_HEADER, new Date(due).toISOString()],
       ];
-      const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
+      const value = utf8.encode(scheduleInputText(settings));
       const body = encodeMessage({ type: MessageType.Input, headers, value });
       const journal = [{ type: MessageType.Input, body, at: due, attempt: 0, deployment: "", cause: "" }];
       const start = {

@@ -24,6 +24,11 @@ import {
   type BackfillResponse,
   type Page,
   type ScheduleSettings,
+  type StoredScheduleSettings,
+  parseExactJson,
+  scheduleInputText,
+  stringifyMarkedJson,
+  tagMarkedIntegers,
 } from "@holdfast/protocol";
 
 import {
@@ -122,7 +127,8 @@ export class ScheduleOperations {
     );
   }
 
-  async create(request: unknown): Promise<ScheduleInfo> {
+  /** A caller whose request loses its marks on the way also passes the text of the input. So does a caller of `update`. */
+  async create(request: unknown, encodedInput?: string): Promise<ScheduleInfo> {
     const own = {
       name: parseScheduleName,
       service: text,
@@ -132,24 +138,28 @@ export class ScheduleOperations {
       dryRun: asBoolean,
     };
     const {
-      name: input,
+      name: requestedName,
       replace = false,
       paused = false,
       dryRun,
       ...fields
     } = readFields(request, { ...own, ...SCHEDULE_FIELDS });
-    const name = required(input, "name");
-    const settings = {
+    const name = required(requestedName, "name");
+    const requested = {
       ...fields,
       service: required(fields.service, "service"),
       handler: required(fields.handler, "handler"),
     };
+    let settings: StoredScheduleSettings = this.#withEncodedInput(requested, encodedInput);
     this.#check(name, settings);
     const now = this.#engine.now();
     const known = this.#engine.tables.schedules.get(name);
     // The state machine compares text, but a repeated request may write the same input differently, such as 1.50 for 1.5.
-    if (!replace && known?.set.input !== undefined && isSameJson(known.set.input, settings.input))
-      settings.input = known.set.input;
+    // It may also have marks that an earlier release did not store.
+    if (!replace && known?.set.input !== undefined && isSameJson(known.set.input, settings.input)) {
+      const { input, encodedInput: text } = known.set;
+      settings = { ...requested, input, ...(text !== undefined && { encodedInput: text }) };
+    }
     rejectMisleadingScheduleValues(settings, known && scheduleSettings(known));
     if (known === undefined && new Timetable(settings).next(now) === undefined)
       throw invalidScheduleError("it has no future occurrences");
@@ -165,9 +175,9 @@ export class ScheduleOperations {
     return withWarnings(info, scheduleStartEndWarnings(info, request ?? {}));
   }
 
-  async update(name: string, request: unknown): Promise<ScheduleInfo> {
+  async update(name: string, request: unknown, encodedInput?: string): Promise<ScheduleInfo> {
     const row = this.#row(name);
-    const set = readFields(request, SCHEDULE_FIELDS);
+    const set = this.#withEncodedInput(readFields(request, SCHEDULE_FIELDS), encodedInput);
     rejectMisleadingScheduleValues(set, scheduleSettings(row), row.declared);
     const unset = Object.entries(request ?? {}).flatMap(([field, value]) =>
       value === null ? [field as keyof ScheduleSettings] : [],
@@ -254,18 +264,29 @@ export class ScheduleOperations {
     return whenDurable(this.#engine, { times: dues.map(toIso), leftOut: total - dues.length });
   }
 
+  #withEncodedInput<Fields extends ScheduleJson>(fields: Fields, text: string | undefined): Fields {
+    if (fields.input === undefined || !this.#engine.tables.hasBehavior("encodedScheduleInputs"))
+      return fields;
+    const encodedInput = text ?? stringifyMarkedJson(fields.input);
+    return encodedInput === JSON.stringify(fields.input) ? fields : { ...fields, encodedInput };
+  }
+
   /** Rejects settings that would cause every run to be rejected. */
-  #check(name: string, settings: ScheduleSettings): void {
-    const { service, input } = settings;
+  #check(name: string, settings: StoredScheduleSettings): void {
+    const { service } = settings;
     const handler = requireHandler(requireActiveService(this.#engine.tables, service), settings.handler);
     rejectIfHasVerifier(handler);
     checkScheduleOptions(settings, handler.kind);
-    const value = Buffer.from(input === undefined ? "" : JSON.stringify(input));
+    const value = scheduleInputText(settings);
     const { tables } = this.#engine;
     const row = tables.schedules.get(name);
-    const replaced = Buffer.from(JSON.stringify((row && scheduleSettings(row).input) ?? null));
-    checkLargeNumbers(tables, service, unsafeJsonNumbers(value.toString()), [replaced]);
-    checkEncodedInput(value, { what: { service, handler: handler.name }, certain: handler.certain?.input });
+    // A marked integer is never rounded, so it needs no check, and does not excuse the same digits without a mark.
+    const replaced = row && Buffer.from(tagMarkedIntegers(scheduleInputText(scheduleSettings(row))));
+    checkLargeNumbers(tables, service, unsafeJsonNumbers(tagMarkedIntegers(value)), [replaced]);
+    checkEncodedInput(Buffer.from(value), {
+      what: { service, handler: handler.name },
+      certain: handler.certain?.input,
+    });
   }
 
   #row(name: string): Readonly<ScheduleRow> {
@@ -319,17 +340,19 @@ function scheduleInfo(
 ): ScheduleInfo {
   const { lastMissedAt, ...counts } = row.counts;
   const reason = reasonOf(row);
-  const settings = scheduleSettings(row);
+  const { encodedInput, ...settings } = scheduleSettings(row);
+  const overridden = Object.keys(row.set).filter((field) => field !== "encodedInput");
   const [meaning, warnings] = [describeSchedule(settings), scheduleWarnings(settings)];
   return {
     name: row.name,
     ...settings,
+    ...(encodedInput !== undefined && { input: parseExactJson(encodedInput) }),
     ...(meaning === undefined ? {} : { meaning }),
     ...(warnings.length === 0 ? {} : { warnings }),
     status: scheduleStatus(row),
     ...(reason === undefined || reason === "" ? {} : { reason }),
     declared: row.declared !== undefined,
-    overridden: row.declared === undefined ? [] : (Object.keys(row.set) as Array<keyof ScheduleJson>),
+    overridden: row.declared === undefined ? [] : (overridden as Array<keyof ScheduleJson>),
     next: nextTimes(row, nextCount),
     running: row.running.map(({ id }) => id),
     waiting: row.waiting.length,
