@@ -60,6 +60,7 @@ const EXEMPTIONS = {
     "HandlerSpec.idempotencyHeader",
     "HandlerSpec.responseType",
   ],
+  "It only selects how numbers are decoded.": ["ExecutionOptions.exactIntegers"],
   "All steps have this option by default, or through their service.": ["RunOptions.undoIfUnknown"],
   "Headers are only passed on to the callee.": [
     "CallOptions.headers",

@@ -135,6 +135,8 @@ const OPTIONS = {
   renamedFrom: { level: "inherited", isNegotiated: true },
   documentation: { kind: "copied", isShown: true },
   metadata: { kind: "copied", isShown: true },
+  /** The handler reads integers without rounding. An older server ignores the field, and rejects some requests with such integers. */
+  exactIntegers: { level: "inherited", rule: { accepts: isTrue, expected: "true or absent" } },
 } as const satisfies Record<string, OptionRow | DurationRow>;
 
 type Options = typeof OPTIONS;
@@ -185,6 +187,10 @@ export type VersioningPolicy = "pinned" | "newest";
 
 export function isVersioningPolicy(value: unknown): value is VersioningPolicy {
   return value === "pinned" || value === "newest";
+}
+
+function isTrue(value: unknown): value is true {
+  return value === true;
 }
 
 function isMilliseconds(value: unknown): value is number {

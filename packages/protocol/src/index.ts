@@ -294,7 +294,8 @@ export {
   isReservedName,
   SERVICE_NAME_PATTERN,
 } from "./name-patterns.ts";
-export { decodeValue } from "./values/value-decoder.ts";
+export { replaceUnsafeIntegers } from "./values/json-numbers.ts";
+export { decodeValue, withExactIntegers } from "./values/value-decoder.ts";
 export { encodeValue, withInstancesRejected } from "./values/value-encoder.ts";
 export { nearestErrorClass, registeredErrorClass, registerErrorClass } from "./error-class-registry.ts";
 export { UnstorableValueError, ValueDecodeError } from "./values/value-error.ts";
@@ -409,6 +410,7 @@ export {
 } from "./values/exact-json.ts";
 export {
   eventTakesLargeNumbers,
+  serviceTakesLargeNumbers,
   findLossyInteger,
   findRoundedInteger,
   precisionLossMessage,

@@ -51,6 +51,7 @@ export {
   type WebhookOptions,
   type WebhookRequest,
 } from "./definition/webhook-options.ts";
+export { parseJsonExactly } from "./context/exact-integers.ts";
 export { hmacMatches, type HmacCheck } from "./webhooks/hmac.ts";
 export {
   verifyGitHub,

@@ -59,7 +59,13 @@ export async function parseCallArgs(
   };
   const hint =
     "If the handler is not written in JavaScript, add --raw --header content-type:application/json.";
-  if (!isRaw) await rejectUnsafeInts(input, "input", { admin, service: target.ref.service, hint });
+  if (!isRaw)
+    await rejectUnsafeInts(input, "input", {
+      admin,
+      service: target.ref.service,
+      handler: target.ref.handler,
+      hint,
+    });
   if (provided.singleton === "replace" && target.keyArgs.length > 0) {
     // The call itself does not need the admin API, and the server logs the same warning.
     const { service, handler } = target.ref;

@@ -1,6 +1,11 @@
 /** Guards the commands whose value the server stores without checking its numbers: calls, events, promises and awakeables. */
 import { HoldfastClientError, type AdminClient } from "@holdfast/client";
-import { eventTakesLargeNumbers, findLossyInteger, precisionLossMessage } from "@holdfast/protocol";
+import {
+  eventTakesLargeNumbers,
+  findLossyInteger,
+  precisionLossMessage,
+  serviceTakesLargeNumbers,
+} from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 
@@ -8,7 +13,11 @@ type Recipient = {
   readonly admin: AdminClient;
   /** What the user can do if the admin API is unavailable. */
   readonly hint?: string;
-} & ({ readonly service: string } | { readonly invocationId: string } | { readonly event: string });
+} & (
+  | { readonly service: string; readonly handler?: string }
+  | { readonly invocationId: string }
+  | { readonly event: string }
+);
 
 /** Rejects an integer that JavaScript rounds, unless the recipient is known to read it exactly. */
 export async function rejectUnsafeInts(value: unknown, what: string, recipient: Recipient): Promise<void> {
@@ -34,5 +43,8 @@ async function takesLargeNumbers(recipient: Recipient): Promise<boolean> {
   if ("event" in recipient) return eventTakesLargeNumbers(recipient.event, await admin.services.list());
   const { service } =
     "service" in recipient ? recipient : await admin.invocations.get(recipient.invocationId);
-  return (await admin.services.get(service)).acceptsLargeNumbers === true;
+  return serviceTakesLargeNumbers(
+    await admin.services.get(service),
+    "handler" in recipient ? recipient.handler : undefined,
+  );
 }

@@ -1,6 +1,11 @@
 /** A form for entering a value, either through the named fields of its schema or as JSON. */
 import { HoldfastClientError, type AdminClient } from "@holdfast/client";
-import { escapeLine, unsafeJsonNumbers, precisionLossMessage } from "@holdfast/protocol";
+import {
+  escapeLine,
+  unsafeJsonNumbers,
+  precisionLossMessage,
+  serviceTakesLargeNumbers,
+} from "@holdfast/protocol";
 import { VERBATIM_TEXTAREA_PROPS } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
@@ -373,8 +378,13 @@ function fieldPointers(field: FieldSpec, at: string): readonly string[] {
 }
 
 /** Throws if a JavaScript handler of the service would round a number in `json`, which the server stores without reading it. */
-export async function requireSafeNumbers(admin: AdminClient, service: string, json: string): Promise<void> {
+export async function requireSafeNumbers(
+  admin: AdminClient,
+  service: string,
+  json: string,
+  handler?: string,
+): Promise<void> {
   const [number] = unsafeJsonNumbers(json);
-  if (number !== undefined && (await admin.services.get(service)).acceptsLargeNumbers !== true)
+  if (number !== undefined && !serviceTakesLargeNumbers(await admin.services.get(service), handler))
     throw new Error(precisionLossMessage("This value", number));
 }

@@ -49,7 +49,7 @@ export function CallHandlerForm({ service, handler }: CallFormProps): JSX.Elemen
     const fields = JSON.stringify([key, delay, idempotencyKey, provided.text]);
     const send = async (): Promise<void> => {
       try {
-        await requireSafeNumbers(admin, service.name, provided.text);
+        await requireSafeNumbers(admin, service.name, provided.text, handler.name);
         const { invocationId, status } = await admin.services.send(service.name, handler.name, {
           ...(isKeyed ? { key: key ?? "" } : {}),
           ...(provided.value === undefined ? {} : { input: provided.value }),

@@ -161,6 +161,8 @@ export type HandlerInfo = ShownHandlerOptions & {
   readonly name: string;
   readonly kind: HandlerKind;
   readonly public: boolean;
+  /** True if the handler reads JSON integers without rounding on all deployments. Absent before release 0.7. */
+  readonly acceptsLargeNumbers?: boolean;
   readonly documentation?: string;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly inputSchema?: unknown;

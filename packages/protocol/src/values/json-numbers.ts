@@ -7,6 +7,19 @@ export function bigintJson(digits: string): string {
   return `{"$bigint":"${digits}"}`;
 }
 
+/** Replaces each integer beyond `Number.MAX_SAFE_INTEGER` that has neither a fraction nor an exponent. */
+export function replaceUnsafeIntegers(
+  text: string,
+  replace: (digits: string) => string = bigintJson,
+): string {
+  if (!/\d{16}/.test(text)) return text;
+  return replaceNumbers(text, (source) => (isUnsafeInteger(source) ? replace(source) : undefined));
+}
+
+export function isUnsafeInteger(source: string): boolean {
+  return LONG_INTEGER.test(source) && !Number.isSafeInteger(Number(source));
+}
+
 /** `replace` returns undefined to keep a number. */
 export function replaceNumbers(
   text: string,

@@ -52,16 +52,33 @@ export function precisionLossMessage(subject: string, integer: string | undefine
   return `${subject} contains the integer ${formatted}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${formatted}"}.`;
 }
 
-type EventRecipientService = {
+type RecipientService = {
   readonly acceptsLargeNumbers?: boolean;
-  readonly handlers: ReadonlyArray<{ readonly on?: readonly string[] }>;
+  readonly handlers: ReadonlyArray<{
+    readonly name: string;
+    readonly on?: readonly string[];
+    readonly acceptsLargeNumbers?: boolean;
+  }>;
 };
 
-/** Returns true if all subscribers of an event accept large numbers. If it has none, any service may be waiting for it. */
-export function eventTakesLargeNumbers(name: string, services: readonly EventRecipientService[]): boolean {
-  const subscribers = services.filter(({ handlers }) => handlers.some(({ on }) => on?.includes(name)));
-  const recipients = subscribers.length > 0 ? subscribers : services;
-  return recipients.length > 0 && recipients.every(({ acceptsLargeNumbers }) => acceptsLargeNumbers === true);
+/** Returns true if the whole service accepts large numbers, or else if `handler` accepts them in its input. */
+export function serviceTakesLargeNumbers(service: RecipientService, handler: string | undefined): boolean {
+  return [service, service.handlers.find(({ name }) => name === handler)].some(
+    (each) => each?.acceptsLargeNumbers === true,
+  );
+}
+
+/** Returns true if all subscribers of an event accept large numbers. If it has none, any handler may be waiting for it. */
+export function eventTakesLargeNumbers(name: string, services: readonly RecipientService[]): boolean {
+  const all = services.flatMap((service) =>
+    service.handlers.map(({ name: handler, on }) => ({
+      on,
+      accepts: serviceTakesLargeNumbers(service, handler),
+    })),
+  );
+  const subscribers = all.filter(({ on }) => on?.includes(name));
+  const recipients = subscribers.length > 0 ? subscribers : all;
+  return recipients.length > 0 && recipients.every(({ accepts }) => accepts);
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { registeredErrorClass } from "../error-class-registry.ts";
 import { decodeBase64 } from "./base64url.ts";
+import { replaceUnsafeIntegers } from "./json-numbers.ts";
 import { VALUE_DEPTH_MAX } from "./value-encoder.ts";
 import { ValueDecodeError } from "./value-error.ts";
 import { replaceBufferMarks, tagMarkedIntegers } from "./value-type-markers.ts";
@@ -10,6 +11,22 @@ import { isValueTypeTag, type JsonTypeTag } from "./value-type-tags.ts";
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 /** Up to this length, a loop is faster than a call to `TextDecoder`. */
 const SHORT_BYTES_MAX = 12;
+
+let readsExactIntegers = false;
+
+/**
+ * While `decode` runs, `decodeValue` reads every unsafe integer as a bigint, even without a mark. This also applies inside a
+ * codec that wraps `decodeValue`. `decode` must be synchronous.
+ */
+export function withExactIntegers<Result>(decode: () => Result): Result {
+  const previous = readsExactIntegers;
+  readsExactIntegers = true;
+  try {
+    return decode();
+  } finally {
+    readsExactIntegers = previous;
+  }
+}
 
 /**
  * Decodes a stored value. Empty input decodes to `undefined`. Throws ValueDecodeError. If an object has a tag's key but not
@@ -21,7 +38,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
   let parsed: unknown;
   let isTagged: boolean;
   try {
-    const text = tagMarkedIntegers(decodeText(bytes));
+    const text = (readsExactIntegers ? replaceUnsafeIntegers : tagMarkedIntegers)(decodeText(bytes));
     // Search for "$" first. A one-character search is several times faster than a two-character one, and usually finds
     // nothing.
     isTagged = text.includes("$") && text.includes('"$');

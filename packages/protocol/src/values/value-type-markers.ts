@@ -7,7 +7,7 @@
  * `value-type-tags.ts`.
  */
 
-import { bigintJson, LONG_INTEGER, replaceNumbers } from "./json-numbers.ts";
+import { bigintJson, isUnsafeInteger, replaceNumbers } from "./json-numbers.ts";
 
 /**
  * The prefix of a stored Buffer. A Buffer is stored like a Uint8Array, but with a space before the key. This sequence cannot
@@ -48,11 +48,7 @@ export function markInteger(source: string): string {
 
 /** Returns true if the number `source`, which starts at `index`, is an integer that must not be rounded. */
 export function isMarkedInteger(text: string, source: string, index: number): boolean {
-  return (
-    text.startsWith(EXACT_INTEGER_MARK, index + source.length) &&
-    LONG_INTEGER.test(source) &&
-    !Number.isSafeInteger(Number(source))
-  );
+  return text.startsWith(EXACT_INTEGER_MARK, index + source.length) && isUnsafeInteger(source);
 }
 
 /** Rewrites each marked integer as a `$bigint` object. Invalid JSON remains invalid. */

@@ -182,7 +182,7 @@ class Validation {
   #recorded(result: Result): unknown {
     if (result.kind === "failure") throw this.#recordedError(result.failure);
     if (result.kind === "void") return this.#stored.decode();
-    return this.#session.values.decode(result.value, this.#stored.location);
+    return this.#session.values.decode(result.value, this.#stored.location, true, true);
   }
 
   /**
@@ -263,9 +263,14 @@ class Validation {
     const { bytes } = this.#stored;
     try {
       const plain = withInstancesRejected(() => encodeValue(output));
-      if (isSameBytes(plain, bytes)) return true;
+      const isSameText = isSameBytes(plain, bytes);
+      // With `exactIntegers`, the text of a number in the output can decode to a bigint.
+      if (isSameText && this.#session.rules.exactIntegers === undefined) return true;
       // The sender may have encoded the value with whitespace, or encrypted it.
-      return bytes.length > COPIED_BYTES_MAX && isSameBytes(plain, encodeValue(this.#stored.decode()));
+      return (
+        (isSameText || bytes.length > COPIED_BYTES_MAX) &&
+        isSameBytes(plain, encodeValue(this.#stored.decode()))
+      );
     } catch {
       return false; // The default codec cannot encode the value, although a custom codec might.
     }

@@ -60,6 +60,14 @@ export interface ExecutionOptions extends HandlerFailureOptions {
    * had finished before its own started. Requires strict cancellation. Default false: undos run one at a time.
    */
   readonly concurrentUndos?: boolean;
+  /**
+   * If set, the handler receives a JSON integer beyond `Number.MAX_SAFE_INTEGER` as a bigint instead of a rounded number. A list
+   * also names the fields of the input whose integers are bigints regardless of their size. In-flight invocations keep their
+   * rule. Default false.
+   *
+   * @example exactIntegers: ["orderId"]
+   */
+  readonly exactIntegers?: boolean | readonly string[];
   /** Set to false to turn off the development warnings of `holdfast dev` and the test engine. */
   readonly warnings?: boolean;
   /**
@@ -97,6 +105,7 @@ export function toManifestOptions(options: ExecutionOptions): HandlerOptions {
     throw new UsageError(`cancellation must be "strict" or "once", but is ${describeArg(cancellation)}.`);
   requireBoolean(options.undoIfUnknown, "undoIfUnknown");
   requireBoolean(options.concurrentUndos, "concurrentUndos");
+  parseExactIntegers(options.exactIntegers);
   const retry = options.retry ?? undefined;
   const retryPolicy = retry === undefined ? undefined : manifestRetryPolicy(retry);
   return withoutUndefined({
@@ -118,6 +127,16 @@ export function copiedOptions(options: ExecutionOptions, owner: "service" | "han
 export function requireBoolean(value: unknown, option: string): void {
   if (typeof (value ?? false) !== "boolean")
     throw new UsageError(`${option} must be true or false, but is ${describeArg(value)}.`);
+}
+
+/** Returns the fields whose integers are always bigints, or undefined if the option is off. */
+export function parseExactIntegers(option: ExecutionOptions["exactIntegers"]): readonly string[] | undefined {
+  const value: unknown = option ?? false;
+  if (typeof value === "boolean") return value ? [] : undefined;
+  if (Array.isArray(value) && value.every((name) => typeof name === "string")) return value;
+  throw new UsageError(
+    `exactIntegers must be true, false or a list of field names, but is ${describeArg(value)}.`,
+  );
 }
 
 function parseVersioning(input: VersioningPolicy | undefined): VersioningPolicy | undefined {

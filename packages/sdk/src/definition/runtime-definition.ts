@@ -131,6 +131,10 @@ export function toRuntimeHandler(
   else warnOfUnknownOptions(spec, HANDLER_OPTION_KEYS, `handler ${what}`);
   checkWebhookOptions(spec, location.kind, what);
   const input = requireSchema(spec.input, `input of ${what}`);
+  if (isRawSchema(input) && spec.exactIntegers)
+    throw new TypeError(
+      `exactIntegers has no effect on the raw input of ${what}. Parse the body with parseJsonExactly instead.`,
+    );
   const subscription = parseEventSubscription(what, location.kind, spec, isRawSchema(input));
   const cancelOn = parseOnOption(spec, "cancelOn", what).map((event) => event.name);
   const common = subscription?.events.find((event) => cancelOn.includes(event.name));
@@ -297,6 +301,7 @@ function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): Handler
     ...webhookManifest(handler, service.options),
     ...toManifestOptions(handler.options),
     ...failureOptionsManifest(handler, service),
+    ...((handler.options.exactIntegers ?? service.options.exactIntegers) ? { exactIntegers: true } : {}),
     ...(handler.isRaw ? { isRaw: true } : {}),
     name: handler.name,
     kind: handler.kind,

@@ -33,6 +33,7 @@ import {
 
 import type { Log } from "../context.ts";
 import { subscriberInputSchema } from "../context/event-input.ts";
+import { decodeWithExactIntegers } from "../context/exact-integers.ts";
 import { HandlerContext } from "../context/handler-context.ts";
 import { inputBypassesCodec, decodeScheduledInput } from "../context/stored-input.ts";
 import {
@@ -40,6 +41,7 @@ import {
   pauseOnSchemaMismatch,
   toSchemaMismatch,
 } from "../context/validate-stored-value.ts";
+import { parseExactIntegers } from "../definition/execution-options.ts";
 import type { FailedInvocation } from "../definition/failure-options.ts";
 import { withFormerNames, type RuntimeHandler, type ServiceSpec } from "../definition/runtime-definition.ts";
 import { schemaTraits } from "../definition/schema-traits.ts";
@@ -70,7 +72,7 @@ import {
 } from "../replay/event-payloads.ts";
 import { interceptorHooks, type InterceptorHooks } from "../replay/interceptors/chain.ts";
 import { observeNativeRaces } from "../replay/native-races.ts";
-import { callInputLocation } from "../replay/session-codec.ts";
+import { callInputLocation, EXACT_INTEGERS_HINT } from "../replay/session-codec.ts";
 import { type RunnableHandler, HandlerSession } from "../replay/session.ts";
 import {
   firstIssues,
@@ -89,18 +91,22 @@ import { openWebhookVerification, requireVerifiedWebhook } from "./webhook-verif
 const warnedHandlers = new WeakSet<object>();
 
 function warnOfRoundedInput(
-  { start, environment, isReplaying }: HandlerSession,
-  handler: object,
-  input: Uint8Array,
+  session: HandlerSession,
+  handler: RuntimeHandler,
+  input: InputCommand,
   context: { readonly log: Log },
 ): void {
+  const { start, environment, isReplaying, rules } = session;
+  if (isReplaying || rules.exactIntegers !== undefined || warnedHandlers.has(handler)) return;
   // A custom codec may preserve every digit.
-  if (isReplaying || environment.codec.decode !== decodeValue || warnedHandlers.has(handler)) return;
-  const rounded = findRoundedInteger(input);
+  if (environment.codec.decode !== decodeValue && !inputBypassesCodec(session, handler, input)) return;
+  const rounded = findRoundedInteger(input.value);
   if (rounded === undefined) return;
   warnedHandlers.add(handler);
   const quoted = mayLogPayloads({ start, environment }) ? rounded : undefined;
-  context.log.warn(`${precisionLossMessage("The input", quoted)} This is logged once for each handler.`);
+  context.log.warn(
+    `${precisionLossMessage("The input", quoted)}${EXACT_INTEGERS_HINT} This is logged once for each handler.`,
+  );
 }
 
 const handlersWithEncryptedResponse = new WeakSet<RuntimeHandler>();
@@ -213,6 +219,7 @@ function toProgram(
     undoIfUnknown: handler.options.undoIfUnknown ?? defaults.undoIfUnknown,
     concurrentUndos: handler.options.concurrentUndos ?? defaults.concurrentUndos,
     warnings: handler.options.warnings ?? defaults.warnings,
+    exactIntegers: parseExactIntegers(handler.options.exactIntegers ?? defaults.exactIntegers),
     isExclusive: handler.kind === "exclusive",
     input: handler.input,
     state,
@@ -225,7 +232,9 @@ function toProgram(
       const events = failed === undefined ? triggeringEvents(input) : undefined;
       const decode = (): unknown =>
         failed === undefined
-          ? decodeInput(session, handler, input, location)
+          ? decodeWithExactIntegers(session.rules.exactIntegers, () =>
+              decodeInput(session, handler, input, location),
+            )
           : decodeFailedInvocation(session, definitions, failed, input);
       const schema =
         handler.input ??
@@ -273,7 +282,7 @@ function callHandler(
 ): unknown {
   if (handler.tags !== undefined) reportTags(session, handler.tags, value);
   const context = new HandlerContext(session, handler, input);
-  warnOfRoundedInput(session, handler, input.value, context);
+  warnOfRoundedInput(session, handler, input, context);
   warnOfEncryptedResponse(session, handler);
   try {
     return handler.run(context as never, value as never);
@@ -389,7 +398,9 @@ function decodeFailedInvocation(
   const failed = { invocationId, service, handler, key, failure: describeFailure(header.failure) };
   const defined = definitions.find(({ name }) => name === service)?.handlers.get(handler);
   try {
-    const value = decodeOriginal(session, defined, header, input);
+    const value = decodeWithExactIntegers(session.rules.exactIntegers, () =>
+      decodeOriginal(session, defined, header, input),
+    );
     return { ...failed, input: header.isRaw === true ? (toRawBytes(value) ?? value) : value };
   } catch (error) {
     // A missing decryption key can be restored. Any other error is permanent, and may be the reason for the failure.

@@ -25,6 +25,7 @@ import {
   type Verdict,
 } from "@holdfast/protocol";
 
+import { decodeWithExactIntegers } from "../context/exact-integers.ts";
 import type { Environment, ValueCodec } from "../replay/environment.ts";
 import { failureToError, errorString } from "../replay/error-conversion.ts";
 import { type JournalMismatch } from "../replay/journal-mismatch.ts";
@@ -261,10 +262,12 @@ class Replay implements EngineSessionPort {
    */
   #checkInput(command: CallCommand | OneWayCallCommand): void {
     const { start, environment, services } = this.#check;
-    const schema = services.get(command.service)?.get(command.handler)?.input;
+    const { input: schema, exactIntegers } = services.get(command.service)?.get(command.handler) ?? {};
     if (start.lookAhead === undefined || schema === undefined) return;
     try {
-      const input = environment.codec.decode(command.parameter, callInputLocation(command, command));
+      const input = decodeWithExactIntegers(exactIntegers, () =>
+        environment.codec.decode(command.parameter, callInputLocation(command, command)),
+      );
       const result = validateWithSchema(schema, input);
       // An asynchronous schema may depend on external systems, so the replay check does not wait for it.
       if (result instanceof Promise) result.catch(() => {});

@@ -4,14 +4,20 @@ import {
   decodeEventBatch,
   type EventMetadata,
   type InputCommand,
+  replaceUnsafeIntegers,
   type StartMessage,
 } from "@holdfast/protocol";
 
 import { PauseError } from "../errors.ts";
 import type { Environment } from "./environment.ts";
+import type { InvocationRules } from "./invocation-rules.ts";
 import { optionalScopeField } from "./session-codec.ts";
 
-type Attempt = { readonly environment: Environment; readonly start: StartMessage };
+type Attempt = {
+  readonly environment: Environment;
+  readonly start: StartMessage;
+  readonly rules?: Pick<InvocationRules, "exactIntegers">;
+};
 
 /** Returns the events that started an invocation, or undefined if it was called. */
 export function triggeringEvents({ headers }: InputCommand): readonly EventMetadata[] | undefined {
@@ -37,12 +43,14 @@ export function decodeEvents(
 }
 
 export function eventPayloadDecoders(
-  { environment: { codec }, start }: Attempt,
+  { environment: { codec }, start, rules }: Attempt,
   events: readonly EventMetadata[],
   input: Uint8Array,
 ): Array<() => unknown> {
   const lengths = events.map(([, , , bytes = 0]) => bytes);
-  const values = isEventBatch(events) ? (decodeEventBatch(input, lengths) ?? splitEdited(input)) : [input];
+  const values = isEventBatch(events)
+    ? (decodeEventBatch(input, lengths) ?? splitEdited(input, rules?.exactIntegers !== undefined))
+    : [input];
   return values.map((value, index) => () => {
     const [name = "", key = ""] = events[index] ?? events.at(-1) ?? [];
     return codec.decode(value, { kind: "event", name, key, ...optionalScopeField(start) });
@@ -50,8 +58,9 @@ export function eventPayloadDecoders(
 }
 
 /** Splits a batch that an operator has edited for a restart, or from which an export has omitted fields. */
-function splitEdited(input: Uint8Array): Uint8Array[] {
-  const items: unknown = JSON.parse(new TextDecoder().decode(input));
+function splitEdited(input: Uint8Array, isExact: boolean): Uint8Array[] {
+  const text = new TextDecoder().decode(input);
+  const items: unknown = JSON.parse(isExact ? replaceUnsafeIntegers(text) : text);
   if (!Array.isArray(items)) throw new PauseError("the edited input of a batch must be an array");
   return items.map((item) => new TextEncoder().encode(JSON.stringify(item)));
 }

@@ -10,6 +10,7 @@ import type { CancellationMode, Command, HeaderPair, StartMessage } from "@holdf
 const RULES_KEY = "rules";
 /** Release 0.6 compares the whole value of `RULES_KEY`, so later rules have their own key. */
 const FLAGS_KEY = "flags";
+const EXACT_INTEGERS_KEY = "exactIntegers";
 
 /** The rules since release 0.7. Journals store these names, separated by spaces. */
 export type RuleFlag =
@@ -25,6 +26,7 @@ export interface DeclaredRules {
   /** Not a rule of the invocation, because each step and call records it. See `undo-order.ts`. */
   readonly concurrentUndos?: boolean | undefined;
   readonly flags?: readonly RuleFlag[] | undefined;
+  readonly exactIntegers?: readonly string[] | undefined;
 }
 
 export class InvocationRules {
@@ -34,6 +36,7 @@ export class InvocationRules {
   #flags: readonly string[] | undefined;
   #cancellation: CancellationMode | undefined;
   #beganOnOlderSdk = false;
+  #exactIntegers: readonly string[] | undefined;
 
   constructor(start: StartMessage, declared: DeclaredRules) {
     const { isV1 = false, cancellation = isV1 ? "strict" : "once", undoIfUnknown } = declared;
@@ -41,6 +44,7 @@ export class InvocationRules {
     if (isV1) this.#base = "v1";
     else if (undoIfUnknown === true) this.#base = "undo-if-unknown";
     this.#flags = declared.flags;
+    this.#exactIntegers = declared.exactIntegers;
     this.#cancellation = start.endsCalls === true || cancellation === "strict" ? cancellation : undefined;
   }
 
@@ -50,12 +54,16 @@ export class InvocationRules {
     this.#cancellation = cancellation;
     this.#base = positions?.find(([key]) => key === RULES_KEY)?.[1];
     this.#flags = positions?.find(([key]) => key === FLAGS_KEY)?.[1].split(" ");
+    const fields = positions?.find(([key]) => key === EXACT_INTEGERS_KEY)?.[1];
+    this.#exactIntegers = fields === undefined ? undefined : (JSON.parse(fields) as string[]);
   }
 
   /** Returns the positions of the first command, with the entries that record the rules. */
   record(positions: Command["positions"]): Command["positions"] {
     const entries: HeaderPair[] = this.#base === undefined ? [] : [[RULES_KEY, this.#base]];
     if (this.#flags?.length) entries.push([FLAGS_KEY, this.#flags.join(" ")]);
+    if (this.#exactIntegers !== undefined)
+      entries.push([EXACT_INTEGERS_KEY, JSON.stringify(this.#exactIntegers)]);
     return entries.length === 0 ? positions : [...entries, ...(positions ?? [])];
   }
 
@@ -71,6 +79,11 @@ export class InvocationRules {
   /** Undefined if the invocation began on an earlier release of the SDK or the server. */
   get cancellation(): CancellationMode | undefined {
     return this.#cancellation;
+  }
+
+  /** Defined if the handler receives unsafe integers as bigints. Lists the fields of the input whose other integers are bigints too. */
+  get exactIntegers(): readonly string[] | undefined {
+    return this.#exactIntegers;
   }
 
   /** True if the first command was recorded by an SDK that does not set `cancelsBefore`. */

@@ -14,6 +14,7 @@ import {
   type NotificationResult,
   type OnFailureHeader,
   type StartMessage,
+  withExactIntegers,
 } from "@holdfast/protocol";
 
 import { addDigest, digestHex, digestOf, type Digest } from "./digest.ts";
@@ -73,7 +74,8 @@ export class ReceivedValues {
     const events = environment.codec.isRandomized === true ? triggeringEvents(input) : undefined;
     const decodeAll = (): unknown =>
       eventPayloadDecoders({ start, environment }, events ?? [], input.value).map((decode) => decode());
-    const value = events === undefined ? input.value : this.#plainBytes(decodeAll);
+    // Two IDs that round to the same number must not have the same fingerprint.
+    const value = events === undefined ? input.value : this.#plainBytes(() => withExactIntegers(decodeAll));
     this.#add(digestOf(this.rules.context, service, handler, key, scope, value), 0);
     this.#evidence.push([key === "" ? "input" : `input for key ${JSON.stringify(key)}`, input.value]);
     const header = input.headers.find(([name]) => name === FAILURE_INFO_HEADER);

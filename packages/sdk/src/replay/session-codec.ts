@@ -6,6 +6,7 @@ import {
   parseAwakeableId,
   precisionLossMessage,
   ValueDecodeError,
+  withExactIntegers,
   withInstancesRejected,
   type CallCommand,
   type FlowControl,
@@ -17,6 +18,7 @@ import { MessageTooLargeError, PauseError, TerminalError } from "../errors.ts";
 import type { ResultDecoder } from "./durable-operations.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import { AttemptOver, failureToError, logWarning, mayLogPayloads } from "./error-conversion.ts";
+import type { InvocationRules } from "./invocation-rules.ts";
 
 /**
  * The kinds of values that come from other parties. A decoding error is permanent for these values, because they are never
@@ -30,11 +32,14 @@ const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
   "output",
 ]);
 
+export const EXACT_INTEGERS_HINT =
+  " To receive it as a bigint in new invocations, set the handler's option exactIntegers.";
+
 /** The handlers and kinds of values for which a rounded integer has been logged. */
 const warnedSubjects = new Set<string>();
 
 interface CodecHost {
-  readonly rules: { readonly isV1: boolean };
+  readonly rules: Pick<InvocationRules, "isV1" | "exactIntegers">;
   readonly received: { addDecoded(value: unknown): void } | undefined;
   failWith(error: PauseError): void;
 }
@@ -79,13 +84,18 @@ export class SessionCodec {
    * Decodes a value. If the codec reports that the value is temporarily unreadable (e.g. a key is missing), this method ends
    * the attempt and throws AttemptOver. Otherwise a handler that catches errors could mistake the codec's error for a step
    * failure. `isFingerprinted` is false for a value that the handler does not receive, or that not every replay decodes.
+   * `isOwn` is true for a value that this handler has encoded, whose numbers must remain numbers.
    */
-  decode(bytes: Uint8Array, location: ValuePlace, isFingerprinted = true): unknown {
+  decode(bytes: Uint8Array, location: ValuePlace, isFingerprinted = true, isOwn = false): unknown {
     const { codec } = this.#environment;
     try {
-      if (codec.decode === decodeValue && location.kind !== "step")
+      const isExact =
+        this.#session.rules.exactIntegers !== undefined && !isOwn && COMES_FROM_OTHERS.has(location.kind);
+      if (codec.decode === decodeValue && location.kind !== "step" && !isExact)
         this.#warnOfRounding(bytes, location.kind);
-      const value = this.#decodeForAnyAddressee(bytes, location);
+      const value = isExact
+        ? this.#decodeExactly(bytes, location)
+        : this.#decodeForAnyAddressee(bytes, location);
       if (isFingerprinted) this.#session.received?.addDecoded(value);
       return value;
     } catch (error) {
@@ -99,6 +109,10 @@ export class SessionCodec {
       this.#session.failWith(error);
       throw new AttemptOver();
     }
+  }
+
+  #decodeExactly(bytes: Uint8Array, location: ValuePlace): unknown {
+    return withExactIntegers(() => this.#decodeForAnyAddressee(bytes, location));
   }
 
   /** A restart receives the messages that were addressed to its originals, and a codec may have bound them to those IDs. */
@@ -119,7 +133,7 @@ export class SessionCodec {
   }
 
   /** Like an input, a value from another writer is still used, because the handler may never read the integer. */
-  #warnOfRounding(bytes: Uint8Array, kind: string): void {
+  #warnOfRounding(bytes: Uint8Array, kind: ValuePlace["kind"]): void {
     const rounded = findRoundedInteger(bytes);
     if (rounded === undefined) return;
     const [start, environment] = [this.#start, this.#environment];
@@ -128,7 +142,10 @@ export class SessionCodec {
     warnedSubjects.add(subject);
     const quoted = mayLogPayloads({ start, environment }) ? rounded : undefined;
     const message = precisionLossMessage(`The value of the ${kind}`, quoted);
-    logWarning({ start, environment }, `${message} This is logged once for each handler.`);
+    logWarning(
+      { start, environment },
+      `${message}${COMES_FROM_OTHERS.has(kind) ? EXACT_INTEGERS_HINT : ""} This is logged once for each handler.`,
+    );
   }
 
   reader(location: ValuePlace, isFingerprinted = true): ResultDecoder<unknown> {

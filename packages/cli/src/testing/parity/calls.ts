@@ -42,6 +42,7 @@ const jobs = service(
         ctx.headers.get("x-origin"),
       ],
     ),
+    exact: handler({ exactIntegers: ["id"] }, async (_ctx, input: object) => input),
     hold: async (ctx, scenario: string) => {
       report(ctx, scenario, "started");
       return ctx.signal("release");
@@ -188,6 +189,11 @@ export const scenarios: readonly Scenario[] = [
       return [dropped, await outcomeOf(ctx.attach(first)), await ctx.attach(last)];
     },
     [{ failed: "dropped" }, { failed: "callee" }, "last"],
+  ),
+  inHandler(
+    "a handler receives integers exactly",
+    (ctx) => ctx.call(jobs.exact, { id: 1, count: 2, large: -(2 ** 53) }),
+    { id: 1n, count: 2, large: -(2n ** 53n) },
   ),
   inHandler(
     "limits apply across keys",

@@ -328,7 +328,25 @@ it("starts a row with a large integer only if the setting allows it, and then lo
   await tested.settle();
   assert.deepEqual(calls, [9007199254740993n, 2 ** 53, 2 ** 53]);
   assert.equal(warn.mock.callCount(), 1);
-  assert.match(warn.mock.calls[0].arguments[0], /contains the integer 9007199254740993/);
+  assert.match(
+    warn.mock.calls[0].arguments[0],
+    /contains the integer 9007199254740993.* option exactIntegers/,
+  );
+});
+
+it("starts a row with a large integer if its handler has the option exactIntegers", async (t) => {
+  const calls: unknown[] = [];
+  const warn = t.mock.method(console, "warn", () => {});
+  const mail = service(
+    "mail",
+    { exactIntegers: true },
+    { send: async (_ctx, input) => void calls.push(input) },
+  );
+  const { db, tested, taker } = await manualOutbox(t, [mail]);
+  db.exec("INSERT INTO jobs (handler, input) VALUES ('mail/send', '9007199254740993')");
+  await taker.takeNew();
+  await tested.settle();
+  assert.deepEqual([calls, warn.mock.callCount()], [[9007199254740993n], 0]);
 });
 
 it("starts a row with a large integer if the manifest of its recipient states exactIntegers", async (t) => {

@@ -71,7 +71,7 @@ export async function startOutboxRow(
   if (
     rounded !== undefined &&
     !(name === undefined
-      ? sdkTakesLargeNumbers(engine.tables, service)
+      ? sdkTakesLargeNumbers(engine.tables, service, handler)
       : recipientsTakeLargeNumbers(engine.tables, name))
   )
     return { message: roundingMessage(rounded), redactedMessage: roundingMessage(undefined) };

@@ -39,6 +39,7 @@ import {
   oneOf,
   readFields,
   required,
+  sdkTakesLargeNumbers,
   text,
 } from "../../../base/index.ts";
 import {
@@ -282,7 +283,8 @@ export class ScheduleOperations {
     const row = tables.schedules.get(name);
     // A marked integer is never rounded, so it needs no check, and does not excuse the same digits without a mark.
     const replaced = row && Buffer.from(tagMarkedIntegers(scheduleInputText(scheduleSettings(row))));
-    checkLargeNumbers(tables, service, unsafeJsonNumbers(tagMarkedIntegers(value)), [replaced]);
+    if (!sdkTakesLargeNumbers(tables, service, handler.name))
+      checkLargeNumbers(tables, service, unsafeJsonNumbers(tagMarkedIntegers(value)), [replaced]);
     checkEncodedInput(Buffer.from(value), {
       what: { service, handler: handler.name },
       certain: handler.certain?.input,

@@ -111,6 +111,9 @@ function handlerInfo(engine: EngineAccess, row: ServiceEntry, handler: HandlerMa
     ...(inputSchema === undefined ? {} : { inputSchema }),
     ...(inputRule?.contentType === undefined ? {} : { inputContentType: inputRule.contentType }),
     ...(handler.isRaw === true ? { raw: true, inputContentType: "*/*" } : {}),
+    ...(sdkTakesLargeNumbers(engine.tables, row.manifest.name, handler.name) && {
+      acceptsLargeNumbers: true,
+    }),
     ...(handler.verifies === true ? { verifies: true } : {}),
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(promises === undefined ? {} : { promises }),
