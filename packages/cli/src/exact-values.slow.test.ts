@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 
-import { object, TerminalError, workflow } from "@holdfast/sdk";
+import { connect } from "@holdfast/client";
+import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
@@ -186,4 +187,32 @@ it("plans the restart of an edited input regardless of the notation of its numbe
       /^ship 2\.5 +succeeded +keep its result$/m,
     );
   }
+});
+
+it("keeps a Buffer in the input of a declared, created or updated schedule", async (t) => {
+  const input = { data: Buffer.from("hi"), bytes: Uint8Array.of(1) };
+  const reports = service("reports", {
+    echo: handler({ schedule: { cron: "0 0 29 2 *", input } }, async (_ctx, value) => value),
+  });
+  const served = await servePartitions(t, [reports], { "partitions.count": 2 });
+  const client = connect({ url: served.ingressUrls[0], adminUrl: served.adminUrl });
+  const { schedules } = client.admin;
+  const inputOfRun = async (name: string) =>
+    client.invocation((await schedules.run(name, { overlap: "allow" })).invocationId).attach();
+  assert.deepEqual(await inputOfRun("reports/echo"), input);
+  await schedules.create("job", reports.echo, { cron: "0 0 29 2 *", input });
+  await schedules.update("job", { cron: "0 1 29 2 *" });
+  assert.deepEqual(await inputOfRun("job"), input);
+  await schedules.update("job", { input: [Buffer.from("a")] });
+  assert.deepEqual(await inputOfRun("job"), [Buffer.from("a")]);
+});
+
+it("calls a handler that has the option exactIntegers with a large integer, but not its neighbor", async (t) => {
+  const format = async (_ctx, id) => `${typeof id} ${id}`;
+  const orders = service("orders", { exact: handler({ exactIntegers: true }, format), rounding: format });
+  const served = await servePartitions(t, [orders], { "partitions.count": 2 });
+  const variables = { HOLDFAST_ADMIN_URL: served.adminUrl, HOLDFAST_INGRESS_URL: served.ingressUrls[0] };
+  const call = (name: string) => runInProcess(["call", `orders/${name}`, ID], { variables, now: Date.now });
+  assert.match((await call("exact")).stdout, new RegExp(`bigint ${ID}`));
+  assert.match((await call("rounding")).stderr, /which JavaScript rounds/);
 });

@@ -1,13 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { connect } from "@holdfast/client";
 import { aesGcmCodec, handler, inProcessEndpoint, service } from "@holdfast/sdk";
 
 import { ScheduleOperations } from "../../admin/operations/schedules/schedule-operations.ts";
 import { parseRequestJson } from "../../base/http/json-request.ts";
 import { createTestEngine, TestEngine } from "../../hosts/embedded/test-engine.ts";
-import { servePartitions } from "../../hosts/standalone/testing/partitions.ts";
 
 test("with a codec, a schedule runs with no input or its declared input, but not with any other plaintext input", async () => {
   const seen: unknown[] = [];
@@ -68,19 +66,6 @@ test("a Buffer in a declared input stays a Buffer, and an override replaces it u
     assert.deepEqual(await inputOfRun(engine, "reports/echo"), input ?? BUFFER);
     assert.deepEqual([info.overridden, "encodedInput" in info], [input ? ["input"] : [], false]);
   }
-});
-
-test("a Buffer reaches the handler through the admin API of any partition", async (t) => {
-  const reports = echoService({ schedule: { every: "1d", input: BUFFER } });
-  const served = await servePartitions(t, [reports], { "partitions.count": 2 });
-  const client = connect({ url: served.ingressUrls[0], adminUrl: served.adminUrl });
-  const scheduler = { schedules: client.admin.schedules, handle: (id) => client.invocation(id) };
-  assert.deepEqual(await inputOfRun(scheduler, "reports/echo"), BUFFER);
-  await scheduler.schedules.create("job", reports.echo, { every: "1d", input: BUFFER });
-  await scheduler.schedules.update("job", { every: "2d" });
-  assert.deepEqual(await inputOfRun(scheduler, "job"), BUFFER);
-  await scheduler.schedules.update("job", { input: [Buffer.from("a")] });
-  assert.deepEqual(await inputOfRun(scheduler, "job"), [Buffer.from("a")]);
 });
 
 test("a marked integer is accepted and stays exact, but the same digits without the mark are rejected", async () => {
