@@ -39,7 +39,7 @@ import {
   requireIngressCallable,
   validateCall,
   type InvokeRecord,
-  type ParsedCall,
+  type ValidCall,
 } from "./invoke-record.ts";
 import { rejectionToError, respondResult } from "./outcome-response.ts";
 import { proxyToPartition } from "./partition-routing.ts";
@@ -62,11 +62,10 @@ import { allowUnknownFields } from "./unknown-fields.ts";
 import type { WaitingRequestLimiter } from "./waiting-requests.ts";
 import { admitWebhook, countAcceptedWebhook, countRejectedWebhook } from "./webhook-admission.ts";
 import {
-  dedupeWebhook,
   missingKeyHeaderError,
   rejectWebhookCallOptions,
+  toDeliveryRecord,
   WEBHOOK_VERIFIED_HEADER_PAIR,
-  withWebhookKeys,
   withoutSecretHeaders,
   withRedeliveryHint,
   type WebhookDeliveryKeys,
@@ -108,46 +107,69 @@ export function handleCall(
   address: ResolvedCall,
   query: string,
 ): void {
-  const { engine, settings } = context;
+  const { engine, settings, principal } = context;
   const { handler, mode } = address;
   requirePublicHandler(address.row, handler);
-  const isDelivery = handler.verifies === true;
-  if (isDelivery) rejectWebhookCallOptions(req, address, query);
-  const parsed = parseCall(req, address, query);
-  const { idempotencyKey } = parsed;
-  requireIngressCallable(parsed, settings);
-  const valid = validateCall(parsed, engine.now());
+  if (handler.verifies === true) return handleWebhook(context, req, res, address, query);
+  const idempotencyKey = idempotencyKeyOf(req, address);
+  const valid = parseCall(context, req, address, query, idempotencyKey);
   // Compute this before routing, so that a rule change that keeps the request in this partition also counts in `propose`.
   const repetition = detectForwardRetry(engine, req);
-  if (!isDelivery && proxyToPartition({ context, req, res }, address, { idempotencyKey })) return;
+  if (proxyToPartition({ context, req, res }, address, { idempotencyKey })) return;
   if (mode === "call") context.waiting.requireCapacity();
+  const reject = errorSender(context, res);
+  const start = countingRejections(engine, req, reject, (body: TaskBody) => {
+    const request = { idempotencyKey, body, depthMax: settings.jsonDepthMax, isRaw: handler.isRaw === true };
+    return andThen(prepareCall(context, req, address, request), (prepared) => {
+      const record = toInvokeRecord(engine, valid, body, prepared, { principal, forwarded: req.forwarded });
+      propose(context, req, res, address, record, repetition);
+    });
+  });
+  readBody(req, bodyLimit(settings), start, reject, start);
+}
+
+/** Handles a request to a handler that has a verifier. The verifier supplies the keys, so routing follows verification. */
+function handleWebhook(
+  context: IngressContext,
+  req: HttpRequest,
+  res: HttpResponse,
+  address: ResolvedCall,
+  query: string,
+): void {
+  const { engine, settings } = context;
+  rejectWebhookCallOptions(req, address, query);
+  const valid = parseCall(context, req, address, query, undefined);
+  const repetition = detectForwardRetry(engine, req);
+  if (address.mode === "call") context.waiting.requireCapacity();
   const reject = (error: unknown): void => {
-    if (isDelivery) countRejectedWebhook(engine, address, req.headers, error);
+    countRejectedWebhook(engine, address, req.headers, error);
     sendError(res, error, "ingress", context.onInternalError);
   };
-  const start = (body: TaskBody, delivery?: WebhookDeliveryKeys): MaybePromise<void> => {
-    const request = {
-      idempotencyKey: idempotencyKey ?? delivery?.idempotencyKey,
-      body,
-      depthMax: settings.jsonDepthMax,
-      isRaw: handler.isRaw === true,
-      isVerified: delivery !== undefined,
-    };
-    // A delivery has no principal, so that a token cannot change which deliveries are duplicates.
-    const caller = delivery === undefined ? context : { ...context, principal: undefined };
-    const target = delivery === undefined ? address : { ...address, key: delivery.key };
-    return andThen(prepareCall(caller, req, target, request), (prepared) => {
-      if (isDelivery) countAcceptedWebhook(engine, address, req.headers);
-      const keyed = delivery === undefined ? valid : withWebhookKeys(valid, delivery);
-      const record = toInvokeRecord(engine, keyed, body, prepared, {
-        principal: caller.principal,
-        forwarded: req.forwarded,
-      });
-      if (req.forwarded !== undefined) saveShortRetention(engine, callRetention(engine.tables, record));
-      propose(context, res, address, isDelivery ? dedupeWebhook(engine, record) : record, repetition);
+  const start = (body: Uint8Array, delivery: WebhookDeliveryKeys): MaybePromise<void> => {
+    const { key, idempotencyKey } = delivery;
+    if (proxyToPartition({ context, req, res, body }, { ...address, key }, { idempotencyKey, delivery }))
+      return countAcceptedWebhook(engine, address, req.headers);
+    const isRaw = address.handler.isRaw === true;
+    const request = { idempotencyKey, body, depthMax: settings.jsonDepthMax, isRaw, isVerified: true };
+    return andThen(prepareCall(context, req, address, request), (prepared) => {
+      countAcceptedWebhook(engine, address, req.headers);
+      const record = toDeliveryRecord(engine, valid, delivery, body, prepared, req.forwarded);
+      propose(context, req, res, address, record, repetition);
     });
   };
-  const accept = <Body extends TaskBody>(body: Body, use: (body: Body) => MaybePromise<void>): void =>
+  const admit = (body: Uint8Array): Promise<void> =>
+    admitWebhook(context, { req, res, address, body }, start);
+  readBody(req, bodyLimit(settings), countingRejections(engine, req, reject, admit), reject);
+}
+
+/** Wraps `use` so that its errors are counted, with the body that caused them, and passed to `reject`. */
+function countingRejections<Body extends TaskBody>(
+  engine: EngineAccess,
+  req: HttpRequest,
+  reject: (error: unknown) => void,
+  use: (body: Body) => MaybePromise<void>,
+): (body: Body) => void {
+  return (body) =>
     catchErrors(
       () => use(body),
       (error) => {
@@ -156,45 +178,41 @@ export function handleCall(
         reject(error);
       },
     );
-  const done = (body: TaskBody): void => accept(body, start);
-  if (!isDelivery) return readBody(req, bodyLimit(settings), done, reject, done);
-  const deliver = (body: Uint8Array, delivery: WebhookDeliveryKeys): MaybePromise<void> =>
-    proxyToPartition(
-      { context, req, res, body },
-      { ...address, key: delivery.key },
-      { idempotencyKey: delivery.idempotencyKey, delivery },
-    )
-      ? countAcceptedWebhook(engine, address, req.headers)
-      : start(body, delivery);
-  const admit = (body: Uint8Array): Promise<void> =>
-    admitWebhook(context, { req, res, address, body }, deliver);
-  readBody(req, bodyLimit(settings), (body) => accept(body, admit), reject);
 }
 
-function parseCall(req: HttpRequest, address: ResolvedCall, query: string): ParsedCall {
-  const { service, handler, key, mode } = address;
-  const idempotencyKey = handler.verifies === true ? undefined : idempotencyKeyOf(req, address);
+function parseCall(
+  { engine, settings }: IngressContext,
+  req: HttpRequest,
+  { service, handler, key, mode, scope }: ResolvedCall,
+  query: string,
+  idempotencyKey: string | undefined,
+): ValidCall {
   const queue = req.headers[IngressHeader.queue];
-  return {
+  const parsed = {
     service,
     handler: handler.name,
     kind: handler.kind,
     key,
     mode,
-    flow: readFlowKeys(req, address.scope, query),
+    flow: readFlowKeys(req, scope, query),
     idempotencyKey,
     delay: query === "" ? undefined : (new URLSearchParams(query).get("delay") ?? undefined),
     queueing: typeof queue === "string" ? parseQueueOptions(queue) : undefined,
   };
+  requireIngressCallable(parsed, settings);
+  return validateCall(parsed, engine.now());
 }
 
 function propose(
   context: IngressContext,
+  req: HttpRequest,
   res: HttpResponse,
   address: ResolvedCall,
   record: InvokeRecord,
   repetition: ForwardRetryInfo | undefined,
 ): void {
+  if (req.forwarded !== undefined)
+    saveShortRetention(context.engine, callRetention(context.engine.tables, record));
   if (repetition !== undefined && respondToRepeated(context, repetition, res, address, record)) return;
   rejectIfPaused(context.engine.tables, record);
   const { handler, mode } = address;
@@ -235,8 +253,8 @@ export function prepareCall(
     checkInputContentType(body, contentType, { what, rule: handler.inputRule });
     headers.unshift([IngressHeader.ingressPath, splitAbsoluteTarget(req.url ?? "").url]);
   }
-  if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
   if (isVerified === true) headers.push(WEBHOOK_VERIFIED_HEADER_PAIR);
+  else if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
   // The handler applies its schema to a verified delivery, so that a mismatch leaves a failed invocation to restart.
   const strict = isVerified === true ? undefined : handler.certain?.input;
   const certain = isRelayed === true ? allowUnknownFields(engine.tables, row.deployment, strict) : strict;

@@ -51,7 +51,7 @@ export { validateScope } from "./scopes.ts";
 export { STREAM_READERS_MAX, StreamReaders } from "./stream-readers.ts";
 export {
   type WebhookDeliveryKeys,
-  dedupeWebhook,
+  toDeliveryRecord,
   missingKeyHeaderError,
   rejectIfHasVerifier,
   webhookVerifyLimits,

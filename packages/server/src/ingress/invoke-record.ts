@@ -84,7 +84,7 @@ function startAfter(delay: string, now: number): number {
   return ms === 0 ? 0 : now + ms;
 }
 
-type Caller = {
+export type Caller = {
   readonly principal?: string | undefined;
   /** Set if another server forwarded the request, which may therefore arrive again. */
   readonly forwarded?: { readonly requestId?: string | undefined } | undefined;

@@ -25,7 +25,7 @@ import {
   type SendResponse,
 } from "@holdfast/protocol";
 
-import { type HttpRequest, isReservedHeader, parseUrlPath } from "../base/index.ts";
+import { type HttpRequest, isReservedHeader, parseUrlPath, type PreparedCallInput } from "../base/index.ts";
 import {
   type EngineAccess,
   type UnverifiedWebhook,
@@ -33,7 +33,7 @@ import {
   type WebhookVerifyLimits,
 } from "../runtime/index.ts";
 import { isPublicHandler, type ResolvedCall } from "./call-target.ts";
-import type { InvokeRecord, ValidCall } from "./invoke-record.ts";
+import { type Caller, type InvokeRecord, toInvokeRecord, type ValidCall } from "./invoke-record.ts";
 
 // Finds a delivery under the other names of a renamed handler, because a provider can send it to each of their URLs.
 
@@ -196,10 +196,6 @@ export async function verifyWebhook(
   return { key: runKey, idempotencyKey: undefined };
 }
 
-export function withWebhookKeys(call: ValidCall, { key, idempotencyKey }: WebhookDeliveryKeys): ValidCall {
-  return { ...call, target: { ...call.target, key }, idempotencyKey };
-}
-
 /** The ID becomes part of a key, so a long ID is replaced by its hash. */
 function shortened(id: string): string {
   return id.length <= ID_LENGTH_MAX ? id : `sha256-${createHash("sha256").update(id).digest("hex")}`;
@@ -211,12 +207,21 @@ export function missingKeyHeaderError(name: string): HoldfastError {
 }
 
 /**
- * Makes the record of a redelivery join the first delivery instead of conflicting with it. The body of a redelivery can
- * differ, as Stripe's `pending_webhooks` does, so the input hash covers only the ID.
+ * Builds the record of a genuine delivery. Propose it in the same tick. A redelivery joins the first delivery instead of
+ * conflicting with it: its body can differ, as Stripe's `pending_webhooks` does, so the input hash covers only the ID. The
+ * record has no principal, so that a token cannot change which deliveries are duplicates.
  */
-export function dedupeWebhook(engine: EngineAccess, record: InvokeRecord): InvokeRecord {
+export function toDeliveryRecord(
+  engine: EngineAccess,
+  call: ValidCall,
+  { key, idempotencyKey }: WebhookDeliveryKeys,
+  body: Uint8Array,
+  input: PreparedCallInput,
+  forwarded?: Caller["forwarded"],
+): InvokeRecord {
   const { tables } = engine;
-  const { target, idempotencyKey } = record;
+  const target = { ...call.target, key };
+  const record = toInvokeRecord(engine, { ...call, target, idempotencyKey }, body, input, { forwarded });
   if (target.kind === "run") {
     const run = latestWorkflowRun(tables, target);
     // A run that replaces a failed one needs its own ID, because the keys of its steps are derived from the ID.

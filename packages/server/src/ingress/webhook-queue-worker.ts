@@ -15,10 +15,10 @@ import {
   type ResolvedCall,
 } from "./call-target.ts";
 import { prepareCall } from "./call.ts";
-import { toInvokeRecord, validateCall } from "./invoke-record.ts";
+import { validateCall } from "./invoke-record.ts";
 import { rejectionToError } from "./outcome-response.ts";
 import { countAcceptedWebhook } from "./webhook-admission.ts";
-import { dedupeWebhook, webhookVerifyLimits, verifyWebhook, withWebhookKeys } from "./webhook-deliveries.ts";
+import { toDeliveryRecord, webhookVerifyLimits, verifyWebhook } from "./webhook-deliveries.ts";
 import { WEBHOOK_ERROR_CHARS, type WebhookQueueEntry, type WebhookQueue } from "./webhook-queue.ts";
 
 /** GitHub offers a manual redelivery for as long. */
@@ -172,7 +172,7 @@ export class WebhookQueueWorker {
     const prepared = await prepareCall(
       { engine, principal: undefined, storedHeaders: () => stored },
       { url, headers },
-      { ...address, key: delivery.key },
+      address,
       {
         idempotencyKey: delivery.idempotencyKey,
         body,
@@ -182,10 +182,10 @@ export class WebhookQueueWorker {
       },
     );
     if (!this.#isPending(entry)) return;
-    const caller = { forwarded: requestId === undefined ? undefined : { requestId } };
-    const own = toInvokeRecord(engine, withWebhookKeys(call, delivery), body, prepared, caller);
+    const forwarded = requestId === undefined ? undefined : { requestId };
+    const own = toDeliveryRecord(engine, call, delivery, body, prepared, forwarded);
     const replyTo = queue.replyKeyOf(entry);
-    const record = assignCallPartition(engine.tables, dedupeWebhook(engine, own), { replyTo }, false);
+    const record = assignCallPartition(engine.tables, own, { replyTo }, false);
     rejectIfPaused(engine.tables, record);
     await queue.start(entry, record);
     countAcceptedWebhook(engine, address, headers);

@@ -49,7 +49,7 @@ import {
   awakeableInputCheck,
   defaultCallLimits,
   toInvokeRecord,
-  dedupeWebhook,
+  toDeliveryRecord,
   type ParsedCall,
   requireActiveService,
   requireIngressCallable,
@@ -251,13 +251,12 @@ async function submit(
   warnIfServerRejects(parsed, warn);
   if (!isDelivery) warnOfServerHeaders(headers, idempotencyKey !== undefined, warn);
   const message = encodeMessage({ type: MessageType.Input, headers, value });
-  const record = toInvokeRecord(engine, call, value, { input: message, digest: undefined });
+  const input = { input: message, digest: undefined };
+  const record = isDelivery
+    ? toDeliveryRecord(engine, call, parsed, value, input)
+    : toInvokeRecord(engine, call, value, input);
   rejectIfPaused(engine.tables, record);
-  return toSubmitted(
-    await propose(isDelivery ? dedupeWebhook(engine, record) : record),
-    record.id,
-    isDelivery,
-  );
+  return toSubmitted(await propose(record), record.id, isDelivery);
 }
 
 /** Only a call that is sent to another partition has no ID in its outcome. */
