@@ -11,6 +11,7 @@ import {
   type AwakeableId,
   type ServerSideSchema,
   type CompleteAwakeableResponse,
+  type ErrorSource,
   type Result,
 } from "@holdfast/protocol";
 
@@ -20,9 +21,9 @@ import {
   type HttpRequest,
   type HttpResponse,
   type MaybePromise,
-  sendError,
   sendJson,
 } from "../base/index.ts";
+import type { EngineAccess } from "../runtime/index.ts";
 import { rejectionToError } from "./outcome-response.ts";
 import {
   parsePromiseResultBody,
@@ -40,6 +41,25 @@ export function validateAwakeableId(text: string): AwakeableId {
   throw new HoldfastError("awakeable-id-invalid", { awakeableId: text.slice(0, 100) });
 }
 
+/** Every status except "accepted" means that nothing changed. "completed" and "not-found" describe the invocation. */
+type AwakeableStatus = "accepted" | "duplicate" | "completed" | "not-found";
+
+/** Settles an awakeable for an HTTP or in-process client. */
+export async function proposeAwakeableResult(
+  engine: Pick<EngineAccess, "tables" | "propose">,
+  { text, id: { invocationId: id, signalIndex: index } }: { readonly text: string; readonly id: AwakeableId },
+  result: Result,
+  cause: ErrorSource,
+): Promise<AwakeableStatus> {
+  const outcome = await engine.propose({ kind: "signal", id, index, name: undefined, result, cause });
+  if (outcome.ok && outcome.detail?.isLate !== true)
+    return outcome.detail?.unchanged === true ? "duplicate" : "accepted";
+  if (engine.tables.invocations.get(id)?.settledSignals.has(index) === true) return "duplicate";
+  if (outcome.ok || outcome.code === "invocation-completed") return "completed";
+  if (outcome.code === "invocation-not-found") return "not-found";
+  throw rejectionToError(outcome, { awakeableId: text, invocationId: id });
+}
+
 export function handleCompleteAwakeable(
   context: PromiseRouteDeps,
   req: HttpRequest,
@@ -47,32 +67,12 @@ export function handleCompleteAwakeable(
   awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: PromiseSettleAction },
   body: Uint8Array,
 ): MaybePromise<void> {
-  return andThen(resultOf(context, req, awakeable, body), (result) =>
-    sendSignal(context, res, awakeable, result),
-  );
-}
-
-function sendSignal(
-  context: PromiseRouteDeps,
-  res: HttpResponse,
-  awakeable: { readonly text: string; readonly id: AwakeableId },
-  result: Result,
-): void {
-  const { invocationId, signalIndex } = awakeable.id;
-  context.engine.submit(
-    { kind: "signal", id: invocationId, index: signalIndex, name: undefined, result, cause: context.source },
-    (outcome) => {
-      // A completed or missing invocation is not an error, because a webhook sender could not fix it and would keep retrying.
-      if (!outcome.ok && outcome.code !== "invocation-completed" && outcome.code !== "invocation-not-found") {
-        const error = rejectionToError(outcome, { awakeableId: awakeable.text, invocationId });
-        sendError(res, error, context.source, context.onInternalError);
-        return;
-      }
-      const isIgnored = !outcome.ok || outcome.detail?.unchanged === true || outcome.detail?.isLate === true;
-      const response: CompleteAwakeableResponse = { status: isIgnored ? "ignored" : "accepted" };
-      sendJson(res, 202, response);
-    },
-  );
+  return andThen(resultOf(context, req, awakeable, body), async (result) => {
+    const status = await proposeAwakeableResult(context.engine, awakeable, result, context.source);
+    // A completed or missing invocation is not an error, because a webhook sender could not fix it and would keep retrying.
+    const response: CompleteAwakeableResponse = { status: status === "accepted" ? status : "ignored" };
+    sendJson(res, 202, response);
+  });
 }
 
 function resultOf(

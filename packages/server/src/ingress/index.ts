@@ -14,10 +14,22 @@ export { createTokenRejectionLog, JwtVerifier } from "./auth/jwt-verifier.ts";
 export { parseJwtAlgorithm, type JwtAlgorithm, jwtAlgorithms, type JwtRules } from "./auth/jwt.ts";
 export type { TokenVerifier } from "./auth/principal.ts";
 export { findToken, parseStaticToken, type StaticToken, StaticTokens } from "./auth/static-tokens.ts";
-export { awakeableInputCheck, handleCompleteAwakeable, validateAwakeableId } from "./awakeables.ts";
+export {
+  awakeableInputCheck,
+  handleCompleteAwakeable,
+  proposeAwakeableResult,
+  validateAwakeableId,
+} from "./awakeables.ts";
+export { invokeRejectionError } from "./call.ts";
 export { defaultCallLimits } from "./ingress-settings.ts";
 export { createIngress } from "./ingress.ts";
-export { toInvokeRecord, type ParsedCall, requireIngressCallable, validateCall } from "./invoke-record.ts";
+export {
+  toInvokeRecord,
+  type InvokeRecord,
+  type ParsedCall,
+  requireIngressCallable,
+  validateCall,
+} from "./invoke-record.ts";
 export {
   type KafkaClusterConfig,
   type KafkaClusters,
@@ -33,7 +45,7 @@ export {
   SUBSCRIPTION_DOCUMENTS,
 } from "./kafka/stored-documents.ts";
 export { requireKafkaClient } from "./kafka/topic-client.ts";
-export { workflowNotFound } from "./invocation-lookup.ts";
+export { lookupWorkflowRun } from "./invocation-lookup.ts";
 export { sendAsOperator, type AdminSendInput } from "./operator-send.ts";
 export { OUTBOX_DEFAULTS } from "./outbox/outbox-connection.ts";
 export { checkOutboxConfig, Outbox } from "./outbox/outbox.ts";
@@ -42,6 +54,8 @@ export { rejectionToError } from "./outcome-response.ts";
 export {
   type PromiseRef,
   type PromiseRouteDeps,
+  promiseResult,
+  proposePromiseResult,
   requireWorkflowPromise,
   requireRunHandler,
   workflowPromiseSchema,

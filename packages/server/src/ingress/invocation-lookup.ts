@@ -4,6 +4,7 @@ import { NEXT_RUN_ID_PROMISE, latestWorkflowRun, type ObjectRef, newestContinuat
 import { encodeValue, HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import { invalidRequest, oneOf, readFields, required, text } from "../base/index.ts";
+import type { EngineAccess } from "../runtime/index.ts";
 import { requireHandler, requireService, requireValidKey } from "./call-target.ts";
 import { hidesPrivate, type IngressContext } from "./call.ts";
 import { validateIdempotencyKey } from "./invoke-record.ts";
@@ -36,10 +37,26 @@ export function invocationLookupTarget(id: string): CallLookup {
   return { id, missing: () => new HoldfastError("invocation-not-found", { invocationId: id }) };
 }
 
-/** Creates the "not found" error for callers that identified a run by its workflow and key instead of its ID. */
-export function workflowNotFound(invocationId: string, { service, key }: ObjectRef): HoldfastError {
-  const { message, hint } = new HoldfastError("workflow-not-found", { service, key });
-  return new HoldfastError("invocation-not-found", { invocationId }, { message, hint });
+/** Finds a workflow's newest run for an HTTP or in-process client. Without a run, the ID is that of the first run. */
+export function lookupWorkflowRun(engine: EngineAccess, workflow: ObjectRef, handler: string): CallLookup {
+  const { service, key } = workflow;
+  const known = latestWorkflowRun(engine.tables, workflow)?.id;
+  const next = (): string => engine.invocationIdFor({ ...workflow, handler, isRun: true });
+  const id = known ?? next();
+  const missing = (): HoldfastError => {
+    const { message, hint } = new HoldfastError("workflow-not-found", { service, key });
+    return new HoldfastError("invocation-not-found", { invocationId: id }, { message, hint });
+  };
+  if (known !== undefined) return { id, missing };
+  const reserve = async (): Promise<string> => {
+    const result = { kind: "value", value: encodeValue(id) } as const;
+    const record = { kind: "complete-promise", ...workflow, name: NEXT_RUN_ID_PROMISE, result } as const;
+    const outcome = await engine.propose(record);
+    const started = latestWorkflowRun(engine.tables, workflow)?.id;
+    if (started === undefined && !outcome.ok) throw rejectionToError(outcome, { service, key });
+    return started ?? next();
+  };
+  return { id, missing, reserve };
 }
 
 export function lookupByIdempotencyKey(context: IngressContext, target: IdempotencyKeyTarget): CallLookup {
@@ -76,21 +93,7 @@ export function workflowLookupTarget(context: IngressContext, workflow: ObjectRe
   }
   requireHandler(row, run.name, hidesPrivate(context));
   requireValidKey(service, key, context.settings.keyBytesMax);
-  const { engine } = context;
-  const known = latestWorkflowRun(engine.tables, workflow)?.id;
-  const next = (): string => engine.invocationIdFor({ ...workflow, handler: run.name, isRun: true });
-  const id = known ?? next();
-  const missing = (): HoldfastError => workflowNotFound(id, workflow);
-  if (known !== undefined) return { id, missing };
-  const reserve = async (): Promise<string> => {
-    const result = { kind: "value", value: encodeValue(id) } as const;
-    const record = { kind: "complete-promise", ...workflow, name: NEXT_RUN_ID_PROMISE, result } as const;
-    const outcome = await engine.propose(record);
-    const started = latestWorkflowRun(engine.tables, workflow)?.id;
-    if (started === undefined && !outcome.ok) throw rejectionToError(outcome, { service, key });
-    return started ?? next();
-  };
-  return { id, missing, reserve };
+  return lookupWorkflowRun(context.engine, workflow, run.name);
 }
 
 /** Reads the body of `POST /restate/attach`, `/output` and `/lookup`. */

@@ -5,7 +5,6 @@
 
 import {
   isCallKeyReusable,
-  toObjectRowKey,
   callRoutingKey,
   latestWorkflowRun,
   streamKey,
@@ -20,7 +19,7 @@ import { type PeerForwardingInfo, type HttpRequest, type HttpResponse, sendError
 import { type EngineAccess, purgedUpToTime } from "../runtime/index.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
 import { mayBePastRetention, type RetentionSetting } from "./past-retention-periods.ts";
-import { requireRunHandler, type PromiseRef } from "./workflow-promises.ts";
+import { promiseResult, requireRunHandler, type PromiseRef } from "./workflow-promises.ts";
 
 /** Added to the age of a request. It covers the time in transit and in queues, and the clock difference between leaders. */
 const MARGIN_MS = MINUTE;
@@ -126,8 +125,7 @@ export function mayHaveExpiredPromise(
   promise: PromiseRef,
 ): boolean {
   const { tables } = engine;
-  if (tables.objects.get(toObjectRowKey(promise))?.promises.get(promise.name)?.result !== undefined)
-    return false;
+  if (promiseResult(tables, promise) !== undefined) return false;
   if ((latestWorkflowRun(tables, promise)?.createdAt ?? Infinity) < since) return false;
   return (
     purgedUpToTime(tables, "purge") >= since ||

@@ -90,9 +90,24 @@ export function requireRunHandler({ manifest }: ServiceEntry): HandlerManifest {
   throw new HoldfastError("promise-not-found", { service: manifest.name }, { message });
 }
 
+/** Returns undefined while the promise is pending. */
+export function promiseResult(tables: Tables, address: PromiseRef): Result | undefined {
+  return tables.objects.get(toObjectRowKey(address))?.promises.get(address.name)?.result;
+}
+
+/** Settles a promise for an HTTP or in-process client. If it `existed`, the promise keeps its `stored` result. */
+export async function proposePromiseResult(
+  engine: Pick<EngineAccess, "propose">,
+  address: PromiseRef,
+  result: Result,
+): Promise<{ readonly existed: boolean; readonly stored: Result }> {
+  const outcome = await engine.propose({ kind: "complete-promise", ...address, result });
+  if (!outcome.ok) throw rejectionToError(outcome, { ...address });
+  return { existed: outcome.detail?.existed === true, stored: outcome.detail?.result ?? result };
+}
+
 export function handlePeekPromise(context: PromiseRouteDeps, res: HttpResponse, address: PromiseRef): void {
-  const object = context.engine.tables.objects.get(toObjectRowKey(address));
-  const result = object?.promises.get(address.name)?.result;
+  const result = promiseResult(context.engine.tables, address);
   context.engine.whenDurable(
     () => {
       respond(context, res, result, { kind: "state" });
@@ -120,19 +135,12 @@ export function handleSettlePromise(
   const contentType = req.headers["content-type"];
   const what = { service: address.service, handler: address.name, promise: address.name };
   const check = { what, certain, contentType, depthMax: context.settings.jsonDepthMax };
-  return andThen(parsePromiseResultBody(context, verb, body, check), (result) => {
+  return andThen(parsePromiseResultBody(context, verb, body, check), async (result) => {
     if (intercept?.() === true) return;
-    const { engine, source, onInternalError } = context;
-    engine.submit({ kind: "complete-promise", ...address, result }, (outcome) => {
-      if (!outcome.ok) {
-        sendError(res, rejectionToError(outcome, { ...address }), source, onInternalError);
-        return;
-      }
-      const { existed = false, result: stored = result } = outcome.detail ?? {};
-      const names = { service: address.service, key: address.key, promise: address.name };
-      if (existed) respond(context, res, stored, { kind: "already", names, source }, result);
-      else respond(context, res, stored, { kind: "now" });
-    });
+    const { existed, stored } = await proposePromiseResult(context.engine, address, result);
+    const names = { service: address.service, key: address.key, promise: address.name };
+    if (existed) respond(context, res, stored, { kind: "already", names, source: context.source }, result);
+    else respond(context, res, stored, { kind: "now" });
   });
 }
 

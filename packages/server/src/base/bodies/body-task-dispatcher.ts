@@ -87,7 +87,7 @@ function threadFor({ length }: TaskBody): BodyTaskThread {
 }
 
 /** Calls `use` with the value, synchronously unless the value is a promise. */
-export function andThen<T, U>(value: MaybePromise<T>, use: (value: T) => U): MaybePromise<U> {
+export function andThen<T, U>(value: MaybePromise<T>, use: (value: T) => MaybePromise<U>): MaybePromise<U> {
   return value instanceof Promise ? value.then(use) : use(value);
 }
 

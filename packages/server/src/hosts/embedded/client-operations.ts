@@ -9,7 +9,6 @@ import {
   declaredPromises,
   type LimitRuleChange,
   toObjectRowKey,
-  latestWorkflowRun,
   type ObjectRef,
   type RecordBody,
 } from "@holdfast/engine";
@@ -23,13 +22,11 @@ import {
   type CompatibilityReport,
   type SinceName,
   encodeMessage,
-  FIRST_AWAKEABLE_INDEX,
   type FlowControl,
   HoldfastError,
   type InvocationActionResponse,
   isFirstWarning,
   MessageType,
-  parseAwakeableId,
   parseQueueConfig,
   type Result,
   type Schedules,
@@ -54,7 +51,14 @@ import {
   requireActiveService,
   requireIngressCallable,
   validateCall,
-  workflowNotFound,
+  validateAwakeableId,
+  type InvokeRecord,
+  invokeRejectionError,
+  lookupWorkflowRun,
+  type PromiseRef,
+  proposeAwakeableResult,
+  proposePromiseResult,
+  rejectionToError,
   throwIfCancelWasLate,
 } from "../../ingress/index.ts";
 import {
@@ -66,7 +70,6 @@ import {
   type Engine,
   type EngineAccess,
   newRuleWarning,
-  rejectedRecordError,
   setPauseRule,
   rejectIfPaused,
   liftPauseRule,
@@ -113,7 +116,7 @@ type Signatures = {
   resume(id: string): void;
   act(id: string, request: ReturnType<typeof parseCallAction>): InvocationActionResponse;
   settleAwakeable(id: string, result: Result): boolean;
-  settlePromise(promise: ObjectRef & { readonly name: string }, result: Result): boolean;
+  settlePromise(promise: PromiseRef, result: Result): boolean;
   emit(event: EncodedEvent): EmitResponse;
   emitAll(events: readonly EncodedEvent[]): EmitResult[];
   /** Does nothing. Afterward, as after any operation, the caller's tables contain everything that was acknowledged. */
@@ -165,18 +168,18 @@ export const OPERATIONS: { readonly [Name in OperationName]: Operation<Name> } =
   cancel: {
     recovery: "replay",
     run: async ({ propose }, id) =>
-      throwIfCancelWasLate(id, requireAccepted(await propose({ kind: "cancel", id }))),
+      throwIfCancelWasLate(id, requireAccepted(await propose({ kind: "cancel", id }), id)),
   },
   resume: {
     recovery: "replay",
     run: async ({ propose }, id) =>
-      void requireAccepted(await propose({ kind: "resume", id, deployment: undefined })),
+      void requireAccepted(await propose({ kind: "resume", id, deployment: undefined }), id),
   },
   act: { recovery: "once", run: ({ engine }, id, request) => actOnInvocationById(engine, id, request) },
   settleAwakeable: { recovery: "replay", run: settleAwakeable },
   settlePromise: { recovery: "replay", run: settlePromise },
-  emit: { recovery: "replay", run: (context, event) => sendEvent(eventEngine(context), event) },
-  emitAll: { recovery: "replay", run: (context, events) => proposeEvents(eventEngine(context), events) },
+  emit: { recovery: "replay", run: (context, event) => sendEvent(requestEngine(context), event) },
+  emitAll: { recovery: "replay", run: (context, events) => proposeEvents(requestEngine(context), events) },
   catchUp: { recovery: "repeat", run: () => {} },
   addWaitInfo: { recovery: "repeat", run: ({ engine }, filter) => filterWithWaitInfo(engine, filter) },
   streamToken: {
@@ -231,7 +234,7 @@ async function submit(
   const manifest = engine.tables.service(service)?.handlers.get(handler);
   const isDelivery = manifest?.verifies === true;
   // Do not validate a recorded call again, because the code or the rules may have changed.
-  if (recorded !== undefined) return toSubmitted(recorded, "", isDelivery);
+  if (recorded !== undefined) return toSubmitted(recorded, undefined, isDelivery);
   if (engine.tables.retirement(service) !== undefined) requireActiveService(engine.tables, service);
   const prepared = prepareEmbeddedInput(
     engine,
@@ -256,13 +259,19 @@ async function submit(
     ? toDeliveryRecord(engine, call, parsed, value, input)
     : toInvokeRecord(engine, call, value, input);
   rejectIfPaused(engine.tables, record);
-  return toSubmitted(await propose(record), record.id, isDelivery);
+  return toSubmitted(await propose(record), record, isDelivery);
 }
 
-/** Only a call that is sent to another partition has no ID in its outcome. */
-function toSubmitted(outcome: ApplyOutcome, proposedId: string, isDelivery: boolean): Submitted {
-  const { detail } = requireAccepted(outcome);
-  return { id: detail?.id ?? proposedId, isNew: detail?.existed !== true, isDelivery };
+/** `record` is undefined for a recorded outcome. Only a call that is sent to another partition has no ID in its outcome. */
+function toSubmitted(
+  outcome: ApplyOutcome,
+  record: InvokeRecord | undefined,
+  isDelivery: boolean,
+): Submitted {
+  if (!outcome.ok)
+    throw record === undefined ? rejectionToError(outcome) : invokeRejectionError(outcome, record);
+  const { id = record?.id ?? "", existed } = outcome.detail ?? {};
+  return { id, isNew: existed !== true, isDelivery };
 }
 
 /** Without this warning, a call could pass its tests and fail in production. */
@@ -286,11 +295,9 @@ export function storedKey(engine: EngineAccess, name: ObjectRef): string {
   return isKnown ? name.key : name.key.toWellFormed();
 }
 
-/** Returns the ID of a workflow's newest run, or the ID that its first run would have. */
 function findRun({ engine }: OperationContext, run: ObjectRef, handler: string, mustExist: boolean): string {
-  const address = { ...run, key: storedKey(engine, run), handler, isRun: true };
-  const id = latestWorkflowRun(engine.tables, address)?.id ?? engine.invocationIdFor(address);
-  if (mustExist && engine.tables.invocations.get(id) === undefined) throw workflowNotFound(id, run);
+  const { id, missing } = lookupWorkflowRun(engine, { ...run, key: storedKey(engine, run) }, handler);
+  if (mustExist && engine.tables.invocations.get(id) === undefined) throw missing();
   return id;
 }
 
@@ -304,46 +311,34 @@ function awaitResult({ engine }: OperationContext, id: string): Promise<Result> 
   return engine.propose({ kind: "timers-fired", keys: [] }).then(() => result);
 }
 
-async function settleAwakeable(
-  { engine, recorded, propose }: OperationContext,
-  awakeableId: string,
-  result: Result,
-): Promise<boolean> {
-  const address = parseAwakeableId(awakeableId);
-  // Lower indexes are reserved for the engine's own signals, such as cancel.
-  if (address === undefined || address.signalIndex < FIRST_AWAKEABLE_INDEX) {
-    throw new HoldfastError("awakeable-id-invalid", { awakeableId });
-  }
-  if (result.kind === "value" && recorded.length === 0)
-    checkEncodedInput(result.value, awakeableInputCheck(engine.tables, awakeableId, address));
-  const { invocationId: id, signalIndex: index } = address;
-  const applied = await propose({ kind: "signal", id, index, name: undefined, result, cause: "ingress" });
-  const outcome = applied.ok && applied.detail?.isLate === true ? rejectCompleted(id) : applied;
-  if (outcome.ok) return outcome.detail?.unchanged !== true;
-  // A duplicate delivery is not an error, even if the invocation has completed.
-  if (engine.tables.invocations.get(id)?.settledSignals.has(index) === true) return false;
-  throw outcome.code === "invocation-not-found"
-    ? new HoldfastError("awakeable-not-found", { awakeableId })
-    : rejectedRecordError(outcome);
+async function settleAwakeable(context: OperationContext, text: string, result: Result): Promise<boolean> {
+  const engine = requestEngine(context);
+  const id = validateAwakeableId(text);
+  if (result.kind === "value" && context.recorded.length === 0)
+    checkEncodedInput(result.value, awakeableInputCheck(engine.tables, text, id));
+  const status = await proposeAwakeableResult(engine, { text, id }, result, "ingress");
+  if (status === "completed") requireAccepted(rejectCompleted(id.invocationId), id.invocationId);
+  if (status === "not-found") throw new HoldfastError("awakeable-not-found", { awakeableId: text });
+  return status === "accepted";
 }
 
 async function settlePromise(
-  { engine, recorded, propose }: OperationContext,
-  promise: ObjectRef & { readonly name: string },
+  context: OperationContext,
+  promise: PromiseRef,
   result: Result,
 ): Promise<boolean> {
+  const { engine, recorded } = context;
   const address = { ...promise, key: storedKey(engine, promise) };
-  const { service, name } = address;
   if (result.kind === "value" && recorded.length === 0) {
+    const { service, name } = address;
     const certain = declaredPromises(engine.tables, address)?.get(name);
     checkEncodedInput(result.value, { what: { service, handler: name, promise: name }, certain });
   }
-  return (
-    requireAccepted(await propose({ kind: "complete-promise", ...address, result })).detail?.existed !== true
-  );
+  return !(await proposePromiseResult(context, address, result)).existed;
 }
 
-function eventEngine({ engine, propose }: OperationContext): Parameters<typeof sendEvent>[0] {
+/** Returns a view of the engine whose proposals belong to the request. */
+function requestEngine({ engine, propose }: OperationContext): Parameters<typeof sendEvent>[0] {
   return { tables: engine.tables, invocationIdFor: (address) => engine.invocationIdFor(address), propose };
 }
 
@@ -375,7 +370,7 @@ function requireHost({ host }: OperationContext): OperationHost {
   return host;
 }
 
-function requireAccepted(outcome: ApplyOutcome): Extract<ApplyOutcome, { ok: true }> {
-  if (!outcome.ok) throw rejectedRecordError(outcome);
+function requireAccepted(outcome: ApplyOutcome, invocationId: string): ApplyOutcome {
+  if (!outcome.ok) throw rejectionToError(outcome, { invocationId });
   return outcome;
 }

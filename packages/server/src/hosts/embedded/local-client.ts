@@ -364,7 +364,7 @@ export class LocalClient {
   /**
    * Resolves an awakeable with a value. Returns false, and changes nothing, if the awakeable was already settled. If the
    * engine can determine that the value violates the awakeable's schema, throws `input-invalid` and leaves the awakeable
-   * pending.
+   * pending. Unlike the HTTP client, this also throws if the invocation is gone, or completed while the awakeable was pending.
    */
   resolveAwakeable(id: string, value?: unknown): Promise<boolean> {
     return this.#settleAwakeable(id, { kind: "value", value: encodeValue(value, "value of the awakeable") });

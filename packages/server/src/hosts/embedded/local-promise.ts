@@ -1,9 +1,8 @@
 /** Reads and settles the durable promises of an in-process engine. */
 
-import { toObjectRowKey, type ObjectRef } from "@holdfast/engine";
 import { decodeValue, encodeValue, reasonText, type Failure, type Result } from "@holdfast/protocol";
 
-import { workflowPromiseSchema } from "../../ingress/index.ts";
+import { type PromiseRef, promiseResult, workflowPromiseSchema } from "../../ingress/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import { type ClientBackend, directBackend } from "./client-backend.ts";
 import { storedKey } from "./client-operations.ts";
@@ -11,9 +10,9 @@ import { storedKey } from "./client-operations.ts";
 /** A handle to a workflow's durable promise, for use outside of handlers. */
 export class LocalPromise<Input = unknown> {
   readonly #backend: ClientBackend;
-  readonly #address: ObjectRef & { readonly name: string };
+  readonly #address: PromiseRef;
 
-  constructor(engine: Engine | ClientBackend, promiseAddress: ObjectRef & { readonly name: string }) {
+  constructor(engine: Engine | ClientBackend, promiseAddress: PromiseRef) {
     this.#backend = "run" in engine ? engine : directBackend(engine, () => {});
     this.#address = promiseAddress;
   }
@@ -36,8 +35,7 @@ export class LocalPromise<Input = unknown> {
     const engine = this.#backend.readable;
     const address = { ...this.#address, key: storedKey(engine, this.#address) };
     workflowPromiseSchema(engine.tables, address);
-    const row = engine.tables.objects.get(toObjectRowKey(address));
-    const result = row?.promises.get(this.#address.name)?.result;
+    const result = promiseResult(engine.tables, address);
     if (result === undefined) return undefined;
     if (result.kind === "failure") return { failure: result.failure };
     return { value: result.kind === "value" ? decodeValue(result.value) : undefined };
