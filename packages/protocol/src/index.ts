@@ -673,5 +673,5 @@ export {
   isLoggerFrame,
   watchNondeterminism,
   watchNondeterminismStrictly,
-  wrapCryptoModule,
+  wrapBuiltinExports,
 } from "./nondeterministic-reads.ts";

@@ -36,6 +36,7 @@ const runtime = globalThis as {
 /** A wrapper's link to its function. Jest shares built-in modules between global objects, and wrappers must not pile up. */
 const WRAPPED = Symbol.for("holdfast.wrapped-function");
 const REQUEST_CHANNEL = "http.client.request.created";
+const HRTIME_READ: NondeterministicRead = { name: "process.hrtime()", of: "clock" };
 
 /** All copies of this module share one registry, so that they do not replace each other's wrappers. */
 const REGISTRY = Symbol.for("holdfast.nondeterministic-reads");
@@ -45,7 +46,7 @@ interface Registry {
   readonly strictListeners: Set<NondeterminismListener>;
   readonly wrappers: WeakSet<object>;
   readonly restores: Map<object, readonly Restore[]>;
-  isCryptoModuleWrapped?: true;
+  areBuiltinExportsWrapped?: true;
 }
 
 let cachedRegistry: Registry | undefined;
@@ -86,22 +87,21 @@ export function watchNondeterminism(listener: NondeterminismListener): Restore {
  * wrappers: what they receive must not depend on whether warnings are enabled.
  */
 export function watchNondeterminismStrictly(listener: NondeterminismListener): Restore {
-  return subscribe(registry().strictListeners, listener, () => {
-    const wrapped = [...globalSources(), ...cryptoSources()].map((source) => wrap(source, notifyAll));
-    syncNamedImports();
-    return [syncNamedImports, ...wrapped, ...replaceDate()];
-  });
+  return subscribe(registry().strictListeners, listener, () => [
+    ...globalSources().map((source) => wrap(source, notifyAll)),
+    ...replaceDate(),
+  ]);
 }
 
 /**
- * Wraps the functions of `node:crypto` permanently. Updating their named imports also copies the active mocks of all other
- * built-in modules to their importers, so call this before a test can have installed one.
+ * Permanently wraps the functions that can be imported by name from a built-in module. Updating their named imports also
+ * copies the active mocks of all other built-in modules to their importers, so call this before a test can have installed one.
  */
-export function wrapCryptoModule(): void {
-  if (registry().isCryptoModuleWrapped) return;
-  registry().isCryptoModuleWrapped = true;
-  for (const source of cryptoSources().filter(needsWrapper)) wrap(source, notify);
-  syncNamedImports();
+export function wrapBuiltinExports(): void {
+  if (registry().areBuiltinExportsWrapped) return;
+  registry().areBuiltinExportsWrapped = true;
+  for (const source of builtinExportSources().filter(needsWrapper)) wrap(source, notifyAll);
+  runtime.process?.getBuiltinModule?.("node:module")?.syncBuiltinESMExports?.();
 }
 
 function subscribe(
@@ -109,7 +109,7 @@ function subscribe(
   listener: NondeterminismListener,
   install: () => readonly Restore[],
 ): Restore {
-  wrapCryptoModule();
+  wrapBuiltinExports();
   if (group.size === 0) registry().restores.set(group, install());
   group.add(listener);
   return () => {
@@ -124,21 +124,20 @@ function globalSources(): Source[] {
     [Date, "now", { name: "Date.now()", of: "clock" }],
     [performance, "now", { name: "performance.now()", of: "clock" }],
     [process?.hrtime, "bigint", { name: "process.hrtime.bigint()", of: "clock" }],
-    [process, "hrtime", { name: "process.hrtime()", of: "clock" }],
+    [process, "hrtime", HRTIME_READ],
     [Math, "random", { name: "Math.random()", of: "randomness" }],
     [crypto, "randomUUID", { name: "crypto.randomUUID()", of: "randomness" }],
     [crypto, "getRandomValues", { name: "crypto.getRandomValues()", of: "randomness" }],
   ];
 }
 
-function cryptoSources(): Source[] {
+function builtinExportSources(): Source[] {
   const crypto = runtime.process?.getBuiltinModule?.("node:crypto");
   const names = ["randomUUID", "randomBytes", "randomInt", "randomFillSync"];
-  return names.map((name) => [crypto, name, { name: `${name}()`, of: "randomness" }]);
-}
-
-function syncNamedImports(): void {
-  runtime.process?.getBuiltinModule?.("node:module")?.syncBuiltinESMExports?.();
+  return [
+    ...names.map((name): Source => [crypto, name, { name: `${name}()`, of: "randomness" }]),
+    [runtime.process, "hrtime", HRTIME_READ],
+  ];
 }
 
 /** An accessor is left alone, because replacing it would bypass its setter. */

@@ -117,9 +117,8 @@ it("keeps mocks that are installed before or during an attempt", async (t) => {
   assert.deepEqual([fetch, stub.mock.callCount(), Math.random()], [stub, 1, 0.5]);
 });
 
-it('does not make replay: "always" reject requests, mocks or captured functions', async (t) => {
-  const captured = randomUUID;
-  const shop = service("shop", { go: async () => (await fetch("data:,"), captured(), Math.random()) });
+it('does not make replay: "always" reject requests or mocks', async (t) => {
+  const shop = service("shop", { go: async () => (await fetch("data:,"), Math.random()) });
   await using engine = await createTestEngine({ services: [shop], replay: "always", log: () => {} });
   t.mock.method(Math, "random", () => 0.5);
   assert.equal(await engine.call(shop.go), 0.5);

@@ -1,7 +1,8 @@
 /** Runs in its own process, because the engine patches the clock and random functions while it is open. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
+import fs, { mkdirSync, writeFileSync } from "node:fs";
+import { hrtime } from "node:process";
 import { it } from "node:test";
 import { pathToFileURL } from "node:url";
 
@@ -61,9 +62,14 @@ it("reports a read of the clock or of randomness, with its line number", async (
     "a random value outside of a step: crypto.randomUUID()": () => crypto.randomUUID(),
     "a random value outside of a step: randomUUID()": () => randomUUID(),
   };
+  const captured = randomUUID;
+  const indirectReads = {
+    "the clock outside of a step: process.hrtime()": () => hrtime(),
+    "a random value outside of a step: randomUUID()": () => captured(),
+  };
   const originals = () => [Date, Date.now, performance.now, Math.random, crypto.randomUUID, randomUUID];
   const before = originals();
-  for (const [words, read] of Object.entries(reads)) {
+  for (const [words, read] of [reads, indirectReads].flatMap(Object.entries)) {
     const go = async (ctx: Context) => {
       await ctx.run("first", () => {});
       read();
@@ -78,6 +84,14 @@ it("reports a read of the clock or of randomness, with its line number", async (
     });
   }
   assert.deepEqual(originals(), before);
+});
+
+it("does not copy the mock of a built-in module to named imports, where it would outlive its test", async (t) => {
+  const original = mkdirSync;
+  const { mock } = t.mock.method(fs, "mkdirSync", () => {});
+  assert.equal(await outcome(async () => 1), 1);
+  mock.restore();
+  assert.equal(mkdirSync, original);
 });
 
 it("allows schemas, the log and ctx to read the clock and randomness", async () => {

@@ -13,7 +13,7 @@ import {
   formatInvalidValue,
   parseNumberOption,
   warnOfUnknownOptions,
-  wrapCryptoModule,
+  wrapBuiltinExports,
   type AnyHandlerRef,
   type HandlerArgsOf,
   type FlowControl,
@@ -51,11 +51,11 @@ import { AlwaysReplayTestMode } from "./always-replay-test-mode.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
 import { TestStallWarning } from "./test-stall-warning.ts";
 
-// Keep the real timers. `replay: "always"` updates named imports from built-in modules, which copies a test's fakes to them.
+// Keep the real timers. `syncBuiltinESMExports` would copy a test's fakes to a named import.
 const { setImmediate } = timers;
 
 // This must happen at import time, before a test mocks any built-in module.
-wrapCryptoModule();
+wrapBuiltinExports();
 
 /** The engine counts as idle after this many event-loop ticks without work. */
 const IDLE_TICKS = 3;
