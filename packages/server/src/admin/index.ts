@@ -11,6 +11,8 @@ export { ownedBackupRegistry, type BackupOwnerEngine } from "./operations/backup
 export { type PartitionBackupSource, PartitionBackups } from "./operations/backup/partition-backup.ts";
 export type { S3Options } from "./operations/backup/s3-address.ts";
 export { type LastBackupStatus, ScheduledBackups } from "./operations/backup/scheduled-backups.ts";
+export { compareDeclarations } from "./operations/declarations/compare-declarations.ts";
+export { compareTriggers } from "./operations/triggers/compare.ts";
 export { isEndpointDown } from "./operations/registry/deployment-lookup.ts";
 export {
   serverProblemMetrics,

@@ -42,6 +42,7 @@ import {
 } from "../../runtime/index.ts";
 import type { ClusterOptions, EmbeddedCluster } from "./cluster-api.ts";
 import { EmbeddedReplica } from "./cluster/embedded-replica.ts";
+import { definitionWarnings } from "./definition-warnings.ts";
 import { bindEmbeddedConsole, type ConsoleOptions } from "./embedded-console.ts";
 import { type EmbeddedHost, type EmbeddedHostSetup, openSingleHost } from "./embedded-host.ts";
 import type { KafkaOptions } from "./embedded-kafka.ts";
@@ -227,6 +228,9 @@ export class Holdfast extends LocalClient {
         release,
         failures: embeddedLogOptions(log),
         checkStart: replayCheckUnstartedCall,
+        beforeRegistration: async (...registration) => {
+          for (const warning of await definitionWarnings(...registration)) onWarning(warning);
+        },
         hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < startedAt(),
         hasOutbox: options.outbox !== undefined,
         // A server that used this directory earlier may have registered endpoints that only accept requests signed with its

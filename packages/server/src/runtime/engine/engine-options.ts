@@ -16,7 +16,7 @@ import type { InvocationIdSecret } from "../processor/id-secret.ts";
 import type { LogLocation } from "../restores/log-location.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";
 import type { StartCompatibilityCheck } from "./compatibility-gate.ts";
-import type { DeployedCode } from "./engine-access.ts";
+import type { DeployedCode, EngineAccess } from "./engine-access.ts";
 
 export type EngineLimits = {
   /** The size at which a batch is closed early, in bytes. */
@@ -134,6 +134,12 @@ export type EngineOptions = {
   readonly isDevelopment?: boolean | undefined;
   /** See `FirstAttemptReplayGate`. Without it, a delayed or queued call starts on the current code unchecked. */
   readonly checkStart?: StartCompatibilityCheck;
+  /** Awaited before the engine registers one of its `endpoints` at `url`, while the tables have the earlier definitions. */
+  readonly beforeRegistration?: (
+    engine: EngineAccess,
+    url: string,
+    manifest: EndpointManifest,
+  ) => Promise<void>;
   /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */
   readonly onFailed: (reason: Error) => void;
   readonly onWarning: (message: string) => void;

@@ -626,11 +626,13 @@ export class Engine implements EngineAccess {
 
   async #registerInProcess(name: string, endpoint: HandlerEndpoint): Promise<void> {
     const url = IN_PROCESS_SCHEME + name;
+    const manifest = this.#requireUsable(url, checkManifest(url, endpoint.manifest));
+    await this.#options.beforeRegistration?.(this, url, manifest);
     const outcome = await this.#processor.proposeOwn({
       kind: "register-deployment",
       id: this.#ids.forDeployment(),
       url,
-      manifest: this.#requireUsable(url, checkManifest(url, endpoint.manifest)),
+      manifest,
       metadata: {},
       headers: {},
       // Force the registration, because the program's code has already changed. Calls to a removed handler fail with an
