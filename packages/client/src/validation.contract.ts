@@ -166,37 +166,6 @@ async function callContract(t: TestContext, { client }): Promise<void> {
 }
 
 async function headerContract(parent: TestContext, { client }): Promise<void> {
-  await parent.test("a header that a server reads as an option causes one warning elsewhere", async (t) => {
-    const { mock } = t.mock.method(console, "warn", () => {});
-    const isServer = "admin" in client;
-    const add = (options): Promise<number> =>
-      client.call(counter.add, "header", undefined, { scope: "shop", ...options });
-    assert.equal(await add({ idempotencyKey: "a", headers: { "IDEMPOTENCY-KEY": "b" } }), 1);
-    assert.equal(mock.callCount(), 0);
-    const headers = { "Idempotency-Key": "a", "X-Restate-Limit-Key": "eu", "X-Holdfast-Queue": "priority=1" };
-    assert.deepEqual([await add({ headers }), await add({ headers })], isServer ? [1, 1] : [2, 3]);
-    assert.equal(mock.callCount(), isServer ? 0 : 3);
-    for (const call of mock.calls) assert.match(call.arguments[0], /has no effect.*Use .*option/);
-  });
-
-  await parent.test("a credential that a server drops causes one warning elsewhere", async (t) => {
-    const { mock } = t.mock.method(console, "warn", () => {});
-    const headers = {
-      Authorization: "s3cret",
-      cookie: "s3cret",
-      "x-api-key": "s3cret",
-      "x-auth-token": "s3cret",
-    };
-    const isServer = "admin" in client;
-    for (const name of Object.keys(headers))
-      assert.equal(
-        await client.call(request.header, name.toLowerCase(), { headers }),
-        isServer ? undefined : "s3cret",
-      );
-    assert.equal(mock.callCount(), isServer ? 0 : 4);
-    for (const call of mock.calls) assert.doesNotMatch(call.arguments[0], /s3cret/);
-  });
-
   await parent.test("the framing headers of a forwarded request do not change the input", async () => {
     for (const framing of [
       { "content-length": "0" },
@@ -250,21 +219,6 @@ async function warningContract(parent: TestContext, { client }): Promise<void> {
     await run.submit(undefined, options);
     await run.attach(options);
     assert.match(mock.calls.map((call) => call.arguments[0]).join(), /submit: ignoring.*attach: ignoring/);
-  });
-
-  await parent.test("a call that only a server rejects causes a warning elsewhere", async (t) => {
-    const { mock } = t.mock.method(console, "warn", () => {});
-    for (const [code, ...call] of [
-      ["idempotency-key-not-allowed", signup, "keyed", undefined, { idempotencyKey: "a" }],
-      ["idempotency-key-invalid", counter.add, "long", undefined, { idempotencyKey: "a".repeat(2_000) }],
-      ["key-invalid", counter.add, "a".repeat(3_000)],
-    ]) {
-      if ("admin" in client) await assert.rejects(client.call(...call), { code });
-      else {
-        await client.call(...call);
-        assert.ok(mock.calls.at(-1).arguments[0].includes(code));
-      }
-    }
   });
 }
 

@@ -1,4 +1,6 @@
+/** Runs the contracts against every kind of host. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
@@ -6,8 +8,9 @@ import { Holdfast, loadConfig, startServer } from "@holdfast/server";
 import { createTestEngine } from "@holdfast/server/testing";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { DIFFERENCES, operationsContract } from "./operations.contract.ts";
 import { connectPartitions } from "./testing/partitions.ts";
-import { SETTING_PATHS, validationContract } from "./validation.contract.ts";
+import { type OpenHost, SETTING_PATHS, validationContract } from "./validation.contract.ts";
 
 function localOptions(services, settings) {
   const options = { services, log: () => {} };
@@ -44,17 +47,22 @@ function resources(t) {
   return opened;
 }
 
-validationContract("test engine", async (t, services, settings) =>
+function runContracts(name: string, open: OpenHost): void {
+  validationContract(name, open);
+  operationsContract(name, open);
+}
+
+runContracts("test engine", async (t, services, settings) =>
   localHost(resources(t).use(await createTestEngine(localOptions(services, settings)))),
 );
 
-validationContract("embedded engine", async (t, services, settings) => {
+runContracts("embedded engine", async (t, services, settings) => {
   const opened = resources(t);
   const dir = opened.use(new TemporaryDirectory()).path;
   return localHost(opened.use(await Holdfast.open({ dir, ...localOptions(services, settings) })));
 });
 
-validationContract("server", async (t, services, settings) => {
+runContracts("server", async (t, services, settings) => {
   const opened = resources(t);
   const data = opened.use(new TemporaryDirectory()).path;
   const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0, ...settings } });
@@ -63,12 +71,19 @@ validationContract("server", async (t, services, settings) => {
   return remoteHost(connect({ url: server.ingressUrl, adminUrl: server.adminUrl }), [server], config);
 });
 
-validationContract("two partitions", async (t, services, settings) => {
+runContracts("two partitions", async (t, services, settings) => {
   const { clients, servers, config } = await connectPartitions(t, services, {
     "partitions.count": 2,
     ...settings,
   });
   return remoteHost(clients[1], servers, config);
+});
+
+test("the manual lists exactly the differences that the contract tests", () => {
+  const page = readFileSync(new URL("../../../docs/reference/embedded.md", import.meta.url), "utf8");
+  const [, section] = /\n## Differences from a server\n(.*?)\n## /s.exec(page);
+  const situations = Array.from(section.matchAll(/^\| (.+?) \|/gm), ([, cell]) => cell);
+  assert.deepEqual(situations.slice(1), Object.keys(DIFFERENCES));
 });
 
 test("an in-process engine suggests its own name for a server's setting", async (t) => {
