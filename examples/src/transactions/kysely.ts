@@ -2,6 +2,14 @@
 
 import type { DatabaseAdapter } from "@holdfast/sdk/v1";
 import { sql, type Kysely, type Transaction } from "kysely";
+import type { Pool } from "pg";
+
+import { handleLostConnections } from "./lost-connections.ts";
+
+export function adaptPostgres<Tables>(db: Kysely<Tables>, pool: Pool): DatabaseAdapter<Transaction<Tables>> {
+  handleLostConnections(pool);
+  return adapt(db, "postgres");
+}
 
 export function adapt<Tables>(
   db: Kysely<Tables>,

@@ -45,6 +45,7 @@ it("the TypeScript code in the guides matches the example programs", () => {
     [
       "accounts.ts",
       "kysely.ts",
+      "lost-connections.ts",
       "testing/query-builders/drizzle.ts",
       "testing/query-builders/prisma.ts",
       "orders.ts",

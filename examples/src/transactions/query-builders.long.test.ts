@@ -14,6 +14,7 @@ import {
   MYSQL_KINDS,
   POSTGRES,
 } from "../../../packages/server/src/behavior/transactions/testing/user-databases.ts";
+import { openPool } from "../../../packages/server/src/behavior/transactions/testing/user-pool.ts";
 import {
   handleContract,
   isClosed,
@@ -36,6 +37,43 @@ before(async () => {
 
 it("the adapters for Drizzle and Prisma compile", () =>
   runProgram(TSC, ["--noEmit", "--project", "adapters.json"], { directory }));
+
+for (const [library, connect] of Object.entries({ Kysely: openKysely, Drizzle: openDrizzle }))
+  for (const moment of ["while idle", "before BEGIN", "between statements", "during a statement"])
+    it(
+      `${library} survives a PostgreSQL connection that is lost ${moment}`,
+      { skip: POSTGRES.skip },
+      async (t) => {
+        const server = await POSTGRES.start();
+        // With one connection, a connection that is not released blocks every later statement.
+        const shop = await openShop(t, server, (url) => connect(url, 1));
+        const { db, run, book, ledger, outcome, driverPool } = shop;
+        const admin = await openPool(shop.url);
+        t.after(() => admin.end().then(server.stop));
+        const [{ pid }] = await run("SELECT pg_backend_pid() AS pid");
+        const statement = `SELECT pg_terminate_backend(${pid})`;
+        const client = await driverPool.connect();
+        client.release();
+        let isLost = false;
+        const closed = new Promise((resolve) => client.once("end", resolve)).then(() => (isLost = true));
+        const terminate = () => admin.run(statement).then(() => closed);
+
+        if (moment === "while idle") await terminate();
+        const query = client.query.bind(client);
+        client.query = (first, ...rest) =>
+          moment === "before BEGIN" && /^(begin|start transaction)/i.test(first.text ?? first)
+            ? terminate().then(() => query(first, ...rest))
+            : query(first, ...rest);
+        const work = async (tx) => {
+          await book(tx, 1);
+          if (!isLost) await (moment === "between statements" ? terminate() : run(statement, tx));
+          await book(tx, 2);
+          return "booked";
+        };
+        assert.equal(await outcome((ctx) => transaction(ctx, db, "book", work)), "booked");
+        assert.deepEqual([isLost, await ledger()], [true, [1, 2]]);
+      },
+    );
 
 for (const [library, connect] of Object.entries({
   Kysely: openKysely,

@@ -2,13 +2,16 @@
 import { Kysely, MysqlDialect, PostgresDialect } from "kysely";
 
 import { openPool } from "../../../../packages/server/src/behavior/transactions/testing/user-pool.ts";
-import { adapt } from "../kysely.ts";
+import { adapt, adaptPostgres } from "../kysely.ts";
 
 export async function openKysely(url: string, connections?: number) {
   const { dialect, db: pool, end } = await openPool(url, connections);
   const driver =
     dialect === "postgres" ? new PostgresDialect({ pool }) : new MysqlDialect({ pool: pool.pool });
-  const db = adapt(new Kysely({ dialect: driver }), dialect);
+  const kysely = new Kysely({ dialect: driver });
+  // The adapter must handle the errors of the pool itself.
+  const db =
+    dialect === "postgres" ? adaptPostgres(kysely, pool.removeAllListeners("error")) : adapt(kysely, dialect);
   const orders = {
     insert: (tx, id) => {
       const query = tx.insertInto("orders").values({ id });
@@ -24,5 +27,5 @@ export async function openKysely(url: string, connections?: number) {
         .execute(),
   };
   const stream = (tx, table) => tx.selectFrom(table).select("id").forUpdate().stream();
-  return { dialect, db, run: db.query, stream, end, orders };
+  return { dialect, db, run: db.query, stream, end, orders, driverPool: pool };
 }

@@ -10,15 +10,16 @@ export async function openDrizzle(url: string, connections?: number) {
   const { dialect, db: pool, end } = await openPool(url, connections);
   const isPostgres = dialect === "postgres";
   const { eq, inArray } = await import("drizzle-orm");
-  const { drizzle } = await import(isPostgres ? "drizzle-orm/node-postgres" : "drizzle-orm/mysql2");
   const { pgTable, mysqlTable, text } = await import(
     isPostgres ? "drizzle-orm/pg-core" : "drizzle-orm/mysql-core"
   );
   const { adaptMysql, adaptPostgres } = await import("./drizzle.ts");
   const table = (pgTable ?? mysqlTable)("orders", { id: text(), item: text() });
-  const db = (isPostgres ? adaptPostgres : adaptMysql)(
-    drizzle(pool, { schema: { orders: table }, mode: "default" }),
-  );
+  const schema = { orders: table };
+  // The adapter must handle the errors of the pool itself.
+  const db = isPostgres
+    ? adaptPostgres(pool.removeAllListeners("error"), { schema })
+    : adaptMysql((await import("drizzle-orm/mysql2")).drizzle(pool, { schema, mode: "default" }));
   const orders = {
     insert: (tx, id) => {
       const query = tx.insert(table).values({ id });
@@ -38,7 +39,15 @@ export async function openDrizzle(url: string, connections?: number) {
       .from(mysqlTable(name, { id: text() }))
       .for("update")
       .iterator();
-  return { dialect, db, run: async (sql, tx?) => await db.query(sql, tx), stream, end, orders };
+  return {
+    dialect,
+    db,
+    run: async (sql, tx?) => await db.query(sql, tx),
+    stream,
+    end,
+    orders,
+    driverPool: pool,
+  };
 }
 
 export async function openPrisma(url: string, connections = 10) {
