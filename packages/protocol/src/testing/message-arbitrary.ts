@@ -275,6 +275,7 @@ const start = fc.record(
     kept: fc.array(fc.record({ identity: text, occurrence: uint32, value: text }, PLAIN), { maxLength: 2 }),
     failedEntries: id,
     lostEntries: uint32,
+    journalId: uint32,
     firstAwakeable: id,
     earlierIds: fc.array(text, { minLength: 1, maxLength: 2 }),
     passedEntries: id,

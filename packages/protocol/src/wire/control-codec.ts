@@ -222,6 +222,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.kept !== undefined) writer.string(111, JSON.stringify(start.kept));
   writer.uint32(112, start.failedEntries ?? 0);
   if (start.lostEntries !== undefined) writer.presentUint32(113, start.lostEntries);
+  if (start.journalId !== undefined) writer.presentUint64(115, start.journalId);
   for (const id of start.earlierIds ?? []) writer.presentString(119, id);
   writer.string(105, start.recordedOn);
   writer.string(106, start.deployment);
@@ -307,6 +308,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 111) start.kept = readInheritedCommands(reader);
     else if (field === 112) start.failedEntries = reader.uint32();
     else if (field === 113) start.lostEntries = reader.uint32();
+    else if (field === 115) start.journalId = reader.uint64();
     else if (field === 119) earlierIds.push(reader.string());
     else if (field === 105) start.recordedOn = reader.string();
     else if (field === 106) start.deployment = reader.string();

@@ -13,6 +13,8 @@ export interface EngineSessionPort {
   receive(message: SdkMessage): void;
   /** Reports that the SDK's side of the session has ended without a Suspension, Error or End message. Called at most once. */
   closed(reason: string): void;
+  /** Returns true if the engine has probably ended the attempt, because the transport has just been silent for too long. */
+  wasSilent?(): boolean;
 }
 
 /** The SDK's end of one session, as the engine sees it. Calls never throw and never re-enter the engine synchronously. */
@@ -118,3 +120,5 @@ export function formatLogLine({ service, handler, key, invocationId, message }: 
   const target = key === "" ? `${service}/${handler}` : `${service}/${key}/${handler}`;
   return `[${target} ${invocationId}] ${message}`;
 }
+/** Reason for `SdkSessionPort.abort` when the last messages may not have been recorded. The next attempt uses the results among them. */
+export const ABORT_REASON_CONNECTION_LOST = "the connection to the engine was lost";

@@ -159,6 +159,11 @@ export type StartMessage = FlowControl & {
    * commands are not in the journal. Older engines send neither this field nor `failedEntries`.
    */
   lostEntries?: number;
+  /**
+   * Distinguishes the journals that an invocation id can have. It changes if the id is reused after a purge, and after a restore.
+   * Older engines do not send it.
+   */
+  journalId?: number;
   /** Index of the first awakeable, if it is not `FIRST_AWAKEABLE_INDEX`. */
   firstAwakeable?: number;
   /** For a restart, the IDs of its originals. A signal or awakeable result may have been encrypted for one of them. */

@@ -380,6 +380,7 @@ func (m *startBody) fields(c *codec) {
 	c.string(111, &m.Kept)
 	c.uint32(112, &m.FailedEntries)
 	c.optUint32(113, &m.LostEntries)
+	c.optUint64(115, &m.JournalID)
 	c.strings(119, &m.EarlierIDs)
 	c.string(105, &m.RecordedOn)
 	c.string(106, &m.Deployment)

@@ -29,6 +29,7 @@ type Start struct {
 	EarlierIDs     []string         // for a restart, the IDs of its originals
 	FailedEntries  uint32           // the journal's length when an attempt last ended without a suspension
 	LostEntries    Opt[uint32]      // the journal's length when an attempt was last lost
+	JournalID      Opt[uint64]      // changes if the invocation ID is reused after a purge, and after a restore
 	PassedEntries  uint32           // the entries that the handler had received when it last suspended
 	GivenEntries   uint32           // the entries sent to the attempt that recorded the last command
 

@@ -11,6 +11,7 @@ import {
   type StartAttemptEffect,
   type Tables,
   IN_PROCESS_SCHEME,
+  readRestoreHistory,
   releaseHistory,
   deployedRelease,
 } from "@holdfast/engine";
@@ -87,6 +88,8 @@ export class SessionOpener {
       tables.deployments.get(start.deployment)?.manifest.takesNewSeeds !== true
     )
       return failedSession(listener, "protocol-violation", NO_NEW_SEEDS_MESSAGE);
+    // Each term only grows for a given invocation id, and a purge or a restore increases one of them.
+    start.journalId = row.createdAt + row.acceptanceNumber + (readRestoreHistory(tables)?.timeline ?? 0);
     const open = (journal: readonly JournalEntry[], sent = journal): SdkSession => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
       if (usesStrictCancellation(journal)) attempt.isStrict = start.isStrict = true;
