@@ -119,7 +119,7 @@ func (r *runner) Open(start *wire.Start, entries []wire.Message, out transport.S
 		older := r.replace(s)
 		go func() {
 			if older != nil {
-				older.Abort(&transport.AbortError{Reason: "a newer attempt has started"})
+				older.Abort(&transport.AbortError{Code: transport.AbortConnectionLost, Reason: "a newer attempt has started"})
 			}
 			s.run()
 		}()
@@ -189,6 +189,8 @@ func (s *session) Abort(cause *transport.AbortError) {
 		disposal = keepSteps
 	case transport.AbortKilled:
 		disposal = forgetSteps
+	case transport.AbortConnectionLost:
+		s.keepProposedResults()
 	}
 	s.end(AttemptOutcome{Status: AttemptAborted, Err: cause}, disposal)
 }

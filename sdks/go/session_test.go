@@ -295,6 +295,33 @@ func TestRepetitionWaitsForAnAbortedExecution(t *testing.T) {
 	e.expectOutput("")
 }
 
+func TestUnacknowledgedResultSurvivesALostConnection(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, second wire.Opt[uint64]
+		want          string
+	}{
+		"the same journal": {wire.Some[uint64](1), wire.Some[uint64](1), "1"},
+		"another journal":  {wire.Some[uint64](1), wire.Some[uint64](2), "2"},
+		"an older server":  {want: "2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			executions := 0
+			e := newFakeEngine(t, func(ctx Context) (string, error) {
+				return Run(ctx, "a", func(context.Context) (string, error) {
+					executions++
+					return fmt.Sprint(executions), nil
+				})
+			})
+			e.start.JournalID = c.first
+			e.open().until(wire.TypeRun)
+			expectEqual(t, receiveFrom(t, e.out).MessageType(), wire.TypeProposeRunCompletion)
+			e.session.Abort(&transport.AbortError{Code: transport.AbortConnectionLost})
+			e.start.JournalID = c.second
+			e.open().expectOutput(c.want)
+		})
+	}
+}
+
 func TestUndoWaitsForItsStep(t *testing.T) {
 	events, release := make(chan string, 10), make(chan struct{})
 	step := stubbornStep(events, release)

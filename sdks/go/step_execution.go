@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/internal/encryption"
+	"holdfast/internal/wire"
 )
 
 // An execution is one call of a step's function, and the context of that call. It can outlive its attempt.
@@ -55,6 +56,7 @@ type executionOrigin struct {
 	group      executionGroup
 	scope      string
 	keyring    *encryption.Keyring
+	journalID  wire.Opt[uint64]
 }
 
 // The executions of a group must not overlap. It is the object key for exclusive handlers, and else the invocation.
@@ -70,7 +72,7 @@ func (s *session) executionGroup() executionGroup {
 func newExecution(st *step, fencingToken uint64) *execution {
 	s := st.session
 	if s.origin == nil {
-		s.origin = &executionOrigin{s.invocationKey(), s.executionGroup(), s.start.Scope, s.keyring}
+		s.origin = &executionOrigin{s.invocationKey(), s.executionGroup(), s.start.Scope, s.keyring, s.start.JournalID}
 	}
 	e := &execution{
 		values: st.values, executionOrigin: s.origin, completionID: st.op.key.id,
@@ -117,7 +119,13 @@ func (e *execution) idempotencyKey() string {
 }
 
 func (e *execution) isOf(st *step) bool {
-	return e.completionID == st.op.key.id && e.invocation == st.session.invocationKey()
+	return e.completionID == st.op.key.id && e.isInJournalOf(st.session)
+}
+
+// isInJournalOf accepts a missing journal ID, because the members of a cluster can have different versions.
+func (e *execution) isInJournalOf(s *session) bool {
+	own, other := e.journalID, s.start.JournalID
+	return e.invocation == s.invocationKey() && (own == other || !own.Set || !other.Set)
 }
 
 func (e *execution) hasReturned() bool {
@@ -296,7 +304,7 @@ func (o *orphans) abortOrphans(s *session, cause error, matches func(*execution)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, e := range slices.Clone(o.byInvocation[s.start.InvocationID]) {
-		if e.invocation == s.invocationKey() && matches(e) {
+		if e.isInJournalOf(s) && matches(e) {
 			o.abortLocked(e, cause, e.stopTimeout)
 		}
 	}

@@ -58,6 +58,7 @@ type step struct {
 
 	state     stepState
 	execution *execution
+	succeeded *execution // until its result is recorded
 	proposal  transport.StepResult
 	fault     *fault // the last error, in a stalled state
 	failedAt  time.Time
@@ -296,7 +297,7 @@ func (st *step) checkExecution(e *execution) {
 	}
 	switch {
 	case hasReturned && e.fault == nil:
-		st.execution = nil
+		st.execution, st.succeeded = nil, e
 		st.propose(wire.ValueResult(e.value))
 	case hasTimedOut && !(hasReturned && e.fault.pause != nil):
 		// Even a terminal error may only report the timeout, so it does not prove that the step had no effect.
@@ -465,7 +466,7 @@ func (st *step) recorded() {
 	} else {
 		st.drop(errStepRecorded)
 	}
-	st.fn = nil
+	st.fn, st.succeeded = nil, nil
 }
 
 // drop aborts the step's executions, including those that earlier attempts left.
@@ -521,6 +522,19 @@ func (s *session) awaitStoppedSteps() bool {
 		}
 	}
 	return !s.isOver
+}
+
+// keepProposedResults leaves the values that the server has not acknowledged to the next attempt. Without a journal
+// ID, that attempt could belong to another journal. A shared handler could read other state before the same step.
+func (s *session) keepProposedResults() {
+	if !s.start.JournalID.Set || s.handler == nil || s.handler.target.Kind == KindShared {
+		return
+	}
+	for _, st := range s.openSteps() {
+		if st.state == stepProposed && st.succeeded != nil {
+			s.runner.keep(st.succeeded)
+		}
+	}
 }
 
 // A stepDisposal says what becomes of running step functions when an attempt ends.

@@ -283,7 +283,7 @@ func (c *connection) end(reason string) int {
 	c.backlogTaken.Broadcast()
 	c.mu.Unlock()
 	for _, a := range attempts {
-		a.drop(&AbortError{Reason: reason}, false)
+		a.drop(NewAbortError(reason), false)
 	}
 	return len(attempts)
 }

@@ -114,7 +114,7 @@ func TestAborts(t *testing.T) {
 	closed.Send(&wire.CloseSession{Reason: "handed over"})
 	p.expect(2, &wire.CloseSession{Reason: "handed over"})
 	p.socket.Close()
-	equal(t, (<-lost.aborted).Code, AbortOther)
+	equal(t, (<-lost.aborted).Code, AbortConnectionLost)
 	equal(t, len(killed.aborted)+len(closed.aborted), 0)
 }
 

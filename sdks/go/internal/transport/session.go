@@ -67,10 +67,11 @@ type AbortCode uint8
 
 // The reasons for an abort.
 const (
-	AbortOther          AbortCode = iota // any other reason, such as a pause or a lost connection
+	AbortOther          AbortCode = iota // any other reason, such as a pause
 	AbortKilled                          // the invocation was killed
 	AbortTimeout                         // the handler made no progress and did not suspend in time
 	AbortServerShutdown                  // the next attempt uses the results of the running step functions
+	AbortConnectionLost                  // the last messages may not have been recorded
 )
 
 // AbortError explains why an attempt ended without its final message.
@@ -81,11 +82,13 @@ type AbortError struct {
 
 func (e *AbortError) Error() string { return "the attempt was aborted: " + e.Reason }
 
-// abortCodes holds the CloseSession reasons that are constants of the protocol.
+// abortCodes holds the CloseSession reasons that are constants of the protocol, and the reason for a lost connection.
 var abortCodes = map[string]AbortCode{
 	"killed":        AbortKilled,
 	"abort timeout": AbortTimeout,
 	"the server stops, and the next one continues": AbortServerShutdown,
+	"the connection to the engine was lost":        AbortConnectionLost,
+	reasonLost:                                     AbortConnectionLost,
 }
 
 // NewAbortError returns the error for the reason in a CloseSession frame.
