@@ -213,7 +213,7 @@ export class HandlerContext implements Context {
   }
 
   get abortSignal(): AbortSignal {
-    return this.#session.abortSignal;
+    return this.#session.handlerAbortSignal;
   }
 
   get cancelSignal(): AbortSignal {

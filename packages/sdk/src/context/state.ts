@@ -52,6 +52,7 @@ export class HandlerStateAccessor implements OpenState {
     const issued = session.issue(read, this.get);
     if (issued?.type !== MessageType.GetEagerState) return neverSettles();
     const { value } = issued;
+    if (!this.#isExclusive) session.recordSharedRead(key, value);
     return value === undefined ? Promise.resolve(undefined) : (this.#read(key, value) as Promise<Value>);
   }
 
@@ -66,7 +67,9 @@ export class HandlerStateAccessor implements OpenState {
     }
     const keys = [...this.#cache.known].filter(([, value]) => value !== undefined).map(([key]) => key);
     const issued = session.issue({ type: MessageType.GetEagerStateKeys, keys: keys.toSorted() }, this.keys);
-    return issued?.type === MessageType.GetEagerStateKeys ? Promise.resolve(issued.keys) : neverSettles();
+    if (issued?.type !== MessageType.GetEagerStateKeys) return neverSettles();
+    if (!this.#isExclusive) session.recordSharedRead("", JSON.stringify(issued.keys));
+    return Promise.resolve(issued.keys);
   }
 
   set(name: string, value: unknown): void {

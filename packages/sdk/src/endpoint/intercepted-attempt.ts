@@ -161,6 +161,7 @@ export class InterceptingSession implements SdkSessionPort {
         else this.#engine.receive(message);
       },
       closed: (reason) => this.#end({ status: "suspended" }, () => this.#engine.closed(reason)),
+      wasSilent: () => this.#engine.wasSilent?.() === true,
     };
     const session = new HandlerSession(start, engine, environment, this.#program);
     this.#session = session;

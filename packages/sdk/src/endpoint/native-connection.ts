@@ -29,6 +29,7 @@ import { messageTooLargeError } from "../replay/error-conversion.ts";
 import { createTickWaiter } from "../replay/microtask-drain.ts";
 import { whenStepsFinished } from "../replay/step-executions.ts";
 import type { HandlerRegistry } from "./handler-table.ts";
+import { SilenceDetector } from "./silence-detector.ts";
 
 export interface ByteTransport extends FrameSink {
   /** Returns false to signal backpressure. The connection must then stop writing until its `resume` method is called. */
@@ -103,6 +104,7 @@ export class SdkNativeConnection {
   readonly #decoder: FrameDecoder;
   readonly #writer: FrameWriter;
   readonly #creditBytes: number;
+  readonly #silence: SilenceDetector;
   readonly #sessions = new HighChurnMap<number, OpenSession>();
   /**
    * Spreads replay checks over event-loop ticks. Hundreds can arrive in one read, and running them together would block real
@@ -124,6 +126,7 @@ export class SdkNativeConnection {
     this.#options = options;
     this.#waitForTick = options.waitForTick ?? createTickWaiter();
     this.#creditBytes = options.creditBytes ?? INITIAL_SESSION_CREDIT_BYTES;
+    this.#silence = new SilenceDetector(options.environment.elapsed);
     this.#decoder = new FrameDecoder({ maxBodyBytes: options.frameBytesMax });
     this.#writer = new FrameWriter({ maxBodyBytes: options.frameBytesMax });
     if (options.saysAtWork !== true) return;
@@ -206,6 +209,7 @@ export class SdkNativeConnection {
   #handleFrame(frame: TransportFrame): void {
     if (frame.session === 0) {
       if (frame.type !== FrameType.Ping) return;
+      this.#silence.recordPing();
       this.#owedPong = new Uint8Array(frame.body);
       this.#scheduleWrite();
       return;
@@ -282,6 +286,7 @@ export class SdkNativeConnection {
       const engine = {
         receive: (message: SdkMessage) => this.#send(session, message),
         closed: (reason: string) => this.#abortSession(session, reason),
+        wasSilent: this.#silence.wasSilent,
       };
       const { programs, environment } = this.#options;
       session.sdk = programs.open(start, engine, environment, this.#waitForTick);

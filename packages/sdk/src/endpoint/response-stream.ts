@@ -1,5 +1,6 @@
 /** The response to one attempt. It streams the messages that the handler sends. */
 import {
+  ABORT_REASON_CONNECTION_LOST,
   FrameWriter,
   MessageType,
   type EngineSessionPort,
@@ -11,6 +12,7 @@ import {
 
 import type { Environment } from "../replay/environment.ts";
 import { messageTooLargeError } from "../replay/error-conversion.ts";
+import { SilenceDetector } from "./silence-detector.ts";
 
 /** The session number. It is constant, because each request carries exactly one session. */
 const SESSION = 1;
@@ -33,6 +35,7 @@ export function attemptResponseStream(attempt: StreamedAttemptOptions): Readable
 class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineSessionPort {
   readonly #attempt: StreamedAttemptOptions;
   readonly #writer = new FrameWriter();
+  readonly #silence: SilenceDetector;
   #controller: ReadableStreamDefaultController<Chunk> | undefined;
   #session: SdkSessionPort | undefined;
   #isFlushScheduled = false;
@@ -41,6 +44,11 @@ class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineSessionPo
 
   constructor(attempt: StreamedAttemptOptions) {
     this.#attempt = attempt;
+    this.#silence = new SilenceDetector(attempt.environment.elapsed);
+  }
+
+  wasSilent(): boolean {
+    return this.#silence.wasSilent();
   }
 
   start(controller: ReadableStreamDefaultController<Chunk>): void {
@@ -58,7 +66,7 @@ class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineSessionPo
   cancel(): void {
     if (this.#isOver) return;
     this.#end();
-    this.#session?.abort("the engine closed the request");
+    this.#session?.abort(this.wasSilent() ? ABORT_REASON_CONNECTION_LOST : "the engine closed the request");
   }
 
   receive(message: SdkMessage): void {
@@ -109,6 +117,7 @@ class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineSessionPo
 
   #pingLater(): void {
     this.#stopPinging = this.#attempt.environment.timers.set(PING_INTERVAL_MS, () => {
+      this.#silence.recordPing();
       this.#writer.appendPing();
       this.#flush();
       this.#pingLater();

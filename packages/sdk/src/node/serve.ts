@@ -11,6 +11,7 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 
 import {
+  ABORT_REASON_CONNECTION_LOST,
   ACCEPTS_OPTIONS_HEADER,
   ACCEPTS_RELEASE_HEADER,
   KEY_EXCHANGE_HEADER,
@@ -291,7 +292,7 @@ class NodeEndpoint implements ServedEndpoint {
     socket.on("end", () => socket.destroy());
     socket.on("close", () => {
       this.#connections.delete(connection);
-      connection.lost("the connection to the engine was lost");
+      connection.lost(ABORT_REASON_CONNECTION_LOST);
     });
     if (head.length > 0) receive(head);
   }

@@ -23,7 +23,8 @@ import { checkCtxOptions, type CheckedAttempt } from "./option-checks.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
 import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-items.ts";
 import type { SessionCodec } from "./session-codec.ts";
-import { FencingTokenSource, type StepStreamOutput } from "./step-executions.ts";
+import { FencingTokenSource, type StepExecution, type StepStreamOutput } from "./step-executions.ts";
+import type { SharedStateReads } from "./step-origin.ts";
 import type { StepRunner } from "./step-runner.ts";
 import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./stream-write-target.ts";
 
@@ -51,6 +52,11 @@ export class PendingSteps {
   cancelReason: TerminalError | undefined = undefined;
   /** Called when a later attempt cancels a step function that this attempt started. */
   cancelledLater: ((reason: TerminalError) => void) | undefined = undefined;
+  sharedReads: SharedStateReads | undefined = undefined;
+  /** True once the handler has accessed `ctx.abortSignal`, on which the running functions may then depend. */
+  #usesAbortSignal = false;
+  /** The executions that continue after the connection was lost. */
+  #continuing: StepExecution[] | undefined = undefined;
   /** While `#notes.holdsSteps` is true, steps are held even after the replay is over. `release` starts them. */
   readonly #notes: ValidationNoteTracker;
   /** Steps that have started and are neither settled nor dropped. */
@@ -164,6 +170,27 @@ export class PendingSteps {
     for (const step of this.#active) step.leave();
     this.#active.clear();
     this.#held = [];
+  }
+
+  /**
+   * Call before the attempt ends, if the engine may have missed its last messages. Without a `journalId`, a later attempt could not
+   * tell whether the outcomes belong to its journal.
+   */
+  keepOutcomes(isLossCertain: boolean): void {
+    if (this.start.journalId !== undefined) for (const step of this.#active) step.keepOutcome(isLossCertain);
+  }
+
+  /** Call before the attempt ends because the engine has given up on this process, which has turned out to be alive. */
+  leaveBriefly(): void {
+    if (this.start.journalId !== undefined && !this.#usesAbortSignal)
+      this.#continuing = this.active.flatMap((step) => step.leaveBriefly() ?? []);
+  }
+
+  /** Call when the handler accesses `ctx.abortSignal`. Returns a replacement if functions continue although that signal has aborted. */
+  useAbortSignal(): AbortSignal | undefined {
+    this.#usesAbortSignal = true;
+    const signals = this.#continuing?.map(({ signal }) => signal) ?? [];
+    return signals.length === 0 ? undefined : AbortSignal.any(signals);
   }
 
   /** Call once for each step. Returns its idempotency key, or undefined if the key is derived from the invocation id. */

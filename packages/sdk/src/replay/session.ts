@@ -18,6 +18,7 @@
  * 7. The attempt fails, and the session is closed.
  */
 import {
+  ABORT_REASON_CONNECTION_LOST,
   ABORT_REASON_TIMEOUT,
   type AwaitedIds,
   CANCEL_SIGNAL_INDEX,
@@ -100,7 +101,7 @@ import { PendingSteps } from "./pending-steps.ts";
 import { ReceivedValues } from "./received-values.ts";
 import { isSchemaSignal, ValidationNoteTracker } from "./schema-notes.ts";
 import { SessionCodec } from "./session-codec.ts";
-import { stepExecutionGroupKey } from "./step-executions.ts";
+import { ABORT_REASON_SUPERSEDED, stepExecutionGroupKey } from "./step-executions.ts";
 import { StepRunner, type ParsedStepOptions } from "./step-runner.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideSdkAttemptEnd, type SuspendDecision } from "./suspension.ts";
@@ -290,6 +291,10 @@ export class HandlerSession implements SdkSessionPort {
   abort(reason: string): void {
     if (this.isOver) return;
     if (reason === ABORT_REASON_SHUTDOWN) this.#steps.leave();
+    else if (reason === ABORT_REASON_CONNECTION_LOST || reason === ABORT_REASON_SUPERSEDED) {
+      this.#steps.keepOutcomes(true);
+      if (this.#engine.wasSilent?.() === true) this.#steps.leaveBriefly();
+    }
     const message = `the attempt was aborted: ${reason}`;
     this.#close(
       reason === ABORT_REASON_TIMEOUT ? new TimeoutError(message) : new Error(message),
@@ -525,6 +530,11 @@ export class HandlerSession implements SdkSessionPort {
     if (!this.#finalizer.reportsLateCall) return;
     this.#finalizer.reportsLateCall = false;
     logCallAfterReturn(this, what);
+  }
+
+  /** Call for each eager read of state that other handlers can change. */
+  recordSharedRead(key: string, value: string | Uint8Array | undefined): void {
+    (this.#steps.sharedReads ??= []).push(key, value);
   }
 
   /** Returns the next recorded command, for operations whose form depends on it. */
@@ -969,6 +979,7 @@ export class HandlerSession implements SdkSessionPort {
     // If the engine sends no acknowledgements, steps that are waiting for a note start in the next attempt.
     const wakes = this.notes.holdsSteps && awaited.some(({ kind }) => kind === "run");
     const signals = wakes ? [...awaiting.signals, SCHEMA_SIGNAL_INDEX] : awaiting.signals;
+    this.#keepOutcomesIfSilent();
     this.#send({ type: MessageType.Suspension, ...awaiting, signals, ...flags });
     this.#close(SUSPENDED);
   }
@@ -1017,6 +1028,11 @@ export class HandlerSession implements SdkSessionPort {
     return this.#abortController.signal;
   }
 
+  /** The value of `ctx.abortSignal`. */
+  get handlerAbortSignal(): AbortSignal {
+    return this.#steps.useAbortSignal() ?? this.abortSignal;
+  }
+
   /** Ends the attempt with an error that is not the invocation's outcome. `abortsSteps` discards the running executions. */
   failWith(thrown: unknown, abortsSteps = false): void {
     const error = toSafelyReadableError(thrown);
@@ -1046,7 +1062,13 @@ export class HandlerSession implements SdkSessionPort {
     return (this.#steps.isDraining || !this.environment.acknowledges) && this.#steps.active.some(isRunning);
   }
 
+  /** After a step has blocked the process, its attempt can end before the process sees that the connection has closed. */
+  #keepOutcomesIfSilent(): void {
+    if (this.#engine.wasSilent?.() === true) this.#steps.keepOutcomes(false);
+  }
+
   #end(error: ErrorMessage): void {
+    this.#keepOutcomesIfSilent();
     // The next attempt uses the results of running functions, unless it runs different code. Hand them over before sending
     // the error, because the engine then asks which invocations still have functions running here.
     if (isFromThrownError(error)) this.#steps.leave();

@@ -2,13 +2,20 @@
  * Tracks executions of step functions. An execution can outlive the attempt that started it, so nothing here depends on a
  * session.
  */
-import { HighChurnMap, stepIdempotencyKey, type StartMessage, type StreamWrite } from "@holdfast/protocol";
+import {
+  HighChurnMap,
+  stepIdempotencyKey,
+  type Result,
+  type StartMessage,
+  type StreamWrite,
+} from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
 import { CancelledError, safeInstanceOf, toSafelyReadableError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import { safeAbortController, type AbortListenerHost } from "./abort-listeners.ts";
 import { LateResultStore } from "./late-results.ts";
+import type { StepOrigin } from "./step-origin.ts";
 
 export type StepFunctionResult =
   | { readonly kind: "returned"; readonly value: unknown }
@@ -78,6 +85,10 @@ export class StepExecution implements StepContext {
   earlier: PriorExecutionEffect = "none";
   /** The number of the last attempt in which a step owned this execution. */
   ownedIn = 0;
+  /** Set when the execution is left to a later attempt. */
+  origin: StepOrigin | undefined = undefined;
+  /** Set if the function had finished, and the message about its outcome may have been lost. `result` is the encoded value. */
+  unconfirmed: { readonly result?: Result } | undefined = undefined;
   /** The step that receives the result, or undefined if no step needs it any longer. */
   owner: Owner | undefined = undefined;
   /** Created when the function first uses a stream. */
@@ -167,6 +178,16 @@ export class StepExecution implements StepContext {
     return this.#end;
   }
 
+  /** Returns a finished copy that has not been aborted. After a timeout, the function of the original may still be running. */
+  copyWith(end: StepFunctionResult): StepExecution {
+    const { group, invocationId, completionId, attempt, fencingToken, startedAt, stopTimeoutMs } = this;
+    const fields = { group, invocationId, completionId, attempt, fencingToken, startedAt, stopTimeoutMs };
+    const copy = new StepExecution({ ...fields, startedBy: this.#attempt });
+    copy.#end = end;
+    copy.ownedIn = this.ownedIn;
+    return copy;
+  }
+
   /** Calls the function through `caller`. If it is synchronous, the owner receives the result before this method returns. */
   begin(caller: StepCaller, run: (step: StepContext) => unknown): void {
     try {
@@ -227,6 +248,8 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
  */
 const RETENTION_MS = 15 * 60_000;
 
+export const ABORT_REASON_SUPERSEDED = "a newer attempt has started";
+
 interface RunningAttempt {
   readonly start: Pick<StartMessage, "invocationId" | "attempt" | "deployment">;
   readonly undos?: { recordLateResult(completionId: number): void };
@@ -254,7 +277,7 @@ export function stepExecutionGroupKey(
  * A running function cannot be stopped from outside. Its signal can only ask it to stop. A step is therefore retried or
  * undone only after its earlier executions have finished. A step in an object handler also waits for the executions of
  * earlier calls for the same key. If an attempt ends because one step failed, the other step functions keep running, and the
- * next attempt uses their results.
+ * next attempt uses their results. It also uses the results that a lost connection kept from being recorded.
  *
  * Executions are grouped by object key, or otherwise by invocation. A group's name starts with the deployment id, because
  * workflows and calls with an idempotency key have the same invocation ids in every engine.
@@ -283,7 +306,7 @@ export class OrphanedExecutions {
     const { invocationId, deployment } = attempt.start;
     const known = this.#attempts.get(invocationId);
     const isOlder = known?.start.deployment === deployment && known.start.attempt < attempt.start.attempt;
-    if (isOlder) known.abort("a newer attempt has started");
+    if (isOlder) known.abort(ABORT_REASON_SUPERSEDED);
     this.#attempts.set(invocationId, attempt);
   }
 

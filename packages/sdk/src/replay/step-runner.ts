@@ -1,5 +1,6 @@
 /** Implements one step (`ctx.run`): when its function starts, how it is retried, and how its result is proposed. */
 import {
+  ABORT_REASON_CONNECTION_LOST,
   ErrorBehavior,
   type ErrorMessage,
   formatDuration,
@@ -60,6 +61,7 @@ import {
   whenStepsFinished,
   type StepFunctionResult,
 } from "./step-executions.ts";
+import { isSameOrigin, type SharedStateReads, type StepOrigin } from "./step-origin.ts";
 import { DEFAULT_STEP_POLICY, type StepPolicy, toStepPolicy } from "./step-policy.ts";
 import type { StepUndo } from "./undo.ts";
 import { unstoredResultError } from "./unstored-result.ts";
@@ -109,6 +111,7 @@ interface Attempt extends StepOwnerAttempt, StepCaller {
   readonly values: SessionCodec;
   readonly fencingTokens: FencingTokenSource;
   readonly interruptedAttempts: InterruptedAttempts | undefined;
+  readonly sharedReads: SharedStateReads | undefined;
   readonly isDraining: boolean;
   readonly cancelReason: TerminalError | undefined;
   send(message: SdkMessage): void;
@@ -153,6 +156,10 @@ export class StepRunner {
   readonly #undoes: StepRunner | undefined;
   readonly #keptKey: string | undefined;
   #execution: StepExecution | undefined = undefined;
+  /** The latest execution, even if it has ended. */
+  #lastExecution: StepExecution | undefined = undefined;
+  /** How the latest execution ended, unless it is running or its value has been proposed. */
+  #lastFailure: StepFunctionResult | undefined = undefined;
   #stopTimer: (() => void) | undefined = undefined;
   #earlier: PriorExecutionEffect;
   #delayMs: number;
@@ -209,6 +216,11 @@ export class StepRunner {
     return left.filter((one) => one.invocationId === invocationId && one.completionId === this.completionId);
   }
 
+  get #origin(): StepOrigin {
+    const { start, sharedReads = [] } = this.#steps;
+    return { name: this.name, journalId: start.journalId, reads: sharedReads };
+  }
+
   get hasLostRace(): boolean {
     return this.#cancellation !== undefined;
   }
@@ -237,6 +249,11 @@ export class StepRunner {
   /** Starts a step that may still be backing off, or whose group has executions from earlier attempts. */
   #startAfterEarlierAttempts(): void {
     const { environment } = this.#steps;
+    for (const execution of this.#orphans) {
+      if (execution.isAborted || this.#canUse(execution)) continue;
+      execution.abort(new Error("the result of this execution is no longer needed"), environment.elapsed());
+      if (execution.end !== undefined) environment.left.take(execution);
+    }
     const requested = this.#orphans.find(({ isAborted }) => !isAborted);
     if (requested?.output?.isComplete === false) {
       requested.abort(new Error("the output of this execution was withdrawn"), environment.elapsed());
@@ -263,13 +280,30 @@ export class StepRunner {
     else this.#startAfter(blocking, undone);
   }
 
+  #canUse(execution: StepExecution): boolean {
+    if (!this.#hasStarted(execution)) return false;
+    const { end, unconfirmed, attempt } = execution;
+    const { journalId, lostEntries } = this.#steps.start;
+    if (unconfirmed !== undefined && (journalId === undefined || lostEntries === 0)) return false;
+    // The failure is already recorded, or another process has failed since. A transaction also relies on knowing its last execution.
+    return end?.kind === "returned" || attempt > this.failures;
+  }
+
+  /** Returns true if an earlier attempt started the execution for this step. */
+  #hasStarted({ origin }: StepExecution): boolean {
+    return origin === undefined || isSameOrigin(origin, this.#origin);
+  }
+
   /** Returns the earlier executions that must finish first, from this step or from earlier calls for the same key. */
   #blocking(): readonly StepExecution[] {
     const { environment, group, invocationId } = this.#steps;
     const now = environment.elapsed();
     const earlierCalls = environment.left.of(group).filter((one) => one.invocationId !== invocationId);
     // An invocation that was killed between two attempts could not abort its executions, so they are aborted here.
-    for (const execution of earlierCalls) execution.abort(new Error("the invocation has completed"), now, 0);
+    for (const execution of earlierCalls) {
+      execution.abort(new Error("the invocation has completed"), now, 0);
+      if (execution.end !== undefined) environment.left.take(execution);
+    }
     return [...this.#orphans, ...earlierCalls].filter((one) => isStepRunning(one) && one.blocksUntil > now);
   }
 
@@ -280,10 +314,19 @@ export class StepRunner {
     // An execution from the previous attempt records what preceded it, so it overrides the constructor's assumption. An older
     // execution does not, because another process may have executed the step since then.
     if (execution.ownedIn === this.#steps.start.attempt - 1) this.#earlier = execution.earlier;
+    else if (execution.earlier === "timed-out" || this.#earlier === "none") this.#earlier = execution.earlier;
+    this.failures = Math.max(this.failures, execution.attempt - 1);
     this.state = "running";
     this.#own(execution);
     execution.output?.resend();
-    if (execution.end !== undefined) this.executionEnded(execution, execution.end);
+    const result = execution.unconfirmed?.result;
+    if (result !== undefined) {
+      // The engine may have given up on this attempt too, while its request waited for the process. The result therefore stays.
+      this.#endExecution(undefined);
+      this.#lastExecution = undefined;
+      this.#leaveExecution(execution);
+      this.#propose(result);
+    } else if (execution.end !== undefined) this.executionEnded(execution, execution.end);
     else if (this.#policy.timeoutMs !== undefined)
       this.#startClock(execution, this.#policy.timeoutMs, elapsed() - execution.startedAt);
   }
@@ -351,7 +394,8 @@ export class StepRunner {
   }
 
   #own(execution: StepExecution): void {
-    this.#execution = execution;
+    this.#execution = this.#lastExecution = execution;
+    this.#lastFailure = undefined;
     execution.owner = this;
     execution.ownedIn = this.#steps.start.attempt;
     execution.earlier = this.#earlier;
@@ -383,7 +427,7 @@ export class StepRunner {
     if (this.state === "held") {
       const { left, elapsed } = this.#steps.environment;
       for (const execution of this.#orphans) {
-        if (blocks && !execution.isAborted) this.#keepLateResult(execution);
+        if (blocks && !execution.isAborted && this.#hasStarted(execution)) this.#keepLateResult(execution);
         execution.abort(reason, elapsed());
         if (!blocks || execution.end !== undefined) left.take(execution);
       }
@@ -401,11 +445,50 @@ export class StepRunner {
   leave(): void {
     const execution = this.#execution;
     this.#execution = undefined;
-    if (execution !== undefined)
-      this.#steps.environment.left.add(execution, this.#steps.environment.elapsed());
+    if (execution !== undefined) this.#leaveExecution(execution);
     this.#stopTimer?.();
     this.#stopTimer = undefined;
     this.state = "dropped";
+  }
+
+  #leaveExecution(execution: StepExecution): void {
+    execution.origin = this.#origin;
+    this.#steps.environment.left.add(execution, this.#steps.environment.elapsed());
+  }
+
+  /**
+   * Call when the attempt ends, and the engine may have missed its last messages. If the function has finished, the next attempt
+   * in this process reports its outcome again. Unless the loss is certain, an outcome is repeated only once.
+   */
+  keepOutcome(isLossCertain: boolean): void {
+    const [last, failure, result] = [this.#lastExecution, this.#lastFailure, this.proposal];
+    if (last === undefined || this.hasLostRace || (last.unconfirmed !== undefined && !isLossCertain)) return;
+    const execution = failure === undefined ? last : last.copyWith(failure);
+    if (failure !== undefined) execution.unconfirmed = {};
+    else if (result?.kind === "value") execution.unconfirmed = { result };
+    else return;
+    this.#lastExecution = undefined;
+    execution.earlier = this.#earlier;
+    this.#leaveExecution(execution);
+  }
+
+  /**
+   * Like `leave`, but another process may have taken over. The function is therefore aborted unless an attempt in this process
+   * adopts it soon. Returns the execution that continues.
+   */
+  leaveBriefly(): StepExecution | undefined {
+    const execution = this.#execution;
+    if (execution === undefined) return undefined;
+    this.leave();
+    const { timers, elapsed } = this.#steps.environment;
+    const { ownedIn, startedAt } = execution;
+    const ms = Math.min(ADOPTION_WAIT_MS, startedAt + (this.#policy.timeoutMs ?? Infinity) - elapsed());
+    whenStepsFinished([execution], Math.max(0, ms), timers, () => {
+      if (execution.ownedIn !== ownedIn || execution.isAborted || !isStepRunning(execution)) return;
+      execution.abort(new Error(`the attempt was aborted: ${ABORT_REASON_CONNECTION_LOST}`), elapsed());
+      this.#keepLateResult(execution);
+    });
+    return execution;
   }
 
   #succeed(value: unknown): void {
@@ -418,6 +501,7 @@ export class StepRunner {
         this.location,
       );
     } catch (error) {
+      this.#lastFailure = { kind: "returned", value };
       this.#pauseWithoutResult(error);
       return;
     }
@@ -437,6 +521,7 @@ export class StepRunner {
   }
 
   #fail(error: unknown): void {
+    this.#lastFailure = { kind: "threw", error };
     // The stream may keep the output of a failed execution, whose last lines usually explain the failure.
     this.#execution?.output?.flush();
     this.#endExecution(error);
@@ -603,6 +688,9 @@ export class StepRunner {
     return Math.min(this.#policy.stopTimeoutMs, this.#policy.timeoutMs ?? 0);
   }
 }
+
+/** How long a function keeps running after a silent connection has closed. The engine usually reconnects within a second. */
+const ADOPTION_WAIT_MS = 10_000;
 
 const FAILED_EARLIER = new Error("the step failed in an earlier attempt and is still backing off");
 

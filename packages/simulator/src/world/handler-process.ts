@@ -1,6 +1,6 @@
 /** A handler process that runs the product's SDK on simulated sockets and a simulated clock. */
 
-import type { EndpointManifest, Servable } from "@holdfast/protocol";
+import { ABORT_REASON_CONNECTION_LOST, type EndpointManifest, type Servable } from "@holdfast/protocol";
 import {
   trackMicrotaskDrain,
   toRuntimeDefinitions,
@@ -161,7 +161,7 @@ export class HandlerProcess {
     socket.on("end", () => void socket.destroy());
     socket.on("close", () => {
       this.#connections.delete(connection);
-      connection.lost("the connection to the engine was lost");
+      connection.lost(ABORT_REASON_CONNECTION_LOST);
     });
   }
 }

@@ -336,6 +336,7 @@ export class Engine implements EngineAccess {
   /** Like `abandon`, but also responds to every caller that is waiting for a record, because the process keeps running. */
   dismiss(): void {
     this.#processor.dismiss();
+    this.#invoker.close(true);
     this.abandon();
   }
 
@@ -741,7 +742,7 @@ export class Engine implements EngineAccess {
   /** Aborts the running attempts, and starts no others. Their completed steps are still recorded. Call `close` or `dismiss` later. */
   stopHandlers(): void {
     this.#invoker.flush();
-    this.#invoker.close();
+    this.#invoker.close(true);
   }
 
   #endAttempts(): void {

@@ -25,6 +25,7 @@ import {
 } from "@holdfast/engine";
 import {
   ABORT_REASON_SHUTDOWN,
+  ABORT_REASON_CONNECTION_LOST,
   ABORT_REASON_KILLED,
   ABORT_REASON_TIMEOUT,
   type AwaitedIds,
@@ -648,7 +649,9 @@ export class Invoker implements EffectRunner {
     this.#loseAfterMessages(attempt, attemptLossFromTimeout(step, attempt.timeouts.abortTimeoutMs));
   }
 
-  close(): void {
+  /** `isDeposed` is true if results that the handlers have sent may not have been recorded, because another server took over. */
+  close(isDeposed = false): void {
+    const reason = isDeposed ? ABORT_REASON_CONNECTION_LOST : "The engine is shutting down";
     this.#closed = true;
     this.#cooldowns.close();
     this.#budget.close();
@@ -658,9 +661,7 @@ export class Invoker implements EffectRunner {
       attempt.end();
       attempt.span?.failed("The engine is shutting down");
       attempt.session?.abort(
-        this.shutdown.phase === "draining" && attempt.handsOver
-          ? ABORT_REASON_SHUTDOWN
-          : "The engine is shutting down",
+        this.shutdown.phase === "draining" && attempt.handsOver ? ABORT_REASON_SHUTDOWN : reason,
       );
     }
     this.#attempts.clear();
