@@ -117,7 +117,7 @@ export function handleCall(
   const repetition = detectForwardRetry(engine, req);
   if (proxyToPartition({ context, req, res }, address, { idempotencyKey })) return;
   if (mode === "call") context.waiting.requireCapacity();
-  const reject = errorSender(context, res);
+  const reject = (error: unknown): void => sendError(res, error, "ingress", context.onInternalError);
   const start = countingRejections(engine, req, reject, (body: TaskBody) => {
     const request = { idempotencyKey, body, depthMax: settings.jsonDepthMax, isRaw: handler.isRaw === true };
     return andThen(prepareCall(context, req, address, request), (prepared) => {
