@@ -230,12 +230,12 @@ function toProgram(
       const location = callInputLocation(session.start, session.start);
       const failed = readFailureHeader(input);
       const events = failed === undefined ? triggeringEvents(input) : undefined;
-      const decode = (): unknown =>
-        failed === undefined
-          ? decodeWithExactIntegers(session.rules.exactIntegers, () =>
-              decodeInput(session, handler, input, location),
-            )
-          : decodeFailedInvocation(session, definitions, failed, input);
+      const { exactIntegers } = session.rules;
+      const decode = (): unknown => {
+        if (failed !== undefined) return decodeFailedInvocation(session, definitions, failed, input);
+        if (exactIntegers === undefined) return decodeInput(session, handler, input, location);
+        return decodeWithExactIntegers(exactIntegers, () => decodeInput(session, handler, input, location));
+      };
       const schema =
         handler.input ??
         (events && handler.subscription && subscriberInputSchema(handler.subscription, events));

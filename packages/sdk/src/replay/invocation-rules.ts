@@ -30,13 +30,17 @@ export interface DeclaredRules {
 }
 
 export class InvocationRules {
+  /**
+   * Defined if the handler receives unsafe integers as bigints. Lists the fields of the input whose other integers are bigints
+   * too. It has no getter, because every step reads it.
+   */
+  exactIntegers: readonly string[] | undefined;
   readonly #declared: DeclaredRules;
   /** "v1", or "undo-if-unknown" if the invocation began on a handler of `holdfast` with that option. */
   #base: string | undefined = undefined;
   #flags: readonly string[] | undefined;
   #cancellation: CancellationMode | undefined;
   #beganOnOlderSdk = false;
-  #exactIntegers: readonly string[] | undefined;
 
   constructor(start: StartMessage, declared: DeclaredRules) {
     const { isV1 = false, cancellation = isV1 ? "strict" : "once", undoIfUnknown } = declared;
@@ -44,7 +48,7 @@ export class InvocationRules {
     if (isV1) this.#base = "v1";
     else if (undoIfUnknown === true) this.#base = "undo-if-unknown";
     this.#flags = declared.flags;
-    this.#exactIntegers = declared.exactIntegers;
+    this.exactIntegers = declared.exactIntegers;
     this.#cancellation = start.endsCalls === true || cancellation === "strict" ? cancellation : undefined;
   }
 
@@ -55,15 +59,15 @@ export class InvocationRules {
     this.#base = positions?.find(([key]) => key === RULES_KEY)?.[1];
     this.#flags = positions?.find(([key]) => key === FLAGS_KEY)?.[1].split(" ");
     const fields = positions?.find(([key]) => key === EXACT_INTEGERS_KEY)?.[1];
-    this.#exactIntegers = fields === undefined ? undefined : (JSON.parse(fields) as string[]);
+    this.exactIntegers = fields === undefined ? undefined : (JSON.parse(fields) as string[]);
   }
 
   /** Returns the positions of the first command, with the entries that record the rules. */
   record(positions: Command["positions"]): Command["positions"] {
     const entries: HeaderPair[] = this.#base === undefined ? [] : [[RULES_KEY, this.#base]];
     if (this.#flags?.length) entries.push([FLAGS_KEY, this.#flags.join(" ")]);
-    if (this.#exactIntegers !== undefined)
-      entries.push([EXACT_INTEGERS_KEY, JSON.stringify(this.#exactIntegers)]);
+    if (this.exactIntegers !== undefined)
+      entries.push([EXACT_INTEGERS_KEY, JSON.stringify(this.exactIntegers)]);
     return entries.length === 0 ? positions : [...entries, ...(positions ?? [])];
   }
 
@@ -79,11 +83,6 @@ export class InvocationRules {
   /** Undefined if the invocation began on an earlier release of the SDK or the server. */
   get cancellation(): CancellationMode | undefined {
     return this.#cancellation;
-  }
-
-  /** Defined if the handler receives unsafe integers as bigints. Lists the fields of the input whose other integers are bigints too. */
-  get exactIntegers(): readonly string[] | undefined {
-    return this.#exactIntegers;
   }
 
   /** True if the first command was recorded by an SDK that does not set `cancelsBefore`. */
