@@ -32,6 +32,7 @@ var transactionTests = map[string]func(*testing.T, *fixture){
 	"timeout during the commit":  testTimeoutDuringCommit,
 	"cancellation after commit":  func(t *testing.T, f *fixture) { testCancellation(t, f, true) },
 	"cancellation before commit": func(t *testing.T, f *fixture) { testCancellation(t, f, false) },
+	"concurrent undos":           testConcurrentUndos,
 	"forced replays":             testForcedReplays,
 	"restart":                    testRestart,
 	"sweep":                      testSweep,
@@ -294,6 +295,29 @@ func testCancellation(t *testing.T, f *fixture, commits bool) {
 	} else {
 		f.wantEffects(t, "")
 	}
+}
+
+// The transaction is the newest work, and its undo fails until the undo of a concurrent step has run.
+func testConcurrentUndos(t *testing.T, f *fixture) {
+	var isStepUndone atomic.Bool
+	deploy := hf.NewHandler[hf.Void, hf.Void]("concurrentUndos", "run")
+	f.serveDefinitions(t, deploy.Handle(func(ctx hf.Context, _ hf.Void) (hf.Void, error) {
+		step := hf.Go(ctx, "start", func(context.Context) (hf.Void, error) { return hf.Void{}, nil },
+			hf.Undo(func(context.Context, *hf.Void) error { isStepUndone.Store(true); return nil }))
+		_, _ = hfsql.Run(ctx, f.db, "debit", write(t.Name(), "debit", 1), hfsql.Undo(func(ctx context.Context, tx hfsql.Tx, _ int64) error {
+			if !isStepUndone.Load() {
+				return errors.New("unreachable")
+			}
+			_, err := tx.ExecContext(ctx, effect(t.Name(), "undo"))
+			return err
+		}))
+		_, _ = step.Get(ctx)
+		return hf.Void{}, errDeclined
+	}, hf.ConcurrentUndos()))
+	if _, err := result(t, must(ingress.Service(f.client, deploy).Send(t.Context(), hf.Void{}))); !errors.Is(err, errDeclined) {
+		t.Fatalf("got %v, want the handler's error", err)
+	}
+	f.wantEffects(t, "debit, undo")
 }
 
 // A restart keeps a committed transaction, and repeats a failed and an undone one, without asking the operator.
