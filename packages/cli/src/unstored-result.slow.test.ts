@@ -82,7 +82,8 @@ async function pauseWith(t, values: readonly unknown[], options = {}) {
   };
   const shop = service("shop", {
     order: async (ctx) => {
-      seen.results = await Promise.all(values.map((value) => ctx.run("charge", () => charge(value))));
+      const results = await Promise.all(values.map((value) => ctx.run("charge", () => charge(value))));
+      seen.results = results.map(Number);
     },
   });
   const log = ({ message }): void => void (seen.log += message);
@@ -102,8 +103,8 @@ async function pauseWith(t, values: readonly unknown[], options = {}) {
 }
 
 test("the suggested commands supply results without repeating the steps", async (t) => {
-  const { id, seen, run } = await pauseWith(t, [new PrintableReceipt(), { toJSON: () => "1.50" }]);
-  assert.match(seen.log, /the method print.*The step has already run/);
+  const { id, seen, run } = await pauseWith(t, [Symbol(), Symbol()]);
+  assert.match(seen.log, /a symbol.*The step has already run/);
   const description = await run(`holdfast invocations describe ${id}`);
   assert.doesNotMatch(description, /\bresume\b/);
   const commands = new Set(
@@ -120,7 +121,7 @@ test("the error omits the result's data, because viewers can read errors", async
 });
 
 test("resume warns about the step, and still resumes", async (t) => {
-  const { id, seen, run, cli, client } = await pauseWith(t, [new PrintableReceipt()]);
+  const { id, seen, run, cli, client } = await pauseWith(t, [Symbol()]);
   await run("holdfast invocations resume --status backing-off --yes");
   for (const selection of [[id, "--dry-run"], [id], [id, id.slice(0, -1), "--dry-run"], ["shop"]]) {
     const { stderr } = await cli(["invocations", "resume", ...selection, "--yes"]);
@@ -141,7 +142,7 @@ test("a rollback warns that the step runs again, and resumes the invocation", as
     return shop;
   };
   const shop = await deploy(PLAIN);
-  await deploy(new PrintableReceipt());
+  await deploy(Symbol());
   const handle = await client.send(shop.order);
   const read = () => client.admin.invocations.get(handle.invocationId);
   await until(async () => (await read()).hasUnstoredResult);
@@ -165,6 +166,8 @@ const failingCodec = {
 
 for (const [name, value, options] of [
   ["is too large", "of Ada".repeat(2_000), { messageBytesMax: 4_096 }],
+  ["is too large and an object", ["of Ada".repeat(2_000)], { messageBytesMax: 4_096 }],
+  ["has a method", new PrintableReceipt(), {}],
   ["has no public data", new Response("of Ada"), {}],
   ["the codec fails to encode", PLAIN, { codec: failingCodec }],
 ] as const) {
@@ -176,3 +179,12 @@ for (const [name, value, options] of [
     assert.deepEqual([seen.results, seen.executions], [[17], 1]);
   });
 }
+
+test("with encryption, an omitted result reveals no data", async (t) => {
+  const value = new Map([["of Ada", new PrintableReceipt()]]);
+  const { id, seen, client } = await pauseWith(t, [value], { codec });
+  const { invocations } = client.admin;
+  const stored = JSON.stringify([await invocations.get(id), await invocations.journal(id), seen.log]);
+  assert.match(stored, /the method print/);
+  assert.doesNotMatch(stored, /of Ada/);
+});

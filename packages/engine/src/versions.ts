@@ -158,6 +158,8 @@ const BEHAVIORS = {
   earlyUndos: 10,
   /** A schedule stores the text of an input that has marks. See `StoredScheduleSettings`. */
   encodedScheduleInputs: 10,
+  /** An operator can supply a step's result that the SDK has omitted. See `journal/supplied-results.ts`. */
+  omittedResults: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

@@ -943,7 +943,7 @@ export const errorCatalogue = {
     status: 500,
     source: "invocation",
     message: "A step has run, but its result could not be stored",
-    hint: "A step has run without a stored result, and resuming would run it again. Fix the cause, and supply the result with the action complete-step (Set step result in the console).",
+    hint: "A step has run without a stored result. Resuming would pause again, or repeat the step. Fix the cause, and supply the result with the action complete-step (Set step result in the console).",
   },
   "event-unconfirmed": {
     status: 500,

@@ -486,6 +486,16 @@ export {
   type ReplayCheckSubject,
   type Verdict,
 } from "./wire/replay-check-verdict.ts";
+export {
+  decodeOmittedResult,
+  encodeOmittedResult,
+  NO_OMITTED_RESULTS_MESSAGE,
+  OMITTED_RESULT_LAST_BYTE,
+  OMITTED_RESULT_NOTE_PREFIX,
+  omittedResultIds,
+  type OmittedResult,
+  suppliedResult,
+} from "./wire/omitted-result.ts";
 export { usesStrictCancellation, NO_STRICT_CANCEL_ERROR } from "./wire/strict-cancellation.ts";
 export {
   type DeclaredSchedule,

@@ -13,7 +13,7 @@ import type {
   HandlerOutputOf,
 } from "@holdfast/protocol";
 
-import type { CheckDurable } from "./durable-value.ts";
+import type { CheckDurable, OmittedResult } from "./durable-value.ts";
 import type { TerminalError } from "./errors.ts";
 import type { OutputOf, SchemaRecord, StandardSchema } from "./standard-schema.ts";
 import type {
@@ -85,6 +85,15 @@ export interface Context {
     step: ((step: StepContext) => Output | Promise<Output>) & CheckDurable<Output>,
     options?: RunOptions<Output>,
   ): Promise<Output>;
+  /**
+   * Runs a step whose result cannot be stored, such as an HTTP response. The handler and the undo must ignore the result, because
+   * reading it pauses the invocation.
+   */
+  run<Output>(
+    name: string,
+    step: (step: StepContext) => Output | Promise<Output>,
+    options?: RunOptions<OmittedResult<Output>>,
+  ): Promise<OmittedResult<Output>>;
 
   /**
    * Sleeps for any duration, from milliseconds to months. The sleep survives restarts, and a long one uses no memory.

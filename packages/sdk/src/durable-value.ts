@@ -23,8 +23,26 @@ export type Durable<T> = T extends Atom
             : T extends readonly unknown[]
               ? DurableList<T>
               : T extends object
-                ? { readonly [Property in keyof T]: Durable<T[Property]> }
+                ? { readonly [Property in keyof T]: DurableField<T[Property]> }
                 : T;
+
+/**
+ * API types describe objects that are present only on request, in fields that can also be an ID or absent. The runtime checks the
+ * contents of those objects.
+ */
+type DurableField<T> = string extends T
+  ? T
+  : undefined extends T
+    ? WithoutMethods<T>
+    : null extends T
+      ? WithoutMethods<T>
+      : Durable<T>;
+
+type WithoutMethods<T> = T extends Atom | Iterable<unknown>
+  ? T
+  : T extends symbol | ((...args: never[]) => unknown)
+    ? Durable<T>
+    : { readonly [Key in keyof T]: T[Key] extends (...args: never[]) => unknown ? Durable<T[Key]> : T[Key] };
 
 /** A separate case for arrays, so that the compiler expands a recursive type (JSON) only once. */
 type DurableList<T extends readonly unknown[]> = number extends T["length"]
@@ -35,6 +53,11 @@ type DurableList<T extends readonly unknown[]> = number extends T["length"]
 export interface NotDurable<Reason extends string> {
   readonly "~not durable": Reason;
 }
+
+/** The type in which code receives a result that cannot be stored. It has nothing to read. */
+export type OmittedResult<T> = unknown extends T
+  ? T
+  : NotDurable<"return only the data that you need from the step">;
 
 /**
  * Resolves to `unknown` if a result of type `T` can be stored. Otherwise resolves to a shape that the step's function does

@@ -2,7 +2,11 @@
  * The building blocks of an endpoint, for programs that assemble their own, such as the simulator with its simulated clock
  * and network. This is not a public API, and these names may change without notice.
  */
-export { checkAdapterOptions, hasStrictCancellation } from "./context/handler-context.ts";
+export {
+  checkAdapterOptions,
+  hasStrictCancellation,
+  requireContextSession,
+} from "./context/handler-context.ts";
 export { toRuntimeDefinitions } from "./definition/runtime-definition.ts";
 export { endpointManifest } from "./endpoint/manifest.ts";
 export { type ByteTransport, SdkNativeConnection } from "./endpoint/native-connection.ts";

@@ -10,7 +10,7 @@ const IDS_SHOWN = 3;
 /** Bounds the delay before a large bulk action starts. */
 const CHECKED_MAX = 2_000;
 const ADVICE =
-  "Resuming runs such a step again, or fails it if it is an at-most-once step. `holdfast invocations complete-step` supplies the result instead.";
+  "Depending on its error, such an invocation pauses again, runs the step again, or fails an at-most-once step. `holdfast invocations complete-step` supplies the result instead.";
 
 export async function resumeWarnings(client: Client, selection: InvocationSelection): Promise<string[]> {
   const ids: string[] = [];

@@ -22,6 +22,7 @@ import { releaseSlot } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { pinToRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
 import { appendNotification } from "../rules/journal/journal.ts";
+import { lacksOmittedResult, supplyOmittedResult } from "../rules/journal/supplied-results.ts";
 import { resetFailureCounts, pauseInvocation } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -129,10 +130,12 @@ export function completeStepManually(
   if (!outcome.ok) return outcome;
   const { id, completionId, result, staysPaused } = record;
   const row = context.tables.invocations.edit(id);
-  row.open.delete(completionId);
+  const isOpen = row.open.delete(completionId);
   // From now on only an operator can resume the invocation, as after a manual pause.
   row.awaiting = undefined;
-  appendNotification(context, row, { type: MessageType.RunCompletion, completionId, result }, "admin");
+  if (isOpen)
+    appendNotification(context, row, { type: MessageType.RunCompletion, completionId, result }, "admin");
+  else supplyOmittedResult(context, row, completionId, result);
   if (staysPaused) return outcome;
   resetFailureCounts(row);
   return resumeInvocation(context, { kind: "resume", id, deployment: undefined });
@@ -147,7 +150,8 @@ export function previewCompleteStep(
   if (known.status === "completed") return rejectCompleted(id);
   if (known.status !== "paused")
     return rejectRecord("invocation-not-paused", `The invocation ${id} is ${known.status}, not paused`);
-  if (known.open.get(completionId)?.kind === "run") return { ok: true };
+  if (known.open.get(completionId)?.kind === "run" || lacksOmittedResult(tables, known, completionId))
+    return { ok: true };
   return rejectRecord(
     "step-not-open",
     `The invocation ${id} has no open step with completion ID ${completionId}`,

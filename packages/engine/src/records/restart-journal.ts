@@ -12,6 +12,8 @@ import {
   isCommandType,
   messageTypeName,
   MessageType,
+  omittedResultIds,
+  suppliedResult,
   type AttachInvocationCommand,
   type CallCommand,
   type Command,
@@ -126,7 +128,10 @@ function* copyPrefix(
     if (message.type === MessageType.Signal) {
       const isInTime =
         commandIndex === lastCommand || (carryOver?.keepsSignals === true && message.note === undefined);
-      if (commandIndex < lastCommand || (isInTime && message.index !== CANCEL_SIGNAL_INDEX)) kept.push(entry);
+      const supplied = suppliedResult(message)?.completionId;
+      const completesKept = supplied !== undefined && omittedResultIds(kept).includes(supplied);
+      if (commandIndex < lastCommand || completesKept || (isInTime && message.index !== CANCEL_SIGNAL_INDEX))
+        kept.push(entry);
       continue;
     }
     const completionId = must(getCompletionId(message), "completion id");

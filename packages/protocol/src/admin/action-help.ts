@@ -101,7 +101,8 @@ export const INVOCATION_ACTION_HELP: Readonly<Record<InvocationAction, ActionHel
   "complete-step": {
     summary: "set the result of a step in a paused invocation, and resume it",
     description:
-      "Use this when a step keeps failing and you have done its work manually. The step is not executed again, and you cannot " +
+      "Use this when a step keeps failing and you have done its work manually, or when its result was not stored. " +
+      "The step is not executed again, and you cannot " +
       "change the result afterwards. The invocation keeps its id, lock, callers and deployment. If other steps also have no " +
       "result, the invocation stays paused until you complete them or resume it.",
     examples: [

@@ -199,7 +199,7 @@ export function rollbackPlanWarnings(rollBack: RollBack): readonly string[] {
     ...warnings,
     ...(unstored > 0
       ? [
-          `In ${countNoun(unstored, "paused invocation")}, a step has already run, but its result was not stored. The rollback runs the step again, or fails it if it is an at-most-once step.${dryRun ? " To avoid this, first supply the result with `holdfast invocations complete-step`." : ""}`,
+          `In ${countNoun(unstored, "paused invocation")}, a step has already run, but its result was not stored. Depending on its error, such an invocation pauses again, runs the step again, or fails an at-most-once step.${dryRun ? " To avoid this, first supply the result with `holdfast invocations complete-step`." : ""}`,
         ]
       : []),
     ...(delayed > 0

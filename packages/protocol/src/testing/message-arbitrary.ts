@@ -289,6 +289,8 @@ const start = fc.record(
     ),
     isDevelopment: fc.constant(true as const),
     commitHistory,
+    takesOmittedResults: fc.constant(true as const),
+    hasOmittedResults: fc.constant(true as const),
     isFromIngress: fc.constant(true as const),
     takesEarlyUndos: fc.constant(true as const),
     mayBeReplaced: fc.constant(true as const),

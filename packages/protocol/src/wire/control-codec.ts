@@ -64,6 +64,7 @@ const REPLAY_CHECK_ENTRIES = 140;
 /** The Start field that holds the handler of a strict invocation. See `strict-cancellation.ts`. */
 const STRICT_HANDLER = 151;
 const RESEEDED_HANDLER = 152;
+const OMITTING_HANDLER = 154;
 /** The Suspension fields that hold `SuspensionFlags`. */
 const IS_PROVISIONAL = 101;
 const IS_BLOCKED = 102;
@@ -80,6 +81,7 @@ type StartFlag =
   | "isMetered"
   | "endsCalls"
   | "takesEarlyUndos"
+  | "takesOmittedResults"
   | "mayBeReplaced"
   | "isDevelopment"
   | "isFromIngress";
@@ -91,6 +93,7 @@ const START_FLAGS = new Map<number, StartFlag>([
   [128, "mayBeReplaced"],
   [129, "isFromIngress"],
   [131, "takesEarlyUndos"],
+  [153, "takesOmittedResults"],
   [171, "isDevelopment"],
 ]);
 
@@ -206,8 +209,9 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writeRestateStart(writer, start, NATIVE_RESTATE_VERSION);
   writeFlow(writer, start);
   writer.string(100, start.service);
-  const handler =
+  let handler =
     start.newSeeds === undefined ? start.handler : `${start.handler} (its random values need a newer SDK)`;
+  if (start.hasOmittedResults === true) handler = `${start.handler} (its omitted results need a newer SDK)`;
   if (start.isStrict === true) {
     writer.string(101, `${handler} (its strict cancellation needs a newer SDK)`);
     writer.presentString(STRICT_HANDLER, handler);
@@ -248,7 +252,9 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.bool(171, start.isDevelopment === true);
   if (start.commitHistory !== undefined) writer.string(180, JSON.stringify(start.commitHistory));
   for (const seed of start.newSeeds ?? []) writeNewSeed(writer, 114, seed);
-  if (start.newSeeds !== undefined) writer.presentString(RESEEDED_HANDLER, start.handler);
+  if (start.takesOmittedResults === true) writer.bool(153, true);
+  if (start.hasOmittedResults === true) writer.presentString(OMITTING_HANDLER, start.handler);
+  else if (start.newSeeds !== undefined) writer.presentString(RESEEDED_HANDLER, start.handler);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);
@@ -283,7 +289,7 @@ function readStart(reader: ProtobufReader): StartMessage {
   const start = emptyStart({ state, stepFailures });
   let id: Uint8Array = EMPTY_BYTES;
   let checkEntries = 0;
-  let reseededHandler: string | undefined;
+  let trueHandler: string | undefined;
   const earlierIds: string[] = [];
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) id = reader.bytes();
@@ -322,7 +328,8 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === REPLAY_CHECK_ENTRIES) checkEntries = reader.uint32();
     else if (field === STRICT_HANDLER) Object.assign(start, { isStrict: true, handler: reader.string() });
     else if (field === 114) start.newSeeds = [...(start.newSeeds ?? []), readNewSeed(reader)];
-    else if (field === RESEEDED_HANDLER) reseededHandler = reader.string();
+    else if (field === RESEEDED_HANDLER) trueHandler = reader.string();
+    else if (field === OMITTING_HANDLER) [start.hasOmittedResults, trueHandler] = [true, reader.string()];
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field === 142) start.lookAhead = readReplayLookAhead(reader);
     else if (field === 170) start.testTime = reader.uint64();
@@ -332,7 +339,7 @@ function readStart(reader: ProtobufReader): StartMessage {
   }
   if (earlierIds.length > 0) start.earlierIds = earlierIds;
   start.invocationId = checkInvocationId(id, start.invocationId);
-  if (reseededHandler !== undefined) start.handler = reseededHandler;
+  if (trueHandler !== undefined) start.handler = trueHandler;
   if (start.knownEntries === 0) Object.assign(start, { isTrial: true, knownEntries: checkEntries });
   if (start.knownEntries === 0)
     throw new ProtocolError("value-invalid", "The Start message declares no journal entries");

@@ -182,6 +182,10 @@ export type StartMessage = FlowControl & {
   endsCalls?: true;
   /** The engine accepts a compensating call before `EndCalls` has completed. Older engines do not. */
   takesEarlyUndos?: true;
+  /** An operator can supply an omitted result, so the SDK may record one. See `omitted-result.ts`. */
+  takesOmittedResults?: true;
+  /** The journal has an omitted result. An SDK that does not know this field rejects the attempt. */
+  hasOmittedResults?: true;
   /** The journal records strict cancellation. See `strict-cancellation.ts`. */
   isStrict?: true;
   /** The schemas that the handler had when the invocation was accepted. */

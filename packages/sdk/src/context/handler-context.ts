@@ -50,6 +50,7 @@ import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import { neverSettles, type DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { triggeringEvents } from "../replay/event-payloads.ts";
+import { withoutPlaceholders } from "../replay/omitted-results.ts";
 import { checkAwakeableName, checkCtxOptions, checkIdempotencyKey } from "../replay/option-checks.ts";
 import { readVoidResult, optionalScopeField } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
@@ -650,9 +651,10 @@ class HandlerLog implements Log {
     this.#write("error", message, fields);
   }
 
-  #write(level: LogEntry["level"], message: string, fields: LogFields | undefined): void {
+  #write(level: LogEntry["level"], message: string, input: LogFields | undefined): void {
     if (this.#session.isReplaying) return;
     const { invocationId, service, handler, key, attempt } = this.#session.start;
+    const fields = withoutPlaceholders(input);
     this.#session.environment.log({ level, message, fields, invocationId, service, handler, key, attempt });
   }
 }

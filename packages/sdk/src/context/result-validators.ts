@@ -96,8 +96,8 @@ export class ResultValidators {
   ): ResultDecoder<unknown> {
     const session = this.#session;
     const what = `the result of step ${JSON.stringify(name)}`;
-    return (result) => {
-      const decode = (): unknown => session.values.reader(location)(result);
+    return (result, operation) => {
+      const decode = (): unknown => session.values.reader(location)(result, operation);
       if (result.kind === "failure") return decode();
       const onInvalid: StoredValueToValidate["onInvalid"] = (issues) => {
         // The cleanup must be able to continue with the recorded value.

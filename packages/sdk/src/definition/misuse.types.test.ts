@@ -157,28 +157,41 @@ async function steps(ctx: Context): Promise<void> {
   const pair: [string, Date] = await ctx.run("tuple", (): [string, Date] => ["a", new Date()]);
   assert.ok([json, tree, pair]);
   // @ts-expect-error: a function cannot be stored
-  await ctx.run("function", () => () => 1);
+  (await ctx.run("function", () => () => 1))();
   // @ts-expect-error: a function nested in a recursive type cannot be stored
-  await ctx.run("plugins", async (): Promise<Plugin[]> => []);
-  void ctx.run(
+  void (await ctx.run("plugins", async (): Promise<Plugin[]> => [])).length;
+  const entity = await ctx.run(
     "entity",
     () =>
       new (class {
         id = 7;
       })(),
   );
-  void ctx.run(
+  const record = await ctx.run(
     "record",
-    // @ts-expect-error: an instance with a method cannot be stored
     () =>
       new (class {
+        id = 7;
         save(): void {}
       })(),
   );
+  // @ts-expect-error: an instance with a method cannot be stored
+  void record.id;
   // @ts-expect-error: a function inside a result cannot be stored
-  await ctx.run("method", async () => ({ close: () => {} }));
+  void (await ctx.run("method", async () => ({ id: 7, close: () => {} }))).id;
   // @ts-expect-error: a promise inside a result cannot be stored
-  await ctx.run("promise", () => ({ later: Promise.resolve(1) }));
+  void (await ctx.run("promise", () => ({ later: Promise.resolve(1) }))).later;
+  await ctx.run("ignored", ({ signal }) => fetch("http://localhost:1", { signal }), { undo: () => {} });
+  // @ts-expect-error: an undo cannot read a result that cannot be stored
+  await ctx.run("read by the undo", () => new Response(), { undo: (response) => response?.status });
+  const payment = await ctx.run("expandable", (): { id: number; plugin: string | Plugin | null } => ({
+    id: 7,
+    plugin: "pl_1",
+  }));
+  const customer = await ctx.run("optional", (): { id: number; page?: { data: Plugin[] } } => ({ id: 7 }));
+  assert.equal(payment.id + customer.id, entity.id);
+  // @ts-expect-error: a nullable instance with a method cannot be stored
+  void (await ctx.run("nullable", (): { total: Plugin | null } => ({ total: null }))).total;
   // @ts-expect-error: the undo function receives the step's result, which is a number
   await ctx.run("undo", () => 1, { undo: (result: string | undefined) => result });
   await ctx.run("undo", () => 1, { undo: (result) => result?.toFixed() });

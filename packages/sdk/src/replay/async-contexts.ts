@@ -15,6 +15,8 @@ export interface AsyncContexts {
   runStep<Step, Result>(steps: object, callback: (step: Step) => Result, step: Step): Result;
   /** Returns the `steps` of the step that the calling code belongs to, even after an `await`. */
   step(): object | undefined;
+  /** Returns the argument of the step function that the calling code belongs to. */
+  execution(): unknown;
   /** Runs an abort listener in an asynchronous context that stores the attempt's `steps` object. */
   runAbortListener(steps: object, callback: () => void): void;
   /** Returns the `steps` of the abort listener that the calling code belongs to, even after an `await`. */
@@ -49,6 +51,7 @@ interface HandlerOwner {
 interface CodeOwners {
   readonly handler: HandlerOwner | undefined;
   readonly steps: object | undefined;
+  readonly step?: unknown;
 }
 
 export interface CapturedAsyncContext {
@@ -89,8 +92,10 @@ function createAsyncContexts(): AsyncContexts | undefined {
     runHandler: (session, callback, outer = outside) =>
       outer.runInAsyncScope(() => owners.run({ handler: session, steps: current()?.steps }, callback)),
     handler: () => current()?.handler,
-    runStep: (steps, callback, step) => owners.run({ handler: current()?.handler, steps }, callback, step),
+    runStep: (steps, callback, step) =>
+      owners.run({ handler: current()?.handler, steps, step }, callback, step),
     step: () => current()?.steps,
+    execution: () => current()?.step,
     runAbortListener: (owner, callback) => abortListeners.run(owner, callback),
     abortListener: () => abortListeners.getStore(),
     watchRejections: (listener, callback) => listeners.run(listener, callback),

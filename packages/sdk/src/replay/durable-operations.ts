@@ -95,7 +95,10 @@ export type DurableOpKind =
  * Converts the result in a notification to the value of the promise. If the reader throws, the promise is rejected. A reader
  * that returns a promise must pass it through `Session.inTurn`.
  */
-export type ResultDecoder<Value> = (result: NotificationResult) => Value | Promise<Value>;
+export type ResultDecoder<Value> = (
+  result: NotificationResult,
+  operation?: DurableOp,
+) => Value | Promise<Value>;
 
 /** The notification that an operation waits for, in the form used in a suspension message. */
 export type AwaitedNotification =
@@ -277,13 +280,15 @@ export class DurableOp<Value = unknown> {
     this.promise.receipts?.onResult?.(this as DurableOp, result);
     let value: Value | Promise<Value>;
     try {
-      value = this.#read(result);
+      value = this.#read(result, this as DurableOp);
     } catch (error) {
       this.#readFailed(error);
       return;
     }
-    if (value instanceof Promise) this.#settleLater(value);
-    else this.resolve(value);
+    // `instanceof` alone would read the placeholder of an omitted result.
+    if ((value as Promise<Value> | undefined)?.then !== undefined && value instanceof Promise)
+      this.#settleLater(value);
+    else this.resolve(value as Value);
   }
 
   #settleLater(value: Promise<Value>): void {

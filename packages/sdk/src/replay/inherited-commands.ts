@@ -3,6 +3,7 @@ import {
   callIdentity,
   commandPayload,
   decodeBase64,
+  decodeOmittedResult,
   encodeBase64,
   encodeValue,
   identityWithoutHash,
@@ -188,6 +189,7 @@ export function inheritedStepResult(
   if (failure !== undefined) return { kind: "failure", failure };
   const bytes = value === undefined ? undefined : decodeBase64(value);
   if (value !== undefined && bytes === undefined) throw new Error("the kept result is not valid base64");
+  if (bytes !== undefined && decodeOmittedResult(bytes) !== undefined) return { kind: "value", value: bytes };
   const decoded = bytes && codec.decode(bytes, origin === undefined ? location : { kind: "step", ...origin });
   return { kind: "value", value: codec.encode(decoded, "the kept result", location) };
 }

@@ -1,6 +1,9 @@
 /** Encodes and decodes the values of one session, passing each value's location to the codec. */
 import {
+  decodeOmittedResult,
   decodeValue,
+  OMITTED_RESULT_LAST_BYTE,
+  type OmittedResult,
   findRoundedInteger,
   formatAwakeableId,
   parseAwakeableId,
@@ -15,7 +18,7 @@ import {
 } from "@holdfast/protocol";
 
 import { MessageTooLargeError, PauseError, TerminalError } from "../errors.ts";
-import type { ResultDecoder } from "./durable-operations.ts";
+import type { DurableOp, ResultDecoder } from "./durable-operations.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import { AttemptOver, failureToError, logWarning, mayLogPayloads } from "./error-conversion.ts";
 import type { InvocationRules } from "./invocation-rules.ts";
@@ -42,6 +45,7 @@ interface CodecHost {
   readonly rules: Pick<InvocationRules, "isV1" | "exactIntegers">;
   readonly received: { addDecoded(value: unknown): void } | undefined;
   failWith(error: PauseError): void;
+  readOmitted(operation: DurableOp, bytes: Uint8Array, omitted: OmittedResult): unknown;
 }
 
 export class SessionCodec {
@@ -149,11 +153,15 @@ export class SessionCodec {
   }
 
   reader(location: ValuePlace, isFingerprinted = true): ResultDecoder<unknown> {
-    return (result) => {
+    return (result, operation) => {
       if (result.kind === "failure") throw failureToError(result.failure, location.kind === "output");
-      return result.kind === "value"
-        ? this.decode(result.value, location, isFingerprinted)
-        : readVoidResult(result);
+      if (result.kind !== "value") return readVoidResult(result);
+      const { value } = result;
+      if (value[value.length - 1] === OMITTED_RESULT_LAST_BYTE && operation?.step !== undefined) {
+        const omitted = decodeOmittedResult(value);
+        if (omitted !== undefined) return this.#session.readOmitted(operation, value, omitted);
+      }
+      return this.decode(value, location, isFingerprinted);
     };
   }
 

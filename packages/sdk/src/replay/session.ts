@@ -32,6 +32,7 @@ import {
   ABORT_REASON_KILLED,
   MessageType,
   type Notification,
+  type OmittedResult,
   SCHEMA_SIGNAL_INDEX,
   type SdkSessionPort,
   type SdkMessage,
@@ -96,6 +97,7 @@ import { type DeclaredRules, InvocationRules } from "./invocation-rules.ts";
 import { queueMicrotask } from "./microtask-drain.ts";
 import type { NamedSignalDispatcher } from "./named-signals.ts";
 import { NativeRaces } from "./native-races.ts";
+import { readOmittedResult } from "./omitted-results.ts";
 import { DurableOperationTable } from "./operation-table.ts";
 import { PendingSteps } from "./pending-steps.ts";
 import { ReceivedValues } from "./received-values.ts";
@@ -104,10 +106,11 @@ import { SessionCodec } from "./session-codec.ts";
 import { ABORT_REASON_SUPERSEDED, stepExecutionGroupKey } from "./step-executions.ts";
 import { StepRunner, type ParsedStepOptions } from "./step-runner.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
-import { decideSdkAttemptEnd, type SuspendDecision } from "./suspension.ts";
+import { decideSdkAttemptEnd, PAUSE_DELAY_MS, type SuspendDecision } from "./suspension.ts";
 import { withFollows } from "./undo-order.ts";
 import { UndoStack } from "./undo-stack.ts";
 import { UNDO_IDS_FROM, type UndoStepRunner } from "./undo.ts";
+import { combineUnstoredResults } from "./unstored-result.ts";
 
 export interface RunnableHandler extends FinalizerOptions, DeclaredRules {
   /** The current "service/handler", if the program is served under a former name. */
@@ -289,7 +292,7 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   abort(reason: string): void {
-    if (this.isOver) return;
+    if (this.isOver && this.#halted === undefined) return;
     if (reason === ABORT_REASON_SHUTDOWN) this.#steps.leave();
     else if (reason === ABORT_REASON_CONNECTION_LOST || reason === ABORT_REASON_SUPERSEDED) {
       this.#steps.keepOutcomes(true);
@@ -746,6 +749,7 @@ export class HandlerSession implements SdkSessionPort {
       this.#hasAddedEntries = true;
       this.#steps.fencingTokens.proposed(step.completionId);
     }
+    if (this.#halted !== undefined) return this.#endHalted(false);
     if (this.#failure !== undefined) {
       this.#fail(this.#failure);
       return;
@@ -756,7 +760,7 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   #send(message: SdkMessage): void {
-    if (this.isOver) return;
+    if (this.isOver && this.#halted === undefined) return;
     if (message.type !== MessageType.Output) this.notes.flush();
     this.#engine.receive(message);
   }
@@ -1015,6 +1019,8 @@ export class HandlerSession implements SdkSessionPort {
 
   /** The error that the handler threw. It is held until the steps that are still running have finished. */
   #failure: ErrorMessage | undefined = undefined;
+  /** The error of `halt`, until it is sent. */
+  #halted: ErrorMessage | undefined = undefined;
   /** Created when the handler first reads its signal, because most handlers never do. */
   #abortController: AbortController | undefined = undefined;
   #abortReason: Error | undefined = undefined;
@@ -1056,6 +1062,42 @@ export class HandlerSession implements SdkSessionPort {
     logFailedAttempt(this, explained);
   }
 
+  readOmitted({ step }: DurableOp, bytes: Uint8Array, omitted: OmittedResult): unknown {
+    return readOmittedResult(this, step as StepRunner, bytes, omitted);
+  }
+
+  /**
+   * Pauses the invocation while handler code is on the stack. That code may catch an exception, so the attempt is over for it
+   * immediately. Only the running steps can still record their results.
+   */
+  halt(error: ErrorMessage): void {
+    if (this.isOver || this.#cancellations?.waitingOutcome !== undefined) return;
+    if (this.lifecycle.isCancelAhead && this.#cancellations?.classifyError(error) === "final")
+      return this.#endAsCancelled(error);
+    const { contexts, acknowledges, timers } = this.environment;
+    this.isOver = this.#steps.isDraining = true;
+    this.#halted = error;
+    this.notes.flush();
+    this.notes.close();
+    this.lifecycle.strict?.close();
+    // Without contexts, any running function may be the one that catches the exception.
+    if (contexts === undefined) this.#steps.abortRunning(new Error(error.message));
+    this.#stopDecisionTimer?.();
+    if (acknowledges) this.#stopDecisionTimer = timers.set(PAUSE_DELAY_MS, () => this.#endHalted(true));
+    this.#endHalted(false);
+  }
+
+  #endHalted(isOverdue: boolean): void {
+    const { active } = this.#steps;
+    if (this.#halted === undefined || (!isOverdue && active.some(({ state }) => state === "running"))) return;
+    // A result that could not even be omitted comes first, because continuing would repeat its step.
+    const failures = active.flatMap(({ failure }) => failure?.error ?? []);
+    const error = combineUnstoredResults([...failures, this.#halted]) ?? this.#halted;
+    this.#halted = undefined;
+    this.#end(error);
+    logFailedAttempt(this, error);
+  }
+
   /** Returns true if the process may stop soon, in which case running steps cannot be left to the next attempt. */
   #mustWaitForSteps(): boolean {
     const isRunning = ({ state }: StepRunner): boolean => state === "running" || state === "waiting";
@@ -1088,6 +1130,7 @@ export class HandlerSession implements SdkSessionPort {
    */
   #close(abortReason: Error | undefined, blocks = abortReason !== undefined): void {
     this.isOver = true;
+    this.#halted = undefined;
     this.environment.left.attemptEnds(this);
     if (this.environment.isDevelopment === true) stopWatchingReads(this);
     this.#endGrace();

@@ -94,8 +94,8 @@ export class StepExecution implements StepContext {
   /** Created when the function first uses a stream. */
   output: StepStreamOutput | undefined = undefined;
   #end: StepFunctionResult | undefined = undefined;
-  /** Set once a write to a stream has failed. It replaces the result of the function. */
-  #writeFailure: StepFunctionResult | undefined = undefined;
+  /** Set by `fail`. It replaces the result of the function. */
+  #forcedFailure: StepFunctionResult | undefined = undefined;
   /** Created when the function first reads its signal, because an AbortController is expensive. */
   #controller: AbortController | undefined = undefined;
   #abortReason: unknown = undefined;
@@ -152,16 +152,20 @@ export class StepExecution implements StepContext {
    * the process. Does nothing once the execution has ended.
    */
   #guarded<Value>(run: () => Value): Value | undefined {
-    if (this.#end !== undefined || this.isAborted || this.#writeFailure !== undefined) return undefined;
+    if (this.#end !== undefined || this.isAborted || this.#forcedFailure !== undefined) return undefined;
     try {
       return run();
     } catch (thrown) {
-      const error = toSafelyReadableError(thrown);
-      this.#writeFailure = { kind: "threw", error };
-      // The owner must not be called while the function is on the stack.
-      queueMicrotask(() => (this.#end === undefined ? this.owner?.executionFailed(this, error) : undefined));
+      this.fail(toSafelyReadableError(thrown));
       return undefined;
     }
+  }
+
+  /** Makes `error` the outcome of the execution, whatever its function does. Does nothing once the function has finished. */
+  fail(error: unknown): void {
+    this.#forcedFailure ??= { kind: "threw", error };
+    // The owner must not be called while the function is on the stack.
+    queueMicrotask(() => (this.#end === undefined ? this.owner?.executionFailed(this, error) : undefined));
   }
 
   /** `process` is an `Environment.process`, which identifies an endpoint. */
@@ -228,7 +232,7 @@ export class StepExecution implements StepContext {
 
   #settle(result: StepFunctionResult): void {
     const own = result.kind === "threw" ? { ...result, error: toSafelyReadableError(result.error) } : result;
-    const end = this.#writeFailure ?? own;
+    const end = this.#forcedFailure ?? own;
     this.#end = end;
     const listeners = this.#restListeners;
     this.#restListeners = undefined;

@@ -50,6 +50,7 @@ import {
 } from "./error-conversion.ts";
 import { inheritedStepResult } from "./inherited-commands.ts";
 import type { InterruptedAttempts } from "./interrupted-attempts.ts";
+import { omitResult } from "./omitted-results.ts";
 import type { SessionCodec } from "./session-codec.ts";
 import {
   type PriorExecutionEffect,
@@ -501,11 +502,27 @@ export class StepRunner {
         this.location,
       );
     } catch (error) {
-      this.#lastFailure = { kind: "returned", value };
-      this.#pauseWithoutResult(error);
-      return;
+      const substitute = this.#substituteResult(value, error);
+      if (substitute === undefined) {
+        this.#lastFailure = { kind: "returned", value };
+        this.#pauseWithoutResult(error);
+        return;
+      }
+      bytes = substitute;
     }
     this.#propose({ kind: "value", value: bytes });
+  }
+
+  /** Returns what is recorded instead of a result that cannot be stored, if anything. No code receives the result of an undo. */
+  #substituteResult(value: unknown, cause: unknown): Uint8Array | undefined {
+    if (this.#undoes !== undefined && !this.#policy.isSafeToRepeat) {
+      try {
+        return this.#steps.values.encode(undefined, "the result of an undo", this.location);
+      } catch {
+        // The codec itself has failed, which `cause` reports.
+      }
+    }
+    return omitResult(this.#steps, value, cause);
   }
 
   #pauseWithoutResult(cause: unknown): void {

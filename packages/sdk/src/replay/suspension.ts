@@ -69,7 +69,7 @@ const FAILURE_DELAY_MS = 1_000;
  * Like `FAILURE_DELAY_MS`, but for a failure that pauses the invocation. It is longer, because the invocation has to wait
  * for an operator anyway.
  */
-const PAUSE_DELAY_MS = 60_000;
+export const PAUSE_DELAY_MS = 60_000;
 
 type FailedStep = Pick<StepRunner, "operation"> & { readonly failure: NonNullable<StepRunner["failure"]> };
 

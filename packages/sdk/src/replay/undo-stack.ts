@@ -256,7 +256,7 @@ export class UndoStack {
     const { step } = entry;
     const readResult = (): unknown => {
       const result = step.success ?? this.#lateResult(step);
-      return result && host.values.reader(step.location)(result);
+      return result && host.values.reader(step.location)(result, step.operation);
     };
     let lastId = UNDO_IDS_FROM + step.completionId * IDS_PER_UNDO;
     return undoStep(entry, readResult, (...args) => {

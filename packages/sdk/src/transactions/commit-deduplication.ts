@@ -10,6 +10,7 @@ import { decodeBase64, encodeBase64, toHex } from "@holdfast/protocol";
 
 import { PauseError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
+import { decodeCommittedResult, encodeCommittedResult } from "../replay/omitted-results.ts";
 import { firstRow } from "./database.ts";
 import { ExpiringTable } from "./expiring-table.ts";
 import type { TransactionSpec } from "./transaction-body.ts";
@@ -83,8 +84,7 @@ export class CommitDedupRow {
   /** Requires `lock`. */
   markCommitted(value: unknown, tx: unknown): Promise<void> {
     const { session, name } = this.#plan;
-    const root = `result of transaction ${JSON.stringify(name)}`;
-    return this.#write(encodeBase64(session.values.encode(value, root, this.#location())), tx);
+    return this.#write(encodeBase64(encodeCommittedResult(session, value, name, this.#location())), tx);
   }
 
   /** Requires `lock`. */
@@ -141,7 +141,7 @@ export class CommitDedupRow {
     if (bytes === undefined)
       throw new UsageError(`A row in ${TABLE} has an invalid value in its "result" column.`);
     this.#requireSameStep(new TextDecoder().decode(decodeBase64(step ?? "")));
-    return { kind: "committed", value: this.#plan.session.environment.codec.decode(bytes, this.#location()) };
+    return { kind: "committed", value: decodeCommittedResult(this.#plan.session, bytes, this.#location()) };
   }
 }
 

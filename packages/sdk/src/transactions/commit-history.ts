@@ -14,6 +14,7 @@ import {
 import { PauseError } from "../errors.ts";
 import { systemTimers, type ValuePlace } from "../replay/environment.ts";
 import { CommitQuestionError } from "../replay/error-conversion.ts";
+import { decodeCommittedResult, encodeCommittedResult } from "../replay/omitted-results.ts";
 import type { ReceivedValues } from "../replay/received-values.ts";
 import type { TxCommitState } from "./commit-deduplication.ts";
 import { CommitHistoryTable, type HistoryRow, type KnownCommits } from "./commit-history-table.ts";
@@ -62,11 +63,7 @@ export class CommitHistoryEntry {
 
   async record(table: CommitHistoryTable, ticket: string, value: unknown, tx: unknown): Promise<void> {
     const { session, name } = this.#plan;
-    const result = session.values.encode(
-      value,
-      `result of transaction ${JSON.stringify(name)}`,
-      placeIn(table.origin),
-    );
+    const result = encodeCommittedResult(session, value, name, placeIn(table.origin));
     const row = { fingerprint: this.#fingerprint, step: this.#step, evidence: this.#evidence, result };
     await table.insert({ ...row, id: ticketId(ticket) }, tx);
   }
@@ -151,7 +148,7 @@ export class CommitHistoryEntry {
   }
 
   #toCommit({ id, origin, result }: HistoryRow): EarlierCommit | undefined {
-    return result && { id, value: this.#plan.session.environment.codec.decode(result, placeIn(origin)) };
+    return result && { id, value: decodeCommittedResult(this.#plan.session, result, placeIn(origin)) };
   }
 
   async #settledLostCommits(table: CommitHistoryTable, signal: AbortSignal): Promise<HistoryRow[]> {

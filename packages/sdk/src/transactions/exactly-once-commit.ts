@@ -8,6 +8,7 @@ import type { StepContext } from "../context.ts";
 import { asTerminalError, isPauseError, StepExhaustedError, TerminalError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { errorString } from "../replay/error-conversion.ts";
+import { decodeCommittedResult, encodeCommittedResult } from "../replay/omitted-results.ts";
 import { ENDS_ATTEMPT_SYMBOL } from "../replay/step-runner.ts";
 import type { CommitDedupRow, TxCommitState } from "./commit-deduplication.ts";
 import type { CommitHistoryTable } from "./commit-history-table.ts";
@@ -180,7 +181,7 @@ async function workOnce(
   if (state.kind === "gone") throw ticketUsedError();
   if (state.kind === "taken") throw partialCommitError(name);
   const earlier = await record?.lock(tx);
-  // Store the result before the commit, so that the transaction is rolled back if the result cannot be stored.
+  // Store the result before the commit, so that the transaction is rolled back if the codec fails.
   const storeInTicket = async (value: unknown): Promise<void> => {
     const bytes = encodeTransactionResult(use, value);
     if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBackError(name);
@@ -242,11 +243,7 @@ function unverifiedError(error: unknown, cause: unknown): Error {
 
 function encodeTransactionResult({ session, name, ticket }: TicketedTransaction, value: unknown): Uint8Array {
   try {
-    return session.values.encode(
-      value,
-      `result of transaction ${JSON.stringify(name)}`,
-      resultLocation(ticket),
-    );
+    return encodeCommittedResult(session, value, name, resultLocation(ticket));
   } catch (error) {
     if (isPauseError(error))
       error.message +=
@@ -259,7 +256,7 @@ export function decodeTransactionResult(
   { session, ticket }: Pick<TicketedTransaction, "session" | "ticket">,
   bytes: Uint8Array,
 ): unknown {
-  return session.environment.codec.decode(bytes, resultLocation(ticket));
+  return decodeCommittedResult(session, bytes, resultLocation(ticket));
 }
 
 /**

@@ -18,11 +18,12 @@ import { parseStepOptions } from "../context/validate-arguments.ts";
 import { toMilliseconds } from "../definition/durations.ts";
 import { STEP_OPTION_KEYS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry-policy.ts";
-import type { CheckDurable } from "../durable-value.ts";
+import type { CheckDurable, OmittedResult } from "../durable-value.ts";
 import { describeArg, UsageError } from "../errors.ts";
 import { ignoreReads } from "../replay/development/read-warnings.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import { DurablePromise, type DurableOp } from "../replay/durable-operations.ts";
+import { isPlaceholder } from "../replay/omitted-results.ts";
 import { checkCtxOptions } from "../replay/option-checks.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import { IDS_PER_UNDO, MULTI_STEP_UNDO_KEY, type UndoStepRunner, type StepUndo } from "../replay/undo.ts";
@@ -112,6 +113,21 @@ export function transaction<Db extends Database, Output>(
   db: Db,
   name: string,
   work: ((tx: TransactionOf<Db>, step: StepContext) => Output | Promise<Output>) & CheckDurable<Output>,
+  options?: TransactionOptions<TransactionOf<Db>, Output>,
+): Promise<Output>;
+/** Like the first form, for a result that cannot be stored. The handler must ignore it. */
+export function transaction<Db extends Database, Output>(
+  ctx: Context,
+  db: Db,
+  name: string,
+  work: (tx: TransactionOf<Db>, step: StepContext) => Output | Promise<Output>,
+  options?: TransactionOptions<TransactionOf<Db>, OmittedResult<Output>>,
+): Promise<OmittedResult<Output>>;
+export function transaction<Db extends Database, Output>(
+  ctx: Context,
+  db: Db,
+  name: string,
+  work: (tx: TransactionOf<Db>, step: StepContext) => unknown,
   options?: TransactionOptions<TransactionOf<Db>, Output>,
 ): Promise<Output> {
   const session = requireContextSession(ctx, "transaction");
@@ -349,7 +365,10 @@ function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["
     return async (handle, execution) => {
       const step = execution as UndoContext;
       if (earlier?.kind === "undone" || recorded?.kind === "undone") return;
-      if (earlier?.kind === "committed") await undo(handle, earlier.value, step);
+      // An operator supplies an omitted result only to the journal.
+      const prefersJournal =
+        earlier?.kind === "committed" && isPlaceholder(earlier.value) && one.recorded !== undefined;
+      if (earlier?.kind === "committed" && !prefersJournal) await undo(handle, earlier.value, step);
       else if (one.recorded !== undefined) await undo(handle, one.recorded.value, step);
       else if (state.kind === "committed")
         await undo(handle, decodeTransactionResult({ session, ticket }, state.result), step);

@@ -406,6 +406,8 @@ func (m *startBody) fields(c *codec) {
 		c.varintIf(2, s.RandomSeed != 0, &s.RandomSeed)
 	})
 	c.optString(152, &m.reseededHandler)
+	c.bool(153, &m.TakesOmittedResults)
+	c.optString(154, &m.OmittingHandler)
 	c.optString(121, &m.AcceptedInput)
 	c.optString(122, &m.AcceptedPromises)
 }

@@ -46,6 +46,10 @@ type Start struct {
 	MayBeReplaced    bool
 	IsMetered        bool // a rate limit applies, so a step retry needs a new attempt
 
+	// This SDK neither omits results nor replays them. With OmittingHandler, Handler is a name that does not exist.
+	TakesOmittedResults bool
+	OmittingHandler     Opt[string]
+
 	// NewSeeds replace RandomSeed in a restart. They are in ascending order of After.
 	NewSeeds []NewSeed
 

@@ -4,6 +4,7 @@ import {
   MessageType,
   pickFlowControl,
   type StartMessage,
+  omittedResultIds,
   usesStrictCancellation,
 } from "@holdfast/protocol";
 
@@ -79,6 +80,7 @@ export function replayCheckStartMessage(
     ...replacedCodeStartFields(tables, journal[0]?.cause ?? ""),
     ...(row.status === "suspended" && awaiting !== undefined ? { awaitedBefore: awaiting } : {}),
     ...(usesStrictCancellation(journal) && { isStrict: true }),
+    ...(omittedResultIds(journal).length > 0 && { hasOmittedResults: true }),
     isTrial: true,
     attempt: row.attempt + 1,
     state: [],
@@ -122,6 +124,7 @@ function startMessage(context: Pick<ApplyContext, "tables" | "at">, row: Readonl
   if (row.idempotencyKey !== undefined) start.idempotencyKey = row.idempotencyKey;
   if (tables.hasBehavior("callOwnership")) start.endsCalls = true;
   if (tables.hasBehavior("earlyUndos")) start.takesEarlyUndos = true;
+  if (tables.hasBehavior("omittedResults")) start.takesOmittedResults = true;
   return start;
 }
 

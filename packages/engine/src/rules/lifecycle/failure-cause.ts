@@ -62,15 +62,16 @@ export function lastAttemptFailure({
 }
 
 /**
- * Returns true if the invocation is paused because a step's result was not stored, so that resuming would repeat the step. The
- * engine does not read a message that is too large, so it assumes that the message was the result of an open step.
+ * Returns true if the invocation is paused because a step's result was not stored. Resuming would repeat the step, or pause again
+ * if the result is recorded as omitted. The engine does not read a message that is too large, so it assumes that the message was
+ * the result of an open step.
  */
 export function hasUnstoredResult({ status, events, open, lastFailure }: Readonly<Invocation>): boolean {
   if (status !== "paused") return false;
   const code = events.findLast(({ kind }) => kind === "paused")?.code;
   const wasUnread = code === "message-too-large" && lastFailure?.relatedCommandIndex === -1;
-  if (code !== "step-result-not-stored" && !wasUnread) return false;
-  return [...open.values()].some(({ kind }) => kind === "run");
+  if (code === "step-result-not-stored") return true;
+  return wasUnread && [...open.values()].some(({ kind }) => kind === "run");
 }
 
 /** Returns the last failure, ignoring transient interruptions such as a restart of the server or of the handler's process. */

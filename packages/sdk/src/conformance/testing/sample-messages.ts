@@ -127,6 +127,7 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
   "Start: all options": FULL_START,
   "Start: present but zero": startMessage({ lostEntries: 0, fence: 0, tags: {} }),
   "Start: journal ID": startMessage({ journalId: 1_800_000_000_000 }),
+  "Start: omitted results": startMessage({ takesOmittedResults: true, hasOmittedResults: true }),
   "Start: new seeds": startMessage({
     isStrict: true,
     newSeeds: [

@@ -41,17 +41,27 @@ export function transactionContract(kind) {
       await cleaned();
     });
 
-    it("rolls back if the function throws or returns a value that cannot be stored", async (t) => {
+    it("rolls back if the function throws or returns a value that can be neither stored nor omitted", async (t) => {
       const { db, book, ledger, cleaned, outcome } = await open(t);
       const reject = (tx) => book(tx, 1).then(() => Promise.reject(new TerminalError("no")));
       assert.equal(await outcome((ctx) => transaction(ctx, db, "book", reject)), "failed: no");
       await cleaned();
-      const unstorable = (tx) => book(tx, 2).then(() => () => {});
+      const unstorable = (tx) => book(tx, 2).then(() => Symbol());
       assert.match(
         await outcome((ctx) => transaction(ctx, db, "book", unstorable)),
         /^paused: .*result of transaction "book"/,
       );
       assert.deepEqual(await ledger(), []);
+    });
+
+    it("commits if the handler ignores a result that cannot be stored", async (t) => {
+      const { db, book, ledger, cleaned, outcome } = await open(t);
+      const body = async (ctx) => {
+        await transaction(ctx, db, "book", (tx) => book(tx, 2).then(() => new Response()));
+        return "done";
+      };
+      assert.deepEqual([await outcome(body), await ledger()], ["done", [2]]);
+      await cleaned();
     });
 
     it("records no outcome while the commit response is lost and the database is down, even after its last attempt", async (t) => {

@@ -6,6 +6,7 @@ import {
   encodeMessage,
   MessageType,
   NO_NEW_SEEDS_MESSAGE,
+  NO_OMITTED_RESULTS_MESSAGE,
   NO_STRICT_CANCEL_ERROR,
   type EngineMessage,
   type HandlerEndpoint,
@@ -41,6 +42,9 @@ export class InProcessTransport implements DeploymentLink {
       return failedSession(listener, "protocol-violation", NO_STRICT_CANCEL_ERROR.message);
     if (start.newSeeds !== undefined && this.#endpoint.manifest.takesNewSeeds !== true)
       return failedSession(listener, "protocol-violation", NO_NEW_SEEDS_MESSAGE);
+    // Every SDK that takes new seeds also replays omitted results.
+    if (start.hasOmittedResults === true && this.#endpoint.manifest.takesNewSeeds !== true)
+      return failedSession(listener, "protocol-violation", NO_OMITTED_RESULTS_MESSAGE);
     let isOver = false;
     const sdk = this.#endpoint.open(start, {
       receive: (message) => {

@@ -17,6 +17,7 @@ import {
 } from "@holdfast/engine";
 import {
   NO_NEW_SEEDS_MESSAGE,
+  omittedResultIds,
   usesStrictCancellation,
   MessageType,
   isCommandType,
@@ -93,6 +94,7 @@ export class SessionOpener {
     const open = (journal: readonly JournalEntry[], sent = journal): SdkSession => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
       if (usesStrictCancellation(journal)) attempt.isStrict = start.isStrict = true;
+      if (journal.length > 1 && omittedResultIds(journal).length > 0) start.hasOmittedResults = true;
       const input = journal[0];
       if (input !== undefined) addSchemaToStartMessage(tables, start, input);
       if (attempt.attempt > 1 && manifest?.takesPassed === true)

@@ -6,12 +6,14 @@ import { describe } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
 import {
+  encodeValue,
   FIRST_AWAKEABLE_INDEX,
   MessageType,
   stepOutcomeOfFailure,
   stepStartNoteKey,
 } from "@holdfast/protocol";
 import { handler, service, TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
+import { requireContextSession } from "@holdfast/sdk/internals";
 import { Gate, until } from "@holdfast/testkit";
 
 import type { CheckSession, Open, SessionWorld } from "./testing/session-harness.ts";
@@ -79,6 +81,32 @@ function checkInterruptions(check: CheckSession): void {
       assert.rejects(interrupted(open, { atMostOnce: true }), /atMostOnce: it was interrupted/),
     );
   }
+
+  check("reading an omitted result repeats no step, and an older SDK cannot replay it", async (open) => {
+    const executions: string[] = [];
+    const hasRead = Promise.withResolvers<void>();
+    let hasOmittedResults: true | undefined;
+    const go = async (ctx: Context): Promise<unknown> => {
+      ({ hasOmittedResults } = requireContextSession(ctx, "the test").start);
+      const response: unknown = await ctx.run("post", () => (executions.push("post"), new Response()));
+      const slow = ctx.run("slow", () => (executions.push("slow"), hasRead.promise));
+      try {
+        return [(response as Response).status, await slow];
+      } catch {
+        hasRead.resolve();
+        return "caught";
+      }
+    };
+    const flow = service("flow", { go });
+    const world = await open([flow]);
+    const { invocationId: id } = await world.client.send(flow.go);
+    await until(() => world.status(id) === "paused", "the pause");
+    hasRead.resolve();
+    const result = { kind: "value", value: encodeValue({ status: 200 }) } as const;
+    await world.request({ kind: "complete-step", id, completionId: 1, result, staysPaused: false });
+    assert.deepEqual(await world.client.handle(id).attach(), [200, undefined]);
+    assert.deepEqual([executions, hasOmittedResults], [["post", "slow"], true]);
+  });
 
   check("a step whose command was lost in a crash is unknown", async (open) => {
     let executions = 0;

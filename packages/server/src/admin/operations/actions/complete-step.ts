@@ -14,6 +14,7 @@ import {
   type JournalEntry,
 } from "@holdfast/engine";
 import {
+  decodeOmittedResult,
   HoldfastError,
   MessageType,
   type Result,
@@ -68,7 +69,9 @@ export function prepareCompleteStep(
 
   const { steps } = runToCompletion(analyzeJournal(tables, row));
   const open = steps.filter(isOpenStep).filter(({ role }) => role !== "clock");
-  const step = stepOf(steps, open, request);
+  // The error of a handler that has read an omitted result identifies that step.
+  const read = steps[row.lastFailure?.relatedCommandIndex ?? -1];
+  const step = stepOf(steps, read !== undefined && isOmitted(read) ? [read] : open, request);
   const earlier = alreadyCompleted(tables.journal(row), steps, request, value);
   if (earlier !== undefined) {
     const by = earlier.command.name === step.command.name ? "number" : "name";
@@ -81,8 +84,8 @@ export function prepareCompleteStep(
   if (request.unencrypted !== true) requireEncryptedResult(row, steps, step.command, value);
 
   // Stay paused if other steps are open. Resuming would execute them, and the operator may already have performed them
-  // manually.
-  const others = open.filter((each) => each !== step);
+  // manually. Steps that only the read of an omitted result has interrupted continue.
+  const others = step === read && isOmitted(step) ? [] : open.filter((each) => each !== step);
   const next =
     others.length === 0
       ? "the invocation resumes"
@@ -125,6 +128,10 @@ function isOpenStep(step: Step): step is RunStep {
   return step.command.type === MessageType.Run && step.doneAt === Infinity;
 }
 
+function isOmitted(step: Step): step is RunStep {
+  return step.command.type === MessageType.Run && decodeOmittedResult(step.value) !== undefined;
+}
+
 function stepOf(
   all: readonly Step[],
   open: readonly RunStep[],
@@ -133,7 +140,10 @@ function stepOf(
   const named = all.filter(
     (each) => each.index === command || (name !== undefined && each.command.name === name),
   );
-  const candidates = name === undefined && command === undefined ? open : named.filter(isOpenStep);
+  const isAny = name === undefined && command === undefined;
+  const preferred = open.filter((each) => isAny || named.includes(each));
+  const candidates =
+    preferred.length > 0 ? preferred : named.filter((each) => isOpenStep(each) || isOmitted(each));
   const [step, other] = candidates;
   if (other !== undefined) throw new HoldfastError("step-ambiguous", { steps: formatStepNames(candidates) });
   if (step !== undefined) return step;
@@ -141,7 +151,7 @@ function stepOf(
   const last = named.findLast((each) => each.command.type === MessageType.Run) ?? named.at(-1);
   const requestedStep = name === undefined ? `command ${command}` : `step \`${name}\``;
   let reason = `There is no ${requestedStep} in the journal`;
-  if (name === undefined && command === undefined)
+  if (isAny)
     reason = all.some(isOpenStep)
       ? "A step named `now` may be the SDK's read of the clock. If it is your own step, specify it by name"
       : "The invocation is not paused in a step";
@@ -166,10 +176,10 @@ function alreadyCompleted(
 ): Step | undefined {
   if (index !== undefined) return undefined;
   return steps.findLast(
-    ({ command, doneAt, value: stored }) =>
+    ({ command, doneAt, value: stored, isSupplied }) =>
       command.type === MessageType.Run &&
       (name === undefined || command.name === name) &&
-      journal[doneAt]?.cause === "admin" &&
+      (journal[doneAt]?.cause === "admin" || isSupplied === true) &&
       stored !== undefined &&
       Buffer.compare(stored, value) === 0,
   );
@@ -189,7 +199,9 @@ export function formatStepNames(steps: readonly Step[]): string {
  */
 function storesEncrypted(steps: readonly Step[]): boolean {
   const [{ command: input } = { command: undefined }] = steps;
-  const newest = steps.findLast(({ command, value }) => command.type === MessageType.Run && value?.length);
+  const newest = steps.findLast(
+    (step) => step.command.type === MessageType.Run && step.value?.length && !isOmitted(step),
+  );
   const stored = newest?.value ?? (input?.type === MessageType.Input ? input.value : undefined);
   return stored !== undefined && isEncrypted(stored);
 }

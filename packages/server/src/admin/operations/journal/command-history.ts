@@ -17,6 +17,7 @@ import {
   redactFailureMessage,
   getCompletionIds,
   decodeJournalMessage,
+  decodeOmittedResult,
   failureHasStepOutcome,
   isCommandType,
   isStepExhausted,
@@ -26,6 +27,7 @@ import {
   stepOutcomeOfFailure,
   stepRole,
   StepKeyGenerator,
+  suppliedResult,
   wasStepAborted,
   type Command,
   type Failure,
@@ -92,6 +94,10 @@ export function* analyzeJournal(
     if (isCommandType(entry.type)) add(message as Command, entry, at);
     else if (message.type === MessageType.Signal) {
       if (message.note === undefined) (message.index === CANCEL_SIGNAL_INDEX ? cancels : signals).push(at);
+      const supplied = suppliedResult(message);
+      const step = supplied && waiting.get(supplied.completionId);
+      if (step !== undefined && decodeOmittedResult(step.value) !== undefined)
+        [step.value, step.isSupplied] = [supplied?.value, true];
     } else if ("completionId" in message && "result" in message) {
       const step = waiting.get(message.completionId);
       const { result } = message;

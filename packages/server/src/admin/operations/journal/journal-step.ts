@@ -48,6 +48,8 @@ export type Step = {
   lostAt?: number;
   /** The result, or the value that a state read returned. */
   value: Uint8Array | undefined;
+  /** True if an operator has supplied `value` for an omitted result. */
+  isSupplied?: true;
   keys: readonly string[] | undefined;
   callee: string | undefined;
   /** The attempt that recorded the command. `isLate` is true if the result arrived in a later attempt. */

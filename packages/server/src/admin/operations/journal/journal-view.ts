@@ -23,6 +23,7 @@ import {
   parseVersionMarkerName,
   type SchemaNote,
   LATE_RESULT_NOTE_PREFIX,
+  OMITTED_RESULT_NOTE_PREFIX,
   STEP_START_NOTE_PREFIX,
   UNDO_DISCARD_NOTE_PREFIX,
   tryDecodeJournalEntry,
@@ -216,6 +217,8 @@ function formatNote(note: SchemaNote): EntryFields {
   if (note.subject.startsWith(STEP_START_NOTE_PREFIX)) return { name: "step started", isStepStart: true };
   if (note.subject.startsWith(LATE_RESULT_NOTE_PREFIX))
     return { name: "late result", detail: `from the aborted step with the key ${note.schema}` };
+  if (note.subject.startsWith(OMITTED_RESULT_NOTE_PREFIX))
+    return { name: "omitted result", detail: note.schema };
   if (note.subject.startsWith(UNDO_DISCARD_NOTE_PREFIX))
     return { name: "undos discarded", detail: "the earlier steps and calls are not undone" };
   if (note.subject.startsWith(REJECTED_DISCARD_NOTE_PREFIX))

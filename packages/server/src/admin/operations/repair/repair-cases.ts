@@ -92,7 +92,10 @@ export function readRepairCase(tables: Tables, id: string): RepairCase | undefin
   const resumes = state === "resume" || state === "retry";
   const doubt = resumes ? resumeDoubtOf(tables, row) : undefined;
   const open = [...row.open.values()];
-  const steps = open.filter(({ kind }) => kind === "run").map(({ detail }) => detail);
+  const openSteps = open.filter(({ kind }) => kind === "run").map(({ detail }) => detail);
+  // A step whose result is omitted is no longer open.
+  const related = doubt === "unstored-result" ? (row.lastFailure?.relatedCommandName ?? "") : "";
+  const steps = related === "" || openSteps.includes(related) ? openSteps : [related];
   const pauseQuestion =
     event === undefined
       ? doubt && resumeQuestion(subject, doubt, [...new Set(steps)].sort().join("` or `"))

@@ -25,7 +25,7 @@ async function start(t) {
         await note("invoice");
         await outage.step(ctx, "ship");
       },
-      unstored: (ctx) => ctx.run("insert", () => (outage.done.push(release), { toJSON: () => "9.90" })),
+      unstored: (ctx) => ctx.run("insert", () => (outage.done.push(release), Symbol("9.90"))),
     });
   };
   const endpointOf = (release) => inProcessEndpoint([shopOf(release)], { log: () => {} });

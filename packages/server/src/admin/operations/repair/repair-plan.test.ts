@@ -134,7 +134,7 @@ it("resumes the callee for which a named workflow is waiting", async (t) => {
 it("asks before it repeats a step that has taken effect, and asks again if that did not help", async (t) => {
   const { outage, send, invoices, plan, repair } = await start(t, (own) => ({
     invoices: service("invoices", {
-      create: (ctx) => ctx.run("insert", () => (own.done.push("insert"), { toJSON: () => "9.90" })),
+      create: (ctx) => ctx.run("insert", () => (own.done.push("insert"), Symbol("9.90"))),
     }),
   }));
   await send(invoices.create);

@@ -57,7 +57,7 @@ export function resumeQuestion(subject: QuestionSubject, kind: ResumeDoubt, step
     {
       "unstored-result": [
         `Step \`${truncateForList(step)}\` has already run, but its result was not stored.`,
-        "The step runs again, and repeats its side effects. An at-most-once step fails instead.",
+        "If the error says so, the step runs again and repeats its side effects, or fails. Otherwise the invocation pauses again.",
         "To supply the result, run holdfast invocations complete-step.",
       ],
       "manual-step": [

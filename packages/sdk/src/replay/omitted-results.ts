@@ -1,0 +1,171 @@
+/**
+ * Lets a handler continue after a step whose result cannot be stored. The journal records only that the result is omitted, so it never
+ * has a library's request, configuration or connection. The first run and every replay receive a placeholder, and reading it
+ * pauses the invocation.
+ */
+import {
+  decodeOmittedResult,
+  decodeValue,
+  encodeOmittedResult,
+  type ErrorMessage,
+  OMITTED_RESULT_NOTE_PREFIX,
+  type OmittedResult,
+  type Result,
+  type SchemaNote,
+  UnstorableValueError,
+} from "@holdfast/protocol";
+
+import { MessageTooLargeError, PauseError, safeInstanceOf } from "../errors.ts";
+import { markIgnorableError } from "./async-contexts.ts";
+import type { ValuePlace } from "./environment.ts";
+import type { LogContext } from "./error-conversion.ts";
+import type { SessionCodec } from "./session-codec.ts";
+import type { StepExecution } from "./step-executions.ts";
+import { omittedResultError, summarizeProblem } from "./unstored-result.ts";
+
+interface Attempt extends LogContext {
+  readonly invocationId: string;
+  readonly values: SessionCodec;
+  readonly notes: {
+    get(subject: string): { readonly result: Result } | undefined;
+    add(note: SchemaNote, result: Result, mayVary: boolean): void;
+  };
+  readonly received: { addState(key: string, bytes: Uint8Array): void } | undefined;
+  readonly lifecycle: { readonly isCancelled: boolean };
+  halt(error: ErrorMessage): void;
+}
+
+interface Step {
+  readonly name: string;
+  readonly completionId: number;
+  readonly commandIndex: number;
+  readonly location: ValuePlace;
+}
+
+/** The recorded bytes of each placeholder. Undefined until the process has created one. */
+let placeholders: WeakMap<object, Uint8Array> | undefined = undefined;
+
+const LOGGED = "[omitted step result]";
+/** The traps other than `get` that can reveal or change an object. */
+const TRAPS =
+  "apply construct defineProperty deleteProperty getOwnPropertyDescriptor getPrototypeOf has isExtensible ownKeys preventExtensions set setPrototypeOf";
+
+export function isPlaceholder(value: unknown): boolean {
+  return placeholders?.has(value as object) === true;
+}
+
+/** Returns an object that calls `onRead` for every use, except for the `then` that a promise looks for. */
+function createPlaceholder(bytes: Uint8Array, { shape }: OmittedResult, onRead: () => never): object {
+  const target = shape === "array" ? [] : shape === "function" ? () => {} : {};
+  // The console inspects the target of a proxy, without its traps.
+  Reflect.set(target, Symbol.for("nodejs.util.inspect.custom"), () => LOGGED);
+  const placeholder = new Proxy(target, {
+    ...Object.fromEntries(TRAPS.split(" ").map((trap) => [trap, onRead])),
+    get: (_, key) => (key === "then" ? undefined : onRead()),
+  });
+  (placeholders ??= new WeakMap()).set(placeholder, bytes);
+  return placeholder;
+}
+
+/**
+ * Returns the record for a result that the codec has rejected with `cause`, or undefined if the result cannot be omitted. A
+ * primitive has no placeholder, because `typeof` and `===` would give wrong results without a read.
+ */
+export function omitResult(
+  { start, environment }: LogContext,
+  value: unknown,
+  cause: unknown,
+): Uint8Array | undefined {
+  if (start.takesOmittedResults !== true || Object(value) !== value) return undefined;
+  const shape = Array.isArray(value) ? "array" : typeof value === "function" ? "function" : "object";
+  const reason = describeRejection(cause, environment.codec.decode === decodeValue);
+  return placeholders?.get(value as object) ?? encodeOmittedResult({ shape, reason });
+}
+
+/** Another codec may be meant to keep data from the server. Its own errors can quote data, and so can a path, as the key of a map. */
+function describeRejection(cause: unknown, mayQuoteData: boolean): string {
+  if (mayQuoteData || safeInstanceOf(cause, MessageTooLargeError)) return summarizeProblem(cause);
+  if (!safeInstanceOf(cause, UnstorableValueError)) return "the codec failed to encode the result";
+  return summarizeProblem(cause.message.replace(cause.path, "a part of the result"));
+}
+
+/** Returns what the handler or an undo receives for an omitted result: the operator's value, or else a placeholder. */
+export function readOmittedResult(
+  session: Attempt,
+  step: Step,
+  bytes: Uint8Array,
+  omitted: OmittedResult,
+): unknown {
+  const subject = OMITTED_RESULT_NOTE_PREFIX + step.completionId;
+  const noted = session.notes.get(subject)?.result;
+  if (noted?.kind === "value") {
+    session.received?.addState(subject, noted.value);
+    return session.values.decode(noted.value, step.location);
+  }
+  const pause = (isRead: boolean): never => {
+    const message = omittedResultError(session.invocationId, step, omitted.reason);
+    const error = new PauseError(message.message);
+    markIgnorableError(error);
+    if (isRead) failReadingStep(session, error);
+    if (session.notes.get(subject) === undefined)
+      session.notes.add({ subject, schema: "read by the code" }, { kind: "void" }, false);
+    session.halt({ ...message, stacktrace: error.stack ?? "" });
+    throw error;
+  };
+  // After a read, a fix may have changed the step to return a number or a boolean, for which a placeholder cannot stand. A
+  // cancellation must still be able to end the invocation.
+  if (noted !== undefined && !session.lifecycle.isCancelled) pause(false);
+  return createPlaceholder(bytes, omitted, () => pause(true));
+}
+
+/** Fails the execution that the calling code belongs to, even if its function catches the error. */
+function failReadingStep({ environment, invocationId }: Attempt, error: PauseError): void {
+  const execution = environment.contexts?.execution() as StepExecution | undefined;
+  if (execution?.invocationId === invocationId) execution.fail(error);
+}
+
+/** Encodes the result of a transaction for its database. An error of the codec itself still rolls the transaction back. */
+export function encodeCommittedResult(
+  session: Attempt,
+  value: unknown,
+  name: string,
+  location: ValuePlace,
+): Uint8Array {
+  try {
+    const root = `result of transaction ${JSON.stringify(name)}`;
+    return placeholders?.get(value as object) ?? session.values.encode(value, root, location);
+  } catch (error) {
+    const isUnstorable =
+      safeInstanceOf(error, UnstorableValueError) || safeInstanceOf(error, MessageTooLargeError);
+    const omitted = isUnstorable ? omitResult(session, value, error) : undefined;
+    if (omitted === undefined) throw error;
+    return omitted;
+  }
+}
+
+/** Only an undo can read the placeholder that this returns, and only if the journal lacks the result of its transaction. */
+export function decodeCommittedResult(session: Attempt, bytes: Uint8Array, location: ValuePlace): unknown {
+  const omitted = decodeOmittedResult(bytes);
+  if (omitted === undefined) return session.environment.codec.decode(bytes, location);
+  return createPlaceholder(bytes, omitted, () => {
+    const error = new PauseError(
+      `the undo reads a result that was not stored. ${omitted.reason}. Change the undo and resume the invocation, or reverse the transaction yourself and complete this step.`,
+    );
+    failReadingStep(session, error);
+    throw error;
+  });
+}
+
+/** Replaces the placeholders in log fields. A replay logs nothing, so a log sink must not be able to pause the invocation. */
+export function withoutPlaceholders<Value>(value: Value, ancestors: readonly unknown[] = []): Value {
+  if (placeholders === undefined || Object(value) !== value || ancestors.includes(value)) return value;
+  if (isPlaceholder(value)) return (ancestors.length === 0 ? { result: LOGGED } : LOGGED) as Value;
+  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return value;
+  let copy: object | undefined;
+  for (const [key, { value: item }] of Object.entries(Object.getOwnPropertyDescriptors(value))) {
+    const replaced: unknown = withoutPlaceholders(item, [...ancestors, value]);
+    if (!Object.is(replaced, item))
+      Reflect.set((copy ??= Array.isArray(value) ? [...value] : { ...(value as object) }), key, replaced);
+  }
+  return (copy ?? value) as Value;
+}
