@@ -34,9 +34,10 @@ export type Admission = "start" | "reject" | "ignore";
 export class HandlerLifecycle {
   /** True during a call through `sessionForCleanup`. */
   isInCleanup = false;
+  /** Undefined until `cancellations` is first used, which most attempts never do. */
+  existingCancellations: AttemptCancellations | undefined = undefined;
   #phase: HandlerPhase = "running";
   #strict: StrictCancellation | undefined = undefined;
-  #cancellations: AttemptCancellations | undefined = undefined;
   readonly #commands: CommandTracker;
   readonly #operations: DurableOperationTable;
   readonly #steps: PendingSteps;
@@ -77,7 +78,7 @@ export class HandlerLifecycle {
 
   /** True if a cancellation has arrived, but the handler has not received it yet. */
   get isCancelAhead(): boolean {
-    return this.#cancellations?.isQueued === true;
+    return this.existingCancellations?.isQueued === true;
   }
 
   get isCancelDelivered(): boolean {
@@ -85,31 +86,19 @@ export class HandlerLifecycle {
   }
 
   get isCancelled(): boolean {
-    return this.isCancelAhead || this.isCancelDelivered;
-  }
-
-  /** Undefined until `cancellations` is first used, which most attempts never do. */
-  get existingCancellations(): AttemptCancellations | undefined {
-    return this.#cancellations;
+    return this.existingCancellations !== undefined && (this.isCancelAhead || this.isCancelDelivered);
   }
 
   get cancellations(): AttemptCancellations {
     const { undos } = this.#attempt;
-    this.#cancellations ??= new AttemptCancellations(
+    this.existingCancellations ??= new AttemptCancellations(
       this,
       this.#commands,
       this.#operations,
       this.#steps,
       undos,
     );
-    return this.#cancellations;
-  }
-
-  /** The decision for an operation that the calling code starts now. */
-  get admission(): Admission {
-    if (this.isStopped) return "reject";
-    if (!this.hasEnded) return this.#attempt.isOver ? "ignore" : "start";
-    return this.isInCleanup && this.#strict?.isOpen === true ? "start" : "ignore";
+    return this.existingCancellations;
   }
 
   // -- transitions ------------------------------------------------------------------------------------------------------
@@ -159,11 +148,17 @@ export class HandlerLifecycle {
 
   /**
    * Decides on an operation that has a command. If the next recorded command follows a cancellation, this first stops the handler:
-   * the first run was stopped here, during an unrecorded wait that was shorter in this replay.
+   * the first run was stopped here, during an unrecorded wait that was shorter in this replay. The SDK's own commands start until the
+   * attempt is over.
    */
-  admit(): Admission {
-    if (this.#canStopEarly && (this.#commands.peek()?.cancelsBefore ?? 0) > 0) this.interrupt();
-    return this.admission;
+  admit(isFromSdk = false): Admission {
+    const isUndisturbed = this.#phase === "running" && this.existingCancellations?.isQueued !== true;
+    if (!isUndisturbed && !isFromSdk) {
+      if (this.#canStopEarly && (this.#commands.peek()?.cancelsBefore ?? 0) > 0) this.interrupt();
+      if (this.isStopped) return "reject";
+      if (this.hasEnded) return this.isInCleanup && this.#strict?.isOpen === true ? "start" : "ignore";
+    }
+    return this.#attempt.isOver ? "ignore" : "start";
   }
 
   /** Returns true if the discard with this number may be recorded. Throws if a cancellation came first. */

@@ -30,6 +30,8 @@ export interface DeclaredRules {
 }
 
 export class InvocationRules {
+  /** Undefined if the invocation began on an earlier release of the SDK or the server. */
+  cancellation: CancellationMode | undefined;
   /**
    * Defined if the handler receives unsafe integers as bigints. Lists the fields of the input whose other integers are bigints
    * too. It has no getter, because every step reads it.
@@ -39,7 +41,6 @@ export class InvocationRules {
   /** "v1", or "undo-if-unknown" if the invocation began on a handler of `holdfast` with that option. */
   #base: string | undefined = undefined;
   #flags: readonly string[] | undefined;
-  #cancellation: CancellationMode | undefined;
   #beganOnOlderSdk = false;
 
   constructor(start: StartMessage, declared: DeclaredRules) {
@@ -49,13 +50,13 @@ export class InvocationRules {
     else if (undoIfUnknown === true) this.#base = "undo-if-unknown";
     this.#flags = declared.flags;
     this.exactIntegers = declared.exactIntegers;
-    this.#cancellation = start.endsCalls === true || cancellation === "strict" ? cancellation : undefined;
+    this.cancellation = start.endsCalls === true || cancellation === "strict" ? cancellation : undefined;
   }
 
   /** Replaces the rules of the current code with the recorded ones. Call before the handler starts. */
   load({ cancelsBefore, cancellation, positions }: Command): void {
     this.#beganOnOlderSdk = cancelsBefore === undefined;
-    this.#cancellation = cancellation;
+    this.cancellation = cancellation;
     this.#base = positions?.find(([key]) => key === RULES_KEY)?.[1];
     this.#flags = positions?.find(([key]) => key === FLAGS_KEY)?.[1].split(" ");
     const fields = positions?.find(([key]) => key === EXACT_INTEGERS_KEY)?.[1];
@@ -78,11 +79,6 @@ export class InvocationRules {
   /** True if the invocation started under the rules of `holdfast/v1`, whichever entry point the code imports now. */
   get isV1(): boolean {
     return this.#base === "v1";
-  }
-
-  /** Undefined if the invocation began on an earlier release of the SDK or the server. */
-  get cancellation(): CancellationMode | undefined {
-    return this.#cancellation;
   }
 
   /** True if the first command was recorded by an SDK that does not set `cancelsBefore`. */

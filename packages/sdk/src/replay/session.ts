@@ -47,7 +47,6 @@ import { CancelledError, NestedOperationError, toSafelyReadableError, TimeoutErr
 import { rejectedCommandName, rejectedWaitName } from "./abandoned-steps.ts";
 import { safeAbortController } from "./abort-listeners.ts";
 import type { CapturedAsyncContext } from "./async-contexts.ts";
-import type { AttemptCancellations } from "./attempt-cancellations.ts";
 import { AttemptEndConditions } from "./attempt-end-conditions.ts";
 import { CallPositions } from "./call-positions.ts";
 import { runInCleanupScope } from "./cleanup-session.ts";
@@ -312,7 +311,7 @@ export class HandlerSession implements SdkSessionPort {
     else if (message.type === MessageType.Input) this.#input = message;
     else this.#commands.load(message as Command);
     this.#steps.interruptedAttempts?.load(message);
-    this.#cancellations?.loaded(message);
+    this.lifecycle.existingCancellations?.loaded(message);
     if (this.#entriesMissing === 0) queueMicrotask(() => this.#begin());
   }
 
@@ -421,7 +420,8 @@ export class HandlerSession implements SdkSessionPort {
       this.#isDeliveryScheduled = false;
       if (this.isOver || !this.#hasUndelivered || this.#holds > 0) return;
       this.#deliverNext();
-      const isHeld = this.#cancellations?.isHeld === true && !this.#operations.named.hasAwaited;
+      const isHeld =
+        this.lifecycle.existingCancellations?.isHeld === true && !this.#operations.named.hasAwaited;
       if (this.#hasUndelivered && !isHeld) this.#deliverWhenQuiet();
     });
   }
@@ -466,7 +466,7 @@ export class HandlerSession implements SdkSessionPort {
     const operation = this.#operations.complete(notification.completionId, notification.result);
     if (operation === undefined) return;
     if (operation.step !== undefined) this.#steps.settled(operation.step as StepRunner);
-    const callee = this.#cancellations?.lateCallee(operation, notification.result);
+    const callee = this.lifecycle.existingCancellations?.lateCallee(operation, notification.result);
     if (callee !== undefined) this.cancelInvocation(callee);
   }
 
@@ -555,12 +555,6 @@ export class HandlerSession implements SdkSessionPort {
     return this.#lastCompletionId;
   }
 
-  /** The SDK's own commands, which have no `entry`, start until the attempt is over. */
-  #admit(entry: StackCutoffFn | undefined): Admission {
-    if (entry !== undefined) return this.lifecycle.admit();
-    return this.isOver ? "ignore" : "start";
-  }
-
   /**
    * Adds a command to the journal. Returns the recorded command on replay, the given command if it is new, and `undefined`
    * after the attempt has ended.
@@ -568,7 +562,7 @@ export class HandlerSession implements SdkSessionPort {
    * @param entry The SDK function that the user called, or undefined for commands that the SDK issues itself.
    */
   issue(command: IssuedCommand, entry?: StackCutoffFn): Command | undefined {
-    const admission = this.#admit(entry);
+    const admission = this.lifecycle.admit(entry === undefined);
     if (admission === "reject") return this.lifecycle.rejectCommand(rejectedCommandName(command));
     if (admission === "ignore") return undefined;
     const recorded = this.#commands.peek();
@@ -588,7 +582,7 @@ export class HandlerSession implements SdkSessionPort {
     const mismatch = this.#commands.match(recorded, command, entry);
     if (mismatch === undefined) this.received?.addCommand(recorded);
     else this.#fail(mismatch);
-    if (this.#cancellations?.isHeld === true) this.#continueDeliveries();
+    if (this.lifecycle.existingCancellations?.isHeld === true) this.#continueDeliveries();
     if (this.#commands.remaining === 0) this.#checkReplayWhenQuiet();
     return mismatch === undefined ? recorded : undefined;
   }
@@ -616,7 +610,7 @@ export class HandlerSession implements SdkSessionPort {
       );
     const completionId = admission === "start" ? this.#takeCompletionId() : 0;
     const operation = new DurableOp(kind, name, { kind: "completion", id: completionId }, read);
-    if (this.#cancellations?.rejects(operation as DurableOp) === true) return operation;
+    if (this.lifecycle.existingCancellations?.rejects(operation as DurableOp) === true) return operation;
     const issued = this.issue(build(completionId), entry);
     if (issued === undefined) return operation;
     if (issued.type === MessageType.Call) this.undos.recordOrder(completionId, issued);
@@ -639,7 +633,7 @@ export class HandlerSession implements SdkSessionPort {
     if (this.lifecycle.isStopped)
       return this.lifecycle.rejectOperation(kind, name, rejectedWaitName(kind, name));
     const operation = new DurableOp(kind, name, awaits, read);
-    if (!this.isOver && this.#cancellations?.rejects(operation as DurableOp) !== true)
+    if (!this.isOver && this.lifecycle.existingCancellations?.rejects(operation as DurableOp) !== true)
       this.register(operation as DurableOp);
     return operation;
   }
@@ -673,7 +667,7 @@ export class HandlerSession implements SdkSessionPort {
     entry?: StackCutoffFn,
     undoes?: StepRunner,
   ): DurablePromise<unknown> {
-    const admission = this.#admit(entry);
+    const admission = this.lifecycle.admit(entry === undefined);
     if (admission === "reject") return this.lifecycle.rejectOperation("run", name, name).promise;
     if (this.environment.isDevelopment === true && this.program.warnings !== false)
       warnOfLostRaceWait(this, name, this.namedSignals.findAwaited());
@@ -683,7 +677,7 @@ export class HandlerSession implements SdkSessionPort {
     const isTicket = role === "ticket" || role === "undo-ticket";
     const read = options?.readerOf?.(location, completionId) ?? this.values.reader(location, !isTicket);
     const operation = new DurableOp("run", name, { kind: "completion", id: completionId }, read);
-    if (this.#cancellations?.rejects(operation) === true) return operation.promise;
+    if (this.lifecycle.existingCancellations?.rejects(operation) === true) return operation.promise;
     if (isTicket) this.received?.ignore(operation);
     const mayStartLater =
       (options !== undefined && role !== "clock") || !this.#steps.mayStart || this.notes.holdsSteps;
@@ -793,7 +787,7 @@ export class HandlerSession implements SdkSessionPort {
       if (recorded === undefined) return;
       const waitsFor = this.#operations.awaited().map(describeOperation).join(", ");
       if (waitsFor === "") this.#beginGrace();
-      else if (this.#cancellations?.releases() === true) this.#continueDeliveries();
+      else if (this.lifecycle.existingCancellations?.releases() === true) this.#continueDeliveries();
       else this.#fail(this.#commands.mismatch(recorded, { waitsFor }));
     });
   }
@@ -804,10 +798,6 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   // -- 4. cancellation ------------------------------------------------------------------------------------------------
-
-  get #cancellations(): AttemptCancellations | undefined {
-    return this.lifecycle.existingCancellations;
-  }
 
   /** Like `HandlerLifecycle.admit`, in the scope of the calling context. See `sessionForCleanup`. */
   admit(): Admission {
@@ -1042,15 +1032,16 @@ export class HandlerSession implements SdkSessionPort {
   /** Ends the attempt with an error that is not the invocation's outcome. `abortsSteps` discards the running executions. */
   failWith(thrown: unknown, abortsSteps = false): void {
     const error = toSafelyReadableError(thrown);
-    if (abortsSteps && this.#cancellations?.waitingOutcome === undefined) this.#steps.abortRunning(error);
+    if (abortsSteps && this.lifecycle.existingCancellations?.waitingOutcome === undefined)
+      this.#steps.abortRunning(error);
     this.#fail(
       handlerAttemptError(error, retryErrorDelayMs(error, this.environment.now(), this.warn.bind(this))),
     );
   }
 
   #fail(error: ErrorMessage): void {
-    if (this.isOver || this.#cancellations?.waitingOutcome !== undefined) return;
-    const verdict = this.#cancellations?.classifyError(error);
+    if (this.isOver || this.lifecycle.existingCancellations?.waitingOutcome !== undefined) return;
+    const verdict = this.lifecycle.existingCancellations?.classifyError(error);
     if (verdict === "final") return this.#endAsCancelled(error);
     if (isFromThrownError(error) && this.#mustWaitForSteps()) {
       this.#failure = error;
@@ -1071,8 +1062,11 @@ export class HandlerSession implements SdkSessionPort {
    * immediately. Only the running steps can still record their results.
    */
   halt(error: ErrorMessage): void {
-    if (this.isOver || this.#cancellations?.waitingOutcome !== undefined) return;
-    if (this.lifecycle.isCancelAhead && this.#cancellations?.classifyError(error) === "final")
+    if (this.isOver || this.lifecycle.existingCancellations?.waitingOutcome !== undefined) return;
+    if (
+      this.lifecycle.isCancelAhead &&
+      this.lifecycle.existingCancellations?.classifyError(error) === "final"
+    )
       return this.#endAsCancelled(error);
     const { contexts, acknowledges, timers } = this.environment;
     this.isOver = this.#steps.isDraining = true;
