@@ -111,8 +111,12 @@ func (p *processes) kill() {
 }
 
 func (p *processes) countStartedRegions(t *testing.T) int {
+	return p.countRegionCalls(t, "handler=start&result=success")
+}
+
+func (p *processes) countRegionCalls(t *testing.T, filter string) int {
 	var list struct{ Items []json.RawMessage }
-	if !get(p.adminURL+"/invocations?service=region&handler=start&result=success", &list) {
+	if !get(p.adminURL+"/invocations?service=region&"+filter, &list) {
 		t.Fatal("cannot list the invocations")
 	}
 	return len(list.Items)

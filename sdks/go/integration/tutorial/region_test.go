@@ -66,6 +66,12 @@ func (f *fakeRegions) awaitRequest(t *testing.T, name string) {
 	})
 }
 
+func (f *fakeRegions) countStopped() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return strings.Count(fmt.Sprint(f.effects), "stop")
+}
+
 // A rollout waits at the request `held` until eu has succeeded, and us has reached the request in `responses`.
 type rollout struct {
 	responses map[string]int
@@ -130,6 +136,9 @@ func (r rollout) run(t *testing.T, p *processes, f *fakeRegions, image string) e
 	close(f.held[r.held])
 	if r.killsAt != "" {
 		f.awaitRequest(t, r.killsAt)
+		// The other regions are stopped concurrently. A kill before their results are recorded would repeat their requests.
+		until(t, func() bool { return f.countStopped() == len(regions)-1 })
+		until(t, func() bool { return p.countRegionCalls(t, "status=ready,running,backing-off,suspended") == 1 })
 		p.kill()
 		f.mu.Lock()
 		delete(f.held, r.killsAt)
