@@ -60,8 +60,8 @@ export const sdkMutants: readonly Mutant[] = [
     name: "undo-in-order-of-steps",
     breaks: "Steps are undone in the order in which they started.",
     file: `${REPLAY}undo-stack.ts`,
-    find: "of due.toReversed()) {",
-    replace: "of due) {",
+    find: "of due.toReversed()) await",
+    replace: "of due) await",
   },
   {
     name: "step-key-of-the-attempt",
