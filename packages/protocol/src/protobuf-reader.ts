@@ -58,7 +58,10 @@ export class ProtobufReader {
   /** The number of the next field of this message; 0 at its end. */
   next(): number {
     if (this.#position === this.#end) return 0;
-    const tag = this.#varint32();
+    // Most tags have one byte.
+    let tag = this.#bytes[this.#position] ?? 0;
+    if (tag < 0x80) this.#position += 1;
+    else tag = this.#varint32();
     this.#field = tag >>> 3;
     this.#wireType = tag & 7;
     if (this.#field === 0) throw new ProtocolError("field-number-invalid", "Field number 0 is invalid");
@@ -89,6 +92,11 @@ export class ProtobufReader {
 
   bool(): boolean {
     this.#expect(VARINT);
+    const first = this.#position < this.#end ? this.#bytes[this.#position] : undefined;
+    if (first === 0 || first === 1) {
+      this.#position += 1;
+      return first === 1;
+    }
     const low = this.#varint64();
     return low !== 0 || this.#high !== 0;
   }
