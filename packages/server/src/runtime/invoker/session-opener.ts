@@ -55,6 +55,8 @@ export type SessionOpenerOptions = {
 };
 
 export class SessionOpener {
+  /** The timeline of the last restore. An engine starts no attempt before its restore is recorded. */
+  #timeline: number | undefined = undefined;
   readonly #options: SessionOpenerOptions;
   readonly #loading: FairTickQueue<readonly [AttemptSession, JournalLoadingSession]>;
   readonly #traces: TraceContexts;
@@ -90,7 +92,8 @@ export class SessionOpener {
     )
       return failedSession(listener, "protocol-violation", NO_NEW_SEEDS_MESSAGE);
     // Each term only grows for a given invocation id, and a purge or a restore increases one of them.
-    start.journalId = row.createdAt + row.acceptanceNumber + (readRestoreHistory(tables)?.timeline ?? 0);
+    this.#timeline ??= readRestoreHistory(tables)?.timeline ?? 0;
+    start.journalId = row.createdAt + row.acceptanceNumber + this.#timeline;
     const open = (journal: readonly JournalEntry[], sent = journal): SdkSession => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
       if (usesStrictCancellation(journal)) attempt.isStrict = start.isStrict = true;
