@@ -86,7 +86,7 @@ export class HandlerLifecycle {
   }
 
   get isCancelled(): boolean {
-    return this.existingCancellations !== undefined && (this.isCancelAhead || this.isCancelDelivered);
+    return this.isCancelAhead || this.isCancelDelivered;
   }
 
   get cancellations(): AttemptCancellations {

@@ -116,7 +116,8 @@ export class InvocationFinalizer {
 
   /** Undefined unless a cancellation has arrived. */
   get #cancelled(): AttemptCancellations | undefined {
-    return this.#lifecycle.isCancelled ? this.#lifecycle.cancellations : undefined;
+    const { existingCancellations } = this.#lifecycle;
+    return existingCancellations && this.#lifecycle.isCancelled ? existingCancellations : undefined;
   }
 
   /** True if the next recorded command belongs to the ending. */
