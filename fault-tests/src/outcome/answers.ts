@@ -78,7 +78,9 @@ function isInEffect(
   { id, tags, journal }: InvocationDetail,
 ): boolean {
   const subject = tags?.["subject"];
-  const provider = applications.flatMap(({ providers }) => providers).find((each) => each.step === step);
+  const provider = applications
+    .flatMap(({ providers }) => providers)
+    .find((each) => step !== undefined && [each.step, each.renamedStep].includes(step));
   assert.ok(provider !== undefined, `The operator cannot check "${step}" of ${id}`);
   // A batch has no single subject.
   const key =

@@ -31,6 +31,8 @@ export class Provider {
   /** The service and the step that call this provider. */
   readonly service: string;
   readonly step: string;
+  /** The name of that step in another release. */
+  renamedStep: string | undefined;
   /** All requests, including repeated and unsuccessful ones. */
   readonly requests: Entry[] = [];
   /** The subjects that the provider always rejects, so that no repair can complete their work. */

@@ -22,6 +22,7 @@ export function steps(scenario: Scenario, [v1, v2]: Versions<Code>): ChangingApp
   const storage = new Provider(scenario, "videos", "allocate");
   const scanner = new Provider(scenario, "videos", "scan");
   const encoder = new Provider(scenario, "videos", "encode");
+  encoder.renamedStep = "transcode";
   const catalog = new Provider(scenario, "videos", "list-video");
   const { book, bookWithUndo } = providerSteps(scenario);
   const accepted: string[] = [];
