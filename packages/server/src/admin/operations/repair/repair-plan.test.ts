@@ -197,6 +197,23 @@ it("groups equal questions, and applies an answer only to its group", async (t) 
   assert.deepEqual([report.undecided, report.outcome], [1, "needs-answers"]);
 });
 
+it("does not count a skipped invocation for another answered question", async (t) => {
+  const { outage, engine, send, cart, plan, revise } = await start(t, notifyingShop);
+  await send(cart.order, "ada", "first");
+  await send(cart.order, "bob", "second");
+  outage.end();
+  await engine.call(cart.pay, "bob", "later");
+  const first = await plan();
+  const answers = Object.fromEntries(
+    first.repair.questions.map(({ id, kind }) => [id, kind === "later-call" ? "skip" : "keep"]),
+  );
+  const keysOf = ({ repair }, wanted) =>
+    repair.questions.find(({ step }) => step === wanted).examples.map(({ key }) => key);
+  assert.deepEqual(keysOf(first, "notify"), ["ada", "bob"]);
+  const revised = await revise(first, answers);
+  assert.deepEqual([keysOf(revised, "notify"), revised.repair.invalidAnswers], [["ada"], []]);
+});
+
 it("rejects a plan with an answer that matches no question, or that its question does not allow", async (t) => {
   const { send, shop, plan, apply } = await start(t, notifyingShop);
   await send(shop.order, "a");

@@ -350,8 +350,10 @@ class RepairPlanner {
   #isAnswered(found: RepairCase, questions: readonly CaseQuestion[]): boolean {
     const answers = questions.map((question) => answerTo(question, this.#order.answers));
     const skipped = questions[answers.indexOf(SKIP_ANSWER)];
-    for (const [index, question] of questions.entries())
-      if (skipped === undefined || answers[index] !== undefined) this.report.addQuestion(found, question);
+    for (const [index, question] of questions.entries()) {
+      if (skipped === undefined || answers[index] === SKIP_ANSWER) this.report.addQuestion(found, question);
+      else if (answers[index] !== undefined) this.report.addIneffectiveAnswer(found, question);
+    }
     if (skipped !== undefined)
       this.report.addOmission(found, { kind: "skipped", reason: "you chose to skip it" });
     else if (answers.includes(undefined)) {

@@ -52,6 +52,7 @@ export class RepairReportBuilder {
   readonly #order: RepairOrder;
   readonly #work = new Groups<Omit<RepairWork, keyof RepairGroup>>();
   readonly #questions = new Groups<Omit<RepairQuestion, keyof RepairGroup>>();
+  readonly #ineffective = new Groups<Omit<RepairQuestion, keyof RepairGroup>>();
   readonly #omitted = new Groups<CaseOmission>();
   #restarted = 0;
 
@@ -74,6 +75,15 @@ export class RepairReportBuilder {
     this.#questions.add(question.id, { ...question, ...(answer !== undefined && { answer }) }, found);
   }
 
+  /** Reports an answer for a case that another answer skips. It is listed only if it applies to no other case. */
+  addIneffectiveAnswer(found: RepairCase, question: CaseQuestion): void {
+    this.#ineffective.add(
+      question.id,
+      { ...question, answer: this.#order.answers[question.id] ?? "" },
+      found,
+    );
+  }
+
   addOmission(found: RepairCase, omission: CaseOmission): void {
     const { kind, reason } = omission;
     // Each paused service needs its own command.
@@ -84,7 +94,9 @@ export class RepairReportBuilder {
   /** `applied` has the answers of earlier repairs. Their questions are gone if those repairs have finished. */
   build(plannedAt: number, applied: readonly RepairAnswers[] = []): RepairReport {
     const { selection, answers } = this.#order;
-    const questions = this.#questions.all;
+    const effective = this.#questions.all;
+    const ids = new Set(effective.map(({ id }) => id));
+    const questions = [...effective, ...this.#ineffective.all.filter(({ id }) => !ids.has(id))];
     const open = questions.filter(({ answer }) => answer === undefined);
     const answered = questions.filter(({ answer }) => answer !== undefined);
     const isValid = (id: string): boolean =>
