@@ -25,7 +25,7 @@ export const sdkMutants: readonly Mutant[] = [
     file: `${REPLAY}session.ts`,
     find: "this.#deliverNext();\n      const isHeld",
     replace:
-      "do this.#deliverNext();\n      while (this.#hasUndelivered && !this.#cancellations?.isHeld);\n      const isHeld",
+      "do this.#deliverNext();\n      while (this.#hasUndelivered && !this.lifecycle.existingCancellations?.isHeld);\n      const isHeld",
   },
   {
     name: "schema-runs-in-every-attempt",

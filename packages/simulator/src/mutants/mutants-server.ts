@@ -73,7 +73,7 @@ export const serverMutants: readonly Mutant[] = [
     name: "signal-to-nobody-accepted",
     breaks: "A signal is reported as accepted although its invocation does not exist.",
     file: "packages/server/src/ingress/awakeables.ts",
-    find: 'isIgnored ? "ignored" : "accepted"',
+    find: 'status === "accepted" ? status : "ignored"',
     replace: '"accepted"',
   },
   {
