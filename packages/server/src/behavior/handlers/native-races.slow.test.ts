@@ -68,7 +68,7 @@ for (const replay of [{}, { replay: "always" }])
         for (const [rival, lose] of Object.entries({
           "a sleep": (ctx) => Promise.race([next(ctx, "a"), ctx.sleep("1s")]),
           "a step in Promise.any": (ctx) => Promise.any([next(ctx, "a"), ctx.run("quick", ignore)]),
-          "a value in a set": (ctx) => Promise.race(new Set([1, next(ctx, "a")])),
+          "a value in a set": (ctx) => Promise.race(new Set([Promise.resolve(), next(ctx, "a")])),
           "an async function": (ctx) => Promise.race([next(ctx, "a"), (async () => ctx.sleep("1s"))()]),
           "a failure": (ctx) =>
             Promise.race([
@@ -97,7 +97,7 @@ for (const replay of [{}, { replay: "always" }])
                 received.push(textOf(await Promise.race([next(ctx, "b"), next(ctx, "a")])));
                 await ctx.sleep("1h");
               }
-              return received.toSorted();
+              return received.toSorted((a, b) => a.localeCompare(b));
             },
             texts,
             options,
@@ -224,7 +224,7 @@ for (const replay of [{}, { replay: "always" }])
             const stop = wait(ctx, "a", { timeout: "1d" });
             await Promise.race([stop, ctx.sleep("1s")]);
             await ctx.sleep("1h");
-            return (await Promise.race([stop, {}])).value;
+            return (await Promise.race([stop, Promise.resolve({})])).value;
           },
           ["a1"],
           "a1",
@@ -291,6 +291,7 @@ describe("other code", () => {
       yield 1;
       throw new Error("iterator");
     }
+    /* oxlint-disable typescript/await-thenable -- the native functions accept any value */
     const calls = [
       () => Promise.race([new Promise(ignore), Promise.resolve(1), 2]),
       () => Promise.any(new Set([Promise.reject(new Error("first")), 2])),
@@ -300,11 +301,12 @@ describe("other code", () => {
       () => Promise.race(failing()),
       () => Subclass.race([1]),
     ];
+    /* oxlint-enable typescript/await-thenable */
     for (const call of calls) {
       let ticks = 0;
       const result = call();
       void (async () => {
-        while (++ticks < 10) await undefined;
+        while (++ticks < 10) await Promise.resolve();
       })();
       const outcome = await result.catch(({ name, message }) => name + message);
       seen.push([result.constructor.name, outcome, ticks]);
