@@ -78,6 +78,11 @@ export type ServerSideSchemas = {
    * that it accepts.
    */
   readonly fingerprints?: SchemaFingerprints;
+  /**
+   * For each of the handler's `schedules`, its `StoredScheduleSettings.encodedInput` or null. The list is here because no server
+   * counts a change of `certain` as a change of the definitions, so an SDK can add it to unchanged code.
+   */
+  readonly encodedScheduleInputs?: ReadonlyArray<string | null>;
 };
 
 /** The value of `onFailure` in a manifest. */
@@ -110,11 +115,6 @@ type HandlerFields = HandlerOptionFields<{ level: string }> & {
    */
   readonly tags?: Readonly<Record<string, string | null>>;
   readonly schedules?: readonly DeclaredSchedule[];
-  /**
-   * For each of `schedules`, its `StoredScheduleSettings.encodedInput` or null. The list is separate because older servers
-   * reject an unknown field of a schedule.
-   */
-  readonly encodedScheduleInputs?: ReadonlyArray<string | null>;
   /** The handler's former names, as "service/handler". The manifest also has a handler for each. See `renamed-handlers.ts`. */
   readonly renamedFrom?: readonly string[];
   /** The handler receives the request body as bytes, with any content type. See `raw-input.ts`. */

@@ -40,17 +40,16 @@ type ActiveSchedule = Renamed & {
 export function activeSchedules(services: readonly ServiceManifest[]): ActiveSchedule[] {
   return dedupeByFormerNames(
     services.flatMap(({ name: service, handlers }) =>
-      handlers.flatMap(
-        ({ name: handler, renamedFrom: formerHandlers = [], schedules = [], encodedScheduleInputs }) =>
-          schedules.map(({ name, renamedFrom = [], ...fields }, index) => ({
-            name: declaredScheduleName(service, handler, name),
-            formerNames: [
-              ...[renamedFrom].flat(),
-              ...formerHandlers.map((former) => (name === undefined ? former : `${former}/${name}`)),
-            ],
-            settings: { ...fields, service, handler },
-            encodedInput: encodedScheduleInputs?.[index] ?? undefined,
-          })),
+      handlers.flatMap(({ name: handler, renamedFrom: formerHandlers = [], schedules = [], certain }) =>
+        schedules.map(({ name, renamedFrom = [], ...fields }, index) => ({
+          name: declaredScheduleName(service, handler, name),
+          formerNames: [
+            ...[renamedFrom].flat(),
+            ...formerHandlers.map((former) => (name === undefined ? former : `${former}/${name}`)),
+          ],
+          settings: { ...fields, service, handler },
+          encodedInput: certain?.encodedScheduleInputs?.[index] ?? undefined,
+        })),
       ),
     ),
   );

@@ -54,13 +54,7 @@ function parseNames(option: unknown, subject: string, what: "service" | "handler
 export function manifestsWithFormerNames(services: readonly ServiceManifest[]): readonly ServiceManifest[] {
   const all = new Map(services.map((each) => [each.name, { owner: each, handlers: [...each.handlers] }]));
   for (const owner of services) {
-    for (const {
-      on: _on,
-      schedules: _schedules,
-      encodedScheduleInputs: _inputs,
-      renamedFrom = [],
-      ...handler
-    } of owner.handlers) {
+    for (const { on: _on, schedules: _schedules, renamedFrom = [], ...handler } of owner.handlers) {
       const current = `${owner.name}/${handler.name}`;
       for (const former of renamedFrom) {
         const [service = "", name = ""] = former.split("/");

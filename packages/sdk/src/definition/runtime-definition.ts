@@ -288,7 +288,9 @@ function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): Handler
   const { subscription } = handler;
   const inputSchema = toJsonSchema(handler.input, "input");
   const outputSchema = toJsonSchema(handler.output, "output");
-  const serverSide = serverSchemas(handler);
+  const declared = [handler.options.schedule ?? []].flat();
+  const schedules = declared.map(declaredSchedule);
+  const serverSide = withEncodedInputs(serverSchemas(handler), declared);
   const renamedFrom = listFormerNames(handler, service);
   const { options } = handler;
   const cancellation =
@@ -307,7 +309,7 @@ function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): Handler
     kind: handler.kind,
     ...copiedOptions(handler.options, "handler"),
     ...withoutUndefined({ inputSchema, outputSchema, certain: serverSide }),
-    ...schedulesManifest([handler.options.schedule ?? []].flat()),
+    ...(schedules.length === 0 ? {} : { schedules }),
     ...(renamedFrom.length === 0 ? {} : { renamedFrom }),
     ...(subscription === undefined ? {} : { on: subscription.events.map(({ name }) => name) }),
     ...(subscription?.batch === undefined ? {} : { batch: subscription.batch }),
@@ -319,12 +321,13 @@ function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): Handler
   };
 }
 
-function schedulesManifest(declared: readonly HandlerSchedule[]): Partial<HandlerManifest> {
-  if (declared.length === 0) return {};
-  const schedules = declared.map(declaredSchedule);
-  const inputs = declared.map(({ input }) => encodeScheduleInput(input));
-  if (!inputs.some(hasMarkedBuffer)) return { schedules };
-  return { schedules, encodedScheduleInputs: inputs.map((text) => (hasMarkedBuffer(text) ? text : null)) };
+function withEncodedInputs(
+  certain: ServerSideSchemas | undefined,
+  schedules: readonly HandlerSchedule[],
+): ServerSideSchemas | undefined {
+  const inputs = schedules.map(({ input }) => encodeScheduleInput(input));
+  if (!inputs.some(hasMarkedBuffer)) return certain;
+  return { ...certain, encodedScheduleInputs: inputs.map((text) => (hasMarkedBuffer(text) ? text : null)) };
 }
 
 /**

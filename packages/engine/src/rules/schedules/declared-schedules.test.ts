@@ -7,7 +7,12 @@ test("format 10 ignores the encoded input of a declared schedule, and its upgrad
   const schedule = { every: "1h", input: { $bytes: "aGk=" } };
   const encodedInput = '{ "$bytes":"aGk="}';
   const handlers = [
-    { name: "build", kind: "plain", schedules: [schedule], encodedScheduleInputs: [encodedInput] },
+    {
+      name: "build",
+      kind: "plain",
+      schedules: [schedule],
+      certain: { encodedScheduleInputs: [encodedInput] },
+    },
   ];
   const w = new World({
     services: [{ name: "reports", kind: "service", handlers }],

@@ -92,3 +92,30 @@ test("format 10 stores no encoded input, and a request can be repeated after its
   await create();
   assert.deepEqual(await inputOfRun(engine, "job"), withoutMark);
 });
+
+for (const edition of [9, 10])
+  test(`in edition ${edition}, an SDK that begins to send a declared Buffer registers again without force`, async () => {
+    const endpoint = inProcessEndpoint([echoService({ schedule: { every: "1h", input: BUFFER } })]);
+    const { manifest } = endpoint;
+    const older = JSON.stringify(manifest, (key, value) =>
+      key === "encodedScheduleInputs" ? undefined : value,
+    );
+    const endpoints = new Map([["embedded", { ...endpoint, manifest: JSON.parse(older) }]]);
+    await using engine = await TestEngine.open({ services: [] }, { endpoints });
+    await setEdition(engine, edition);
+    assert.notDeepEqual(await inputOfRun(engine, "reports/echo"), BUFFER);
+    const [{ id, url }] = engine.engine.tables.deploymentRows();
+    const options = { metadata: {}, headers: {}, force: false, breaking: false, dryRun: false };
+
+    const outcome = await engine.engine.propose({
+      kind: "register-deployment",
+      id,
+      url,
+      manifest,
+      ...options,
+    });
+
+    assert.deepEqual(outcome, { ok: true, detail: { id, existed: true, unchanged: true } });
+    await setEdition(engine, 10);
+    assert.deepEqual(await inputOfRun(engine, "reports/echo"), BUFFER);
+  });

@@ -28,7 +28,7 @@ it("accepts the encoded input of a schedule only if it has the value of the inpu
     parseEndpointManifest(
       "http://there",
       manifestText(
-        `"schedules":[{"every":"1h","input":[1]}],"encodedScheduleInputs":${JSON.stringify(inputs)}`,
+        `"schedules":[{"every":"1h","input":[1]}],"certain":{"encodedScheduleInputs":${JSON.stringify(inputs)}}`,
       ),
     );
   for (const inputs of [["[ 1]"], [null]]) parse(inputs);

@@ -157,10 +157,10 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
 }
 
 /** Operators see `input`, so the text that the runs receive must have the same value. The schedules are already valid. */
-function encodedInputsProblem(
-  owner: string,
-  { schedules = [], encodedScheduleInputs = [] }: JsonObject,
-): string | undefined {
+function encodedInputsProblem(owner: string, { schedules, certain }: JsonObject): string | undefined {
+  // The handler for a former name has the same `certain`, but no schedules.
+  if (schedules === undefined || !isJsonObject(certain)) return undefined;
+  const { encodedScheduleInputs = [] } = certain;
   const matches = (text: unknown, index: number): boolean => {
     try {
       const input = (schedules as readonly DeclaredSchedule[])[index]?.input;
@@ -170,7 +170,7 @@ function encodedInputsProblem(
     }
   };
   if (Array.isArray(encodedScheduleInputs) && encodedScheduleInputs.every(matches)) return undefined;
-  return `encodedScheduleInputs of ${owner} must list the input of each schedule as JSON text, or null`;
+  return `certain.encodedScheduleInputs of ${owner} must list the input of each schedule as JSON text, or null`;
 }
 
 function webhookProblem(owner: string, handler: JsonObject): string | undefined {
