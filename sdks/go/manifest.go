@@ -121,12 +121,13 @@ type serverSchemas struct {
 }
 
 type serverSchema struct {
-	Schema     json.RawMessage `json:"schema"`
-	IsRequired bool            `json:"isRequired"`
+	Schema           json.RawMessage `json:"schema"`
+	IsRequired       bool            `json:"isRequired"`
+	UsesDefaultCodec bool            `json:"usesDefaultCodec"`
 }
 
 func newServerSchema(t reflect.Type, s *schema.Schema) *serverSchema {
-	return &serverSchema{Schema: s.Render(schema.Validation), IsRequired: !value.IsOptional(t)}
+	return &serverSchema{Schema: s.Render(schema.Validation), IsRequired: !value.IsOptional(t), UsesDefaultCodec: true}
 }
 
 // manifest describes h under its current name. It also sets h.fingerprint, and adds to h.problems.

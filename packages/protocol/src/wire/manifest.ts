@@ -66,6 +66,8 @@ export type ServerSideSchema = {
   readonly schema: unknown;
   /** True if a missing value is also rejected. */
   readonly isRequired: boolean;
+  /** The handler reads the value with the default codec. Otherwise any text that contains `"$` may be another codec's encoding. */
+  readonly usesDefaultCodec?: true;
 };
 
 /** The conservative schemas of a handler's input and promises. If a schema is absent, the engine accepts any value. */

@@ -1,6 +1,7 @@
 /** Readers for the values of signals, awakeables, promises and steps that have a schema. */
 import {
   awakeableNoteKey,
+  decodeValue,
   hash32,
   mayHaveCodeChanged,
   type NotificationResult,
@@ -12,7 +13,7 @@ import { schemaTraits } from "../definition/schema-traits.ts";
 import { toServerSchema } from "../definition/server-validation-schema.ts";
 import { PauseError, TerminalError } from "../errors.ts";
 import type { ResultDecoder } from "../replay/durable-operations.ts";
-import type { ValuePlace } from "../replay/environment.ts";
+import type { ValueCodec, ValuePlace } from "../replay/environment.ts";
 import { AttemptOver, markCodeIncompatible } from "../replay/error-conversion.ts";
 import { readVoidResult } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
@@ -74,11 +75,11 @@ export class ResultValidators {
    * invalid value does not settle the awakeable.
    */
   awakeable(index: number, location: ValuePlace, schema: StandardSchema): ResultDecoder<unknown> {
-    const { notes, start } = this.#session;
+    const { notes, start, environment } = this.#session;
     const { fingerprint, isDescribed } = schemaTraits(schema);
     const subject = awakeableNoteKey(index);
     if (notes.get(subject)?.note.schema !== fingerprint)
-      notes.add({ subject, schema: fingerprint }, encodeServerSchema(schema), false);
+      notes.add({ subject, schema: fingerprint }, encodeServerSchema(schema, environment.codec), false);
     const wasOther = () => {
       if (!isDescribed) return mayHaveCodeChanged(start) ? "maybe" : "no";
       return notes.get(subject)?.firstSchema === fingerprint ? "no" : "yes";
@@ -230,8 +231,8 @@ function noteSubject(what: string, bytes: Uint8Array): string {
   return `${what} (${hash32(bytes).toString(16)})`;
 }
 
-function encodeServerSchema(schema: StandardSchema): Result {
-  const serverSide = toServerSchema(schema);
+function encodeServerSchema(schema: StandardSchema, codec: ValueCodec): Result {
+  const serverSide = toServerSchema(schema, codec.decode === decodeValue);
   if (serverSide === undefined) return { kind: "void" };
   return { kind: "value", value: new TextEncoder().encode(JSON.stringify(serverSide)) };
 }

@@ -267,7 +267,7 @@ export function withFormerNames(definitions: readonly ServiceSpec[]): readonly S
   return [...all.values()];
 }
 
-export function serviceManifest(definition: ServiceSpec): ServiceManifest {
+export function serviceManifest(definition: ServiceSpec, usesDefaultCodec: boolean): ServiceManifest {
   const misplaced = ["schedule", "verify", "idempotencyHeader", "on", "cancelOn", "batch"].find(
     (name) => name in definition.options,
   );
@@ -280,17 +280,23 @@ export function serviceManifest(definition: ServiceSpec): ServiceManifest {
     name: definition.name,
     kind: definition.kind,
     ...copiedOptions(definition.options, "service"),
-    handlers: [...definition.handlers.values()].map((handler) => handlerManifest(handler, definition)),
+    handlers: [...definition.handlers.values()].map((handler) =>
+      handlerManifest(handler, definition, usesDefaultCodec),
+    ),
   };
 }
 
-function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): HandlerManifest {
+function handlerManifest(
+  handler: RuntimeHandler,
+  service: ServiceSpec,
+  usesDefaultCodec: boolean,
+): HandlerManifest {
   const { subscription } = handler;
   const inputSchema = toJsonSchema(handler.input, "input");
   const outputSchema = toJsonSchema(handler.output, "output");
   const declared = [handler.options.schedule ?? []].flat();
   const schedules = declared.map(declaredSchedule);
-  const serverSide = withEncodedInputs(serverSchemas(handler), declared);
+  const serverSide = withEncodedInputs(serverSchemas(handler, usesDefaultCodec), declared);
   const renamedFrom = listFormerNames(handler, service);
   const { options } = handler;
   const cancellation =
@@ -342,10 +348,13 @@ function declaredSchedule(schedule: HandlerSchedule): DeclaredSchedule {
   return JSON.parse(stringifyRequest(toScheduleJson(schedule))) as DeclaredSchedule;
 }
 
-function serverSchemas({ kind, input, promises = {} }: RuntimeHandler): ServerSideSchemas | undefined {
-  const inputSchema = toServerSchema(input);
+function serverSchemas(
+  { kind, input, promises = {} }: RuntimeHandler,
+  usesDefaultCodec: boolean,
+): ServerSideSchemas | undefined {
+  const inputSchema = toServerSchema(input, usesDefaultCodec);
   const settled = Object.entries(kind === "run" ? promises : {}).flatMap(([name, schema]) => {
-    const serverSide = toServerSchema(schema);
+    const serverSide = toServerSchema(schema, usesDefaultCodec);
     return serverSide === undefined ? [] : [[name, serverSide] as const];
   });
   const fingerprints = {

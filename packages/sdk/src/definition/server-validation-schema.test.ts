@@ -15,7 +15,7 @@ import { toServerSchema } from "./server-validation-schema.ts";
 function isRefused(schema: z.ZodType, body: string): boolean {
   const what = { service: "s", handler: "h" };
   try {
-    checkInput(Buffer.from(body), undefined, { what, certain: toServerSchema(schema) }, 64);
+    checkInput(Buffer.from(body), undefined, { what, certain: toServerSchema(schema, true) }, 64);
     return false;
   } catch (error) {
     assert.ok(error instanceof HoldfastError && error.code === "input-invalid", String(error));
@@ -222,7 +222,7 @@ describe("the constraints derived from a schema", () => {
     const foreign = {
       "~standard": { version: 1, vendor: "other", validate: (input: unknown) => ({ value: input }) },
     };
-    assert.equal(toServerSchema(foreign), undefined);
-    assert.equal(toServerSchema(undefined), undefined);
+    assert.equal(toServerSchema(foreign, true), undefined);
+    assert.equal(toServerSchema(undefined, true), undefined);
   });
 });

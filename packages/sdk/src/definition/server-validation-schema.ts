@@ -33,9 +33,17 @@ const PATTERN_FORMATS: ReadonlySet<unknown> = new Set([
 const MEANS_MORE_WITH_U = /\\[pPu]\{/;
 
 /** Returns undefined if no constraint can be derived with certainty. */
-export function toServerSchema(schema: StandardSchema | undefined): ServerSideSchema | undefined {
+export function toServerSchema(
+  schema: StandardSchema | undefined,
+  usesDefaultCodec: boolean,
+): ServerSideSchema | undefined {
   const known = isZod4(schema) ? toConstraint(schema, []) : undefined;
-  return known === undefined ? undefined : { schema: known.schema, isRequired: known.mayLack !== true };
+  if (known === undefined) return undefined;
+  return {
+    schema: known.schema,
+    isRequired: known.mayLack !== true,
+    ...(usesDefaultCodec && { usesDefaultCodec }),
+  };
 }
 
 /** `around` lists the enclosing schemas, which is how recursive schemas are detected. */

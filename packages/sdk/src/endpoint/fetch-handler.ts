@@ -107,7 +107,7 @@ class FetchEndpoint {
     this.#programs = new HandlerRegistry(defined, options.interceptors);
     this.#environment = defaultSessionEnvironment(options, { acknowledges: false });
     this.#manifest = manifestWithRelease(
-      endpointManifest(defined, ["request-response"], options.interceptors),
+      endpointManifest(defined, ["request-response"], options),
       options.release,
     );
     this.#basePath = options.basePath === undefined ? undefined : normalizePath(options.basePath);

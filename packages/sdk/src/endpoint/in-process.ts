@@ -40,7 +40,7 @@ export function inProcessEndpoint(
   const programs = new HandlerRegistry(defined, options.interceptors);
   const environment = defaultSessionEnvironment(options, overrides);
   const manifest: EndpointManifest = manifestWithRelease(
-    { ...endpointManifest(defined, ["in-process"], options.interceptors), ...schemaHashesOf(defined) },
+    { ...endpointManifest(defined, ["in-process"], options), ...schemaHashesOf(defined) },
     release,
   );
   return {

@@ -11,13 +11,18 @@ import { checkFailureHandlers } from "../definition/failure-options.ts";
 import { manifestsWithFormerNames } from "../definition/former-names.ts";
 import { serviceManifest, type ServiceSpec } from "../definition/runtime-definition.ts";
 import { stateManifest } from "../definition/state-declaration.ts";
+import type { ValueCodec } from "../replay/environment.ts";
 
 /** Returns the manifest of an endpoint that serves these definitions. */
 export function endpointManifest(
   definitions: readonly ServiceSpec[],
   wires: EndpointManifest["wires"],
-  interceptors?: readonly Interceptor[],
+  {
+    interceptors,
+    codec,
+  }: { readonly interceptors?: readonly Interceptor[] | undefined; readonly codec?: ValueCodec } = {},
 ): EndpointManifest {
+  const services = definitions.map((definition) => serviceManifest(definition, codec === undefined));
   return {
     wires,
     sdk: `holdfast-sdk-typescript/${HOLDFAST_VERSION}`,
@@ -32,7 +37,7 @@ export function endpointManifest(
     judges: true,
     readsTestTime: true,
     ...(interceptors?.[0] === undefined ? {} : { needsTrace: true }),
-    services: checkFailureHandlers(manifestsWithFormerNames(definitions.map(serviceManifest))),
+    services: checkFailureHandlers(manifestsWithFormerNames(services)),
     ...stateManifest(definitions),
   };
 }

@@ -108,10 +108,7 @@ class NodeEndpoint implements ServedEndpoint {
         readLimitOption(provided.frameBytesMax, "serve: frameBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX,
     };
     this.#options = options;
-    this.#manifest = manifestWithRelease(
-      endpointManifest(definitions, ["native"], options.interceptors),
-      options.release,
-    );
+    this.#manifest = manifestWithRelease(endpointManifest(definitions, ["native"], options), options.release);
     this.#programs = new HandlerRegistry(definitions, options.interceptors);
     this.#environment = defaultSessionEnvironment(options);
     this.#drainMs = toMilliseconds(options.drainTimeout ?? DRAIN_TIMEOUT, "drainTimeout");

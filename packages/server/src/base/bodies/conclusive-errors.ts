@@ -63,7 +63,7 @@ function taggedLocationTest(root: unknown): (location: string) => boolean {
   return (location) => memberAt(location).isTagged;
 }
 
-/** Matches the forms `{"$date":…}` and `["$encrypted",…]` with any name, because a custom codec can have its own tags. */
+/** Matches the forms `{"$date":…}` and `["$encrypted",…]` with any name, because a later SDK can add tags. */
 function isTaggedValue(value: unknown): boolean {
   if (typeof value !== "object" || value === null) return false;
   const [tag, other] = Array.isArray(value) ? [value[0] as unknown] : Object.keys(value);

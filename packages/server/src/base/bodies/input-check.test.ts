@@ -27,7 +27,8 @@ it("does not report a declared field with an invalid value as unknown", () => {
 });
 
 function problemsOf(text: string, schema: object): unknown[] {
-  const input = { what: { service: "shop", handler: "import" }, certain: { schema, isRequired: false } };
+  const certain = { schema, isRequired: false, usesDefaultCodec: true } as const;
+  const input = { what: { service: "shop", handler: "import" }, certain };
   try {
     checkInput(Buffer.from(text), undefined, input, 10);
     return [];

@@ -90,7 +90,10 @@ export function checkInput(
 
 function checkSchema(text: string, value: unknown, input: InputCheckSpec): void {
   const problems = schemaProblems(input.certain?.schema, value, text);
-  if (problems.length > 0) throw inputInvalid(input, problems);
+  if (problems.length === 0) return;
+  // A custom codec can put a value into any envelope, so none of the errors proves a mismatch.
+  if (input.certain?.usesDefaultCodec !== true && text.includes('"$')) return;
+  throw inputInvalid(input, problems);
 }
 
 /** Like `checkInput`, for a value that this process has encoded. Throws `input-invalid`. */

@@ -44,7 +44,7 @@ export function findBreakingChange(
   if (after === undefined) return "removed";
   if (before === undefined || old.info.status === "overwritten") return undefined;
   const inputOf = ({ certain, inputRule }: HandlerManifest): string =>
-    JSON.stringify([certain?.input, inputRule]);
+    JSON.stringify([certain?.input?.schema, certain?.input?.isRequired, inputRule]);
   const acceptsInput =
     (after.certain?.input ?? after.inputRule) === undefined || inputOf(after) === inputOf(before);
   const isReachable = after.kind === before.kind && (after.isPublic || !before.isPublic);
