@@ -285,7 +285,7 @@ describe("an idempotency key", () => {
     await assert.rejects(engine.call(pay.charge, 6, { idempotencyKey: "order 1" }), {
       code: "idempotency-conflict",
       status: 409,
-      message: /different body/,
+      message: /different input/,
     });
   });
 
