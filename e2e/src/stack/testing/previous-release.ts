@@ -44,7 +44,8 @@ export function buildPreviousRelease(): Promise<string> {
 export async function installPreviousRelease(stack: Stack): Promise<void> {
   const { cluster, mysql, store } = stack.services;
   await stack.shell(`kubectl delete deployments,services --selector ${HANDLERS} --cascade=foreground
-    helm uninstall holdfast --cascade foreground --wait --timeout 10m
+    helm uninstall holdfast --cascade foreground
+    kubectl wait --for=delete statefulset/holdfast --timeout 10m
     kubectl delete persistentvolumeclaims --all
     kubectl delete configmap holdfast-identity`);
   for (const verb of ["DROP", "CREATE"]) await mysql.primary.query(`${verb} DATABASE holdfast`);
