@@ -88,7 +88,7 @@ export function watchNondeterminism(listener: NondeterminismListener): Restore {
  */
 export function watchNondeterminismStrictly(listener: NondeterminismListener): Restore {
   return subscribe(registry().strictListeners, listener, () => [
-    ...globalSources().map((source) => wrap(source, notifyAll)),
+    ...[...globalSources(), ...builtinExportSources()].map((source) => wrap(source, notifyAll)),
     ...replaceDate(),
   ]);
 }
@@ -100,8 +100,11 @@ export function watchNondeterminismStrictly(listener: NondeterminismListener): R
 export function wrapBuiltinExports(): void {
   if (registry().areBuiltinExportsWrapped) return;
   registry().areBuiltinExportsWrapped = true;
-  for (const source of builtinExportSources().filter(needsWrapper)) wrap(source, notifyAll);
+  const sources = builtinExportSources().filter(needsWrapper);
+  for (const source of sources) wrap(source, notifyAll);
   runtime.process?.getBuiltinModule?.("node:module")?.syncBuiltinESMExports?.();
+  // Only the named imports keep the strict wrappers. A function that a library copies from its module must not fail a test.
+  for (const source of sources) wrap(source, notify);
 }
 
 function subscribe(

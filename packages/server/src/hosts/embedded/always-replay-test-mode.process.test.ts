@@ -1,6 +1,6 @@
 /** Runs in its own process, because the engine patches the clock and random functions while it is open. */
 import assert from "node:assert/strict";
-import { randomUUID } from "node:crypto";
+import nodeCrypto, { randomUUID } from "node:crypto";
 import fs, { mkdirSync, writeFileSync } from "node:fs";
 import { hrtime } from "node:process";
 import { it } from "node:test";
@@ -66,6 +66,7 @@ it("reports a read of the clock or of randomness, with its line number", async (
   const indirectReads = {
     "the clock outside of a step: process.hrtime()": () => hrtime(),
     "a random value outside of a step: randomUUID()": () => captured(),
+    "a random value outside of a step: randomBytes()": () => nodeCrypto.randomBytes(1),
   };
   const originals = () => [Date, Date.now, performance.now, Math.random, crypto.randomUUID, randomUUID];
   const before = originals();
@@ -84,6 +85,15 @@ it("reports a read of the clock or of randomness, with its line number", async (
     });
   }
   assert.deepEqual(originals(), before);
+});
+
+it("allows a function that was copied from its built-in module, unless it makes a replay differ", async () => {
+  const [{ randomUUID: newId }, { hrtime: time }] = [nodeCrypto, process];
+  assert.equal(await outcome(async (ctx) => (newId(), time(), ctx.run("first", () => 1))), 1);
+  await assert.rejects(
+    outcome(async (ctx) => ctx.run(newId(), () => 1)),
+    /differs between two replays/,
+  );
 });
 
 it("does not copy the mock of a built-in module to named imports, where it would outlive its test", async (t) => {
