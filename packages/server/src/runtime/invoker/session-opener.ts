@@ -91,7 +91,7 @@ export class SessionOpener {
       tables.deployments.get(start.deployment)?.manifest.takesNewSeeds !== true
     )
       return failedSession(listener, "protocol-violation", NO_NEW_SEEDS_MESSAGE);
-    // Each term only grows for a given invocation id, and a purge or a restore increases one of them.
+    // A call that reuses a purged id increases the first two terms, and a restore increases the third.
     this.#timeline ??= readRestoreHistory(tables)?.timeline ?? 0;
     start.journalId = row.createdAt + row.acceptanceNumber + this.#timeline;
     const open = (journal: readonly JournalEntry[], sent = journal): SdkSession => {
