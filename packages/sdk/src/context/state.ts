@@ -52,7 +52,7 @@ export class HandlerStateAccessor implements OpenState {
     const issued = session.issue(read, this.get);
     if (issued?.type !== MessageType.GetEagerState) return neverSettles();
     const { value } = issued;
-    if (!this.#isExclusive) session.recordSharedRead(key, value);
+    session.recordStateRead(key, value);
     return value === undefined ? Promise.resolve(undefined) : (this.#read(key, value) as Promise<Value>);
   }
 
@@ -68,7 +68,7 @@ export class HandlerStateAccessor implements OpenState {
     const keys = [...this.#cache.known].filter(([, value]) => value !== undefined).map(([key]) => key);
     const issued = session.issue({ type: MessageType.GetEagerStateKeys, keys: keys.toSorted() }, this.keys);
     if (issued?.type !== MessageType.GetEagerStateKeys) return neverSettles();
-    if (!this.#isExclusive) session.recordSharedRead("", JSON.stringify(issued.keys));
+    session.recordStateRead("", JSON.stringify(issued.keys));
     return Promise.resolve(issued.keys);
   }
 

@@ -24,7 +24,7 @@ import type { ValidationNoteTracker } from "./schema-notes.ts";
 import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-items.ts";
 import type { SessionCodec } from "./session-codec.ts";
 import { FencingTokenSource, type StepExecution, type StepStreamOutput } from "./step-executions.ts";
-import type { SharedStateReads } from "./step-origin.ts";
+import type { StateReads } from "./step-origin.ts";
 import type { StepRunner } from "./step-runner.ts";
 import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./stream-write-target.ts";
 
@@ -52,7 +52,7 @@ export class PendingSteps {
   cancelReason: TerminalError | undefined = undefined;
   /** Called when a later attempt cancels a step function that this attempt started. */
   cancelledLater: ((reason: TerminalError) => void) | undefined = undefined;
-  sharedReads: SharedStateReads | undefined = undefined;
+  stateReads: StateReads | undefined = undefined;
   /** True once the handler has accessed `ctx.abortSignal`, on which the running functions may then depend. */
   #usesAbortSignal = false;
   /** The executions that continue after the connection was lost. */

@@ -535,9 +535,9 @@ export class HandlerSession implements SdkSessionPort {
     logCallAfterReturn(this, what);
   }
 
-  /** Call for each eager read of state that other handlers can change. */
-  recordSharedRead(key: string, value: string | Uint8Array | undefined): void {
-    (this.#steps.sharedReads ??= []).push(key, value);
+  /** Call for each eager read of state. */
+  recordStateRead(key: string, value: string | Uint8Array | undefined): void {
+    (this.#steps.stateReads ??= []).push(key, value);
   }
 
   /** Returns the next recorded command, for operations whose form depends on it. */

@@ -62,7 +62,7 @@ import {
   whenStepsFinished,
   type StepFunctionResult,
 } from "./step-executions.ts";
-import { isSameOrigin, type SharedStateReads, type StepOrigin } from "./step-origin.ts";
+import { isSameOrigin, type StateReads, type StepOrigin } from "./step-origin.ts";
 import { DEFAULT_STEP_POLICY, type StepPolicy, toStepPolicy } from "./step-policy.ts";
 import type { StepUndo } from "./undo.ts";
 import { unstoredResultError } from "./unstored-result.ts";
@@ -112,7 +112,7 @@ interface Attempt extends StepOwnerAttempt, StepCaller {
   readonly values: SessionCodec;
   readonly fencingTokens: FencingTokenSource;
   readonly interruptedAttempts: InterruptedAttempts | undefined;
-  readonly sharedReads: SharedStateReads | undefined;
+  readonly stateReads: StateReads | undefined;
   readonly isDraining: boolean;
   readonly cancelReason: TerminalError | undefined;
   send(message: SdkMessage): void;
@@ -218,8 +218,13 @@ export class StepRunner {
   }
 
   get #origin(): StepOrigin {
-    const { start, sharedReads = [] } = this.#steps;
-    return { name: this.name, journalId: start.journalId, reads: sharedReads };
+    const { start, stateReads = [] } = this.#steps;
+    return {
+      name: this.name,
+      journalId: start.journalId,
+      followsCancel: this.followsCancel,
+      reads: stateReads,
+    };
   }
 
   get hasLostRace(): boolean {

@@ -35,10 +35,25 @@ const [a, b] = await Promise.all([startProcess("a"), startProcess("b")]);
 after(() => Promise.all([a.worker.terminate(), b.worker.terminate()]));
 
 const remote = () => assert.fail("runs in a worker");
-const HANDLERS = ["last", "middle", "throws", "timesOut", "waits", "reserves", "undoes", "commits", "orders"];
+const HANDLERS = [
+  "last",
+  "middle",
+  "throws",
+  "timesOut",
+  "waits",
+  "reserves",
+  "undoes",
+  "commits",
+  "orders",
+  "setsStatus",
+];
 const jobs = service("jobs", Object.fromEntries(HANDLERS.map((name) => [name, remote])));
 const order = workflow("order", remote);
-const profile = object("profile", { set: remote, render: shared(remote) });
+const profile = object("profile", {
+  set: remote,
+  render: shared(remote),
+  publish: remote,
+});
 
 /** A system clock that can skip ahead. */
 function skippingClock(): Clock & { skip(ms: number): void } {
@@ -245,6 +260,39 @@ describe("a blocked process", () => {
       assert.deepEqual(await outcome(id), [value, `${value} in a`]);
       assert.equal(count("old") + count("new"), executions);
     });
+
+  for (const [value, executions] of [
+    ["old", 1],
+    ["new", 2],
+  ] as const)
+    it(`uses the result in an exclusive handler only if an operator has not changed the state: ${value} value`, async (t) => {
+      const { world, block, outcome } = await open(t, url, 1);
+      await world.client.call(profile.set, "key", "old");
+      const id = await block(a, () => world.client.send(profile.publish, "key"));
+      a.release();
+      const entries = [["value", new TextEncoder().encode(JSON.stringify(value))]];
+      await world.request({
+        kind: "patch-state",
+        service: "profile",
+        key: "key",
+        expectedVersion: -1,
+        entries,
+      });
+      await world.request({ kind: "resume", id, deployment: undefined });
+      assert.deepEqual(await outcome(id), [value, `${value} in a`]);
+      assert.equal(count("old") + count("new"), executions);
+    });
+
+  it("does not give the result to a step of the cleanup that has the same name", async (t) => {
+    const { world, block, outcome } = await open(t, url);
+    const id = await block(a, () => world.client.send(jobs.setsStatus));
+    await world.client.handle(id).cancel();
+    a.release();
+    assert.match(await outcome(id), /Cancelled/);
+    await world.client.call(jobs.last);
+    await until(() => count("export") === 1);
+    assert.deepEqual(events, ["active", "blocked", "closed", "export"]);
+  });
 
   it("aborts a running step whose invocation was killed", async (t) => {
     const { world, block } = await open(t, url);

@@ -78,15 +78,26 @@ const jobs = service("jobs", {
     throw new TerminalError("sold out");
   },
   orders: (ctx, item: string) => ctx.run("export", () => block(item)),
+  setsStatus: async (ctx) => {
+    await ctx.run("before", () => {});
+    try {
+      await new Promise(setImmediate);
+      await ctx.run("set status", () => block("active"));
+    } finally {
+      await ctx.cleanup((cleanup) => cleanup.run("set status", () => report("closed")));
+    }
+  },
   commits: (ctx) => transaction(ctx, db, "book", () => block("book")),
 });
 const order = workflow("order", (ctx, item: string) => ctx.run("export", () => block(item)));
+const render = async (ctx) => {
+  const value = await ctx.state.get("value");
+  return [value, await ctx.run("render", () => block(value))];
+};
 const profile = object("profile", {
   set: async (ctx, value: string) => ctx.state.set("value", value),
-  render: shared(async (ctx) => {
-    const value = await ctx.state.get<string>("value");
-    return [value, await ctx.run("render", () => block(value))];
-  }),
+  render: shared(render),
+  publish: render,
 });
 
 const services = [jobs, order, profile];
