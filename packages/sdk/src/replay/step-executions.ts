@@ -81,6 +81,8 @@ export class StepExecution implements StepContext {
   blocksUntil = 0;
   /** After an abort, the time until which the step's undo waits for this execution to finish. */
   stopBy = 0;
+  /** True if the function outlived a lost connection. Its invocation may then have ended in another process, even without a kill. */
+  blocksLaterCalls = false;
   /** What is known about the earlier executions of the same step. */
   earlier: PriorExecutionEffect = "none";
   /** The number of the last attempt in which a step owned this execution. */

@@ -307,7 +307,8 @@ export class StepRunner {
     const earlierCalls = environment.left.of(group).filter((one) => one.invocationId !== invocationId);
     // An invocation that was killed between two attempts could not abort its executions, so they are aborted here.
     for (const execution of earlierCalls) {
-      execution.abort(new Error("the invocation has completed"), now, 0);
+      const blockMs = execution.blocksLaterCalls ? execution.stopTimeoutMs : 0;
+      execution.abort(new Error("the invocation has completed"), now, blockMs);
       if (execution.end !== undefined) environment.left.take(execution);
     }
     return [...this.#orphans, ...earlierCalls].filter((one) => isStepRunning(one) && one.blocksUntil > now);
@@ -486,6 +487,7 @@ export class StepRunner {
     const execution = this.#execution;
     if (execution === undefined) return undefined;
     this.leave();
+    execution.blocksLaterCalls = true;
     const { timers, elapsed } = this.#steps.environment;
     const { ownedIn, startedAt } = execution;
     const ms = Math.min(ADOPTION_WAIT_MS, startedAt + (this.#policy.timeoutMs ?? Infinity) - elapsed());

@@ -53,6 +53,8 @@ const profile = object("profile", {
   set: remote,
   render: shared(remote),
   publish: remote,
+  upload: remote,
+  remove: remote,
 });
 
 /** A system clock that can skip ahead. */
@@ -292,6 +294,18 @@ describe("a blocked process", () => {
     await world.client.call(jobs.last);
     await until(() => count("export") === 1);
     assert.deepEqual(events, ["active", "blocked", "closed", "export"]);
+  });
+
+  it("starts the next call of an object key only after the running step has stopped", async (t) => {
+    const { world, block } = await open(t, url);
+    const { invocationId: id } = await world.client.send(profile.upload, "key");
+    await until(() => count("upload") === 1);
+    await block(a, () => world.client.send(jobs.last));
+    await world.request({ kind: "kill", id });
+    await world.client.send(profile.remove, "key");
+    a.release();
+    await until(() => count("stopped") + count("remove") === 2);
+    assert.deepEqual(events.slice(-2), ["stopped", "remove"]);
   });
 
   it("aborts a running step whose invocation was killed", async (t) => {

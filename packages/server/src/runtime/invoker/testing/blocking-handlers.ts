@@ -2,6 +2,7 @@
  * A worker thread that stands for a handler process. Its steps block the thread until the test releases it. The thread's clock
  * then shows that a minute has passed.
  */
+import { once } from "node:events";
 import { createServer } from "node:http";
 import { DatabaseSync } from "node:sqlite";
 import { parentPort, workerData } from "node:worker_threads";
@@ -98,6 +99,14 @@ const profile = object("profile", {
   set: async (ctx, value: string) => ctx.state.set("value", value),
   render: shared(render),
   publish: render,
+  upload: (ctx) =>
+    ctx.run("upload", async ({ signal }) => {
+      report("upload");
+      await once(signal, "abort");
+      await new Promise(setImmediate);
+      report("stopped");
+    }),
+  remove: (ctx) => ctx.run("remove", () => report("remove")),
 });
 
 const services = [jobs, order, profile];
