@@ -322,6 +322,74 @@ func TestUnacknowledgedResultSurvivesALostConnection(t *testing.T) {
 	}
 }
 
+func TestUnacknowledgedResultRequiresTheSameState(t *testing.T) {
+	for value, want := range map[string]string{`"old"`: "old 1", `"new"`: "new 2"} {
+		executions, address := 0, NewState[string]("address")
+		e := newFakeEngine(t, func(ctx Context) (string, error) {
+			read, err := address.Get(ctx)
+			if err != nil {
+				return "", err
+			}
+			return Run(ctx, "ship", func(context.Context) (string, error) {
+				executions++
+				return fmt.Sprint(read, " ", executions), nil
+			})
+		})
+		e.start.JournalID = wire.Some[uint64](1)
+		e.start.State = []wire.StateEntry{{Key: "address", Value: []byte(`"old"`)}}
+		e.open().loseProposal()
+		e.start.State = []wire.StateEntry{{Key: "address", Value: []byte(value)}}
+		e.open().expectOutput(want)
+	}
+}
+
+func TestCleanupDoesNotUseTheResultOfALostStep(t *testing.T) {
+	events := make(chan string, 10)
+	setStatus := func(ctx Context, status string) error {
+		return Do(ctx, "set status", func(context.Context) error {
+			events <- status
+			return nil
+		})
+	}
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		err := ctx.Err()
+		if err == nil {
+			err = setStatus(ctx, "active")
+		}
+		return "", errors.Join(err, Cleanup(ctx, func(ctx Context) error { return setStatus(ctx, "closed") }))
+	})
+	e.start.JournalID = wire.Some[uint64](1)
+	e.open().loseProposal()
+	e.cancel()
+	e.open().failure()
+	expectEvents(t, events, "active", "closed")
+}
+
+// loseProposal breaks the connection when a step has proposed its result. None of the attempt's messages is recorded.
+func (e *fakeEngine) loseProposal() {
+	for receiveFrom(e.t, e.out).MessageType() != wire.TypeProposeRunCompletion {
+	}
+	e.session.Abort(&transport.AbortError{Code: transport.AbortConnectionLost})
+}
+
+func TestStepWaitsForAnExecutionOfAnotherJournal(t *testing.T) {
+	for _, code := range []transport.AbortCode{transport.AbortConnectionLost, transport.AbortServerShutdown} {
+		events, release := make(chan string, 10), make(chan struct{})
+		step := stubbornStep(events, release)
+		e := newFakeEngine(t, func(ctx Context) (string, error) { return "", Do(ctx, "a", step, StopTimeout(time.Hour)) })
+		e.start.JournalID = wire.Some[uint64](1)
+		e.open().until(wire.TypeRun)
+		expectEvents(t, events, "started")
+		e.session.Abort(&transport.AbortError{Code: code})
+		e.start.JournalID = wire.Some[uint64](2)
+		waitUntilIdle(e.open().session.(*session))
+		expectEvents(t, events, "aborted")
+		close(release)
+		expectEvents(t, events, "returned", "started")
+		e.expectOutput("")
+	}
+}
+
 func TestUndoWaitsForItsStep(t *testing.T) {
 	events, release := make(chan string, 10), make(chan struct{})
 	step := stubbornStep(events, release)

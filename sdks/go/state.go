@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"reflect"
 	"slices"
@@ -66,6 +67,7 @@ func (st *State[T]) Lookup(ctx Context) (value T, ok bool, err error) {
 			return value, false, err
 		}
 		op.result.Result = op.command.Result
+		c.session.recordStateRead(op.command)
 	} else {
 		command := &wire.Command{Type: wire.TypeGetLazyState, Key: st.name}
 		op = c.request(command)
@@ -149,5 +151,19 @@ func StateKeys(ctx Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.session.recordStateRead(issued)
 	return c.session.receiveStateKeys(slices.Sorted(slices.Values(issued.Keys))), nil
+}
+
+var stateReadSeed = maphash.MakeSeed()
+
+// recordStateRead adds an eager read to stateReads. If its command is lost, the next attempt can read another value.
+func (s *session) recordStateRead(read *wire.Command) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	add := func(hash uint64) { s.stateReads = maphash.Comparable(stateReadSeed, [2]uint64{s.stateReads, hash}) }
+	add(maphash.Bytes(stateReadSeed, read.Result.Value))
+	for _, key := range read.Keys {
+		add(maphash.String(stateReadSeed, key))
+	}
 }

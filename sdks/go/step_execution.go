@@ -24,6 +24,7 @@ type execution struct {
 	*executionOrigin
 	completionID    uint32
 	name            string
+	stateReads      uint64
 	keptKey         string
 	undoneKey       string // for an undo, the key of its step
 	keepsLateResult bool
@@ -75,7 +76,7 @@ func newExecution(st *step, fencingToken uint64) *execution {
 		s.origin = &executionOrigin{s.invocationKey(), s.executionGroup(), s.start.Scope, s.keyring, s.start.JournalID}
 	}
 	e := &execution{
-		values: st.values, executionOrigin: s.origin, completionID: st.op.key.id,
+		values: st.values, executionOrigin: s.origin, completionID: st.op.key.id, stateReads: st.stateReads,
 		name: st.name, keptKey: st.keptKey, attempt: st.failures + 1, fencingToken: fencingToken,
 		stopTimeout: cmp.Or(st.stopTimeout, 10*time.Second), isExempt: st.op.isExempt, returned: make(chan struct{}),
 	}
@@ -120,6 +121,11 @@ func (e *execution) idempotencyKey() string {
 
 func (e *execution) isOf(st *step) bool {
 	return e.completionID == st.op.key.id && e.isInJournalOf(st.session)
+}
+
+// hasKeyOf is also true for an execution of another journal, which must not overlap with the step either.
+func (e *execution) hasKeyOf(st *step) bool {
+	return e.completionID == st.op.key.id && e.invocation == st.session.invocationKey()
 }
 
 // isInJournalOf accepts a missing journal ID, because the members of a cluster can have different versions.
@@ -329,13 +335,18 @@ func (o *orphans) adopt(st *step) *execution {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, e := range o.byInvocation[st.session.start.InvocationID] {
+	for _, e := range slices.Clone(o.byInvocation[st.session.start.InvocationID]) {
 		// If a crash lost the step's command, its completion ID can now belong to another step.
-		if e.isOf(st) && e.name == st.name && !e.isAborted {
-			if !e.rewindOutput() {
-				o.abortLocked(e, errOutputWithdrawn, e.stopTimeout)
-				return nil
-			}
+		isUsable := e.isOf(st) && e.name == st.name && e.stateReads == st.stateReads
+		switch {
+		case e.isAborted || !e.hasKeyOf(st):
+		case !isUsable && e.hasReturned():
+			o.remove(e)
+		case !isUsable:
+			o.abortLocked(e, errors.New("the result of this execution is no longer needed"), e.stopTimeout)
+		case !e.rewindOutput():
+			o.abortLocked(e, errOutputWithdrawn, e.stopTimeout)
+		default:
 			o.remove(e)
 			return e
 		}
@@ -366,7 +377,7 @@ func (o *orphans) conflicts(st *step) (conflicts []conflict) {
 		case !e.isAborted || e.hasReturned():
 		case st.undoes != nil && e.isOf(st.undoes):
 			conflicts = append(conflicts, conflict{e, e.stopBy})
-		case (isEarlierCall || st.op.isExempt || e.isOf(st)) && time.Now().Before(e.blocksUntil):
+		case (isEarlierCall || st.op.isExempt || e.hasKeyOf(st)) && time.Now().Before(e.blocksUntil):
 			conflicts = append(conflicts, conflict{e, e.blocksUntil})
 		}
 	}

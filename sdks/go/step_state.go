@@ -52,6 +52,7 @@ type step struct {
 	op             *operation
 	commandIndex   uint32
 	keptKey        string
+	stateReads     uint64 // the session's stateReads when the handler started the step
 	wasInterrupted bool
 	prior          priorEffect
 	failures       int
@@ -81,6 +82,7 @@ type stepTable struct {
 	abandoned    []abandonedWork
 	keys         *stepKeys
 	origin       *executionOrigin // nil until the first execution
+	stateReads   uint64           // a hash of the results of the eager reads so far
 
 	hasUndoReleases bool // the undo of a transaction is deleting its ticket
 
@@ -116,7 +118,7 @@ func (s *session) addStep(st *step, command *wire.Command) bool {
 	if issued == nil {
 		return false
 	}
-	st.session, st.commandIndex = s, s.commandIndex
+	st.session, st.commandIndex, st.stateReads = s, s.commandIndex, s.stateReads
 	st.op = &operation{session: s, command: issued, key: resultKey{id: id}, step: st, isExempt: command.IsCleanup || st.undoes != nil}
 	if s.start.KeptKeys != nil {
 		if s.keys == nil {
@@ -525,9 +527,9 @@ func (s *session) awaitStoppedSteps() bool {
 }
 
 // keepProposedResults leaves the values that the server has not acknowledged to the next attempt. Without a journal
-// ID, that attempt could belong to another journal. A shared handler could read other state before the same step.
+// ID, that attempt could belong to another journal.
 func (s *session) keepProposedResults() {
-	if !s.start.JournalID.Set || s.handler == nil || s.handler.target.Kind == KindShared {
+	if !s.start.JournalID.Set {
 		return
 	}
 	for _, st := range s.openSteps() {
