@@ -85,18 +85,23 @@ func (c CompensatingCall) newCommand() (*wire.Command, error) {
 func (s *session) undoCall(t *undoTask, calls *operation) {
 	call := t.work
 	retry := func(wire.Result) { s.undoCall(t, calls) }
-	if call.result.position == 0 {
+	hasResult, hasEndedCalls, next := call.result.position != 0, calls != nil && calls.result.position != 0, s.peek()
+	if !hasResult && !hasEndedCalls {
 		t.after(call, retry)
 		return
 	}
-	name := call.command.Target.Service + "/" + call.command.Target.Handler
-	if call.result.Kind == wire.ResultFailure {
-		if mayHaveLeftEffect(call.result.Failure) {
-			t.failure = name + ": the call has no result, but its callee may have left an effect"
-		}
+	isFailure := call.result.Kind == wire.ResultFailure
+	if isFailure && !mayHaveLeftEffect(call.result.Failure) {
 		return
 	}
-	if calls != nil && calls.result.position == 0 && !s.start.TakesEarlyUndos && s.peek() == nil {
+	name := call.command.Target.Service + "/" + call.command.Target.Handler
+	// A replay can know of a result that arrived after an earlier attempt had continued without it.
+	wasSkipped := hasEndedCalls && call.result.position > calls.result.position && next != nil && next.Undoes != call.key.id
+	if !hasResult || isFailure || wasSkipped {
+		t.failure = name + ": the call has no result, but its callee may have left an effect"
+		return
+	}
+	if calls != nil && !hasEndedCalls && !s.start.TakesEarlyUndos && next == nil {
 		t.after(calls, retry)
 		return
 	}

@@ -166,8 +166,8 @@ func (s *session) runUndoTasks(tasks []*undoTask, byID map[uint32]*undoTask, cal
 				break
 			}
 			// An operator can end the wait for the callees, whose calls then have no result.
-			if t.work.step == nil && t.work.undo == nil && calls.result.position != 0 {
-				t.next = nil
+			if t.awaited == t.work && calls != nil && calls.result.position != 0 {
+				t.awaited = nil
 			}
 			for t.next != nil && t.end > blockedUpTo && (t.awaited == nil || t.awaited.result.position != 0) {
 				if !s.continueUndo(t) {

@@ -102,6 +102,39 @@ func TestCompensatingCallDoesNotWaitForAConcurrentCallee(t *testing.T) {
 	}
 }
 
+func TestUndosContinueAfterAnOperatorEndsTheWaitForACallee(t *testing.T) {
+	for _, isOn := range []bool{true, false} {
+		var hasRecovered atomic.Bool
+		e := newFakeEngine(t, func(ctx Context) (string, error) {
+			_ = Do(ctx, "build", noop, Undo(func(context.Context, *Void) error {
+				if hasRecovered.Load() {
+					return nil
+				}
+				return errors.New("unreachable")
+			}))
+			return "", Wait(ctx, startRegion.Future(ctx, "ap", Void{}, undoRegion))
+		}).setConcurrentUndos(isOn)
+		ap := e.open().until(wire.TypeCall)
+		e.cancel()
+		e.until(wire.TypeEndCalls)
+		e.notify(&wire.Notification{Type: wire.TypeEndCallsCompletion, CompletionID: endCallsID})
+		e.attemptError()
+		expectEqual(t, e.undoCommands(), `fail, run "undo build"`)
+
+		// The callee succeeds after its turn. Only concurrent undos can still reverse it.
+		hasRecovered.Store(true)
+		e.completeCall(ap, wire.ValueResult([]byte(`"ap"`)))
+		want := `fail, run "undo build", return`
+		if e.open(); isOn {
+			e.completeCall(e.until(wire.TypeCall), wire.ValueResult(nil))
+			want = `fail, run "undo build", call regions/ap/stop, return`
+		}
+		failure := e.output().Failure
+		expectEqual(t, e.undoCommands(), want)
+		expectEqual(t, slices.ContainsFunc(failure.Metadata, func(p wire.Pair) bool { return p.Key == metadataFailedUndos }), !isOn)
+	}
+}
+
 func TestPointOfNoReturn(t *testing.T) {
 	for name, c := range map[string]struct {
 		isCancelledFirst bool

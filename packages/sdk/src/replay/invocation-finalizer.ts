@@ -273,7 +273,8 @@ export class InvocationFinalizer {
       cancelled === undefined ? toFailure(error) : cancellationToFailure(error, cancelled.reason);
     const extendsMessage = cancelled !== undefined && error instanceof CancelledError;
     // A replay can know of more results than the attempt that recorded the message.
-    const next = extendsMessage || unknown.length > 0 ? this.#commands.peek() : undefined;
+    const next =
+      extendsMessage || unknown.length > 0 || calls !== undefined ? this.#commands.peek() : undefined;
     if (next?.type === MessageType.Output) return this.#output(next.result);
     // Without this mark, the caller assumes that the invocation has undone its work.
     const marked = hasRemainingEffect ? addOutcomeToFailure(failure, "unknown", false) : failure;

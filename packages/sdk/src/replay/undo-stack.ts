@@ -31,7 +31,6 @@ interface Host extends CompensationHost {
   readonly notes: ValidationNoteTracker;
   readonly values: SessionCodec;
   readonly program: Pick<DeclaredRules, "concurrentUndos">;
-  peekRecorded(): Command | undefined;
   runUndo(undoes: StepRunner, ...step: Parameters<UndoStepRunner>): Promise<unknown>;
 }
 
@@ -196,7 +195,7 @@ export class UndoStack {
     const run = async (id: number, entry: Undoable, inTurn?: UndoTurn): Promise<void> => {
       const { name } = workOf(entry);
       try {
-        if ((await this.#run(entry, inTurn)) === "unknown") unknownSteps.set(id, name);
+        if ((await this.#run(entry, endedCalls, inTurn)) === "unknown") unknownSteps.set(id, name);
       } catch (error) {
         const terminal = asTerminalError(error);
         if (terminal === undefined) throw error;
@@ -227,12 +226,11 @@ export class UndoStack {
   /** A pending call without an undo is a task too, because its callee is undoing work that followed other work. */
   #runConcurrently(tasks: UndoTask[], endedCalls: Promise<unknown> | undefined): Promise<void> {
     const host = this.#host;
-    for (const call of this.withoutUndo.pendingCalls) {
+    for (const call of endedCalls === undefined ? [] : this.withoutUndo.pendingCalls) {
       if (call.awaits.kind !== "completion") continue;
       const completionId = call.awaits.id;
-      // An operator can end the wait for the callees, whose calls then have no result.
       const run = async (): Promise<void> =>
-        void (await Promise.race([calleeResult(host, { call, completionId }), endedCalls]));
+        void (await calleeResult(host, { call, completionId }, endedCalls));
       tasks.push({ id: completionId, work: call, run });
     }
     const endOf = (id: number): number | undefined => {
@@ -250,9 +248,13 @@ export class UndoStack {
     return (issue) => inTurn(() => (host.peekRecorded() === undefined ? endedCalls.then(issue) : issue()));
   }
 
-  #run(entry: Undoable, inTurn: UndoTurn | undefined): Promise<"unknown" | undefined> {
+  #run(
+    entry: Undoable,
+    endedCalls: Promise<unknown> | undefined,
+    inTurn: UndoTurn | undefined,
+  ): Promise<"unknown" | undefined> {
     const host = this.#host;
-    if (!("step" in entry)) return undoCall(host, entry, inTurn);
+    if (!("step" in entry)) return undoCall(host, entry, endedCalls, inTurn);
     const { step } = entry;
     const readResult = (): unknown => {
       const result = step.success ?? this.#lateResult(step);

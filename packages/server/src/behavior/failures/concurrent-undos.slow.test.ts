@@ -4,6 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
+import { FAILED_UNDOS_KEY } from "@holdfast/protocol";
 import * as released from "@holdfast/sdk";
 import { handler, service, transaction } from "@holdfast/sdk/v1";
 
@@ -33,6 +34,10 @@ async function start(rollOut, { down: initiallyDown = ["ap"], isConcurrent = tru
     ctx.run(name, () => request(started, name), { undo: (_, context) => undo(name, context) });
   const regions = service("regions", {
     start: (ctx, name) => step(ctx, name).then(() => name),
+    finish: handler({ cancellation: "once" }, async (ctx, name) => {
+      await ctx.signal("never").catch(() => {});
+      await ctx.run(name, () => request(started, name));
+    }),
     stop: (ctx, name) => ctx.run("stop", (context) => undo(name, context)),
   });
   const call = (ctx, name) => ctx.call(regions.start, name, { undo: (_, make) => make(regions.stop, name) });
@@ -76,6 +81,9 @@ async function start(rollOut, { down: initiallyDown = ["ap"], isConcurrent = tru
     [Symbol.asyncDispose]: () => engine.close(),
   };
 }
+
+const notUndone = ({ engine, id }) =>
+  new Map(rowOf(engine, id).result.failure.metadata).get(FAILED_UNDOS_KEY);
 
 const steps = (ctx, { step }) => Promise.all(REGIONS.map((region) => step(ctx, region)));
 const calls = (ctx, { call }) => Promise.all(REGIONS.map((region) => call(ctx, region)));
@@ -169,6 +177,44 @@ describe("concurrentUndos", () => {
     assert.deepEqual(run.undone, ["eu", "build"]);
     assert.equal(statusOf(run.engine, run.id), "completed");
   });
+
+  for (const isConcurrent of [false, true]) {
+    const mode = isConcurrent ? "with" : "without";
+    it(`reports a stuck call as not undone if an operator ends the wait, ${mode} the option`, async () => {
+      await using run = await start(calls, { isConcurrent });
+      await run.cancel();
+      await propose(run.engine, { kind: "abandon-calls", id: run.id });
+      await run.engine.advance("1m");
+      assert.deepEqual(run.undone.toSorted(), ["build", "eu", "us"]);
+      assert.match(notUndone(run), /^regions\/start: the call has no result/);
+    });
+
+    for (const isEarlier of [false, true]) {
+      it(`reverses or reports a call that then succeeds while ${isEarlier ? "earlier" : "concurrent"} work is undone, ${mode} the option`, async () => {
+        // This callee catches its cancellation, and succeeds once it can.
+        const rollOut = async (ctx, { regions, step }) => {
+          const undo = (_, make) => make(regions.stop, "slow");
+          await Promise.all([ctx.call(regions.finish, "slow", { undo }), step(ctx, "eu")]);
+        };
+        await using run = await start(rollOut, { isConcurrent, down: ["slow"] });
+        run.down.add(isEarlier ? "build" : "eu");
+        await run.cancel();
+        await propose(run.engine, { kind: "abandon-calls", id: run.id });
+        await run.engine.advance("1m");
+        run.down.delete("slow");
+        await run.engine.advance("5m");
+        await run.release(isConcurrent);
+        run.down.clear();
+        await run.engine.advance("5m");
+        assert.equal(statusOf(run.engine, run.id), "completed");
+        assert.ok(run.started.includes("slow"));
+        // The call is reversed only if its result arrives before its turn.
+        const isReversed = !isConcurrent && !isEarlier;
+        assert.deepEqual(run.undone.toSorted(), isReversed ? ["build", "eu", "slow"] : ["build", "eu"]);
+        assert.equal(notUndone(run) === undefined, isReversed);
+      });
+    }
+  }
 
   it("keeps earlier work until a callee without a compensating call has undone its own", async () => {
     await using run = await start((ctx, { call, regions }) =>
