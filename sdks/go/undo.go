@@ -71,6 +71,7 @@ func PointOfNoReturn(ctx Context, fn func(Context) error) error {
 		return err
 	}
 	if err := c.recordUnlessCancelled(pointOfNoReturnNotePrefix, "pointOfNoReturn"); err != nil {
+		c.session.discards++ // A replay would take a later discard's note for this point's own.
 		return err
 	}
 	return Cleanup(ctx, func(ctx Context) error {

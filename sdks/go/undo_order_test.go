@@ -167,3 +167,17 @@ func TestPointOfNoReturn(t *testing.T) {
 		})
 	}
 }
+
+func TestPointOfNoReturnStaysRejectedIfCleanupDiscardsTheUndos(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_, _ = NewSignal[Void]("packed").Future(ctx).Get(ctx)
+		if PointOfNoReturn(ctx, func(ctx Context) error { return Do(ctx, "ship", noop) }) == nil {
+			return "", nil
+		}
+		return "", Cleanup(ctx, func(ctx Context) error { return errors.Join(DiscardUndos(ctx), Do(ctx, "issue voucher", noop)) })
+	})
+	e.open().cancel()
+	expectEqual(t, e.output().Failure.Code, 409)
+	expectEqual(t, e.replayFailure().Code, 409)
+	expectEqual(t, strings.Join(e.commands(), ", "), `run "issue voucher", return`)
+}

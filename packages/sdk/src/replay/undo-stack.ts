@@ -114,9 +114,16 @@ export class UndoStack {
     this.#recordIfAdmitted(UNDO_DISCARD_NOTE_PREFIX, this.#discards, lastId, isAdmitted);
   }
 
-  /** Returns true if the point precedes any cancellation. It has the number of the discard that follows the protected work. */
+  /**
+   * Returns true if the point precedes any cancellation. It shares its number with the discard that follows the protected work. A
+   * rejected point uses up the number, because a replay would take a later discard's note for its own.
+   */
   passPointOfNoReturn(lastId: number, isAdmitted: DiscardCheck): boolean {
-    return this.#recordIfAdmitted(POINT_OF_NO_RETURN_NOTE_PREFIX, this.#discards + 1, lastId, isAdmitted);
+    this.#discards += 1;
+    if (!this.#recordIfAdmitted(POINT_OF_NO_RETURN_NOTE_PREFIX, this.#discards, lastId, isAdmitted))
+      return false;
+    this.#discards -= 1;
+    return true;
   }
 
   #recordIfAdmitted(prefix: string, number: number, lastId: number, isAdmitted: DiscardCheck): boolean {

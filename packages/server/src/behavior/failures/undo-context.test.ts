@@ -177,6 +177,26 @@ describe("ctx.pointOfNoReturn", () => {
     });
   }
 
+  it("stays rejected in a replay if the cleanup discards the undos", async () => {
+    const events = [];
+    await using run = await start(async (ctx) => {
+      await ctx.run("charge", () => {}, { undo: () => events.push("refund") });
+      await ctx.sleep("1h").catch(() => {});
+      try {
+        await ctx.pointOfNoReturn((c) => c.run("ship", () => events.push("ship")));
+      } catch {
+        await ctx.cleanup(async (c) => {
+          c.discardUndos();
+          await c.sleep("1d");
+          await c.run("issue voucher", () => events.push("voucher"));
+        });
+      }
+    });
+    await run.handle.cancel();
+    await run.engine.advance("2d");
+    assert.deepEqual(events, ["voucher"]);
+  });
+
   it("requires the strict rule", async () => {
     await using run = await startOrder(undefined, { cancellation: "once" });
     await run.pack();
