@@ -13,7 +13,7 @@ import type {
   HandlerOutputOf,
 } from "@holdfast/protocol";
 
-import type { CheckDurable, OmittedResult } from "./durable-value.ts";
+import type { CheckDurable, IfOmitted, OmittedResult } from "./durable-value.ts";
 import type { TerminalError } from "./errors.ts";
 import type { OutputOf, SchemaRecord, StandardSchema } from "./standard-schema.ts";
 import type {
@@ -92,7 +92,7 @@ export interface Context {
   run<Output>(
     name: string,
     step: (step: StepContext) => Output | Promise<Output>,
-    options?: RunOptions<OmittedResult<Output>>,
+    options?: IfOmitted<Output, RunOptions<OmittedResult<Output>>, RunOptions<Output>>,
   ): Promise<OmittedResult<Output>>;
 
   /**

@@ -23,20 +23,20 @@ export type Durable<T> = T extends Atom
             : T extends readonly unknown[]
               ? DurableList<T>
               : T extends object
-                ? { readonly [Property in keyof T]: DurableField<T[Property]> }
+                ? { readonly [Property in keyof T]: Durable<T[Property]> | Expandable<T[Property]> }
                 : T;
 
 /**
  * API types describe objects that are present only on request, in fields that can also be an ID or absent. The runtime checks the
  * contents of those objects.
  */
-type DurableField<T> = string extends T
+type Expandable<T> = string extends T
   ? T
   : undefined extends T
     ? WithoutMethods<T>
     : null extends T
       ? WithoutMethods<T>
-      : Durable<T>;
+      : never;
 
 type WithoutMethods<T> = T extends Atom | Iterable<unknown>
   ? T
@@ -58,6 +58,9 @@ export interface NotDurable<Reason extends string> {
 export type OmittedResult<T> = unknown extends T
   ? T
   : NotDurable<"return only the data that you need from the step">;
+
+/** Selects a type by whether `T` can be stored. As in `CheckDurable`, a generic type parameter counts as storable. */
+export type IfOmitted<T, Then, Else> = [Storable<T>] extends [never] ? Then : Else;
 
 /**
  * Resolves to `unknown` if a result of type `T` can be stored. Otherwise resolves to a shape that the step's function does

@@ -9,7 +9,7 @@ import { connect } from "@holdfast/client";
 import { z } from "zod";
 
 import type { Context, StepContext } from "../context.ts";
-import type { CheckDurable } from "../durable-value.ts";
+import type { CheckDurable, Durable } from "../durable-value.ts";
 import { object, service } from "../services/service.ts";
 import { workflow } from "../services/workflow.ts";
 import { handler, shared } from "./handler.ts";
@@ -190,6 +190,9 @@ async function steps(ctx: Context): Promise<void> {
   }));
   const customer = await ctx.run("optional", (): { id: number; page?: { data: Plugin[] } } => ({ id: 7 }));
   assert.equal(payment.id + customer.id, entity.id);
+  const tags: Durable<{ tags?: string[] }> = { tags: ["new"] as readonly string[] };
+  const wrapper: Context["run"] = (name, step, options) => ctx.run(name, step, options);
+  assert.ok([tags, wrapper]);
   // @ts-expect-error: a nullable instance with a method cannot be stored
   void (await ctx.run("nullable", (): { total: Plugin | null } => ({ total: null }))).total;
   // @ts-expect-error: the undo function receives the step's result, which is a number

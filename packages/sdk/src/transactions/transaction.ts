@@ -18,7 +18,7 @@ import { parseStepOptions } from "../context/validate-arguments.ts";
 import { toMilliseconds } from "../definition/durations.ts";
 import { STEP_OPTION_KEYS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry-policy.ts";
-import type { CheckDurable, OmittedResult } from "../durable-value.ts";
+import type { CheckDurable, IfOmitted, OmittedResult } from "../durable-value.ts";
 import { describeArg, UsageError } from "../errors.ts";
 import { ignoreReads } from "../replay/development/read-warnings.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
@@ -121,7 +121,11 @@ export function transaction<Db extends Database, Output>(
   db: Db,
   name: string,
   work: (tx: TransactionOf<Db>, step: StepContext) => Output | Promise<Output>,
-  options?: TransactionOptions<TransactionOf<Db>, OmittedResult<Output>>,
+  options?: IfOmitted<
+    Output,
+    TransactionOptions<TransactionOf<Db>, OmittedResult<Output>>,
+    TransactionOptions<TransactionOf<Db>, Output>
+  >,
 ): Promise<OmittedResult<Output>>;
 export function transaction<Db extends Database, Output>(
   ctx: Context,
