@@ -156,6 +156,43 @@ test("a rollback warns that the step runs again, and resumes the invocation", as
   assert.deepEqual(await handle.attach(), PLAIN);
 });
 
+for (const command of ["move", "repair"]) {
+  test(`${command} repeats the steps of several invocations with the fixed code`, async (t) => {
+    const { server } = await QueryHarness.start(t);
+    const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });
+    let [result, executions] = [new PrintableReceipt() as Receipt, 0];
+    const shop = service("shop", {
+      order: async (ctx) => {
+        const receipt = await ctx.run("charge", () => ((executions += 1), result));
+        return ctx.run("save", () => receipt.card);
+      },
+    });
+    const deploy = async (): Promise<void> => {
+      const endpoint = await serve({ services: [shop], port: 0, log: () => {}, codec });
+      t.after(() => endpoint.close());
+      await client.admin.deployments.register({ url: endpoint.url });
+    };
+    await deploy();
+    const handles = await Promise.all([client.send(shop.order), client.send(shop.order)]);
+    const ids = handles.map(({ invocationId }) => invocationId);
+    for (const id of ids) await until(async () => (await client.admin.invocations.get(id)).hasUnstoredResult);
+    result = PLAIN;
+    await deploy();
+    const cli = (args: string[]) =>
+      runInProcess(args, { variables: { HOLDFAST_ADMIN_URL: server.adminUrl } });
+    let args = ["invocations", "move", ...ids, "--resume"];
+    if (command === "repair") {
+      const plan = await cli(["repair", ...ids, "--dry-run"]);
+      args = ["repair", ...ids, "--answer", /--answer (\w+=resume)/.exec(plan.stdout)?.[1] ?? ""];
+    }
+    const { code, stdout, stderr } = await cli([...args, "--yes"]);
+    assert.equal(code, 0, stdout + stderr);
+    for (const id of ids)
+      await until(async () => (await client.admin.invocations.get(id)).status === "completed");
+    assert.equal(executions, 4);
+  });
+}
+
 const failingCodec = {
   encode: (value, root, place) => {
     if (place.kind === "step") throw new Error("the key service is down");

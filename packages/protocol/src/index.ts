@@ -494,6 +494,7 @@ export {
   OMITTED_RESULT_NOTE_PREFIX,
   omittedResultIds,
   type OmittedResult,
+  STEP_REPETITION_NOTE_SUBJECT,
   suppliedResult,
 } from "./wire/omitted-result.ts";
 export { usesStrictCancellation, NO_STRICT_CANCEL_ERROR } from "./wire/strict-cancellation.ts";

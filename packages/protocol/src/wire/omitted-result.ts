@@ -16,9 +16,12 @@ export const OMITTED_RESULT_LAST_BYTE = 0x2e;
 
 /**
  * The step's completion id follows. The SDK records a void result when code reads the omitted result. The engine records the value
- * that an operator supplies.
+ * that an operator supplies, and the SDK records the value of a repeated step.
  */
 export const OMITTED_RESULT_NOTE_PREFIX = "omitted result of step ";
+
+/** The SDK records this note when a read pauses the invocation early enough for `resume` to repeat the step. */
+export const STEP_REPETITION_NOTE_SUBJECT = "repetition of steps";
 
 export function encodeOmittedResult({ shape, reason }: OmittedResult): Uint8Array {
   return new TextEncoder().encode(`${PREFIX}${shape}: ${reason}.`);
@@ -47,7 +50,7 @@ export function omittedResultIds(
   return ids;
 }
 
-/** Returns undefined unless the signal records a value that an operator has supplied for an omitted result. */
+/** Returns undefined unless the signal records a value that replaces an omitted result. */
 export function suppliedResult({
   note,
   result,

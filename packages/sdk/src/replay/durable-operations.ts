@@ -291,6 +291,11 @@ export class DurableOp<Value = unknown> {
     else this.resolve(value as Value);
   }
 
+  /** Call from a reader that then throws `AttemptOver`. Reads `result` again once `ready` has resolved. */
+  readAgain(ready: Promise<unknown>, result: NotificationResult): void {
+    this.#settleLater(ready.then(() => this.#read(result, this as DurableOp)));
+  }
+
   #settleLater(value: Promise<Value>): void {
     value.then(
       (late) => this.resolve(late),

@@ -11,28 +11,36 @@ import {
   OMITTED_RESULT_NOTE_PREFIX,
   type OmittedResult,
   type Result,
-  type SchemaNote,
   UnstorableValueError,
 } from "@holdfast/protocol";
 
 import { MessageTooLargeError, PauseError, safeInstanceOf } from "../errors.ts";
 import { markIgnorableError } from "./async-contexts.ts";
+import type { DurableOp } from "./durable-operations.ts";
 import type { ValuePlace } from "./environment.ts";
-import type { LogContext } from "./error-conversion.ts";
+import { AttemptOver, type LogContext } from "./error-conversion.ts";
 import type { SessionCodec } from "./session-codec.ts";
 import type { StepExecution } from "./step-executions.ts";
+import {
+  allowRepetition,
+  findRepetition,
+  recordExecution,
+  REPEATED_MARK_PREFIX,
+  type Repetition,
+  type RepetitionNotes,
+} from "./step-repetition.ts";
 import { omittedResultError, summarizeProblem } from "./unstored-result.ts";
 
 interface Attempt extends LogContext {
   readonly invocationId: string;
   readonly values: SessionCodec;
-  readonly notes: {
-    get(subject: string): { readonly result: Result } | undefined;
-    add(note: SchemaNote, result: Result, mayVary: boolean): void;
-  };
+  readonly notes: RepetitionNotes;
   readonly received: { addState(key: string, bytes: Uint8Array): void } | undefined;
   readonly lifecycle: { readonly isCancelled: boolean };
+  readonly abortSignal: AbortSignal;
   halt(error: ErrorMessage): void;
+  endIfDraining(): boolean;
+  inTurn<Value>(work: Promise<Value>): Promise<Value>;
 }
 
 interface Step {
@@ -40,7 +48,14 @@ interface Step {
   readonly completionId: number;
   readonly commandIndex: number;
   readonly location: ValuePlace;
+  readonly operation: DurableOp;
+  readonly isRepeatable: boolean;
+  repeat(signal: AbortSignal): Promise<unknown>;
 }
+
+/** The `schema` in the note of a result that was read, if the step can be repeated and if it cannot. */
+const READ = "read by the code";
+const READ_FINAL = "read by the code, and not repeated";
 
 /** The recorded bytes of each placeholder. Undefined until the process has created one. */
 let placeholders: WeakMap<object, Uint8Array> | undefined = undefined;
@@ -89,39 +104,91 @@ function describeRejection(cause: unknown, mayQuoteData: boolean): string {
   return summarizeProblem(cause.message.replace(cause.path, "a part of the result"));
 }
 
-/** Returns what the handler or an undo receives for an omitted result: the operator's value, or else a placeholder. */
+/** Returns what the handler or an undo receives for an omitted result: the value that replaces it, or else a placeholder. */
 export function readOmittedResult(
   session: Attempt,
+  commands: { readonly nextIndex: number; readonly remaining: number },
   step: Step,
   bytes: Uint8Array,
   omitted: OmittedResult,
 ): unknown {
+  const { notes, invocationId, lifecycle } = session;
   const subject = OMITTED_RESULT_NOTE_PREFIX + step.completionId;
-  const noted = session.notes.get(subject)?.result;
-  if (noted?.kind === "value") {
-    session.received?.addState(subject, noted.value);
-    return session.values.decode(noted.value, step.location);
+  const noted = notes.get(subject);
+  if (noted?.result.kind === "value") {
+    session.received?.addState(subject, noted.result.value);
+    return session.values.decode(noted.result.value, step.location);
   }
+  const position = commands.nextIndex;
+  const isForUndo = step.operation.isSettled;
   const pause = (isRead: boolean): never => {
-    const message = omittedResultError(session.invocationId, step, omitted.reason);
+    const reader = isRead ? readingExecution(session) : undefined;
+    // The step that reads the result fails, so it does not count as a later command.
+    const isReaderNext = (reader?.owner as Step | undefined)?.commandIndex === position;
+    const isLast = commands.nextIndex + commands.remaining === position + Number(isReaderNext);
+    const isRepeated = isLast && step.isRepeatable && !isForUndo && !lifecycle.isCancelled;
+    const message = omittedResultError(invocationId, step, omitted.reason, isRepeated);
     const error = new PauseError(message.message);
     markIgnorableError(error);
-    if (isRead) failReadingStep(session, error);
-    if (session.notes.get(subject) === undefined)
-      session.notes.add({ subject, schema: "read by the code" }, { kind: "void" }, false);
+    reader?.fail(error);
+    const schema = isRepeated ? READ : READ_FINAL;
+    if (notes.get(subject)?.note.schema !== schema) notes.add({ subject, schema }, { kind: "void" }, false);
+    if (isRepeated) allowRepetition(notes, session.start, position, step.completionId);
     session.halt({ ...message, stacktrace: error.stack ?? "" });
     throw error;
   };
   // After a read, a fix may have changed the step to return a number or a boolean, for which a placeholder cannot stand. A
   // cancellation must still be able to end the invocation.
-  if (noted !== undefined && !session.lifecycle.isCancelled) pause(false);
+  if (!lifecycle.isCancelled) {
+    const state = noted?.note.schema;
+    const repetition = isForUndo ? undefined : findRepetition(notes, invocationId, step.commandIndex);
+    if (repetition !== undefined && position >= repetition.position && state !== repetition.mark) {
+      // An operator who has supplied the result that was read has not agreed to repeat anything.
+      const first = notes.get(OMITTED_RESULT_NOTE_PREFIX + repetition.completionId)?.note.schema;
+      const isSupplied = first !== READ && first !== repetition.mark;
+      if (isSupplied || state === READ_FINAL || !step.isRepeatable) pause(false);
+      if (!session.endIfDraining())
+        step.operation.readAgain(session.inTurn(repeatStep(session, step, repetition)), {
+          kind: "value",
+          value: bytes,
+        });
+      throw new AttemptOver();
+    }
+    if (state?.startsWith(REPEATED_MARK_PREFIX) === false) pause(false);
+  }
   return createPlaceholder(bytes, omitted, () => pause(true));
 }
 
-/** Fails the execution that the calling code belongs to, even if its function catches the error. */
-function failReadingStep({ environment, invocationId }: Attempt, error: PauseError): void {
+/** Records the new result as a note. The step has already succeeded, so a failure only pauses the invocation again. */
+async function repeatStep(session: Attempt, step: Step, repetition: Repetition): Promise<void> {
+  const { awaitedSchemas } = session.environment;
+  awaitedSchemas?.add(step);
+  try {
+    // The function must not run inside a call from the engine or the handler.
+    await Promise.resolve();
+    session.abortSignal.throwIfAborted();
+    const value = await step.repeat(session.abortSignal);
+    let result: Result = { kind: "void" };
+    try {
+      const root = `result of ctx.run(${JSON.stringify(step.name)})`;
+      result = { kind: "value", value: session.values.encode(value, root, step.location) };
+    } catch (error) {
+      if (omitResult(session, value, error) === undefined) throw error;
+    }
+    session.abortSignal.throwIfAborted();
+    recordExecution(session.notes, repetition, step.completionId, result);
+  } catch (error) {
+    session.halt(omittedResultError(session.invocationId, step, summarizeProblem(error), true));
+    throw new AttemptOver();
+  } finally {
+    awaitedSchemas?.delete(step);
+  }
+}
+
+/** Returns the execution that the calling code belongs to. Its `fail` takes effect even if its function catches the error. */
+function readingExecution({ environment, invocationId }: Attempt): StepExecution | undefined {
   const execution = environment.contexts?.execution() as StepExecution | undefined;
-  if (execution?.invocationId === invocationId) execution.fail(error);
+  return execution?.invocationId === invocationId ? execution : undefined;
 }
 
 /** Encodes the result of a transaction for its database. An error of the codec itself still rolls the transaction back. */
@@ -151,7 +218,7 @@ export function decodeCommittedResult(session: Attempt, bytes: Uint8Array, locat
     const error = new PauseError(
       `the undo reads a result that was not stored. ${omitted.reason}. Change the undo and resume the invocation, or reverse the transaction yourself and complete this step.`,
     );
-    failReadingStep(session, error);
+    readingExecution(session)?.fail(error);
     throw error;
   });
 }

@@ -25,6 +25,7 @@ import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-i
 import type { SessionCodec } from "./session-codec.ts";
 import { FencingTokenSource, type StepExecution, type StepStreamOutput } from "./step-executions.ts";
 import type { StateReads } from "./step-origin.ts";
+import { findRepetition, recordExecution } from "./step-repetition.ts";
 import type { StepRunner } from "./step-runner.ts";
 import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./stream-write-target.ts";
 
@@ -140,6 +141,12 @@ export class PendingSteps {
   settled(step: StepRunner): void {
     this.#active.delete(step);
     if (step.state !== "proposed") step.drop(RECORDED);
+  }
+
+  /** Call before a step proposes an omitted result. A step that was open at a read has now run, and must not be repeated. */
+  omitted({ commandIndex, completionId }: StepRunner): void {
+    const repetition = findRepetition(this.#notes, this.invocationId, commandIndex);
+    if (repetition !== undefined) recordExecution(this.#notes, repetition, completionId, { kind: "void" });
   }
 
   /** Drops the steps of a failed or cancelled handler. Later executions wait until their functions have finished. */

@@ -1054,7 +1054,13 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   readOmitted({ step }: DurableOp, bytes: Uint8Array, omitted: OmittedResult): unknown {
-    return readOmittedResult(this, step as StepRunner, bytes, omitted);
+    return readOmittedResult(this, this.#commands, step as StepRunner, bytes, omitted);
+  }
+
+  /** Ends the attempt and returns true if no step function may start, as in a replay check. */
+  endIfDraining(): boolean {
+    if (this.#steps.isDraining && !this.isOver) this.#handOver([]);
+    return this.isOver;
   }
 
   /**

@@ -117,6 +117,7 @@ interface Attempt extends StepOwnerAttempt, StepCaller {
   readonly cancelReason: TerminalError | undefined;
   send(message: SdkMessage): void;
   changed(step: StepRunner): void;
+  omitted(step: StepRunner): void;
   drain(): void;
   keyOf(name: string, role: StepRole, completionId: number): string | undefined;
   hasUnknownKey(keptKey: string): boolean;
@@ -396,6 +397,52 @@ export class StepRunner {
     else this.#beginIn(this.context, execution);
   }
 
+  /** False for a transaction, an undo and an at-most-once step. */
+  get isRepeatable(): boolean {
+    return !this.#policy.isSafeToRepeat && !this.#policy.isAtMostOnce && this.#undoes === undefined;
+  }
+
+  /** Executes the function once more, although the step has a recorded result. Its streams already have their items. */
+  repeat(signal: AbortSignal): Promise<unknown> {
+    const { group, invocationId, environment, fencingTokens } = this.#steps;
+    const { timeoutMs, stopTimeoutMs } = this.#policy;
+    const execution = new StepExecution({
+      startedBy: this.#steps,
+      group,
+      invocationId,
+      completionId: this.completionId,
+      keptKey: this.#keptKey,
+      attempt: this.failures + 2,
+      fencingToken: fencingTokens.next(),
+      startedAt: environment.elapsed(),
+      stopTimeoutMs,
+    });
+    return new Promise((resolve, reject) => {
+      const abort = (reason: unknown): void => {
+        if (execution.end !== undefined || execution.isAborted) return;
+        execution.abort(reason, environment.elapsed(), this.#blockMs(reason));
+        environment.left.add(execution, environment.elapsed());
+        stopTimer?.();
+        reject(reason);
+      };
+      const stopTimer =
+        timeoutMs === undefined
+          ? undefined
+          : environment.timers.set(timeoutMs, () =>
+              abort(new TimeoutError(`took longer than ${formatDuration(timeoutMs)}`)),
+            );
+      signal.addEventListener("abort", () => abort(signal.reason));
+      execution.whenFinished(() => {
+        stopTimer?.();
+        const end = execution.end as StepFunctionResult;
+        if (end.kind === "threw") reject(end.error);
+        else resolve(end.value);
+      });
+      if (this.context === undefined) execution.begin(this.#steps, this.#function);
+      else this.#beginIn(this.context, execution);
+    });
+  }
+
   #beginIn(context: CapturedAsyncContext, execution: StepExecution): void {
     context.runInAsyncScope(() => execution.begin(this.#steps, this.#function));
   }
@@ -529,7 +576,9 @@ export class StepRunner {
         // The codec itself has failed, which `cause` reports.
       }
     }
-    return omitResult(this.#steps, value, cause);
+    const omitted = omitResult(this.#steps, value, cause);
+    if (omitted !== undefined) this.#steps.omitted(this);
+    return omitted;
   }
 
   #pauseWithoutResult(cause: unknown): void {

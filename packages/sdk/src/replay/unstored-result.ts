@@ -34,13 +34,15 @@ export function omittedResultError(
   invocationId: string,
   { name, commandIndex }: { readonly name: string; readonly commandIndex: number },
   reason: string,
+  isRepeated: boolean,
 ): ErrorMessage {
+  const state = isRepeated
+    ? "and resuming would run it again, with any concurrent step whose result is omitted."
+    : "and does not run again, but the code reads its result.";
   return {
     type: MessageType.Error,
     code: UNSTORED_RESULT_CODE,
-    message:
-      `step ${JSON.stringify(name)}: ${reason}. ` +
-      `The step has already run and does not run again, but the code reads its result. ${advice(invocationId, commandIndex)}`,
+    message: `step ${JSON.stringify(name)}: ${reason}. The step has already run, ${state} ${advice(invocationId, commandIndex)}`,
     stacktrace: "",
     relatedCommandIndex: commandIndex,
     relatedCommandName: name,

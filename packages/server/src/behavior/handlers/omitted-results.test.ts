@@ -60,6 +60,11 @@ function assertPausedForUpdate(row): void {
   );
 }
 
+function assertRepeatable(row, name = "update"): void {
+  assert.equal(row.status, "paused");
+  assert.match(row.lastFailure.message, new RegExp(`^step "${name}": .*would run it again.*complete-step`));
+}
+
 function circular(): object {
   const request = { authorization: SECRET };
   return Object.assign(request, { response: { request } });
@@ -146,7 +151,7 @@ for (const [name, body] of Object.entries({
 })) {
   test(`a result that is ${name} must be supplied`, async (t) => {
     const { handle, effects, row, act } = await start(t, body);
-    assertPausedForUpdate(row());
+    assertRepeatable(row());
     await act("complete-step", { step: "update", value: { rowCount: 1 } });
     assert.deepEqual([await handle.attach(), effects], [{ rowCount: 1 }, ["update"]]);
   });
@@ -165,7 +170,7 @@ test("concurrent steps record their results before the pause, and the catch bloc
       throw new TerminalError("no rows");
     }
   });
-  assertPausedForUpdate(row());
+  assertRepeatable(row());
   assert.equal(row().open.size, 0);
   await act("complete-step", { value: { rowCount: 1 } });
   assert.deepEqual(
@@ -179,8 +184,9 @@ test("concurrent steps record their results before the pause, and the catch bloc
 
 test("after a read, code that expects a number does not receive the placeholder", async (t) => {
   let isFixed = false;
-  const { handle, row, act } = await start(t, async (_ctx, { update }) => {
+  const { handle, row, act } = await start(t, async (ctx, { update }) => {
     const result = await update();
+    await ctx.sleep("1m");
     return (isFixed ? result : result.rowCount) === 0;
   });
   isFixed = true;
@@ -309,4 +315,122 @@ test("a transaction commits, and its undo receives the supplied result", async (
   await act("complete-step", { value: { rowCount: 1 } });
   await assert.rejects(handle.attach(), { message: "declined" });
   assert.deepEqual(ledger(), [5, -5]);
+});
+
+/** Returns a step function that returns `data` once `code.isFixed` is set, and a response before. */
+function request(code, effect, name, data) {
+  return async () => {
+    effect(name);
+    await new Promise(setImmediate);
+    if (code.error !== undefined) throw code.error;
+    return code.isFixed ? data : new QueryResult();
+  };
+}
+
+for (const [name, body] of Object.entries({
+  "the handler": async (ctx, get, read) => read(await ctx.run("update", get)),
+  "the next step": async (ctx, get, read) => {
+    const result = await ctx.run("update", get);
+    return ctx.run("save", () => read(result));
+  },
+  "a schema": (ctx, get) => ctx.run("update", get, { output: z.coerce.number() }),
+})) {
+  for (const replay of [undefined, "always"]) {
+    test(`resuming repeats a step whose result ${name} has read, with replay ${replay}`, async (t) => {
+      const code = { isFixed: false };
+      const keys = new Set<string>();
+      const { handle, effects, row, act } = await start(
+        t,
+        async (ctx, { effect, query }) => {
+          await ctx.run("ignored", query);
+          const get = (step) => (keys.add(step.idempotencyKey), request(code, effect, "get", 7)());
+          const value = await body(ctx, get, (result) => (code.isFixed ? result : result.rowCount));
+          await ctx.sleep("1m");
+          return value;
+        },
+        { replay },
+      );
+      assertRepeatable(row());
+      await act("resume");
+      assertRepeatable(row());
+      code.isFixed = true;
+      await act("resume");
+      assert.deepEqual([await handle.attach(), effects, keys.size], [7, ["update", "get", "get", "get"], 1]);
+    });
+  }
+}
+
+for (const [name, readsEach] of Object.entries({ "each branch": true, "the handler": false })) {
+  for (const isResumedEarly of [false, true]) {
+    test(`resuming repeats concurrent steps if ${name} reads their results${isResumedEarly ? ", even twice" : ""}`, async (t) => {
+      const code = { isFixed: false };
+      const read = (result) => (code.isFixed ? result : result.rowCount) === 200;
+      const { handle, effects, act } = await start(t, async (ctx, { effect }) => {
+        const steps = ["a", "b", "c"].map((each) => ctx.run(each, request(code, effect, each, 200)));
+        const results = readsEach
+          ? await Promise.all(steps.map((step) => step.then(read)))
+          : (await Promise.all(steps)).map(read);
+        await ctx.sleep("1m");
+        return results;
+      });
+      if (isResumedEarly) await act("resume");
+      effects.length = 0;
+      code.isFixed = true;
+      await act("resume");
+      assert.deepEqual(
+        [await handle.attach(), effects.toSorted()],
+        [
+          [true, true, true],
+          ["a", "b", "c"],
+        ],
+      );
+    });
+  }
+}
+
+test("supplying one of several concurrent results repeats no step", async (t) => {
+  const code = { isFixed: false };
+  const { handle, effects, row, act } = await start(t, async (ctx, { effect }) => {
+    const steps = ["a", "b"].map((each) => ctx.run(each, request(code, effect, each, 1)));
+    return (await Promise.all(steps)).map((result) => (code.isFixed ? result : result.rowCount) === 1);
+  });
+  code.isFixed = true;
+  await act("complete-step", { value: 1 });
+  assertRepeatable(row(), "b");
+  await act("complete-step", { step: "b", value: 1 });
+  assert.deepEqual(
+    [await handle.attach(), effects],
+    [
+      [true, true],
+      ["a", "b"],
+    ],
+  );
+});
+
+test("a repeated step that fails pauses again, and code that no longer reads its result continues", async (t) => {
+  const code: { error?: Error } = {};
+  let isRead = true;
+  const { handle, effects, row, act } = await start(t, async (ctx, { effect }) => {
+    const result = await ctx.run("update", request(code, effect, "get", 7));
+    if (isRead) void result.rowCount;
+    await ctx.sleep("1m");
+  });
+  [code.error, isRead] = [new TerminalError("unavailable"), false];
+  await act("resume");
+  assertRepeatable(row());
+  assert.match(row().lastFailure.message, /unavailable/);
+  delete code.error;
+  await act("resume");
+  await handle.attach();
+  assert.deepEqual(effects, ["get", "get", "get"]);
+});
+
+test("neither an at-most-once step nor a cancelled invocation is repeated", async (t) => {
+  const once = await start(t, async (_ctx, { update }) => (await update({ atMostOnce: true })).rowCount);
+  await once.act("resume");
+  assertPausedForUpdate(once.row());
+  const cancelled = await start(t, async (_ctx, { update }) => (await update()).rowCount);
+  await cancelled.act("cancel");
+  await assert.rejects(cancelled.handle.attach(), { status: 409 });
+  assert.deepEqual([once.effects, cancelled.effects], [["update"], ["update"]]);
 });

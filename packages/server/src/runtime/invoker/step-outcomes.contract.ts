@@ -108,6 +108,35 @@ function checkInterruptions(check: CheckSession): void {
     assert.deepEqual([executions, hasOmittedResults], [["post", "slow"], true]);
   });
 
+  check("resuming repeats a step whose omitted result was read, and a kill aborts it", async (open) => {
+    let [isFixed, executions] = [false, 0];
+    let signal: AbortSignal | undefined;
+    const flow = service("flow", {
+      go: async (ctx: Context, hangs: boolean): Promise<unknown> => {
+        const response: unknown = await ctx.run("get", async (step) => {
+          executions += 1;
+          if (isFixed && hangs) await once((signal = step.signal), "abort");
+          return isFixed ? { status: 200 } : new Response();
+        });
+        const status = await ctx.run("save", () => (response as Response).status);
+        await ctx.run("notify", () => {});
+        return status;
+      },
+    });
+    const world = await open([flow]);
+    const { invocationId: id } = await world.client.send(flow.go, false);
+    const { invocationId: hanging } = await world.client.send(flow.go, true);
+    await until(() => world.status(id) === "paused" && world.status(hanging) === "paused", "the pauses");
+    isFixed = true;
+    for (const each of [id, hanging])
+      await world.request({ kind: "resume", id: each, deployment: undefined });
+    assert.equal(await world.client.handle(id).attach(), 200);
+    await until(() => signal, "the repetition");
+    await world.request({ kind: "kill", id: hanging });
+    await until(() => signal?.aborted, "the abort");
+    assert.equal(executions, 4);
+  });
+
   check("a step whose command was lost in a crash is unknown", async (open) => {
     let executions = 0;
     const flow = service("flow", {

@@ -85,7 +85,8 @@ export function prepareCompleteStep(
 
   // Stay paused if other steps are open. Resuming would execute them, and the operator may already have performed them
   // manually. Steps that only the read of an omitted result has interrupted continue.
-  const others = step === read && isOmitted(step) ? [] : open.filter((each) => each !== step);
+  const unfinished = read !== undefined && isOmitted(read) ? [read, ...open] : open;
+  const others = step === read && isOmitted(step) ? [] : unfinished.filter((each) => each !== step);
   const next =
     others.length === 0
       ? "the invocation resumes"

@@ -24,6 +24,7 @@ import {
   type SchemaNote,
   LATE_RESULT_NOTE_PREFIX,
   OMITTED_RESULT_NOTE_PREFIX,
+  STEP_REPETITION_NOTE_SUBJECT,
   STEP_START_NOTE_PREFIX,
   UNDO_DISCARD_NOTE_PREFIX,
   tryDecodeJournalEntry,
@@ -219,6 +220,8 @@ function formatNote(note: SchemaNote): EntryFields {
     return { name: "late result", detail: `from the aborted step with the key ${note.schema}` };
   if (note.subject.startsWith(OMITTED_RESULT_NOTE_PREFIX))
     return { name: "omitted result", detail: note.schema };
+  if (note.subject === STEP_REPETITION_NOTE_SUBJECT)
+    return { name: "omitted result", detail: "resuming repeats the step" };
   if (note.subject.startsWith(UNDO_DISCARD_NOTE_PREFIX))
     return { name: "undos discarded", detail: "the earlier steps and calls are not undone" };
   if (note.subject.startsWith(REJECTED_DISCARD_NOTE_PREFIX))
