@@ -11,6 +11,7 @@ import {
   OMITTED_RESULT_NOTE_PREFIX,
   type OmittedResult,
   type Result,
+  type SchemaNote,
   UnstorableValueError,
 } from "@holdfast/protocol";
 
@@ -22,11 +23,11 @@ import { AttemptOver, type LogContext } from "./error-conversion.ts";
 import type { SessionCodec } from "./session-codec.ts";
 import type { StepExecution } from "./step-executions.ts";
 import {
-  allowRepetition,
   findRepetition,
   recordExecution,
   REPEATED_MARK_PREFIX,
   type Repetition,
+  repetitionNote,
   type RepetitionNotes,
 } from "./step-repetition.ts";
 import { omittedResultError, summarizeProblem } from "./unstored-result.ts";
@@ -38,7 +39,7 @@ interface Attempt extends LogContext {
   readonly received: { addState(key: string, bytes: Uint8Array): void } | undefined;
   readonly lifecycle: { readonly isCancelled: boolean };
   readonly abortSignal: AbortSignal;
-  halt(error: ErrorMessage): void;
+  halt(error: ErrorMessage, lastNotes?: readonly SchemaNote[]): void;
   endIfDraining(): boolean;
   inTurn<Value>(work: Promise<Value>): Promise<Value>;
 }
@@ -131,10 +132,14 @@ export function readOmittedResult(
     const error = new PauseError(message.message);
     markIgnorableError(error);
     reader?.fail(error);
-    const schema = isRepeated ? READ : READ_FINAL;
-    if (notes.get(subject)?.note.schema !== schema) notes.add({ subject, schema }, { kind: "void" }, false);
-    if (isRepeated) allowRepetition(notes, session.start, position, step.completionId);
-    session.halt({ ...message, stacktrace: error.stack ?? "" });
+    if (!isRepeated && notes.get(subject)?.note.schema !== READ_FINAL)
+      notes.add({ subject, schema: READ_FINAL }, { kind: "void" }, false);
+    session.halt(
+      { ...message, stacktrace: error.stack ?? "" },
+      isRepeated
+        ? [{ subject, schema: READ }, repetitionNote(session.start, position, step.completionId)]
+        : [],
+    );
     throw error;
   };
   // After a read, a fix may have changed the step to return a number or a boolean, for which a placeholder cannot stand. A

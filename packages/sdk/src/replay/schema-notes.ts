@@ -195,6 +195,13 @@ export class ValidationNoteTracker {
       this.#environment.turns.whenQuiet(() => this.flush());
   }
 
+  /** Like `add`, but also sends the note during a replay. Use it for the outcome of work that must not be repeated. */
+  addOutcome(note: SchemaNote, result: Result, mayVary: boolean): void {
+    this.add(note, result, mayVary);
+    const message = this.#unsent.pop();
+    if (message !== undefined && !this.#isClosed) this.#engine.receive(message);
+  }
+
   /** Holds the steps until the command of this step is durable. The note follows that command, and the engine acknowledges it. */
   holdStep(completionId: number): void {
     this.add({ subject: stepStartNoteKey(completionId), schema: "" }, { kind: "void" }, true);

@@ -34,6 +34,7 @@ import {
   type Notification,
   type OmittedResult,
   SCHEMA_SIGNAL_INDEX,
+  type SchemaNote,
   type SdkSessionPort,
   type SdkMessage,
   type StartMessage,
@@ -1009,8 +1010,9 @@ export class HandlerSession implements SdkSessionPort {
 
   /** The error that the handler threw. It is held until the steps that are still running have finished. */
   #failure: ErrorMessage | undefined = undefined;
-  /** The error of `halt`, until it is sent. */
-  #halted: ErrorMessage | undefined = undefined;
+  /** The error of `halt` and the notes that directly precede it, until they are sent. */
+  #halted: { readonly error: ErrorMessage; readonly lastNotes: readonly SchemaNote[] } | undefined =
+    undefined;
   /** Created when the handler first reads its signal, because most handlers never do. */
   #abortController: AbortController | undefined = undefined;
   #abortReason: Error | undefined = undefined;
@@ -1067,7 +1069,7 @@ export class HandlerSession implements SdkSessionPort {
    * Pauses the invocation while handler code is on the stack. That code may catch an exception, so the attempt is over for it
    * immediately. Only the running steps can still record their results.
    */
-  halt(error: ErrorMessage): void {
+  halt(error: ErrorMessage, lastNotes: readonly SchemaNote[] = []): void {
     if (this.isOver || this.lifecycle.existingCancellations?.waitingOutcome !== undefined) return;
     if (
       this.lifecycle.isCancelAhead &&
@@ -1076,7 +1078,7 @@ export class HandlerSession implements SdkSessionPort {
       return this.#endAsCancelled(error);
     const { contexts, acknowledges, timers } = this.environment;
     this.isOver = this.#steps.isDraining = true;
-    this.#halted = error;
+    this.#halted = { error, lastNotes };
     this.notes.flush();
     this.notes.close();
     this.lifecycle.strict?.close();
@@ -1092,8 +1094,11 @@ export class HandlerSession implements SdkSessionPort {
     if (this.#halted === undefined || (!isOverdue && active.some(({ state }) => state === "running"))) return;
     // A result that could not even be omitted comes first, because continuing would repeat its step.
     const failures = active.flatMap(({ failure }) => failure?.error ?? []);
-    const error = combineUnstoredResults([...failures, this.#halted]) ?? this.#halted;
+    const error = combineUnstoredResults([...failures, this.#halted.error]) ?? this.#halted.error;
+    const { lastNotes } = this.#halted;
     this.#halted = undefined;
+    for (const note of lastNotes)
+      this.#engine.receive({ type: MessageType.ProposeSchemaNote, note, result: { kind: "void" } });
     this.#end(error);
     logFailedAttempt(this, error);
   }

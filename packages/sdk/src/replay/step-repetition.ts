@@ -3,11 +3,16 @@
  * only until the handler issues another command, so effects keep their order. Concurrent steps with omitted results are repeated too,
  * because the fixed code may expect a number or a boolean from them, for which a placeholder cannot stand.
  */
-import { OMITTED_RESULT_NOTE_PREFIX, type Result, STEP_REPETITION_NOTE_SUBJECT } from "@holdfast/protocol";
+import {
+  OMITTED_RESULT_NOTE_PREFIX,
+  type Result,
+  type SchemaNote,
+  STEP_REPETITION_NOTE_SUBJECT,
+} from "@holdfast/protocol";
 
 import type { ValidationNoteTracker } from "./schema-notes.ts";
 
-export type RepetitionNotes = Pick<ValidationNoteTracker, "get" | "add" | "flush">;
+export type RepetitionNotes = Pick<ValidationNoteTracker, "get" | "add" | "addOutcome">;
 
 /** Covers the steps that started before the command `position`, and whose results the handler received there or later. */
 export interface Repetition {
@@ -20,14 +25,14 @@ export interface Repetition {
 
 export const REPEATED_MARK_PREFIX = "executed after attempt ";
 
-export function allowRepetition(
-  notes: RepetitionNotes,
+/** Any later attempt acts on this note, so it must be sent only together with the error that pauses the invocation. */
+export function repetitionNote(
   { invocationId, attempt }: { readonly invocationId: string; readonly attempt: number },
   position: number,
   completionId: number,
-): void {
+): SchemaNote {
   const schema = `${invocationId} ${attempt} ${position} ${completionId}`;
-  notes.add({ subject: STEP_REPETITION_NOTE_SUBJECT, schema }, { kind: "void" }, false);
+  return { subject: STEP_REPETITION_NOTE_SUBJECT, schema };
 }
 
 /** Returns the newest repetition, if the step had started by then. A restart repeats nothing that it keeps. */
@@ -49,6 +54,5 @@ export function recordExecution(
   result: Result,
 ): void {
   const note = { subject: OMITTED_RESULT_NOTE_PREFIX + completionId, schema: mark };
-  notes.add(note, result, result.kind === "value");
-  notes.flush();
+  notes.addOutcome(note, result, result.kind === "value");
 }

@@ -434,3 +434,54 @@ test("neither an at-most-once step nor a cancelled invocation is repeated", asyn
   await assert.rejects(cancelled.handle.attach(), { status: 409 });
   assert.deepEqual([once.effects, cancelled.effects], [["update"], ["update"]]);
 });
+
+for (const [name, fault] of Object.entries({
+  throws: () => Promise.reject(new Error("a bug in the fix")),
+  "does not match the journal": (ctx) => ctx.sleep("1s"),
+})) {
+  test(`a repeated step keeps its result if the code then ${name}`, async (t) => {
+    const code = { isFixed: false };
+    let hasFault = true;
+    const { handle, effects, row, act } = await start(t, async (ctx, { effect }) => {
+      const result = await ctx.run("update", request(code, effect, "get", 7));
+      if (code.isFixed && hasFault) await fault(ctx);
+      return ctx.run("save", () => (code.isFixed ? result : result.rowCount));
+    });
+    code.isFixed = true;
+    await act("resume");
+    assert.equal(row().status, "backing-off");
+    hasFault = false;
+    await act("resume");
+    assert.deepEqual([await handle.attach(), effects], [7, ["get", "get"]]);
+  });
+}
+
+test("a crash between the read and the pause repeats no step", async (t) => {
+  const [read, slow] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let executions = 0;
+  const shop = service("shop", {
+    pay: async (ctx) => {
+      const other = ctx.run("slow", () => slow.promise);
+      const result = await ctx.run("update", () => ((executions += 1), new QueryResult()));
+      setImmediate(read.resolve);
+      return [result.rowCount, await other];
+    },
+  });
+  let engine = await createTestEngine({
+    services: [shop],
+    log: () => {},
+    whenPaused: "wait",
+    warnings: false,
+  });
+  t.after(() => engine[Symbol.asyncDispose]());
+  const { invocationId } = await engine.send(shop.pay);
+  const row = () => engine.engine.tables.invocations.get(invocationId);
+  await read.promise;
+  await new Promise(setImmediate);
+  assert.equal(row().status, "running");
+  engine = await engine.restart([shop]);
+  slow.resolve();
+  await engine.advance("1h");
+  assertRepeatable(row());
+  assert.equal(executions, 1);
+});
