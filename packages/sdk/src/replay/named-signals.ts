@@ -88,6 +88,13 @@ export class NamedSignalDispatcher {
       .find(({ isSettled, promise }) => !isSettled && promise.awaited);
   }
 
+  /** Returns the newest wait of each name, if it is pending, and has started in this round or later. */
+  newestWaitsSince(round: number): DurableOp[] {
+    return [...(this.#byName?.values() ?? [])]
+      .flatMap(({ open }) => open.slice(-1))
+      .filter((wait) => !wait.isSettled && wait.round >= round);
+  }
+
   /** Returns the position of the buffered message that the wait would receive. */
   positionFor(operation: DurableOp): number | undefined {
     return this.#nextFor(operation)?.position;

@@ -5,7 +5,7 @@
  * The native function still decides the race, after the same number of microtasks. A wait for a signal or an event that has lost stays
  * active, because the handler may await it again. Under the rule "races", awaiting a new wait for the same name replaces it: the loser is
  * then paused like one of `ctx.race`, which returns its message. A loser with a callback is never paused, because the callback may be
- * a listener. A wait inside an async function or another combinator is not visible here.
+ * a listener. Neither is a wait inside an async function or another combinator.
  */
 import type { AsyncContexts } from "./async-contexts.ts";
 import type { CallPositions } from "./call-positions.ts";
@@ -92,7 +92,8 @@ export class NativeRaces {
       if (typeof item === "object" && item !== operation?.handle)
         this.#roundOfHiddenItem = this.#operations.round;
     }
-    if (usesBefore.size === 0) return native(items);
+    const { named, round } = this.#operations;
+    if (usesBefore.size === 0 && named.newestWaitsSince(round).length === 0) return native(items);
     const result = native(this.#watch(combinator, items, new Set(usesBefore.keys())));
     const direct = new Set(items);
     const waits = Map.groupBy(usesBefore.keys(), messageName);
@@ -124,6 +125,8 @@ export class NativeRaces {
     const membership = (): void => undefined;
     for (const each of contestants)
       if (messageName(each) !== undefined) (each.races ??= new Set()).add(membership);
+    const { named, round } = this.#operations;
+    const hasHiddenItem = this.#roundOfHiddenItem === round;
     let isDecided = false;
     const settled = (item: unknown, decides: boolean): void => {
       if (isDecided) return;
@@ -138,8 +141,12 @@ export class NativeRaces {
       queueMicrotask(() => {
         for (const loser of contestants) {
           loser.races?.delete(membership);
+          loser.isExempt = true;
           this.#lose(loser);
         }
+        // These may be inside a losing async function. That is a guess, so it can lead only to a warning.
+        if (hasHiddenItem)
+          for (const wait of named.newestWaitsSince(round)) if (wait.promise.awaited) this.#lose(wait);
       });
     };
     return items.map((item) => {
@@ -153,7 +160,6 @@ export class NativeRaces {
   }
 
   #lose(loser: DurableOp): void {
-    loser.isExempt = true;
     const name = messageName(loser);
     if (name === undefined) return;
     const losers = this.#losers.get(name) ?? { active: new Map<DurableOp, number>(), hasPaused: false };

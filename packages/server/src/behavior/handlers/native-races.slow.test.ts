@@ -255,11 +255,13 @@ for (const replay of [{}, { replay: "always" }])
           ["timeout", "a1"],
         ));
 
-      for (const [callback, wrap] of Object.entries({
-        fulfillment: (loser) => loser.then(String),
-        rejection: (loser) => (loser.catch(ignore), loser),
+      for (const [wrapper, wrap] of Object.entries({
+        "an async function": async (loser) => await loser,
+        "a Promise.all": (loser) => Promise.all([loser]),
+        "a fulfillment callback": (loser) => loser.then(String),
+        "a rejection callback": (loser) => (loser.catch(ignore), loser),
       }))
-        it(`a loser with a ${callback} callback consumes its message, with a warning`, async () => {
+        it(`a loser with ${wrapper} consumes its message, with a warning`, async () => {
           const lose = (ctx) => Promise.race([wrap(wait(ctx, "a")), ctx.sleep("1s")]);
           const { result, logged } = await play(loseThenWait(lose, wait), ["a1"], options);
           assert.equal(result, "nothing");
