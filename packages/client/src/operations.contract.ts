@@ -242,6 +242,24 @@ export const DIFFERENCES: Readonly<Record<string, Difference>> = {
     server: ["TypeError", "TypeError", "TypeError"],
     inProcess: ["key-missing", 1, 1],
   },
+  "A header value has a line break, a character outside Latin-1, or surrounding spaces": {
+    run: (client) =>
+      Promise.all(
+        ["a\nb", "Łódź", " a "].map((value) =>
+          outcome(client.call(shop.header, "x-city", { headers: { "x-city": value } })),
+        ),
+      ),
+    server: ["TypeError", "TypeError", "a"],
+    inProcess: ["a\nb", "Łódź", " a "],
+  },
+  "A scope or a limit key is invalid": {
+    run: async (client) => [
+      await outcome(client.call(shop.echo, 1, { scope: "not valid" })),
+      await outcome(client.call(shop.echo, 1, { scope: "valid", limitKey: "not valid" })),
+    ],
+    server: ["TypeError", "TypeError"],
+    inProcess: ["scope-invalid", "scope-invalid"],
+  },
   "A call that starts a workflow has an `idempotencyKey`": {
     run: (client) => outcome(client.call(signup, "keyed", undefined, { idempotencyKey: "a" })),
     server: "idempotency-key-not-allowed",
