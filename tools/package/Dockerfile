@@ -1,7 +1,24 @@
 # Images for the executable that `npm run package` builds in dist/. docs/operations/packaging.md explains how to build and run them.
 
 ARG BASE_IMAGE=debian:12-slim
+
+# Node needs libatomic, which Debian's slim image lacks. This stage only unpacks the package, so that it can also run on another
+# architecture than the image's. A base image without apt must include the library.
+FROM $BASE_IMAGE AS libraries
+ARG TARGETARCH
+WORKDIR /libraries
+RUN set -e; \
+  if command -v apt-get && ! dpkg --status libatomic1 > /dev/null 2>&1; then \
+    architecture="${TARGETARCH:-$(dpkg --print-architecture)}"; \
+    dpkg --add-architecture "$architecture"; \
+    apt-get update; \
+    cd /tmp; \
+    apt-get download "libatomic1:$architecture"; \
+    dpkg --extract libatomic1_*.deb /libraries; \
+  fi
+
 FROM $BASE_IMAGE AS program
+COPY --from=libraries /libraries /
 COPY holdfast /usr/local/bin/holdfast
 EXPOSE 8080 9070
 # Before the server first responds, it may migrate a large store to a new format. A restart during that time starts the migration over.

@@ -20,7 +20,9 @@ type Image = {
 
 export async function buildHoldfastImage(release: Release, executables: Executables): Promise<void> {
   const dockerfile = join(ROOT, "tools/package/Dockerfile");
-  // A RUN instruction would need emulation for arm64. Only a release's build context has these files.
+  // A RUN instruction would need emulation for arm64. Docker's legacy builder does not define BUILDPLATFORM.
+  replaceOnce(dockerfile, "$BASE_IMAGE AS libraries", "--platform=$BUILDPLATFORM $BASE_IMAGE AS libraries");
+  // Only a release's build context has these files.
   replaceOnce(
     dockerfile,
     "RUN install --directory --mode=0700 --owner=65532 --group=65532 /data",

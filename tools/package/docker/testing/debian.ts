@@ -10,12 +10,13 @@ export function debianMissing(): string | undefined {
 }
 
 /**
- * Returns an archive of a minimal Debian 12, which like `debian:12-slim` has only the required packages and apt. The first call
- * on a machine downloads them, so call this before entering a network namespace.
+ * Returns an archive of a minimal Debian 12, which like `debian:12-slim` has only the required packages and apt. It also has
+ * libatomic, because a build in a network namespace cannot download it. The first call on a machine downloads the packages, so call
+ * this before entering the namespace.
  */
 export async function debianArchive(): Promise<string> {
-  const entry = await cachedBuild("debian-minimal", [], async (directory) => {
-    const args = ["--variant=minbase", "bookworm", join(directory, "root.tar")];
+  const entry = await cachedBuild("debian-minimal-libatomic", [], async (directory) => {
+    const args = ["--variant=minbase", "--include=libatomic1", "bookworm", join(directory, "root.tar")];
     await runProgram("unshare", ["--mount", "mmdebstrap", ...args]);
   });
   return join(entry, "root.tar");
