@@ -15,7 +15,7 @@ import { fileURLToPath } from "node:url";
 import { fail, hideSecretArguments, run } from "./launcher.mjs";
 
 const BOOTSTRAP_MAJOR_MIN = 20;
-const NODE_MAJOR_MIN = 24;
+const NODE_MAJOR_MIN = 26;
 const INSTALL_POLL_MS = 200;
 const PROGRESS_MS = 5_000;
 

@@ -3,7 +3,7 @@
 
 # This base image includes git, which Slipway needs to accept `git push`. Its distribution, Debian 13, has buildah 1.39.
 ARG BASE_IMAGE
-FROM ${BASE_IMAGE:-node:24-trixie}
+FROM ${BASE_IMAGE:-node:26-trixie}
 # Build Jobs run buildah without root. It maps an image's users to subordinate IDs with two helper programs, which get one
 # capability each. Slipway's own pods cannot use these capabilities, because they disallow privilege escalation.
 # Debian 13's buildah fails without netavark, although its package does not depend on it. Older distributions have no netavark.

@@ -24,7 +24,7 @@ const LOCATION_AWARE_FILES: ReadonlySet<string> = new Set([
   "packages/server/src/sql/query-spawn-command.ts",
 ]);
 
-const OPTIONS: BuildOptions = { absWorkingDir: ROOT, target: "node24" };
+const OPTIONS: BuildOptions = { absWorkingDir: ROOT, target: "node26" };
 
 export async function bundleProgram(): Promise<{ readonly program: string; readonly licenses: string }> {
   const inputs = new Set([COMPILER_SOURCE]);

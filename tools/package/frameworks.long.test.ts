@@ -26,7 +26,7 @@ const FRAMEWORKS = ["bun", "cloudflare", "deno", "express", "fastify", "hono", "
 /** The packages that the guides need. The versions are pinned so that a new release cannot change the results. */
 const PACKAGES = [
   "@hono/node-server@2.1.13",
-  "@types/node@24.19.2",
+  "@types/node@26.6.13",
   "@types/react@19.3.4",
   "bun@1.5.0",
   "deno@2.9.6",

@@ -9,7 +9,7 @@ import { Child, freePort, packedTarball, runProgram, TemporaryDirectory, until }
 import { ROOT } from "../source-files.ts";
 
 const PACKAGES = [
-  "@types/node@24.19.2",
+  "@types/node@26.6.13",
   "@types/react@19.3.4",
   "next@16.5.2",
   "react@19.3.1",

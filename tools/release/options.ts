@@ -34,7 +34,7 @@ export const HELP = `Builds a release from the last commit, and publishes nothin
   --go-module PATH            the path of the Go module, such as git.example.com/team/holdfast-go
   --image-registry PREFIX     the charts use the images PREFIX/holdfast and PREFIX/slipway
   --base-image IMAGE          replaces debian:12-slim in Holdfast's image
-  --slipway-base-image IMAGE  replaces node:24-trixie in Slipway's image`;
+  --slipway-base-image IMAGE  replaces node:26-trixie in Slipway's image`;
 
 type Format = readonly [pattern: RegExp, description: string];
 

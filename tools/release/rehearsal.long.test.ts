@@ -363,5 +363,5 @@ async function pushBaseImages(home, shell) {
   await shell(`
     for arch in amd64 arm64; do buildah build --arch $arch --manifest base --file node/Dockerfile $arch; done
     buildah manifest push --tls-verify=false --all base docker://registry.example.com/mirror/debian:12-slim
-    buildah build --tls-verify=false --tag docker://registry.example.com/mirror/node:24-trixie node`);
+    buildah build --tls-verify=false --tag docker://registry.example.com/mirror/node:26-trixie node`);
 }

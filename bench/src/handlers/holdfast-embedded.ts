@@ -16,4 +16,4 @@ const flow = workflow("flow", {}, async (ctx, steps: number) => {
 const engine = await Holdfast.open({ dir, services: [flow] });
 await runEmbeddedLoad(readLoadArguments(), (key, steps) => engine.call(flow, key, steps));
 await engine.close();
-process.disconnect();
+process.disconnect?.();

@@ -46,4 +46,4 @@ function expectFailure(error: unknown): void {
 await Promise.all(Array.from({ length: CONCURRENCY }, work));
 await engine.close();
 process.send?.({ filled: started });
-process.disconnect();
+process.disconnect?.();

@@ -33,7 +33,7 @@ export class ImagePusher {
 
   /** Pushes the image of apps/slipway/Dockerfile as slipway:1 and slipway:2. */
   async pushSlipway(): Promise<void> {
-    await this.#buildah("build", "--tag=node:24-trixie", writeNodeImage(join(this.#folder, "base")));
+    await this.#buildah("build", "--tag=node:26-trixie", writeNodeImage(join(this.#folder, "base")));
     const file = join(ROOT, "apps/slipway/Dockerfile");
     await this.push("slipway:1", `--file=${file}`, `--ignorefile=${file}.dockerignore`, ROOT);
     await this.#upload("slipway:1", "slipway:2");

@@ -69,7 +69,7 @@ function inherit(): Promise<void> {
     process.on("message", (port: PortHandover, server: unknown) => {
       // Adopt the server immediately, because this process is already accepting connections on it.
       if (server instanceof Server) return listener.adopt(port, server);
-      process.send?.("listening", () => process.disconnect());
+      process.send?.("listening", () => process.disconnect?.());
       resolve();
     });
   });

@@ -24,7 +24,7 @@ export async function buildServerImage(docker: DockerHost): Promise<string> {
   return clone.path;
 }
 
-/** Builds `node:24-slim` from this process's Node. Its npm can install only the packages in the cache `npmCache`. */
+/** Builds `node:26-slim` from this process's Node. Its npm can install only the packages in the cache `npmCache`. */
 export async function buildNodeImage(docker: DockerHost, npmCache: string): Promise<void> {
   using context = new TemporaryDirectory();
   cpSync(process.execPath, context.file("usr/local/bin/node"));
@@ -38,7 +38,7 @@ export async function buildNodeImage(docker: DockerHost, npmCache: string): Prom
     "ENV npm_config_offline=true npm_config_replace_registry_host=never",
   ];
   await docker.run(
-    `docker build --tag node:24-slim --file - . <<'END'\n${lines.join("\n")}\nEND`,
+    `docker build --tag node:26-slim --file - . <<'END'\n${lines.join("\n")}\nEND`,
     context.path,
   );
 }

@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { type AddressInfo, Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
+import type { ReadableWritablePair } from "node:stream/web";
 
 import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
 
@@ -107,8 +108,8 @@ export class HttpServer {
     // Respond to clients that have closed their sending side. Node supports this setting, but its types do not declare it.
     Reflect.set(this.#server, "httpAllowHalfOpen", true);
     this.#server.maxConnections = options.connectionsMax + overflowConnectionsMax(options.connectionsMax);
-    // Node's own connection listener, which receives the connections that are handed over.
-    const [handOver] = this.#server.listeners("connection");
+    // Node's own connection listener, which receives the connections that are handed over. It accepts any duplex stream.
+    const [handOver] = this.#server.listeners("connection") as ((connection: Duplex) => void)[];
     if (handOver === undefined)
       throw new Error("Cannot listen: the HTTP server of this Node.js version has no connection listener");
     this.#server.removeAllListeners("connection");
@@ -124,7 +125,9 @@ export class HttpServer {
           return;
         }
         if (socket.readableEnded) {
-          handOver.call(this.#server, Duplex.from({ readable: Readable.from([bytes]), writable: socket }));
+          // Node accepts a pair of its own streams, but its types declare only a pair of web streams.
+          const pair: unknown = { readable: Readable.from([bytes]), writable: socket };
+          handOver.call(this.#server, Duplex.from(pair as ReadableWritablePair));
           return;
         }
         socket.unshift(bytes);

@@ -67,7 +67,7 @@ export class Http2Adapter {
       });
       session.once("close", () => this.#sessions.delete(session));
     });
-    this.#server.on("stream", (stream, headers) => {
+    this.#server.on("stream", (stream: ServerHttp2Stream, headers) => {
       // A client disconnect emits an error here, which would crash the process without a listener. "close" follows.
       stream.on("error", () => {});
       translate(stream, headers, serve).catch(() => stream.close(constants.NGHTTP2_INTERNAL_ERROR));
