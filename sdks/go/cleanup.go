@@ -44,24 +44,30 @@ func Cleanup(ctx Context, fn func(Context) error) error {
 		return err
 	}
 	s := c.session
+	if err = s.runUninterrupted(ctx, fn); err != nil {
+		problem := err.Error()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.stopErr != nil {
+			s.notUndone = appendUnique(s.notUndone, "cleanup: "+problem)
+		}
+	}
+	return err
+}
+
+// runUninterrupted calls fn with a context that is exempt from the cancellation. It takes the lock.
+func (s *session) runUninterrupted(values Context, fn func(Context) error) error {
 	s.mu.Lock()
 	if s.cleanupCtx == nil {
 		s.cleanupCtx, s.cancelCleanupCtx = context.WithCancelCause(context.Background())
 	}
 	s.cleanups++
 	s.mu.Unlock()
-	problem := ""
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.cleanups--
 		s.hasCleanedUp = s.stopErr != nil
-		if problem != "" && s.stopErr != nil {
-			s.notUndone = appendUnique(s.notUndone, "cleanup: "+problem)
-		}
 	}()
-	if err = fn(&handlerContext{session: s, lifetime: s.cleanupCtx, values: ctx, isCleanup: true}); err != nil {
-		problem = err.Error()
-	}
-	return err
+	return fn(&handlerContext{session: s, lifetime: s.cleanupCtx, values: values, isCleanup: true})
 }

@@ -159,6 +159,9 @@ func enter(ctx Context, operation string) (*handlerContext, error) {
 	if s.isUnwinding || s.skipped != "" || s.isHandlerDismissed.Load() {
 		return nil, s.unwind()
 	}
+	if s.points > 0 && !c.isCleanup {
+		c = &handlerContext{session: s, lifetime: s.cleanupCtx, values: c.values, isCleanup: true}
+	}
 	return c, nil
 }
 

@@ -68,7 +68,8 @@
 // After a cancellation or a deadline, the operation that the handler waits for and all later ones return an error
 // that matches [context.Canceled]. The invocation then fails as cancelled, whatever the handler returns. Only undo
 // functions, [Defer] and [Cleanup] can still do durable work. The cancellation of a callee matches context.Canceled too,
-// but does not stop the caller. [Error.CancelReason] tells them apart.
+// but does not stop the caller. [Error.CancelReason] tells them apart. A cancellation during [PointOfNoReturn] can be
+// too late.
 //
 // # Suspension
 //

@@ -27,6 +27,9 @@ type cancellation struct {
 	hasCleanedUp     bool // since the last rejection
 	notUndone        []string
 
+	points              int  // the running functions of PointOfNoReturn; only the handler's goroutine uses it
+	wasCancelledInPoint bool // the handler was stopped during such a function, which then succeeded
+
 	rejections        int
 	resumedAfterClean int
 	watchdog          *time.Timer

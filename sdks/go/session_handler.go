@@ -125,7 +125,7 @@ func (s *session) finish(output []byte, fault *fault) {
 		return
 	}
 	s.hasFinished = true
-	s.isHandlerDismissed.Store(true)
+	wasDismissed := s.isHandlerDismissed.Swap(true)
 	stopTimer(s.watchdog)
 	if fault == nil && s.stopErr == nil {
 		fault = s.findUnawaited()
@@ -142,7 +142,7 @@ func (s *session) finish(output []byte, fault *fault) {
 	switch next := s.peek(); {
 	case isRetried && (s.stopErr == nil || next != nil && !isEndingCommand(next)):
 		s.failAttempt(fault)
-	case s.stopErr != nil:
+	case s.stopErr != nil && (fault != nil || wasDismissed || !s.isCancelTooLate()):
 		if isRetried && !fault.isCanceled {
 			s.warn("not retrying, because the invocation was cancelled: " + s.loggedText(fault.message, fault.redacted))
 		}

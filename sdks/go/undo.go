@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strconv"
-	"strings"
 
 	"holdfast/internal/encryption"
 	"holdfast/internal/value"
@@ -59,81 +57,6 @@ func StepKey(ctx context.Context) string {
 	return ""
 }
 
-// PointOfNoReturn runs work that cannot be reversed, and returns its error.
-//
-//   - If the handler is already cancelled, PointOfNoReturn fails without calling fn, and the undos run.
-//   - No cancellation interrupts the operations of the context that fn receives, as in [Cleanup].
-//   - If fn succeeds, the steps and calls that have started are not undone, however the invocation ends. Later ones are.
-//   - If fn fails, the undos are kept. They run if the handler returns the error, or has been cancelled.
-func PointOfNoReturn(ctx Context, fn func(Context) error) error {
-	c, err := enter(ctx, "PointOfNoReturn")
-	if err != nil {
-		return err
-	}
-	if err := c.recordUnlessCancelled(pointOfNoReturnNotePrefix, "pointOfNoReturn"); err != nil {
-		c.session.discards++ // A replay would take a later discard's note for this point's own.
-		return err
-	}
-	return Cleanup(ctx, func(ctx Context) error {
-		if err := fn(ctx); err != nil {
-			return err
-		}
-		return DiscardUndos(ctx)
-	})
-}
-
-// DiscardUndos ensures that the steps and calls that have started are not undone, however the invocation ends. Later
-// ones are. After a cancellation it fails like any operation, and the undos still run. If work must follow, use
-// [PointOfNoReturn] instead.
-func DiscardUndos(ctx Context) error {
-	c, err := enter(ctx, "DiscardUndos")
-	if err != nil {
-		return err
-	}
-	err = c.recordUnlessCancelled(discardNotePrefix, "discardUndos")
-	c.session.discards++
-	return err
-}
-
-// recordUnlessCancelled records a note with the number of the next discard, unless a cancellation precedes it.
-func (c *handlerContext) recordUnlessCancelled(prefix, operation string) error {
-	s := c.session
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	number := strconv.Itoa(s.discards + 1)
-	// The commands do not show whether this point preceded a cancellation, so a replay follows the note. Earlier code
-	// may have called DiscardUndos where PointOfNoReturn is now.
-	recordedID := max(s.lastDiscardedID(s.notes[prefix+number]), s.lastDiscardedID(s.notes[discardNotePrefix+number]))
-	if recordedID >= int64(s.lastCompletionID) {
-		return nil
-	}
-	// After a pause, a replay can arrive here on results that precede an old cancellation.
-	if !c.isCleanup && s.isCancelDue() {
-		s.stop()
-	}
-	if err := c.rejection(); err != nil {
-		s.reportRejected(operation)
-		return err
-	}
-	// If a crash loses the note, the undos can still run, so steps wait until it is durable.
-	s.addNote(prefix+number, fmt.Sprint(s.start.InvocationID, " ", s.lastCompletionID), true)
-	return nil
-}
-
-const (
-	discardNotePrefix         = "undo discard "
-	pointOfNoReturnNotePrefix = "point of no return "
-)
-
-// lastDiscardedID returns -1 unless this invocation recorded the note. A restart copies those of its original.
-func (s *session) lastDiscardedID(note string) int64 {
-	text, isOwn := strings.CutPrefix(note, s.start.InvocationID+" ")
-	if id, err := strconv.ParseInt(text, 10, 64); isOwn && err == nil {
-		return id
-	}
-	return -1
-}
-
 type undoConfig struct {
 	stepConfig
 	resultType reflect.Type
@@ -152,13 +75,8 @@ const (
 
 // undoAll reverses the steps and calls, and waits for calls, the EndCalls command. ok is false if the attempt ends first.
 func (s *session) undoAll(calls *operation) (hasDiscarded, ok bool) {
-	lastDiscarded := int64(-1)
-	for subject, note := range s.notes {
-		if strings.HasPrefix(subject, discardNotePrefix) {
-			lastDiscarded = max(lastDiscarded, s.lastDiscardedID(note))
-		}
-	}
-	tasks, byID := s.newUndoTasks(lastDiscarded, calls)
+	discards := s.recordedDiscards()
+	tasks, byID := s.newUndoTasks(discards, calls)
 	if !s.runUndoTasks(tasks, byID, calls) {
 		return false, false
 	}
@@ -169,12 +87,13 @@ func (s *session) undoAll(calls *operation) (hasDiscarded, ok bool) {
 			s.notUndone = append(s.notUndone, t.failure)
 		}
 	}
+	s.reportConcurrentDiscards(discards)
 	if s.hasUndoReleases {
 		s.mu.Unlock()
 		s.awaitTicketReleases()
 		s.mu.Lock()
 	}
-	return lastDiscarded >= 0, !s.isOver
+	return len(discards) > 0, !s.isOver
 }
 
 func (s *session) undoStep(t *undoTask) {

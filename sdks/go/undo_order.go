@@ -101,8 +101,8 @@ func (t *undoTask) after(op *operation, next func(wire.Result)) {
 	t.awaited, t.next = op, func() { next(op.result.Result) }
 }
 
-// newUndoTasks returns the tasks for the work after lastDiscarded, newest first. calls is the EndCalls command, if any.
-func (s *session) newUndoTasks(lastDiscarded int64, calls *operation) (tasks []*undoTask, byID map[uint32]*undoTask) {
+// newUndoTasks returns the tasks for the work that is not discarded, newest first. calls is the EndCalls command, if any.
+func (s *session) newUndoTasks(discards discardList, calls *operation) (tasks []*undoTask, byID map[uint32]*undoTask) {
 	work := slices.Clone(s.undoable)
 	if calls != nil && calls.result.position == 0 {
 		for _, op := range s.withoutUndo {
@@ -121,7 +121,7 @@ func (s *session) newUndoTasks(lastDiscarded int64, calls *operation) (tasks []*
 		} else if ok && byID[id] != nil {
 			t.follows = byID[id].end
 		}
-		if byID[op.key.id] = t; int64(op.key.id) <= lastDiscarded {
+		if byID[op.key.id] = t; discards.find(op) != nil {
 			continue
 		}
 		latestEnd = max(latestEnd, t.end)

@@ -174,7 +174,7 @@ test("a cancelled order is refunded or shipped, but not both", async (t) => {
   const late = await engine.send(orders.place, order);
   ship.mock.mockImplementation(() => late.cancel());
   await engine.advance("1h");
-  await assert.rejects(late.attach(), { cancelReason: "request" });
+  await assert.doesNotReject(late.attach());
   assert.deepEqual(counts(), [1, 1]);
 });
 

@@ -166,8 +166,9 @@ export interface Context {
     work: (context: Self) => Output | PromiseLike<Output>,
   ): Promise<Output>;
   /**
-   * Runs work that cannot be reversed, with a context that no cancellation interrupts. If `work` succeeds, the steps and calls
-   * that have started are not undone, however the invocation ends. If it throws, their undos are kept. Not available under the
+   * Runs work that cannot be reversed. No cancellation interrupts the operations that `work` starts. If `work` succeeds, its own
+   * steps and calls are not undone, and neither are those that had finished before it began. A cancellation that arrived meanwhile
+   * is too late, unless it rejects or interrupts another operation. If `work` throws, the undos are kept. Not available under the
    * older rules.
    *
    * @throws CancelledError if the handler has already been cancelled. `work` is then not called, and the undos run.

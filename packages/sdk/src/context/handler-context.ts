@@ -218,7 +218,7 @@ export class HandlerContext implements Context {
   }
 
   get cancelSignal(): AbortSignal {
-    return this.#root === this
+    return this.#root === this && this.#session.points?.isInside !== true
       ? this.#session.lifecycle.cancellations.signal
       : (this.#cleanupSignal ??= new AbortController().signal);
   }
@@ -416,11 +416,15 @@ export class HandlerContext implements Context {
       );
     const protect = async (): Promise<Output> => {
       if (!session.passPointOfNoReturn()) return await neverSettles();
-      return await this.cleanup(async (context: HandlerContext) => {
-        const output = await work(context as never);
-        context.discardUndos();
-        return output;
-      });
+      const { strict } = session;
+      if (strict !== undefined)
+        return await session.runPointOfNoReturn(strict, (view) =>
+          work(new HandlerContext(view, this.#handler, this.#input, this.#root) as never),
+        );
+      // The invocation began before its handler became strict.
+      const output = await work(this as never);
+      session.discardUndos();
+      return output;
     };
     return protect();
   }

@@ -31,6 +31,9 @@ export interface AsyncContexts {
   /** Runs `callback` in an asynchronous context in which reads of the clock cause no development warnings. */
   runUnwatched<Result>(callback: () => Result): Result;
   isUnwatched(): boolean;
+  /** Runs `callback` inside a point of no return, or outside all of them. */
+  runInPoint<Result>(point: object | undefined, callback: () => Result): Result;
+  pointOfNoReturn(): object | undefined;
   /** Captures the current context, so that code can run in it later. */
   capture(): CapturedAsyncContext;
 }
@@ -61,7 +64,7 @@ export interface CapturedAsyncContext {
 interface AsyncHooks {
   readonly AsyncLocalStorage?: new () => {
     run<Args extends readonly unknown[], Result>(
-      store: object,
+      store: object | undefined,
       callback: (...args: Args) => Result,
       ...args: Args
     ): Result;
@@ -86,6 +89,7 @@ function createAsyncContexts(): AsyncContexts | undefined {
   const listeners = new AsyncLocalStorage();
   const abortListeners = new AsyncLocalStorage();
   const unwatched = new AsyncLocalStorage();
+  const points = new AsyncLocalStorage();
   // Created while modules are loaded, when no context is active.
   const outside = new AsyncResource("HoldfastHandler");
   return {
@@ -102,6 +106,8 @@ function createAsyncContexts(): AsyncContexts | undefined {
     rejectionListener: () => listeners.getStore() as ((reason: unknown) => void) | undefined,
     runUnwatched: (callback) => unwatched.run(unwatched, callback),
     isUnwatched: () => unwatched.getStore() !== undefined,
+    runInPoint: (point, callback) => points.run(point, callback),
+    pointOfNoReturn: () => points.getStore(),
     capture: () => new AsyncResource("HoldfastStep"),
   };
 }

@@ -1,11 +1,12 @@
 /**
- * The session as the context of `ctx.cleanup` sees it. The view has the interface of a session, because `transaction` from
- * another installed copy of the SDK calls that interface.
+ * The session as the contexts of `ctx.cleanup` and `ctx.pointOfNoReturn` see it. The view has the interface of a session, because
+ * `transaction` from another installed copy of the SDK calls that interface.
  */
 
 /** The members of a session whose behavior depends on `isInCleanup`. */
 const SCOPED: ReadonlySet<PropertyKey> = new Set([
   "admit",
+  "assertOutsideStep",
   "cancelInvocation",
   "discardUndos",
   "expect",
@@ -15,15 +16,19 @@ const SCOPED: ReadonlySet<PropertyKey> = new Set([
   "passPointOfNoReturn",
   "request",
   "run",
+  "runPointOfNoReturn",
 ]);
 
 type Scoped = { isInCleanup: boolean };
 
-export function sessionForCleanup<Session extends { readonly lifecycle: Scoped }>(session: Session): Session {
+export function sessionForCleanup<Session extends { readonly lifecycle: Scoped }>(
+  session: Session,
+  runScoped = (call: () => unknown): unknown => call(),
+): Session {
   return new Proxy(session, {
     get(_, key): unknown {
       const within = (call: () => unknown): unknown =>
-        SCOPED.has(key) ? runInCleanupScope(session.lifecycle, call) : call();
+        SCOPED.has(key) ? runScoped(() => runInCleanupScope(session.lifecycle, call)) : call();
       const member = within(() => Reflect.get(session, key));
       if (typeof member !== "function") return member;
       return (...args: unknown[]) => within(() => Reflect.apply(member, session, args));
@@ -32,11 +37,11 @@ export function sessionForCleanup<Session extends { readonly lifecycle: Scoped }
 }
 
 export function runInCleanupScope<Value>(lifecycle: Scoped, call: () => Value): Value {
-  const { isInCleanup } = lifecycle;
+  if (lifecycle.isInCleanup) return call();
   lifecycle.isInCleanup = true;
   try {
     return call();
   } finally {
-    lifecycle.isInCleanup = isInCleanup;
+    lifecycle.isInCleanup = false;
   }
 }

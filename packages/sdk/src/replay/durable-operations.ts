@@ -184,6 +184,13 @@ export class DurableOp<Value = unknown> {
     return this.timedPromise ?? this.exposed;
   }
 
+  /** True for an unsettled step or call, and for a wait on which a branch of the handler may be blocked. */
+  get isInFlight(): boolean {
+    const { kind } = this;
+    if (this.isSettled || kind === "call id" || kind === "event request") return false;
+    return kind === "run" || kind === "call" || (this.exposed.awaited && !this.isPaused);
+  }
+
   /** True if the operation lost a race, and the handler has not awaited it since. */
   get isPaused(): boolean {
     return this.#pause !== undefined;

@@ -32,7 +32,7 @@ const TRANSITIONS: Record<"stop" | "end", Partial<Record<HandlerPhase, HandlerPh
 export type Admission = "start" | "reject" | "ignore";
 
 export class HandlerLifecycle {
-  /** True during a call through `sessionForCleanup`. */
+  /** True during a call through `sessionForCleanup`, and inside a point of no return (see `PointsOfNoReturn`). */
   isInCleanup = false;
   /** Undefined until `cancellations` is first used, which most attempts never do. */
   existingCancellations: AttemptCancellations | undefined = undefined;

@@ -129,7 +129,7 @@ export class InvocationFinalizer {
   finish(result: Outcome): void {
     if (this.#host.isOver || this.#lifecycle.hasEnded) return;
     const { strict } = this.#lifecycle;
-    if (result.kind === "returned" && strict?.isCleaningUp === true && strict.error === undefined) {
+    if (result.kind === "returned" && strict?.isCleaningUp === true && strict.maySucceed) {
       // The handler counts as running until its cleanup has finished, and no branch starts more. Nothing here rejects.
       void strict
         .whenIdle()
@@ -160,6 +160,8 @@ export class InvocationFinalizer {
         `the cancelled handler was abandoned, because ${why}. Its remaining cleanup may not run.`,
       );
     }
+    const { strict } = this.#lifecycle;
+    if (strict !== undefined) strict.hasInterrupted = true;
     this.finish({ kind: "returned", value: undefined });
   }
 
@@ -169,8 +171,10 @@ export class InvocationFinalizer {
   }
 
   #toOutcome(result: Outcome): Outcome {
-    const stop = this.#lifecycle.strict?.error;
-    if (result.kind !== "threw") return stop === undefined ? result : { kind: "failed", error: stop };
+    const { strict } = this.#lifecycle;
+    const stop = strict?.error;
+    if (result.kind !== "threw")
+      return stop === undefined || strict?.maySucceed === true ? result : { kind: "failed", error: stop };
     const error = toSafelyReadableError(result.error);
     const terminal = asTerminalError(error);
     if (stop === undefined)

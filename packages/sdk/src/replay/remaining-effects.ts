@@ -32,6 +32,11 @@ export class OperationsWithoutUndo {
     return this.#operations.some(isOutcomeUnknown);
   }
 
+  /** Like `hasUnknownOutcome`, for the operations that no cancellation interrupts. */
+  get hasUnknownProtectedOutcome(): boolean {
+    return this.#operations.some((operation) => operation.isCleanup && isOutcomeUnknown(operation));
+  }
+
   get pendingCalls(): readonly DurableOp[] {
     return this.#operations.filter(({ kind, callResult }) => kind === "call" && callResult === undefined);
   }

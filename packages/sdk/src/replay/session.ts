@@ -44,13 +44,19 @@ import {
 
 import type { StepContext } from "../context.ts";
 import { retryErrorDelayMs } from "../definition/retry-policy.ts";
-import { CancelledError, NestedOperationError, toSafelyReadableError, TimeoutError } from "../errors.ts";
+import {
+  asTerminalError,
+  CancelledError,
+  NestedOperationError,
+  toSafelyReadableError,
+  TimeoutError,
+} from "../errors.ts";
 import { rejectedCommandName, rejectedWaitName } from "./abandoned-steps.ts";
 import { safeAbortController } from "./abort-listeners.ts";
 import type { CapturedAsyncContext } from "./async-contexts.ts";
 import { AttemptEndConditions } from "./attempt-end-conditions.ts";
 import { CallPositions } from "./call-positions.ts";
-import { runInCleanupScope } from "./cleanup-session.ts";
+import { runInCleanupScope, sessionForCleanup } from "./cleanup-session.ts";
 import {
   CommandTracker,
   newRunCommand,
@@ -71,6 +77,7 @@ import {
 } from "./durable-operations.ts";
 import { backoffTime, type Environment } from "./environment.ts";
 import {
+  errorString,
   handlerAttemptError,
   isFromThrownError,
   logFailedAttempt,
@@ -100,6 +107,7 @@ import { NativeRaces } from "./native-races.ts";
 import { readOmittedResult } from "./omitted-results.ts";
 import { DurableOperationTable } from "./operation-table.ts";
 import { PendingSteps } from "./pending-steps.ts";
+import { PointsOfNoReturn, type Point } from "./points-of-no-return.ts";
 import { ReceivedValues } from "./received-values.ts";
 import { isSchemaSignal, ValidationNoteTracker } from "./schema-notes.ts";
 import { SessionCodec } from "./session-codec.ts";
@@ -150,6 +158,8 @@ export class HandlerSession implements SdkSessionPort {
   /** Undefined unless the engine has a restore window. */
   readonly received: ReceivedValues | undefined;
   #nativeRaces: NativeRaces | undefined = undefined;
+  /** Undefined until the handler reaches a point of no return. */
+  points: PointsOfNoReturn | undefined = undefined;
   isOver = false;
 
   constructor(
@@ -428,6 +438,8 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   #deliverNext(): void {
+    // A delivery happens in whichever asynchronous context is active, which must not protect the listeners that it calls.
+    if (this.points?.isInside === true) return this.points.runOutside(() => this.#deliverNext());
     if (this.#operations.named.hasAwaited) {
       this.#beginRound();
       this.#operations.named.deliverAwaited();
@@ -531,6 +543,7 @@ export class HandlerSession implements SdkSessionPort {
       throw new NestedOperationError(
         `${what} cannot be used inside a ctx.run step, because a step is recorded as a single result. ${advice}`,
       );
+    if (this.points !== undefined && !this.lifecycle.isInCleanup) this.points.assertCallerIsKnown(what);
     if (!this.#finalizer.reportsLateCall) return;
     this.#finalizer.reportsLateCall = false;
     logCallAfterReturn(this, what);
@@ -641,6 +654,7 @@ export class HandlerSession implements SdkSessionPort {
 
   register(operation: DurableOp): void {
     operation.isCleanup = this.lifecycle.isInCleanup;
+    this.points?.add(operation);
     this.#nativeRaces?.waitStarts(operation);
     this.#operations.add(operation);
     if (operation.awaits.kind !== "completion") this.#continueDeliveries();
@@ -708,6 +722,7 @@ export class HandlerSession implements SdkSessionPort {
     if (needsDurableStart && issued === command && !step.kept) this.notes.holdStep(completionId);
     if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;
+    this.points?.add(operation);
     this.#operations.add(operation);
     if (options?.undo !== undefined) {
       this.undos.recordOrder(completionId, issued);
@@ -846,9 +861,11 @@ export class HandlerSession implements SdkSessionPort {
   readonly #finalizer: InvocationFinalizer;
   readonly undos: UndoStack = new UndoStack(this);
 
-  discardUndos(): void {
-    this.undos.discard(this.#lastCompletionId, (number) =>
-      this.lifecycle.admitDiscard("discardUndos", number),
+  discardUndos(point?: Point): void {
+    this.undos.discard(
+      this.#lastCompletionId,
+      (number) => this.lifecycle.admitDiscard("discardUndos", number),
+      point,
     );
   }
 
@@ -856,6 +873,33 @@ export class HandlerSession implements SdkSessionPort {
   passPointOfNoReturn(): boolean {
     return this.undos.passPointOfNoReturn(this.#lastCompletionId, (number) =>
       this.lifecycle.admitDiscard("pointOfNoReturn", number),
+    );
+  }
+
+  /** Call after `passPointOfNoReturn`. `work` receives the view of the session for its context. */
+  runPointOfNoReturn<Output>(
+    strict: StrictCancellation,
+    work: (session: HandlerSession) => Output | PromiseLike<Output>,
+  ): Promise<Output> {
+    const points = (this.points ??= new PointsOfNoReturn(this.lifecycle, this.environment.contexts));
+    const isNested = this.lifecycle.isInCleanup;
+    const protect = async (point: Point): Promise<Output> => {
+      const session = sessionForCleanup(this, (call) => points.callAs(point, call));
+      const output = await work(session);
+      session.discardUndos(point);
+      strict.wasStoppedInPoint ||= strict.error !== undefined && !isNested;
+      return output;
+    };
+    return strict.cleanup(
+      () => points.run(this.#operations.unsettled(), protect),
+      (error) => {
+        if (error === strict.error)
+          return "point of no return: it awaited an operation that started outside it, and was interrupted";
+        // The undos cover work that has failed for certain, and work that has an undo.
+        const isCovered =
+          asTerminalError(error) !== undefined && !this.undos.withoutUndo.hasUnknownProtectedOutcome;
+        return isCovered ? undefined : `point of no return: ${errorString(error)}`;
+      },
     );
   }
 

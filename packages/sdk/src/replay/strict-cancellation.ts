@@ -35,6 +35,8 @@ interface Finalizer {
   abandon(why?: string): void;
 }
 
+type FailureDescriber = (error: unknown) => string | undefined;
+
 export class StrictCancellation {
   /** The error that operations throw. Set once the handler is stopped. */
   error: CancelledError | undefined = undefined;
@@ -42,6 +44,10 @@ export class StrictCancellation {
   isOpen = true;
   /** One message for each cleanup that threw or could not run after the handler was stopped. */
   readonly failures: string[] = [];
+  /** True if the handler was stopped during a point of no return whose work then succeeded. */
+  wasStoppedInPoint = false;
+  /** True if the handler was abandoned, or one of its operations was rejected or interrupted. */
+  hasInterrupted = false;
   readonly #host: StrictHost;
   readonly #finalizer: Finalizer;
   readonly #operations: DurableOperationTable;
@@ -61,6 +67,11 @@ export class StrictCancellation {
 
   get isCleaningUp(): boolean {
     return this.#running > 0;
+  }
+
+  /** True if the invocation succeeds when its handler returns. */
+  get maySucceed(): boolean {
+    return this.error === undefined || (this.wasStoppedInPoint && !this.hasInterrupted);
   }
 
   get #isExhausted(): boolean {
@@ -83,6 +94,7 @@ export class StrictCancellation {
   }
 
   reject(operation: DurableOp): void {
+    this.hasInterrupted ||= operation.isInFlight || !operation.isRegistered;
     operation.isCancelled = true;
     operation.throttle = this.throttle;
     operation.reject(this.error);
@@ -90,6 +102,7 @@ export class StrictCancellation {
 
   /** Call before the handler receives the error. Returns a promise if it must wait for that promise first. */
   readonly throttle = (): Promise<void> | undefined => {
+    this.hasInterrupted = true;
     this.#throws += 1;
     if (this.#hasCleanedUp) this.#retriesLeft -= 1;
     this.#hasCleanedUp = false;
@@ -112,18 +125,23 @@ export class StrictCancellation {
     this.#yield = undefined;
   }
 
-  cleanup<Value>(run: () => Promise<Value>): Promise<Value> {
+  /** `describe` returns the entry of `failures` for an error of `run`, if it needs one. */
+  cleanup<Value>(run: () => Promise<Value>, describe?: FailureDescriber): Promise<Value> {
     if (!this.isOpen) {
       this.failures.push("cleanup: it was called after the handler had ended");
       return neverSettles();
     }
     const cleanup = run();
-    this.#track(cleanup);
+    this.#track(cleanup, describe);
     // Return a promise without a rejection handler, so that the error of an unawaited cleanup is logged.
     return cleanup.then((value) => value);
   }
 
-  #track(work: Promise<unknown>): void {
+  #track(
+    work: Promise<unknown>,
+    describe: FailureDescriber = (error) =>
+      `cleanup: ${error === this.error ? USED_CTX : errorString(error)}`,
+  ): void {
     this.#running += 1;
     const untrack = (): void => {
       this.#running -= 1;
@@ -133,8 +151,8 @@ export class StrictCancellation {
       if (this.error !== undefined) this.#followJournal();
     };
     work.then(untrack, (error: unknown) => {
-      if (this.error !== undefined)
-        this.failures.push(`cleanup: ${error === this.error ? USED_CTX : errorString(error)}`);
+      const failure = this.error && describe(error);
+      if (failure !== undefined) this.failures.push(failure);
       untrack();
     });
   }

@@ -20,6 +20,7 @@ import { calleeResult, undoCall, type CompensationHost, type UndoableCall } from
 import type { DurableOp } from "./durable-operations.ts";
 import { errorString, logWarning } from "./error-conversion.ts";
 import type { DeclaredRules } from "./invocation-rules.ts";
+import type { Point } from "./points-of-no-return.ts";
 import { OperationsWithoutUndo } from "./remaining-effects.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
 import type { SessionCodec } from "./session-codec.ts";
@@ -43,8 +44,19 @@ function workOf(entry: Undoable): DurableOp {
 /** Returns true if the discard with this number may be recorded. It is not asked if an earlier attempt has recorded it. */
 type DiscardCheck = (number: number) => boolean;
 
+/** The content of a discard's note. See docs/reference/protocol.md. */
+interface Discard {
+  readonly lastId: number;
+  /** True if other work was in flight. */
+  readonly isConcurrent: boolean;
+  /** The completion ids whose undos stay. */
+  readonly kept: ReadonlySet<number>;
+}
+
+const DISCARDED_NAMES_MAX = 100;
+
 export interface UndoReport {
-  /** "NAME: MESSAGE" for each undo that failed. */
+  /** "NAME: MESSAGE" for each undo that failed, or was discarded while other work was in flight. */
   readonly failed: readonly string[];
   /** The steps that may have taken effect, and were not undone. */
   readonly unknown: readonly string[];
@@ -108,10 +120,15 @@ export class UndoStack {
     this.recordLateResult(completionId);
   }
 
-  /** Discards the undos up to a completion id. */
-  discard(lastId: number, isAdmitted: DiscardCheck): void {
+  /** Discards the undos up to a completion id, except for those of the other work of `point`. */
+  discard(lastId: number, isAdmitted: DiscardCheck, point?: Point): void {
     this.#discards += 1;
-    this.#recordIfAdmitted(UNDO_DISCARD_NOTE_PREFIX, this.#discards, lastId, isAdmitted);
+    let suffix = "";
+    if (point?.isConcurrent === true) {
+      const kept = [...(this.#entries ?? [])].filter(([, entry]) => point.otherWork.has(workOf(entry)));
+      suffix = [" concurrent", ...kept.map(([id]) => id)].join(" ");
+    }
+    this.#recordIfAdmitted(UNDO_DISCARD_NOTE_PREFIX, this.#discards, lastId, isAdmitted, suffix);
   }
 
   /**
@@ -126,16 +143,22 @@ export class UndoStack {
     return true;
   }
 
-  #recordIfAdmitted(prefix: string, number: number, lastId: number, isAdmitted: DiscardCheck): boolean {
+  #recordIfAdmitted(
+    prefix: string,
+    number: number,
+    lastId: number,
+    isAdmitted: DiscardCheck,
+    suffix = "",
+  ): boolean {
     const { notes, start } = this.#host;
     const isRecorded = (kind: string): boolean =>
-      this.#lastDiscardedId(notes.get(kind + number)?.note) >= lastId;
+      (this.#parseDiscard(notes.get(kind + number)?.note)?.lastId ?? -1) >= lastId;
     // Earlier code may have called `discardUndos` where `pointOfNoReturn` is now.
     if (isRecorded(prefix) || isRecorded(UNDO_DISCARD_NOTE_PREFIX)) return true;
     if (!isAdmitted(number)) return false;
     // If a crash loses the note, the undos can still run. Steps must therefore wait until it is durable.
     notes.add(
-      { subject: prefix + number, schema: `${start.invocationId} ${lastId}` },
+      { subject: prefix + number, schema: `${start.invocationId} ${lastId}${suffix}` },
       { kind: "void" },
       true,
     );
@@ -157,10 +180,11 @@ export class UndoStack {
     return true;
   }
 
-  /** Returns -1 unless this invocation recorded the note. */
-  #lastDiscardedId(note: SchemaNote | undefined): number {
-    const [invocationId, lastId] = note?.schema.split(" ") ?? [];
-    return invocationId === this.#host.start.invocationId ? Number(lastId) : -1;
+  /** Returns undefined unless this invocation recorded the note. */
+  #parseDiscard(note: SchemaNote | undefined): Discard | undefined {
+    const [invocationId, lastId, mark, ...kept] = note?.schema.split(" ") ?? [];
+    if (invocationId !== this.#host.start.invocationId) return undefined;
+    return { lastId: Number(lastId), isConcurrent: mark !== undefined, kept: new Set(kept.map(Number)) };
   }
 
   /** Records the value that an aborted execution of the step has returned in this process, if the undo needs it. */
@@ -194,10 +218,20 @@ export class UndoStack {
    * @param endedCalls The result of `EndCalls`, if the handler has issued that command.
    */
   async runAll(endedCalls: Promise<unknown> | undefined): Promise<UndoReport> {
-    const lastDiscardedId = this.#host.notes
+    const discards = this.#host.notes
       .withPrefix(UNDO_DISCARD_NOTE_PREFIX)
-      .reduce((last, note) => Math.max(last, this.#lastDiscardedId(note)), -1);
-    const due = [...(this.#entries ?? [])].filter(([id]) => id > lastDiscardedId);
+      .flatMap((note) => this.#parseDiscard(note) ?? []);
+    const due: Array<readonly [number, Undoable]> = [];
+    // These undos may belong to a branch that never reached its own point of no return.
+    const discarded = new Set<string>();
+    for (const [id, entry] of this.#entries ?? []) {
+      const discard = discards.find(({ lastId, kept }) => id <= lastId && !kept.has(id));
+      if (discard === undefined) due.push([id, entry]);
+      else if (discard.isConcurrent && discarded.size < DISCARDED_NAMES_MAX)
+        discarded.add(
+          `${workOf(entry).name}: a point of no return discarded its undo while other work was in flight`,
+        );
+    }
     const [failures, unknownSteps] = [new Map<number, string>(), new Map<number, string>()];
     const run = async (id: number, entry: Undoable, inTurn?: UndoTurn): Promise<void> => {
       const { name } = workOf(entry);
@@ -224,9 +258,9 @@ export class UndoStack {
       await Promise.all([this.#runConcurrently(tasks, endedCalls), endedCalls]);
     } else for (const [id, entry] of due.toReversed()) await run(id, entry);
     return {
-      failed: due.flatMap(([id]) => failures.get(id) ?? []).toReversed(),
+      failed: [...due.flatMap(([id]) => failures.get(id) ?? []).toReversed(), ...discarded],
       unknown: due.flatMap(([id]) => unknownSteps.get(id) ?? []),
-      hasRemainingEffect: lastDiscardedId >= 0 || this.withoutUndo.hasUnknownOutcome,
+      hasRemainingEffect: discards.length > 0 || this.withoutUndo.hasUnknownOutcome,
     };
   }
 

@@ -16,6 +16,7 @@ export interface Driven {
 }
 
 export interface DriveOptions {
+  readonly service?: { readonly cancellation?: "strict" };
   readonly engine?: Partial<FakeEngineOptions>;
   readonly session?: SessionOptions;
   readonly environment?: Partial<Environment>;
@@ -26,7 +27,7 @@ export function drive(run: (ctx: Context, input: string) => unknown, options: Dr
   const logged: LogEntry[] = [];
   const delays: number[] = [];
   const endpoint = inProcessEndpoint(
-    [service("tested", { run })],
+    [service("tested", options.service ?? {}, { run })],
     { log: (entry) => logged.push(entry), ...options.session },
     {
       now: () => 1_000_000,

@@ -168,7 +168,7 @@ func TestCallThatIsCancelledTooLateIsReversedOnce(t *testing.T) {
 		return hf.Void{}, err
 	}))
 	for ending, want := range map[string]error{
-		"success": nil, "early failure": errDeclined, "late failure": errDeclined, "cancellation": context.Canceled,
+		"success": nil, "early failure": errDeclined, "late failure": errDeclined, "cancellation": nil,
 	} {
 		run := hftest.SendService(s, cancel, ending)
 		s.Advance(2 * time.Minute)

@@ -63,8 +63,8 @@ func (a *App) deploy(ctx hf.Context, release Release) (string, error) {
 		return "", err
 	}
 
-	// A cancellation neither interrupts this step nor deletes the image afterward. The workflow then ends as
-	// cancelled, but the image runs. If the step fails with a terminal error, the build is undone.
+	// A cancellation neither interrupts this step nor deletes the image afterward. It is too late, and the
+	// workflow succeeds. If the step fails with a terminal error, the build is undone.
 	err = hf.PointOfNoReturn(ctx, func(ctx hf.Context) error {
 		return hf.Do(ctx, "start", func(ctx context.Context) error {
 			return a.Platform.Start(ctx, image)

@@ -64,8 +64,8 @@ func TestCancellationDuringStartFinishesRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := run.Result(t.Context()); !errors.Is(err, context.Canceled) {
-		t.Fatalf("Result() returned %v, want a cancellation", err)
+	if _, err := run.Result(t.Context()); err != nil {
+		t.Fatalf("Result() returned %v, want a success", err)
 	}
 	platform.expect(t, "build shop:v1", "start shop:v1")
 }

@@ -108,7 +108,9 @@ func TestRolloutOutcome(t *testing.T) {
 			}
 			mux.Handle("/"+image+"/{action}/{region}", f)
 			err := r.run(t, p, f, image)
-			if r.cancels && !strings.Contains(fmt.Sprint(err), "Cancelled") || !r.cancels && !errors.Is(err, errRejected) {
+			if r.held == "route all" {
+				must(t, err) // The cancellation is too late.
+			} else if r.cancels && !strings.Contains(fmt.Sprint(err), "Cancelled") || !r.cancels && !errors.Is(err, errRejected) {
 				t.Errorf("the workflow ended with %v", err)
 			}
 			f.mu.Lock()

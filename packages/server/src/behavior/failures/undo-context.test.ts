@@ -148,6 +148,7 @@ describe("ctx.pointOfNoReturn", () => {
     await run.pack();
     await run.engine.advance("2d");
     assert.deepEqual(run.events, ["label", "ship", "shipped", "undo notify"]);
+    assert.equal(notUndone(run), undefined);
   });
 
   it("finishes the work after a cancellation, and undoes nothing", async () => {
@@ -174,6 +175,144 @@ describe("ctx.pointOfNoReturn", () => {
       if (isCancelled) await run.handle.cancel();
       await run.engine.advance("2d");
       assert.deepEqual(run.events, ["label", "undo label", "refund"]);
+    });
+  }
+
+  const notUndone = ({ engine, id }) =>
+    new Map(rowOf(engine, id).result.failure.metadata).get("holdfast.not-undone");
+
+  /** Charges, and then runs `work`. Cancels the invocation after a minute, and lets it end. */
+  async function cancelDuring(work) {
+    const events = [];
+    const run = await start(async (ctx) => {
+      await ctx.run("charge", () => {}, { undo: () => events.push("refund") });
+      return await work(ctx, (c, name) => c.run(name, () => events.push(name)));
+    });
+    await run.handle.cancel();
+    await run.engine.advance("12h");
+    return { ...run, events };
+  }
+
+  it("protects the handler's own context inside the function", async () => {
+    await using run = await cancelDuring((ctx, step) =>
+      ctx.pointOfNoReturn(async () => {
+        await ctx.sleep("6h");
+        await ctx.pointOfNoReturn(() => step(ctx, "label"));
+        await step(ctx, "ship");
+        return ctx.cancelSignal.aborted;
+      }),
+    );
+    assert.deepEqual(run.events, ["label", "ship"]);
+    assert.equal(await run.handle.attach(), false);
+  });
+
+  it("protects no other branch, and no code after the function", async () => {
+    await using run = await cancelDuring(async (ctx, step) => {
+      let detached;
+      await Promise.allSettled([
+        ctx.pointOfNoReturn(async () => {
+          await ctx.sleep("1h");
+          detached = ctx.sleep("1h").then(() => step(ctx, "detached"));
+          await step(ctx, "ship");
+        }),
+        ctx.sleep("30m").finally(() => step(ctx, "other branch")),
+      ]);
+      await detached;
+    });
+    assert.deepEqual(run.events, ["ship"]);
+    await assert.rejects(run.handle.attach(), /"other branch", "detached"/);
+  });
+
+  it("succeeds despite the cancellation, even if a timer has lost a race", async () => {
+    await using run = await cancelDuring(async (ctx) => {
+      await ctx.race([ctx.sleep("1s"), ctx.sleep("9d")]);
+      await ctx.pointOfNoReturn((c) => c.sleep("1h"));
+      await ctx.cleanup((c) => c.sleep("6h"));
+      return "shipped";
+    });
+    assert.equal(await run.handle.attach(), "shipped");
+  });
+
+  it("ends as cancelled if the handler ignores a rejected or interrupted operation", async () => {
+    const ship = (ctx) => ctx.pointOfNoReturn((c) => c.sleep("1h"));
+    for (const work of [
+      (ctx, step) => ship(ctx).then(() => step(ctx, "notify").catch(() => {})),
+      (ctx) => Promise.allSettled([ship(ctx), ctx.signal("paid")]),
+    ]) {
+      await using run = await cancelDuring(work);
+      await assert.rejects(run.handle.attach(), /Cancelled/);
+    }
+  });
+
+  it("lets a cancelled caller compensate the callee", async () => {
+    const events = [];
+    const warehouse = v1.service("warehouse", {
+      ship: (ctx) =>
+        ctx.pointOfNoReturn((c) => c.sleep("1d").then(() => c.run("ship", () => events.push("ship")))),
+      recall: (ctx) => ctx.run("recall", () => events.push("recall")),
+    });
+    const orders = v1.service("orders", {
+      place: async (ctx) => {
+        await ctx.run("charge", () => {}, { undo: () => events.push("refund") });
+        await ctx.call(warehouse.ship, undefined, { undo: (_, call) => call(warehouse.recall) });
+      },
+    });
+    await using engine = await createTestEngine({ services: [warehouse, orders], log: () => {} });
+    const handle = await engine.send(orders.place);
+    await engine.advance("1m");
+    await handle.cancel();
+    await engine.advance("2d");
+    assert.deepEqual(events, ["ship", "recall", "refund"]);
+  });
+
+  it("reports failed work after a cancellation only if no undo covers it", async () => {
+    for (const [work, expected] of [
+      [(c) => c.run("ship", reject), undefined],
+      [(c) => c.run("ship", reportUnknown, { undo: () => {} }), undefined],
+      [(c) => c.run("ship", reportUnknown), /^point of no return: /],
+      [() => assert.fail("defect"), /^point of no return: .*defect/],
+      [(_, earlier) => earlier, /^point of no return: it awaited an operation that started outside it/],
+    ]) {
+      await using run = await cancelDuring((ctx) => {
+        const earlier = ctx.signal("packed");
+        return ctx.pointOfNoReturn((c) => c.sleep("1h").then(() => work(c, earlier)));
+      });
+      assert.deepEqual(run.events, ["refund"]);
+      assert.match(notUndone(run) ?? "", expected ?? /^$/);
+    }
+  });
+
+  const DISCARDED = "a point of no return discarded its undo while other work was in flight";
+  for (const [when, delay, chargeTime, refunds, discarded] of [
+    ["finished before", "1s", "0s", [], ["charge a", "charge b"]],
+    ["started during", "30m", "0s", ["refund b"], ["charge a"]],
+    ["was running at the start of", "1s", "30m", ["refund b"], ["charge a"]],
+  ]) {
+    it(`refunds or names another item's charge that ${when} the work`, async () => {
+      const events = [];
+      const bank = v1.service("bank", {
+        charge: (ctx, time) => ctx.sleep(time),
+        refund: (ctx) => ctx.run("refund", () => events.push("refund b")),
+      });
+      const charge = (ctx, item) =>
+        ctx.run(`charge ${item}`, () => {}, { undo: () => events.push(`refund ${item}`) });
+      const shipA = async (ctx) => {
+        await charge(ctx, "a");
+        await ctx.sleep("1m");
+        await ctx.pointOfNoReturn((c) => c.sleep("1h"));
+      };
+      const rejectB = async (ctx) => {
+        await ctx.sleep(delay);
+        if (chargeTime === "0s") await charge(ctx, "b");
+        else await ctx.call(bank.charge, chargeTime, { undo: (_, call) => call(bank.refund) });
+        await ctx.pointOfNoReturn((c) => c.sleep("1d").then(() => c.run("ship b", reject)));
+      };
+      const orders = v1.service("orders", { place: (ctx) => Promise.all([shipA(ctx), rejectB(ctx)]) });
+      await using engine = await createTestEngine({ services: [bank, orders], log: () => {} });
+      const { invocationId: id } = await engine.send(orders.place);
+      await engine.advance("2d");
+      assert.deepEqual(events, refunds);
+      assert.equal(notUndone({ engine, id }), discarded.map((name) => `${name}: ${DISCARDED}`).join("\n"));
     });
   }
 
