@@ -14,7 +14,7 @@ const page = readFileSync(fileAt("../../docs/guides/restate-go-sdk.md"), "utf8")
 const [five, approval, later, [restart]] = [...page.matchAll(/^```sh\n([^]*?)\n```/gm)].map(([, lines]) =>
   lines.split("\n"),
 );
-const skip = spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer";
+const skip = spawnSync("go", ["version"]).status !== 0 && "needs Go 1.27 or newer";
 
 it(
   "docs/guides/restate-go-sdk.md leads from an empty directory to a workflow that survives kills",

@@ -84,7 +84,7 @@ export const LANGUAGES: readonly Language[] = [
   {
     name: "Go",
     sdk: "github.com/restatedev/sdk-go 1.2.0",
-    tool: "Go 1.25 or newer",
+    tool: "Go 1.27 or newer",
     folder: join(FOLDER, "go"),
     versionCommands: [["go", "version"]],
     build: [["go", "build", "-o", "program", "."]],

@@ -47,7 +47,7 @@ describe("the Dockerfile for Go", { skip: lacksGo ?? podmanMissing() }, () => {
     buildGoModule({ addresses: { goModule: GO_MODULE }, version: "1.0.0", output, work } as Release);
     for (const name of ["main.go", "serve.go"])
       writeFileSync(join(project, name), withModulePath(readFileSync(join(RECIPE, name), "utf8"), GO_MODULE));
-    writeFileSync(join(project, "go.mod"), `module shop\n\ngo 1.24\n\nrequire ${GO_MODULE} v1.0.0\n`);
+    writeFileSync(join(project, "go.mod"), `module shop\n\ngo 1.27\n\nrequire ${GO_MODULE} v1.0.0\n`);
     writeFileSync(join(project, "Dockerfile"), DOCKERFILE.replace(/^# Delete the next line.*\n.*\n/m, ""));
     const environment = {
       GOPROXY: `file://${output}/go`,

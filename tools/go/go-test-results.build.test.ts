@@ -20,7 +20,7 @@ func TestFails(t *testing.T) { t.Run("inner", func(t *testing.T) { t.Error("wron
 
 test("failed, unfinished and uncompiled Go tests are reported as failures", { skip: lacksGo }, async (t) => {
   const directory = temporaryDirectory(t);
-  writeFileSync(join(directory, "go.mod"), "module example\n\ngo 1.24\n");
+  writeFileSync(join(directory, "go.mod"), "module example\n\ngo 1.27\n");
   for (const [name, code] of Object.entries(PACKAGES)) {
     mkdirSync(join(directory, name));
     const header = `package ${name}\nimport ("os"; "testing")\nvar _ = os.Exit\n`;

@@ -80,7 +80,7 @@ it("the TypeScript examples debit an account and start a workflow", { skip: POST
   assert.match(await engine.metrics(), /^holdfast_outbox_started_total 1$/m);
 });
 
-const lacksGo = spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer";
+const lacksGo = spawnSync("go", ["version"]).status !== 0 && "needs Go 1.27 or newer";
 
 for (const kind of MYSQL_KINDS)
   it(

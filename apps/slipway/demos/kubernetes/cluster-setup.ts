@@ -33,7 +33,7 @@ export function missingPrograms(): readonly string[] {
   const checkProgram = (program: string, arg: string, advice: string): string | undefined =>
     spawnSync(program, [arg]).status === 0 ? undefined : `needs ${program}: ${advice}`;
   return [
-    checkProgram("go", "version", "install Go 1.21 or newer"),
+    checkProgram("go", "version", "install Go 1.27 or newer"),
     nodeMissing(),
     toolMissing("helm"),
     registryMissing(),

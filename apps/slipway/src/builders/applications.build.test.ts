@@ -164,7 +164,7 @@ describe("applications of many kinds build and serve requests", () => {
   it("Go", async (t) => {
     if (isMissing(t, "go")) return;
     const files = {
-      "go.mod": "module example.com/shop\n\ngo 1.21\n",
+      "go.mod": "module example.com/shop\n\ngo 1.27\n",
       "main.go": `package main
 
 import ("fmt"; "net/http"; "os")
@@ -180,7 +180,7 @@ func main() {
 
   const service = { folder: "svc/api" };
   const context = { ".git/HEAD": "", "svc/api/slipway.json": { context: "../.." } };
-  const goModule = (name: string): string => `module example.com/${name}\n\ngo 1.21\n`;
+  const goModule = (name: string): string => `module example.com/${name}\n\ngo 1.27\n`;
   const goSources = {
     "lib/lib.go": 'package lib\nconst Text = "shared"\n',
     "svc/api/main.go": `package main
@@ -204,7 +204,7 @@ server.make_server("127.0.0.1", int(os.environ["PORT"]), app).serve_forever()
   };
   const failWithoutContext: Readonly<Record<string, Files>> = {
     "a root go.mod": { ...goSources, "go.mod": goModule("shop") },
-    "go.work": { ...goModules, "go.work": "go 1.21\nuse ./lib\nuse ./svc/api\n" },
+    "go.work": { ...goModules, "go.work": "go 1.27\nuse ./lib\nuse ./svc/api\n" },
     "a replaced Go module": {
       ...goModules,
       "svc/api/go.mod": `${goModule("api")}require example.com/shop/lib v0.0.0\nreplace example.com/shop/lib => ../../lib\n`,

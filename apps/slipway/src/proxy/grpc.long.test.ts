@@ -19,7 +19,7 @@ it("a grpc-go service is deployed, called and replaced", async (t) => {
     cwd: SOURCE,
     timeout: 1_200_000,
   });
-  if (built.error?.code === "ENOENT") return t.skip("needs Go 1.26 or newer");
+  if (built.error?.code === "ENOENT") return t.skip("needs Go 1.27 or newer");
   assert.equal(built.status, 0, built.stderr);
   const configure = (more) => {
     const settings = { name: "shop-api", start: "./program", protocol: "h2c", ...more };

@@ -73,7 +73,7 @@ export async function startGoMonorepo(harness: DemoHarness, services?: BuildServ
     proxy.url,
   );
   const root = writeFiles(join(harness.folder, "monorepo"), {
-    "go.mod": `module example.com/monorepo\n\ngo 1.21\n\nrequire ${MODULE} ${VERSION}\n`,
+    "go.mod": `module example.com/monorepo\n\ngo 1.27\n\nrequire ${MODULE} ${VERSION}\n`,
     // The empty name is the entry that Git adds to the archive for its directory.
     "go.sum":
       `${MODULE} ${VERSION} ${goChecksum({ "": "", ...MODULE_FILES }, MODULE_PREFIX)}\n` +

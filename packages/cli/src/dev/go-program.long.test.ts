@@ -46,7 +46,7 @@ async function project(t) {
     writeFileSync(`${file}.new`, text);
     renameSync(`${file}.new`, file);
   };
-  write("go.mod", "module example.com/app\n\ngo 1.24\n");
+  write("go.mod", "module example.com/app\n\ngo 1.27\n");
   assert.equal((await holdfast(["init", "--go"], { directory })).code, 0);
   write("cmd/app/main.go", MAIN);
   write("words/words.go", 'package words\n\nconst Greeting = "Hello"\n');

@@ -13,14 +13,14 @@ import { withModulePath } from "./module-path.ts";
 import { writeGoProject } from "./write-project.ts";
 
 const COPY = "third_party/holdfast";
-const GO_MOD = "module holdfast\n\ngo 1.24\n";
+const GO_MOD = "module holdfast\n\ngo 1.27\n";
 const OLD = { "go.mod": GO_MOD, "a.go": "old\n", "internal/removed.go": "removed\n" };
 const NEW = { "go.mod": GO_MOD, "a.go": "new\n", "added.go": "added\n" };
 const PUBLISHED = { path: "example.com/Team/holdfast", version: "v0.6.0" };
 const WORKSPACE = {
-  "go.work": 'go 1.24\r\nuse (\r\n\t./api/ // first\r\n\t"./my worker"\r\n)\r\n',
-  "api/go.mod": "module api\ngo 1.24\n",
-  "my worker/go.mod": "module worker\ngo 1.24\n",
+  "go.work": 'go 1.27\r\nuse (\r\n\t./api/ // first\r\n\t"./my worker"\r\n)\r\n',
+  "api/go.mod": "module api\ngo 1.27\n",
+  "my worker/go.mod": "module worker\ngo 1.27\n",
 };
 
 function project(t, files = {}) {
@@ -56,7 +56,7 @@ test("a new Go project gets the sample and the module, and a second run changes 
   assert.deepEqual(init().written, ["main.go", "README.md", ".gitignore", "go.mod"]);
   assert.match(
     read("go.mod"),
-    /^module example\.com\/[a-z\d-]+\n\ngo 1\.24\n\nrequire holdfast v0\.0\.0\n\nreplace holdfast => \.\/third_party\/holdfast\n$/,
+    /^module example\.com\/[a-z\d-]+\n\ngo 1\.27\n\nrequire holdfast v0\.0\.0\n\nreplace holdfast => \.\/third_party\/holdfast\n$/,
   );
   assert.equal(read(`${COPY}/a.go`), "old\n");
   assert.equal(read(".holdfast/executable"), "/bin/holdfast\n");
@@ -71,7 +71,7 @@ test("an existing Go project keeps its files", (t) => {
   const files = { "main.go": "mine", "README.md": "mine", "cmd/workflows/main.go": "mine" };
   const { init, read } = project(t, { ...files, "go.mod": goMod, ".gitignore": "bin" });
   const { sample, setup } = init();
-  assert.deepEqual([sample, setup], ["./cmd/workflows2", ["go mod edit -go=1.24"]]);
+  assert.deepEqual([sample, setup], ["./cmd/workflows2", ["go mod edit -go=1.27"]]);
   for (const path of Object.keys(files)) assert.equal(read(path), "mine");
   assert.equal(
     read("go.mod"),
@@ -181,7 +181,7 @@ test("a published module becomes an ordinary dependency", (t) => {
   const { init, read, snapshot } = project(t);
   const sources = { module: OLD, sample: { "main.go": 'import hf "holdfast"\n' } };
   assert.deepEqual(init(OLD, { sources, published: PUBLISHED }).setup, [`go get ${PUBLISHED.path}@v0.6.0`]);
-  assert.match(read("go.mod"), /\ngo 1\.24\n\nrequire example\.com\/Team\/holdfast v0\.6\.0\n$/);
+  assert.match(read("go.mod"), /\ngo 1\.27\n\nrequire example\.com\/Team\/holdfast v0\.6\.0\n$/);
   assert.deepEqual([read("main.go"), read(`${COPY}/a.go`)], [`import hf "${PUBLISHED.path}"\n`, undefined]);
   const before = snapshot();
   const upgrade = init(NEW, { published: { ...PUBLISHED, version: "v0.7.0" } });

@@ -1,6 +1,6 @@
 module holdfast/payloadleaks
 
-go 1.24
+go 1.27
 
 require holdfast v0.0.0
 
