@@ -43,7 +43,8 @@ for (const { name: release, commit } of BASELINE_RELEASES)
         directory,
       },
     );
-    const { status, stderr } = runBuild("go", ["mod", "download"], { cwd: directory });
+    // The SDK needs a newer `go` line than these releases declare. This is the command that the go command suggests.
+    const { status, stderr } = runBuild("go", ["mod", "tidy"], { cwd: directory });
     assert.equal(status, 0, stderr);
 
     await t.test("each example runs or is listed with a reason", () =>
