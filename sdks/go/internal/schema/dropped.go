@@ -166,7 +166,7 @@ func fieldsHiddenByMarshaler(t reflect.Type) (found []unwrittenField) {
 
 func isEmbeddedMarshaler(f reflect.StructField) bool {
 	pointer := reflect.PointerTo(indirect(f.Type))
-	return f.Anonymous && (pointer.Implements(jsonMarshaler) || pointer.Implements(textMarshaler))
+	return f.Anonymous && (marshalsJSON(pointer) || marshalsText(pointer))
 }
 
 func indirect(t reflect.Type) reflect.Type {

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,7 +26,7 @@ func Marshal(v any) ([]byte, error) {
 	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n")), nil
 }
 
-// Encode returns the JSON of v. Apart from URLs and wrapped values, the bytes are those of [Marshal].
+// Encode returns the JSON of v. Unless the schema converts a part, the bytes are those of [Marshal].
 func (s *Schema) Encode(v reflect.Value) ([]byte, error) { return s.encode(v, 0) }
 
 func (s *Schema) encode(v reflect.Value, depth int) ([]byte, error) {
@@ -48,6 +49,8 @@ func (s *Schema) encode(v reflect.Value, depth int) ([]byte, error) {
 		return encodeURL(v.Addr().Interface())
 	case s.codec != nil:
 		return s.encodeWithCodec(v.Addr().Interface())
+	case s.usesMarshalText:
+		return Marshal(textValue{v.Addr().Interface().(encoding.TextMarshaler)})
 	case kind == reflect.Struct:
 		return s.encodeStruct(v, depth+1)
 	case kind != reflect.Array && v.IsNil():
@@ -69,13 +72,21 @@ func (s *Schema) encode(v reflect.Value, depth int) ([]byte, error) {
 
 // encodeMap leaves the text and the order of the keys to encoding/json.
 func (s *Schema) encodeMap(v reflect.Value, depth int) ([]byte, error) {
-	entries := reflect.MakeMap(reflect.MapOf(v.Type().Key(), reflect.TypeFor[json.RawMessage]()))
+	keyType := v.Type().Key()
+	if s.keysUseMarshalText {
+		keyType = reflect.TypeFor[textValue]()
+	}
+	entries := reflect.MakeMap(reflect.MapOf(keyType, reflect.TypeFor[json.RawMessage]()))
 	for entry := v.MapRange(); entry.Next(); {
 		data, err := s.elem.encode(entry.Value(), depth)
 		if err != nil {
 			return nil, err
 		}
-		entries.SetMapIndex(entry.Key(), reflect.ValueOf(json.RawMessage(data)))
+		key := entry.Key()
+		if s.keysUseMarshalText {
+			key = reflect.ValueOf(textValue{key.Interface().(encoding.TextMarshaler)})
+		}
+		entries.SetMapIndex(key, reflect.ValueOf(json.RawMessage(data)))
 	}
 	return Marshal(entries.Interface())
 }

@@ -112,6 +112,28 @@ func collectRemoved(removed map[string]bool, enclosing []reflect.Type) {
 	}
 }
 
+// hasExtendedTag reports whether the last struct of enclosing, or one that it embeds, has a tag to which Go 1.27 gave a
+// meaning. Stored values ignore these names and options, so encoding/json must not encode or decode the struct.
+func hasExtendedTag(enclosing []reflect.Type) bool {
+	for f := range enclosing[len(enclosing)-1].Fields() {
+		options := strings.Split(f.Tag.Get("json"), ",")
+		if strings.ContainsFunc(options[0], isInvalidInName) || slices.ContainsFunc(options[1:], isExtendedOption) {
+			return true
+		}
+		base := indirect(f.Type)
+		if f.Anonymous && base.Kind() == reflect.Struct && !slices.Contains(enclosing, base) &&
+			hasExtendedTag(append(slices.Clip(enclosing), base)) {
+			return true
+		}
+	}
+	return false
+}
+
+// isExtendedOption matches options such as "format:unix", and misspelled ones such as "omitempty ".
+func isExtendedOption(option string) bool {
+	return option == "embed" || strings.ContainsFunc(option, func(r rune) bool { return !unicode.IsLetter(r) })
+}
+
 func errUnexportedPointer(outer, embedded reflect.Type) error {
 	return fmt.Errorf("%s embeds a pointer to the unexported struct %s, which encoding/json cannot decode; embed it by value", outer, embedded)
 }

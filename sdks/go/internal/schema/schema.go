@@ -4,7 +4,6 @@
 package schema
 
 import (
-	"encoding"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -37,8 +36,10 @@ type Schema struct {
 	isURL     bool         // a url.URL or url.Userinfo
 	isOpaque  bool         // a struct whose data is all unexported
 	unwritten []unwrittenField
+	// See mayHideMarshalText.
+	usesMarshalText, keysUseMarshalText bool
 	// These flags are also set on every schema that contains this one, so that other types need no traversal.
-	converts bool // is a URL, has a codec, or is an interface that must be nil
+	converts bool // is a URL, has a codec or an extended tag, uses MarshalText, or is an interface that must be nil
 	mayDrop  bool // is opaque, is an interface or has unwritten fields
 }
 
@@ -59,13 +60,6 @@ func (s *Schema) property(name string) *property {
 	}
 	return nil
 }
-
-var (
-	jsonMarshaler   = reflect.TypeFor[json.Marshaler]()
-	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
-	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
-	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
-)
 
 // For describes t. It returns an error if values of t cannot be encoded and decoded again. It assumes that the
 // outermost value is encoded through a pointer, so that methods with pointer receivers apply.
@@ -151,10 +145,10 @@ func (b builder) describePlainForm(t reflect.Type, addressable bool) (*Schema, e
 		return &Schema{jsonType: "number"}, nil
 	}
 	pointer := reflect.PointerTo(t)
-	encodesJSON, decodesJSON := pointer.Implements(jsonMarshaler), pointer.Implements(jsonUnmarshaler)
-	encodes := encodesJSON || pointer.Implements(textMarshaler)
+	encodesJSON, decodesJSON := marshalsJSON(pointer), unmarshalsJSON(pointer)
+	encodes := encodesJSON || marshalsText(pointer)
 	decodes := decodesJSON || pointer.Implements(textUnmarshaler)
-	if encodes && !addressable && !t.Implements(jsonMarshaler) && (encodesJSON || !t.Implements(textMarshaler)) {
+	if encodes && !addressable && !marshalsJSON(t) && (encodesJSON || !marshalsText(t)) {
 		return nil, fmt.Errorf("encoding/json does not call the marshal method of *%s for a map value; store a pointer in the map", t)
 	}
 	if encodes && decodes {
@@ -163,6 +157,8 @@ func (b builder) describePlainForm(t reflect.Type, addressable bool) (*Schema, e
 		if !encodesJSON && !decodesJSON {
 			s.jsonType = "string"
 		}
+		s.usesMarshalText = !b.isPlain && !encodesJSON && mayHideMarshalText(t)
+		s.converts = s.usesMarshalText
 		return s, nil
 	}
 	if encodes || decodes {
@@ -212,7 +208,7 @@ func (b builder) fill(s *Schema, t reflect.Type, addressable bool) (err error) {
 	case reflect.Slice:
 		s.nullable = true
 		if elem := reflect.PointerTo(t.Elem()); t.Elem().Kind() == reflect.Uint8 &&
-			!elem.Implements(jsonMarshaler) && !elem.Implements(textMarshaler) {
+			!marshalsJSON(elem) && !marshalsText(elem) {
 			s.jsonType, s.base64 = "string", true
 			return nil
 		}
@@ -225,11 +221,13 @@ func (b builder) fill(s *Schema, t reflect.Type, addressable bool) (err error) {
 	case reflect.Map:
 		key := t.Key()
 		if scalar := scalarType(key.Kind()); scalar != "string" && scalar != "integer" &&
-			!(key.Implements(textMarshaler) && reflect.PointerTo(key).Implements(textUnmarshaler)) {
+			!(marshalsText(key) && reflect.PointerTo(key).Implements(textUnmarshaler)) {
 			return fmt.Errorf("the keys of %s cannot be encoded as JSON; use strings, integers or a type with MarshalText and UnmarshalText", t)
 		}
 		s.jsonType, s.nullable = "object", true
 		s.integerKeys = scalarType(key.Kind()) == "integer" && !reflect.PointerTo(key).Implements(textUnmarshaler)
+		s.keysUseMarshalText = !b.isPlain && key.Implements(textMarshaler) && mayHideMarshalText(key)
+		s.converts = s.keysUseMarshalText
 		s.elem, err = b.describe(t.Elem(), false)
 	case reflect.Struct:
 		return b.fillStruct(s, t, addressable)
@@ -260,6 +258,7 @@ func (b builder) fillStruct(s *Schema, t reflect.Type, addressable bool) error {
 	b.allowsOpaque = b.allowsOpaque || !b.isPlain
 	s.unwritten = embeddedOpaqueFields(t)
 	s.mayDrop = s.isOpaque || s.unwritten != nil
+	s.converts = !b.isPlain && hasExtendedTag([]reflect.Type{t})
 	s.jsonType, s.removed = "object", map[string]bool{}
 	collectRemoved(s.removed, []reflect.Type{t})
 	for _, f := range fields {

@@ -185,7 +185,7 @@ func TestQuotedNull(t *testing.T) {
 }
 
 func TestOnlyBytesKeepInvalidUTF8(t *testing.T) {
-	expectEncoded(t, "a\xffb", `"a\ufffdb"`)
+	expectEncoded(t, "a\xffb", "\"a\ufffdb\"")
 	expectEncoded(t, []byte("a\xffb"), `"Yf9i"`)
 }
 
