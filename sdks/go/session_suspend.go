@@ -146,7 +146,7 @@ func (s *session) awaitedBesidesSteps() []*operation {
 func (s *session) handOver() {
 	var last wire.Message = &wire.CloseSession{Reason: "this process is shutting down"}
 	if s.hasAddedEntries {
-		last = &wire.Suspension{Awaited: wire.Awaited{Completions: []uint32{s.lastCompletionID + 1}}}
+		last = &wire.Suspension{Completions: []uint32{s.lastCompletionID + 1}}
 	}
 	s.end(AttemptOutcome{Status: AttemptSuspended}, abortSteps, last)
 }

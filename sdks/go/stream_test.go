@@ -70,11 +70,9 @@ func TestConcurrentWritesStayWhole(t *testing.T) {
 	text := newFakeEngine(t, writingStep(func(_ context.Context, w io.Writer) error {
 		var writers sync.WaitGroup
 		for _, letter := range "abcdefgh" {
-			writers.Add(1)
-			go func() {
-				defer writers.Done()
+			writers.Go(func() {
 				io.WriteString(w, strings.Repeat(string(letter), size))
-			}()
+			})
 		}
 		writers.Wait()
 		return nil

@@ -34,9 +34,7 @@ func startMonitor(s *Server) *monitor {
 	m := &monitor{server: s}
 	m.failed, m.fail = context.WithCancelCause(context.Background())
 	var polling sync.WaitGroup
-	polling.Add(1)
-	go func() {
-		defer polling.Done()
+	polling.Go(func() {
 		for {
 			select {
 			case <-s.t.Context().Done():
@@ -45,7 +43,7 @@ func startMonitor(s *Server) *monitor {
 				m.hasFailed()
 			}
 		}
-	}()
+	})
 	s.t.Cleanup(func() {
 		polling.Wait()
 		m.hasFailed()
@@ -69,18 +67,18 @@ func (m *monitor) attemptFailed(start *wire.Start, e *wire.Error) {
 	switch {
 	case e.Code == wire.CodeJournalMismatch:
 		// The indented lines compare the commands. The others advise an operator.
-		var difference string
+		var difference strings.Builder
 		for _, line := range strings.Split(e.Message, "\n")[1:] {
 			if !strings.HasPrefix(line, " ") {
 				break
 			}
-			difference += line + "\n"
+			difference.WriteString(line + "\n")
 		}
 		if e.Details.Set {
-			difference += "    " + e.Details.Value + "\n"
+			difference.WriteString("    " + e.Details.Value + "\n")
 		}
 		m.fail(fmt.Errorf("%s/%s has a journal mismatch at command %d:\n%s%s",
-			start.Service, start.Handler, e.RelatedCommandIndex.Value, difference, replayAdvice))
+			start.Service, start.Handler, e.RelatedCommandIndex.Value, difference.String(), replayAdvice))
 	case e.Stacktrace != "" && !e.RelatedCommandIndex.Set && e.Behavior != wire.BehaviorPause:
 		m.fail(fmt.Errorf("%s/%s failed outside a step: %s\n%s\n%s", start.Service, start.Handler, e.FullMessage(), replayAdvice, e.Stacktrace))
 	}

@@ -75,8 +75,7 @@ func (e *Error) Is(target error) bool {
 
 // ErrorCode returns the code of the [Error] in err's chain, or "" if there is none.
 func ErrorCode(err error) string {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
 	return ""

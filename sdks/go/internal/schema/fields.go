@@ -97,8 +97,7 @@ func collectFields(t reflect.Type, index []int, enclosing []reflect.Type, option
 // collectRemoved adds the names that the last struct of enclosing, and the structs that it inlines, declare as removed.
 func collectRemoved(removed map[string]bool, enclosing []reflect.Type) {
 	t := enclosing[len(enclosing)-1]
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		if names, ok := strings.CutPrefix(f.Tag.Get("holdfast"), "removed="); ok {
 			for name := range strings.SplitSeq(names, ",") {
 				removed[name] = true
@@ -144,8 +143,7 @@ func isInvalidInName(r rune) bool {
 
 // holdsUnexportedData reports whether a struct has an unexported field that is not blank, empty or tagged "-".
 func holdsUnexportedData(t reflect.Type) bool {
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		switch {
 		case f.Name == "_" || f.Tag.Get("json") == "-":
 		case f.Anonymous && f.Type.Kind() == reflect.Struct:
@@ -162,8 +160,7 @@ func holdsUnexportedData(t reflect.Type) bool {
 // hasForeignFields reports whether a struct, or one that it embeds, has unexported fields of another package. Such a
 // type, as in "type Expiry time.Time", has the data of the original type without its methods.
 func hasForeignFields(t reflect.Type) bool {
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		if !f.IsExported() && t.Name() != "" && f.PkgPath != t.PkgPath() {
 			return true
 		}

@@ -99,9 +99,9 @@ func fillRandomly(r *rand.Rand, v reflect.Value, depth int) {
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(key, elem)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).CanSet() {
-				fillRandomly(r, v.Field(i), depth-1)
+		for _, field := range v.Fields() {
+			if field.CanSet() {
+				fillRandomly(r, field, depth-1)
 			}
 		}
 	}

@@ -62,8 +62,8 @@ func embedsImplementation(t, codecType reflect.Type) bool {
 	if t.Kind() != reflect.Struct || codecType.Kind() != reflect.Interface {
 		return false
 	}
-	for i := range t.NumField() {
-		if f := t.Field(i); f.Anonymous && (f.Type.Implements(codecType) || reflect.PointerTo(f.Type).Implements(codecType)) {
+	for f := range t.Fields() {
+		if f.Anonymous && (f.Type.Implements(codecType) || reflect.PointerTo(f.Type).Implements(codecType)) {
 			return true
 		}
 	}

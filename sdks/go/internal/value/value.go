@@ -70,8 +70,8 @@ func hasInterface(t reflect.Type, visited map[reflect.Type]bool) bool {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return hasInterface(t.Elem(), visited)
 	case reflect.Struct:
-		for i := range t.NumField() {
-			if hasInterface(t.Field(i).Type, visited) {
+		for field := range t.Fields() {
+			if hasInterface(field.Type, visited) {
 				return true
 			}
 		}

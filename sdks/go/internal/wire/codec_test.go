@@ -55,8 +55,8 @@ func fill(r *rand.Rand, v reflect.Value) {
 			fill(r, v.Index(0))
 			fill(r, v.Index(1))
 		default:
-			for i := range v.NumField() {
-				fill(r, v.Field(i))
+			for _, field := range v.Fields() {
+				fill(r, field)
 			}
 		}
 	}
@@ -133,7 +133,7 @@ func TestDamagedBodiesFailWithAReason(t *testing.T) {
 }
 
 func TestFieldLimit(t *testing.T) {
-	packed := Append(nil, &Suspension{Awaited: Awaited{Completions: make([]uint32, maxFields+1)}})
+	packed := Append(nil, &Suspension{Completions: make([]uint32, maxFields+1)})
 	for name, body := range map[string][]byte{"fields": bytes.Repeat([]byte{0x20, 0}, maxFields+1), "packed items": packed} {
 		if _, err := Decode(TypeSuspension, body); reasonOf(err) != ReasonValueInvalid {
 			t.Errorf("too many %s: %v", name, err)
@@ -162,7 +162,7 @@ func TestNumberLimit(t *testing.T) {
 }
 
 func TestAppendFrameDoesNotAllocate(t *testing.T) {
-	m := &Command{Type: TypeOutput, Result: ValueResult([]byte("1")), Meta: Meta{Positions: []Pair{{"random", "1"}}}}
+	m := &Command{Type: TypeOutput, Result: ValueResult([]byte("1")), Positions: []Pair{{"random", "1"}}}
 	buf := make([]byte, 0, 100)
 	if n := testing.AllocsPerRun(100, func() { AppendFrame(buf, 1, m, DefaultMaxBody) }); n != 0 {
 		t.Errorf("AppendFrame allocates %v times", n)
