@@ -14,7 +14,7 @@ import { runBuild, runProgram } from "./run-program.ts";
 import { TemporaryDirectory } from "./temporary-directory.ts";
 import { until } from "./until.ts";
 
-const VERSION = "4.1.0";
+const VERSION = "4.4.0";
 const JVM = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 /** The client's defaults of five seconds are too short for a broker on a busy machine. */
 const CLIENT_TIMEOUTS = { timeout: 60_000, connectTimeout: 60_000 };
@@ -29,11 +29,9 @@ const POM = `<project>
 /** Returns the reason why Kafka cannot run on this machine, or false if it can. Use it as a test's `skip` option. */
 export function lacksKafka(): string | false {
   const { stderr } = spawnSync("java", ["-version"], { encoding: "utf8" });
-  const hasJava = Number(/version "(\d+)/.exec(stderr ?? "")?.[1]) >= 17;
+  const hasJava = Number(/version "(\d+)/.exec(stderr ?? "")?.[1]) >= 25;
   const hasMaven = spawnSync("mvn", ["--version"]).status === 0;
-  return hasJava && hasMaven
-    ? false
-    : "Kafka needs Java 17 and Maven: apt-get install default-jre-headless maven";
+  return hasJava && hasMaven ? false : "Kafka needs Java 25 and Maven";
 }
 
 /** Downloads Kafka unless it is cached, and returns its class path. */
