@@ -44,7 +44,7 @@ function onJvm(folder: string, main: string): Omit<Language, "name" | "sdk"> {
   const classPath = (directory: string): string =>
     [join(directory, "target/program.jar"), join(directory, "target/lib/*")].join(delimiter);
   return {
-    tool: "Maven and JDK 17 or newer",
+    tool: "Maven 3.10 and JDK 25 or newer",
     folder: join(FOLDER, folder),
     versionCommands: [
       ["mvn", "--batch-mode", "--version"],
@@ -93,8 +93,8 @@ export const LANGUAGES: readonly Language[] = [
   },
   {
     name: "Python",
-    sdk: "restate-sdk 1.3.0",
-    tool: "Python 3.11 or newer with venv",
+    sdk: "restate-sdk 1.5.5",
+    tool: "Python 3.15 or newer with venv",
     folder: join(FOLDER, "python"),
     // A virtual environment links to its interpreter, so the interpreter's location is also an input of the build.
     versionCommands: [["python3", "-c", "import ensurepip, sys; print(sys.executable, sys.version)"]],
@@ -118,7 +118,7 @@ export const LANGUAGES: readonly Language[] = [
   {
     name: "Rust",
     sdk: "restate-sdk 0.13.0",
-    tool: "Cargo 1.90 or newer and a C compiler",
+    tool: "Cargo 1.100 or newer and a C compiler",
     folder: join(FOLDER, "rust"),
     versionCommands: [
       ["cargo", "--version"],

@@ -9,7 +9,7 @@ import sys
 from contextlib import redirect_stdout
 from datetime import timedelta
 
-import httpx
+import httpx2
 import restate
 
 steps = restate.Service("steps")
@@ -43,7 +43,7 @@ async def without_retries():
     async with restate.create_test_harness(
         restate.app([steps]), restate_image=sys.argv[1], disable_retries=True
     ) as harness:
-        async with httpx.AsyncClient() as client:
+        async with httpx2.AsyncClient() as client:
             answer = await client.post(f"{harness.ingress_url}/steps/broken")
         return {"status": answer.status_code, "attempts": attempts_of_broken}
 
