@@ -32,6 +32,12 @@ import {
 } from "./step-repetition.ts";
 import { omittedResultError, summarizeProblem } from "./unstored-result.ts";
 
+/**
+ * Returns the notes that directly precede the error of a pause. `isAlone` is false if the error begins with another step's unstored
+ * result. Supplying that result resumes the invocation, so the notes must then permit no repetition.
+ */
+export type PauseNotes = (isAlone: boolean) => readonly SchemaNote[];
+
 interface Attempt extends LogContext {
   readonly invocationId: string;
   readonly values: SessionCodec;
@@ -39,7 +45,7 @@ interface Attempt extends LogContext {
   readonly received: { addState(key: string, bytes: Uint8Array): void } | undefined;
   readonly lifecycle: { readonly isCancelled: boolean };
   readonly abortSignal: AbortSignal;
-  halt(error: ErrorMessage, lastNotes?: readonly SchemaNote[]): void;
+  halt(error: ErrorMessage, lastNotes: PauseNotes): void;
   endIfDraining(): boolean;
   inTurn<Value>(work: Promise<Value>): Promise<Value>;
 }
@@ -134,10 +140,12 @@ export function readOmittedResult(
     reader?.fail(error);
     if (!isRepeated && notes.get(subject)?.note.schema !== READ_FINAL)
       notes.add({ subject, schema: READ_FINAL }, { kind: "void" }, false);
-    session.halt(
-      { ...message, stacktrace: error.stack ?? "" },
+    session.halt({ ...message, stacktrace: error.stack ?? "" }, (isAlone) =>
       isRepeated
-        ? [{ subject, schema: READ }, repetitionNote(session.start, position, step.completionId)]
+        ? [
+            { subject, schema: isAlone ? READ : READ_FINAL },
+            repetitionNote(session.start, position, step.completionId),
+          ]
         : [],
     );
     throw error;
@@ -183,7 +191,9 @@ async function repeatStep(session: Attempt, step: Step, repetition: Repetition):
     session.abortSignal.throwIfAborted();
     recordExecution(session.notes, repetition, step.completionId, result);
   } catch (error) {
-    session.halt(omittedResultError(session.invocationId, step, summarizeProblem(error), true));
+    session.halt(omittedResultError(session.invocationId, step, summarizeProblem(error), true), (isAlone) =>
+      isAlone ? [] : [{ subject: OMITTED_RESULT_NOTE_PREFIX + step.completionId, schema: READ_FINAL }],
+    );
     throw new AttemptOver();
   } finally {
     awaitedSchemas?.delete(step);

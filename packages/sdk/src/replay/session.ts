@@ -34,7 +34,6 @@ import {
   type Notification,
   type OmittedResult,
   SCHEMA_SIGNAL_INDEX,
-  type SchemaNote,
   type SdkSessionPort,
   type SdkMessage,
   type StartMessage,
@@ -104,7 +103,7 @@ import { type DeclaredRules, InvocationRules } from "./invocation-rules.ts";
 import { queueMicrotask } from "./microtask-drain.ts";
 import type { NamedSignalDispatcher } from "./named-signals.ts";
 import { NativeRaces } from "./native-races.ts";
-import { readOmittedResult } from "./omitted-results.ts";
+import { type PauseNotes, readOmittedResult } from "./omitted-results.ts";
 import { DurableOperationTable } from "./operation-table.ts";
 import { PendingSteps } from "./pending-steps.ts";
 import { PointsOfNoReturn, type Point } from "./points-of-no-return.ts";
@@ -1055,8 +1054,7 @@ export class HandlerSession implements SdkSessionPort {
   /** The error that the handler threw. It is held until the steps that are still running have finished. */
   #failure: ErrorMessage | undefined = undefined;
   /** The error of `halt` and the notes that directly precede it, until they are sent. */
-  #halted: { readonly error: ErrorMessage; readonly lastNotes: readonly SchemaNote[] } | undefined =
-    undefined;
+  #halted: { readonly error: ErrorMessage; readonly lastNotes: PauseNotes } | undefined = undefined;
   /** Created when the handler first reads its signal, because most handlers never do. */
   #abortController: AbortController | undefined = undefined;
   #abortReason: Error | undefined = undefined;
@@ -1113,7 +1111,7 @@ export class HandlerSession implements SdkSessionPort {
    * Pauses the invocation while handler code is on the stack. That code may catch an exception, so the attempt is over for it
    * immediately. Only the running steps can still record their results.
    */
-  halt(error: ErrorMessage, lastNotes: readonly SchemaNote[] = []): void {
+  halt(error: ErrorMessage, lastNotes: PauseNotes): void {
     if (this.isOver || this.lifecycle.existingCancellations?.waitingOutcome !== undefined) return;
     if (
       this.lifecycle.isCancelAhead &&
@@ -1139,7 +1137,9 @@ export class HandlerSession implements SdkSessionPort {
     // A result that could not even be omitted comes first, because continuing would repeat its step.
     const failures = active.flatMap(({ failure }) => failure?.error ?? []);
     const error = combineUnstoredResults([...failures, this.#halted.error]) ?? this.#halted.error;
-    const { lastNotes } = this.#halted;
+    const lastNotes = this.#halted.lastNotes(
+      error.relatedCommandIndex === this.#halted.error.relatedCommandIndex,
+    );
     this.#halted = undefined;
     for (const note of lastNotes)
       this.#engine.receive({ type: MessageType.ProposeSchemaNote, note, result: { kind: "void" } });

@@ -485,3 +485,22 @@ test("a crash between the read and the pause repeats no step", async (t) => {
   assertRepeatable(row());
   assert.equal(executions, 1);
 });
+
+test("supplying a concurrent result that could not be omitted does not repeat the step that was read", async (t) => {
+  const code = { isFixed: false };
+  const read = Promise.withResolvers<void>();
+  const { handle, effects, row, act } = await start(t, async (ctx, { effect, update }) => {
+    const token = ctx.run("token", () => read.promise.then(() => (effect("token"), Symbol("token"))));
+    const result = await update();
+    read.resolve();
+    return [(code.isFixed ? result : result.rowCount) === 1, await token];
+  });
+  assert.match(row().lastFailure.message, /token.*complete-step.*\nstep "update".*complete-step/);
+  code.isFixed = true;
+  await act("complete-step", { step: "token", value: "t" });
+  assert.deepEqual(effects, ["update", "token"]);
+  assertRepeatable(row());
+  await act("complete-step", { step: "update", value: 1 });
+  assert.deepEqual(await handle.attach(), [true, "t"]);
+  assert.deepEqual(effects, ["update", "token"]);
+});
