@@ -4,16 +4,18 @@ import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
 type FlagValue = boolean | number;
 
-const IS_NODE_24 = process.versions.v8.startsWith("13.6.");
+/** The value that `node --print-flag-values` shows, by Node's major version. `--v8-options` shows another one. */
+const TURBOFAN_COUNTS: Readonly<Record<number, number>> = { 24: 10_000, 26: 16_000 };
+const TURBOFAN_COUNT = TURBOFAN_COUNTS[Number.parseInt(process.versions.node, 10)];
 
 const FLAGS: Readonly<Record<string, { readonly tuned: FlagValue; readonly default: FlagValue }>> = {
   // With pretenuring, after a burst in which many invocations stay in memory, V8 would allocate all later ones in the old
   // generation. Everything that they refer to would then survive until a full collection, which lengthens every pause.
   "allocation-site-pretenuring": { tuned: false, default: true },
-  // Versions other than Node 24 may lack these flags, or have different defaults.
-  ...(IS_NODE_24 && {
+  // Other versions may lack these flags, or have different defaults.
+  ...(TURBOFAN_COUNT !== undefined && {
     // A call runs hundreds of functions once each, so a restarted server needs tens of thousands of calls to reach full speed.
-    "invocation-count-for-turbofan": { tuned: 1_000, default: 10_000 },
+    "invocation-count-for-turbofan": { tuned: 1_000, default: TURBOFAN_COUNT },
     // New buffers count toward the heap's limit, so a small heap would be collected after every 10 MB of bodies. A large heap
     // keeps V8's own growth factor, which saves memory.
     "heap-growing-percent": {
@@ -32,7 +34,7 @@ const appliedValues = new Map<string, FlagValue>();
 
 export function tuneV8(): void {
   setFlags("tuned");
-  if (IS_NODE_24) setInterval(setFlags, HEAP_CHECK_MS, "tuned").unref();
+  if ("heap-growing-percent" in FLAGS) setInterval(setFlags, HEAP_CHECK_MS, "tuned").unref();
   detachFirstBuffer();
 }
 
