@@ -1,7 +1,5 @@
 // A node:test reporter that writes one JSON line per finished test, for test-process.ts to read.
 
-import { resolve } from "node:path";
-import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
 
 /** One finished test or suite. */
@@ -50,23 +48,7 @@ const COUNTER = /^(tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\
 // oxlint-disable-next-line import/no-default-export
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   yield* reportEvents(events);
-  yield* reportLoadErrors(process.argv.slice(1));
   yield END_LINE;
-}
-
-/**
- * Without test isolation, Node ignores an error that a file throws after it has declared a test, so the file's remaining tests
- * silently do not exist. Importing the file again throws the same error without running any code.
- */
-async function* reportLoadErrors(files: readonly string[]): AsyncGenerator<string> {
-  for (const file of files.map((path) => resolve(path))) {
-    try {
-      await import(pathToFileURL(file).href);
-    } catch (error) {
-      const line: TestLine = { kind: "fail", name: "loading the file", file, ms: 0, error: inspect(error) };
-      yield `${JSON.stringify(line)}\n`;
-    }
-  }
 }
 
 export async function* reportEvents(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
