@@ -66,7 +66,7 @@ it("pino and winston cause no warning, even with custom timestamps and an HTTP t
   ];
   for (const logger of loggers) assert.deepEqual(await collectWarnings(() => void logger.info("paid")), []);
   await until(() => counts.requests === 2);
-  assert.equal(String(stream.read()).match(/paid/g)?.length, 8);
+  assert.equal(readBuffered(stream).match(/paid/g)?.length, 8);
 });
 
 it('replay: "always" accepts the callbacks of loggers, but not those of tracers', async () => {
@@ -81,7 +81,7 @@ it('replay: "always" accepts the callbacks of loggers, but not those of tracers'
     () => createLogger({ transports: [new transports.Stream({ stream, format: custom })] }),
   ]) {
     assert.deepEqual(await collectWarnings(() => void create().info("paid"), options), []);
-    assert.match(String(stream.read()), /paid/);
+    assert.match(readBuffered(stream), /paid/);
   }
   const traced = () => trace.getTracer("shop").startActiveSpan("work", () => Date.now());
   await assert.rejects(collectWarnings(traced, options), /reads the clock/);
@@ -129,3 +129,8 @@ it("fake timers and nock keep working", async (t) => {
   await collectWarnings(async () => seen.push(Date.now(), +new Date(), await (await fetch(url)).text()));
   assert.deepEqual(seen, [7, 7, "mocked", 7, 7, "mocked"]);
 });
+
+/** Without a size, `read` returns only the first chunk. */
+function readBuffered(stream: PassThrough): string {
+  return String(stream.read(stream.readableLength));
+}

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
+import { text } from "node:stream/consumers";
 import { it } from "node:test";
 
 import { promptYesNo } from "./prompts.ts";
@@ -11,7 +12,7 @@ it("asks at a terminal without cursor control, and declines at the end of the in
     const answer = promptYesNo({ terminal: {}, input, outputs: { stdout } }, "Continue?");
     input.end(typed);
     answers.push(await answer);
-    assert.match(String(stdout.read()), /Continue\? \[y\/N\]/);
+    assert.match(await text(stdout.end()), /Continue\? \[y\/N\]/);
   }
   assert.deepEqual(answers, [true, false, false, false, false]);
 });
