@@ -73,7 +73,7 @@ function onJvm(folder: string, main: string): Omit<Language, "name" | "sdk"> {
 export const LANGUAGES: readonly Language[] = [
   {
     name: "TypeScript",
-    sdk: "@restatedev/restate-sdk 1.17.2",
+    sdk: "@restatedev/restate-sdk 1.18.4",
     tool: "Node",
     folder: FOLDER,
     versionCommands: [],

@@ -19,7 +19,7 @@ const TIMEOUT_MS = 3_400_000;
 
 const TOOLS = [
   "typescript-5@npm:typescript@5.9.3",
-  "typescript-7@npm:typescript@7.0.2",
+  "typescript-7@npm:typescript@7.1.2",
   "@types/node@26.6.13",
   "vitest@5.1.2",
 ];

@@ -15,7 +15,7 @@ const PACKAGES = [
   "react@19.3.1",
   "react-dom@19.3.1",
   "typescript@5.9.3",
-  "zod@4.6.7",
+  "zod@4.7.4",
 ];
 const GUIDE = readFileSync(join(ROOT, "docs/guides/frameworks/nextjs.md"), "utf8");
 /** The code blocks that start with a file name. A later block replaces an earlier one, so `basePath` is in use. */

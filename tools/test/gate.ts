@@ -76,4 +76,4 @@ export const FULL_RUN_AREAS: readonly string[] = [
  * At the depth "sample", npm ignores later releases, so that a version range selects the same package in every run. Advance the
  * date if a test needs a newer package. It also limits the versions in a lock file that a test installs.
  */
-export const NPM_RELEASES_BEFORE = "2027-01-02";
+export const NPM_RELEASES_BEFORE = "2027-01-09";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { Histogram } from "./histogram.ts";
 
@@ -15,10 +15,10 @@ function histogramOf(values: readonly number[]): Histogram {
 }
 
 describe("a histogram", () => {
-  it("returns percentiles close to the exact ones", () => {
+  it("returns percentiles close to the exact ones", async () => {
     const durations = fc.array(fc.integer({ min: 0, max: 2 ** 41 }), { minLength: 1, maxLength: 300 });
     const shares = fc.constantFrom(0, 0.25, 0.5, 0.9, 0.99, 0.999, 1);
-    fc.assert(
+    await fc.assert(
       fc.property(durations, shares, (values, share) => {
         const sorted = values.toSorted((a, b) => a - b);
         const exact = sorted[Math.max(1, Math.ceil(share * sorted.length)) - 1] ?? 0;

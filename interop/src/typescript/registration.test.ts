@@ -14,11 +14,11 @@ describe("a Restate SDK endpoint", () => {
     const manifest = await world.engine.discover(endpoint.url, {});
     assert.deepEqual(manifest.restate, {
       minProtocolVersion: 5,
-      maxProtocolVersion: 7,
+      maxProtocolVersion: 8,
       mode: "bidirectional",
       http: "2",
     });
-    assert.match(manifest.sdk, /^restate-sdk-typescript\/1\.17/);
+    assert.match(manifest.sdk, /^restate-sdk-typescript\/1\.18/);
     const flow = manifest.services.find(({ name }) => name === "flow");
     assert.deepEqual(
       [flow?.kind, flow?.handlers.map(({ kind }) => kind)],

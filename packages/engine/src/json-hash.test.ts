@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { hashBytes } from "./hash.ts";
 import { hashJson } from "./json-hash.ts";
@@ -56,11 +56,11 @@ test("all serializations of a value have the same hash, and different values hav
   assert.equal(new Set(VALUES.map(([text]) => hashOf(text))).size, VALUES.length);
 });
 
-test("the hash of a value does not depend on whitespace, escapes or key order", () => {
+test("the hash of a value does not depend on whitespace, escapes or key order", async () => {
   const reversed = (_, value) =>
     value?.constructor === Object ? Object.fromEntries(Object.entries(value).toReversed()) : value;
   const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.jsonValue({ stringUnit: "binary" }), (value) => {
       const text = JSON.stringify(value);
       assert.equal(hashOf(JSON.stringify(value, reversed, 2).replace(/[^\n -~]/g, escape)), hashOf(text));

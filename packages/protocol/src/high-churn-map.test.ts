@@ -3,17 +3,17 @@ import { test } from "node:test";
 import v8 from "node:v8";
 import vm from "node:vm";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { HighChurnMap } from "./high-churn-map.ts";
 
-test("behaves like a Map", () => {
+test("behaves like a Map", async () => {
   const step = fc.record({
     kind: fc.constantFrom("set", "set", "set", "delete", "clear"),
     key: fc.nat(5),
     value: fc.nat(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
       const busy = new HighChurnMap<number, { readonly value: number }>();
       const plain = new Map<number, { readonly value: number }>();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   deterministicUuid,
@@ -86,8 +86,8 @@ test("an awakeable id names its invocation and signal", () => {
   assert.deepEqual(parseAwakeableId(id), { invocationId: ID, signalIndex: 17 });
 });
 
-test("invocation ids survive a round trip", () => {
-  fc.assert(
+test("invocation ids survive a round trip", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 24, maxLength: 24 }), (raw) => {
       const text = formatInvocationId(raw);
       assert.match(text, /^inv_1[0-9a-zA-Z]{33}$/);
@@ -96,8 +96,8 @@ test("invocation ids survive a round trip", () => {
   );
 });
 
-test("deployment ids survive a round trip", () => {
-  fc.assert(
+test("deployment ids survive a round trip", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (raw) => {
       const text = formatDeploymentId(raw);
       assert.match(text, /^dp_1[0-9a-zA-Z]{22}$/);
@@ -114,9 +114,9 @@ test("an awakeable id may have base64 padding, as Restate's Java SDK writes it",
   }
 });
 
-test("awakeable ids survive a round trip", () => {
+test("awakeable ids survive a round trip", async () => {
   const raw = fc.uint8Array({ minLength: 24, maxLength: 24 });
-  fc.assert(
+  await fc.assert(
     fc.property(raw, fc.nat(0xffff_ffff), (invocation, signalIndex) => {
       const invocationId = formatInvocationId(invocation);
       assert.deepEqual(parseAwakeableId(formatAwakeableId(invocationId, signalIndex)), {
@@ -157,10 +157,10 @@ test("other strings are not accepted as ids", () => {
   }
 });
 
-test("an accepted string is the only encoding of its bytes", () => {
+test("an accepted string is the only encoding of its bytes", async () => {
   const alphabet = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
   const character = fc.constantFrom(...alphabet.split(""));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: character, minLength: 33, maxLength: 33 }), (characters) => {
       const raw = parseInvocationId(`inv_1${characters}`);
       if (raw !== undefined) assert.equal(formatInvocationId(raw), `inv_1${characters}`);

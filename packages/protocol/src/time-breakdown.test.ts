@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
 import { attemptPeriods, callTimeSpent, type TimeBreakdownCategory } from "./time-breakdown.ts";
@@ -99,7 +99,7 @@ test("attempts lie between the breaks", () => {
   assert.deepEqual(attemptPeriods({ createdAt: at(0), journalEntries: 0 }, NOW), []);
 });
 
-test("the parts add up to the invocation's duration, however the spans overlap", () => {
+test("the parts add up to the invocation's duration, however the spans overlap", async () => {
   const ms = fc.nat(100_000);
   const iso = (time: number): string => new Date(time).toISOString();
   const kinds = fc.constantFrom("Run", "Call", "Sleep", "GetPromise", "SetState");
@@ -107,7 +107,7 @@ test("the parts add up to the invocation's duration, however the spans overlap",
   const breaks = fc.array(fc.tuple(fc.constantFrom("suspended", "ready", "backing-off", "paused"), ms, ms), {
     maxLength: 8,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(spans, breaks, ms, ms, (commands, pauses, started, end) => {
       const entries = commands.map(([type, from, length]) => ({
         ...entry(type, 0),

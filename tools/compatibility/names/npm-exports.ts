@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { API, type Project, SymbolFlags } from "typescript/unstable/sync";
+import { API, type Project, SymbolFlags } from "typescript/sync";
 
 import { LIBRARY, PORTABLE } from "../../package/entry-points.mjs";
 import { ROOT } from "../../source-files.ts";
@@ -54,7 +54,7 @@ function exportedTypes(): string[] {
       config,
       JSON.stringify({ extends: join(ROOT, "tsconfig.base.json"), compilerOptions, files }),
     );
-    const [project] = compiler.updateSnapshot({ openProjects: [config] }).getProjects();
+    const [project] = compiler.createSnapshot({ openProjects: [config] }).getProjects();
     if (project === undefined) throw new Error("TypeScript cannot load the entry points");
     return [...ENTRY_POINTS].flatMap(([entryPoint, path]) =>
       typesOf(project, path).map((name) => `${entryPoint} type ${name}`),

@@ -116,8 +116,8 @@ it("rejects an oversized settings file before parsing it", (t) => {
   assert.throws(() => inspectApp(root, ""), { message: "slipway.json is larger than the limit of 8 MB." });
 });
 
-it("rejects an ignore pattern with catastrophic backtracking", (t) => {
+it("matches an ignore pattern with many wildcards without catastrophic backtracking", (t) => {
   const rules = new IgnoreRules(folder(t, { ".slipwayignore": `${"**/a/".repeat(12)}b` }), []);
   assert.equal(rules.ignores(`${"a/".repeat(12)}b`, false), true);
-  assert.throws(() => rules.ignores(`${"a/".repeat(60)}c`, false), { code: "source_invalid" });
+  assert.equal(rules.ignores(`${"a/".repeat(60)}c`, false), false);
 });

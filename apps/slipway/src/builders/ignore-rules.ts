@@ -82,8 +82,8 @@ export class IgnoreRules {
 }
 
 /**
- * Creates a matcher for the patterns. Each pattern is compiled to a regular expression, which can backtrack for hours if it
- * has many wildcards. Only a `vm` timeout can interrupt such a match.
+ * Creates a matcher for the patterns. The time of a match grows with the number of patterns and wildcards, which the
+ * repository's author chooses. Only a `vm` timeout can interrupt a match.
  */
 function createMatcher(lines: readonly string[]): Matcher {
   const rules = ignore({ ignorecase: !hasLetterCase }).add(lines.join("\n"));

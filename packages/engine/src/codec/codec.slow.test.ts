@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { AssertionFailedError } from "../assert.ts";
 import {
@@ -99,8 +99,8 @@ test("record kinds have unique, consecutive codes that start at 0", () => {
   }
 });
 
-test("the generated records cover every kind", () => {
-  const kinds = new Set(fc.sample(anyBody, { numRuns: 1_000, seed: 1 }).map(({ kind }) => kind));
+test("the generated records cover every kind", async () => {
+  const kinds = new Set((await fc.sample(anyBody, { numRuns: 1_000, seed: 1 })).map(({ kind }) => kind));
   assert.deepEqual(
     RECORD_KINDS.filter((kind) => !kinds.has(kind)),
     [],
@@ -109,15 +109,15 @@ test("the generated records cover every kind", () => {
 });
 
 for (const { name, any, encode, decode } of CODECS) {
-  test(`${name} survive a round trip`, () => {
-    fc.assert(
+  test(`${name} survive a round trip`, async () => {
+    await fc.assert(
       fc.property(any, (value) => assert.deepEqual(decode(encode(value)), value)),
       { numRuns: 200 },
     );
   });
 
-  test(`${name} re-encode to the same bytes`, () => {
-    fc.assert(
+  test(`${name} re-encode to the same bytes`, async () => {
+    await fc.assert(
       fc.property(any, (value) => {
         const bytes = encode(value);
         assert.deepEqual(encode(decode(bytes)), bytes);
@@ -126,13 +126,13 @@ for (const { name, any, encode, decode } of CODECS) {
     );
   });
 
-  test(`${name} that are truncated, corrupt or random are rejected promptly with a codec error`, () => {
+  test(`${name} that are truncated, corrupt or random are rejected promptly with a codec error`, async () => {
     const edit = fc.record({
       at: fc.nat(),
       byte: fc.nat(255),
       kind: fc.constantFrom("flip", "insert", "remove"),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(any, fc.array(edit, { minLength: 1, maxLength: 4 }), (value, edits) => {
         const bytes = [...encode(value)];
         for (const { at, byte, kind } of edits) {
@@ -145,14 +145,14 @@ for (const { name, any, encode, decode } of CODECS) {
       }),
       { numRuns: 400, interruptAfterTimeLimit: 5_000 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(any, fc.nat(), (value, at) => {
         const bytes = encode(value);
         readsOrRefuses(decode, bytes.subarray(0, bytes.length === 0 ? 0 : at % bytes.length));
       }),
       { numRuns: 100 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         readsOrRefuses(decode, bytes);
         readsOrRefuses(decode, Uint8Array.of(1, ...bytes));
@@ -195,12 +195,12 @@ test("a record that cannot be encoded leaves no bytes in the batch", () => {
   assert.deepEqual(decodeRecords(writer.take()), [good, good]);
 });
 
-test("a row that cannot be encoded leaves no bytes in the block", () => {
+test("a row that cannot be encoded leaves no bytes in the block", async () => {
   const bad = { now: 1, nextTimerSeq: -1, epoch: 0, settingsJson: "" };
   assert.throws(() => encodePartitionMetaRow(bad), AssertionFailedError);
   const good = { ...bad, nextTimerSeq: 1 };
   assert.deepEqual(decodePartitionMetaRow(encodePartitionMetaRow(good)), good);
-  const [row] = fc.sample(anyInvocation, { numRuns: 1, seed: 1 });
+  const [row] = await fc.sample(anyInvocation, { numRuns: 1, seed: 1 });
   assert.ok(row !== undefined);
   assert.throws(() => encodeInvocation({ ...row, attempt: -1 }), AssertionFailedError);
   assert.deepEqual(decodeInvocation(encodeInvocation(row)), row);
@@ -213,8 +213,8 @@ test("a non-integer is rejected instead of rounded", () => {
   }
 });
 
-test("any string and any integer survive a round trip, even when the writer's buffer grows", () => {
-  fc.assert(
+test("any string and any integer survive a round trip, even when the writer's buffer grows", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(anyText, fc.maxSafeNat()), { maxLength: 300 }), (values) => {
       const writer = new BinaryWriter();
       for (const value of values) {
@@ -230,10 +230,10 @@ test("any string and any integer survive a round trip, even when the writer's bu
   );
 });
 
-test("bytes taken from a shared block do not change when more is written", () => {
+test("bytes taken from a shared block do not change when more is written", async () => {
   const writer = new BinaryWriter();
   const sizes = fc.array(fc.oneof(fc.nat(40), fc.nat(20_000)), { minLength: 1, maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, (lengths) => {
       const pieces = lengths.map((length, index) => {
         writer.raw(new Uint8Array(length).fill(index));

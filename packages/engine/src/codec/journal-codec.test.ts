@@ -8,7 +8,7 @@ import {
   type OutputCommand,
   type Result,
 } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import type { JournalEntry } from "../rows.ts";
 import { service } from "../testing/manifest-builders.ts";
@@ -30,8 +30,8 @@ function completed(value: Uint8Array, name = ""): { journal: JournalEntry[]; res
   return { journal, result };
 }
 
-test("a journal survives a round trip when the result's bytes are omitted", () => {
-  fc.assert(
+test("a journal survives a round trip when the result's bytes are omitted", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.string({ maxLength: 5 }), (value, name) => {
       const { journal, result } = completed(value, name);
       const chunk = encodeJournalChunk(journal, result);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { CANCEL_SIGNAL_INDEX, MessageType } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { verifyTables } from "../check/check-tables.ts";
 import { BinaryWriter } from "../codec/binary.ts";
@@ -149,7 +149,7 @@ function finish({ layout, sources }: Grown, kills: number, removed: readonly str
   return { layout, sources: sources.map(({ rows }, number) => ({ rows, records: logs[number] })) };
 }
 
-test("random histories grow twice, keep their data, and then finish", () => {
+test("random histories grow twice, keep their data, and then finish", async () => {
   const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });
   const property = fc.property(
     histories,
@@ -169,7 +169,7 @@ test("random histories grow twice, keep their data, and then finish", () => {
       finish(grow(finish(grown, 2), 6), Infinity);
     },
   );
-  fc.assert(property, { numRuns: Number(process.env["HOLDFAST_HISTORIES"] ?? 10), endOnFailure: true });
+  await fc.assert(property, { numRuns: Number(process.env["HOLDFAST_HISTORIES"] ?? 10), endOnFailure: true });
 });
 
 for (const [name, limit] of [

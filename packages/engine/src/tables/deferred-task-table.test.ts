@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { DeferredTaskTable } from "./deferred-task-table.ts";
@@ -15,8 +15,8 @@ const step = fc.record({
   pick: fc.nat(),
 });
 
-test("the index lists exactly the tasks in the pages, in order, after any sequence of changes", () => {
-  fc.assert(
+test("the index lists exactly the tasks in the pages, in order, after any sequence of changes", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       const rows = new MemoryRows();
       let table = new DeferredTaskTable(rows);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   checkpointKeys,
@@ -46,8 +46,8 @@ const write: fc.Arbitrary<CheckpointWrite> = fc.oneof(
   fc.record({ table: fc.constant("invocations"), key: text, value, columns }, plain),
 );
 
-test("writes read back unchanged, whether as a whole, by row, by block or by key", () => {
-  fc.assert(
+test("writes read back unchanged, whether as a whole, by row, by block or by key", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(write, { minLength: 1, maxLength: 3 }), { maxLength: 40 }), (rows) => {
       const packed = new PackedCheckpointWrites();
       const places = rows.map((row) => packed.addRow(row));

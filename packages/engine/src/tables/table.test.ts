@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { encodeObjectRow } from "../codec/row-codec.ts";
 import { editObject } from "../rules/dispatch/object-locks.ts";
@@ -292,8 +292,8 @@ test("rows in memory can be skipped without being decoded", () => {
   );
 });
 
-test("a table and its stored rows match a model map under any sequence of changes and checkpoints", () => {
-  fc.assert(
+test("a table and its stored rows match a model map under any sequence of changes and checkpoints", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), fc.boolean(), (steps, seals) => {
       const rows = new MemoryRows();
       const sealing = { isAtRest: ({ value }: Counter) => value % 2 === 0, unseal: unsealCounter };

@@ -1,7 +1,7 @@
 /** Generators for every record and row that the types allow, for property tests of the codecs. */
 import { INVOCATION_STATUSES, MANUAL_STEP_OUTCOMES } from "@holdfast/protocol";
 import type { Failure, Result, RetryPolicy } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   OPERATOR_RECORD_KINDS,

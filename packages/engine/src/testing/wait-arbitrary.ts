@@ -1,5 +1,5 @@
 /** Generates the wait of a `break-deadlock` record. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import type { DeadlockCandidate } from "../deferred-task-rows.ts";
 

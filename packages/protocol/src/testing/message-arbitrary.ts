@@ -1,6 +1,6 @@
 /** Generators for every message that the model allows, for property tests of codecs and transports. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { formatInvocationId } from "../ids.ts";
 import {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { explainAmbiguousDuration, formatDuration, parseDuration, parseLegacyDuration } from "./duration.ts";
 
@@ -83,16 +83,16 @@ test("a unit that can mean months is rejected with both alternatives, but stored
   for (const text of ["1m", "1H30M", "1M or so", 5]) assert.equal(explainAmbiguousDuration(text), undefined);
 });
 
-test("parseDuration() reads back what formatDuration() writes", () => {
-  fc.assert(
+test("parseDuration() reads back what formatDuration() writes", async () => {
+  await fc.assert(
     fc.property(fc.nat({ max: 2 ** 45 }), (ms) => {
       assert.equal(parseDuration(formatDuration(ms)), ms);
     }),
   );
 });
 
-test("parseDuration() terminates promptly on any string", () => {
-  fc.assert(
+test("parseDuration() terminates promptly on any string", async () => {
+  await fc.assert(
     fc.property(
       fc.string({ unit: fc.constantFrom(..."0123456789.hmsPTdw ".split("")), maxLength: 200 }),
       (text) => {

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { decodeBase64, decodeBase64Url, encodeBase64, encodeBase64Url } from "./base64url.ts";
 
-test("both alphabets agree with Node's", () => {
-  fc.assert(
+test("both alphabets agree with Node's", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (input) => {
       assert.equal(encodeBase64(input), Buffer.from(input).toString("base64"));
       assert.equal(encodeBase64Url(input), Buffer.from(input).toString("base64url"));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   isSameJson,
@@ -70,12 +70,12 @@ it("keeps a Buffer apart from other bytes in indented text", () => {
   assert.equal(stringifyExactJson(parseExactJson(indented)), text);
 });
 
-it("agrees with JSON.parse on all other values", () => {
+it("agrees with JSON.parse on all other values", async () => {
   const agrees = fc.property(fc.jsonValue(), fc.nat(2), (value, indent) => {
     const text = JSON.stringify(value, undefined, indent);
     assert.deepEqual(parseExactJson(`[${text}, 1.0]`)[0], JSON.parse(text));
   });
-  fc.assert(agrees, { seed: 1, numRuns: 500 });
+  await fc.assert(agrees, { seed: 1, numRuns: 500 });
   assert.throws(() => parseExactJson("[1.0 2]"), SyntaxError);
 });
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runInNewContext } from "node:vm";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   decodeValue,
@@ -23,8 +23,8 @@ test("long values are complete, and do not change when later values are encoded"
     assert.ok(Buffer.from(JSON.stringify(values[index])).equals(bytes), `value ${index}`);
 });
 
-test("JSON is written exactly as JSON.stringify writes it", () => {
-  fc.assert(
+test("JSON is written exactly as JSON.stringify writes it", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const text = textOf(encodeValue(value));
       // JSON.stringify loses the sign of -0.
@@ -37,7 +37,7 @@ test("JSON is written exactly as JSON.stringify writes it", () => {
   );
 });
 
-test("any storable value survives a round trip", () => {
+test("any storable value survives a round trip", async () => {
   const key = fc.oneof(
     fc.string(),
     fc.constantFrom("$date", "$", "$object", "__proto__", "constructor", "toJSON"),
@@ -66,7 +66,7 @@ test("any storable value survives a round trip", () => {
       fc.tuple(fc.string(), tie("value")).map(([message, cause]) => new RangeError(message, { cause })),
     ),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(value, (original) => {
       const bytes = encodeValue(original);
       JSON.parse(textOf(bytes));
@@ -426,7 +426,7 @@ test("bytes that are not UTF-8 are rejected", () => {
   assert.throws(() => decodeValue(Uint8Array.of(0x22, 0xff, 0x22)), ValueDecodeError);
 });
 
-test("any text produces a value or a ValueDecodeError", () => {
+test("any text produces a value or a ValueDecodeError", async () => {
   const tag = fc.constantFrom(
     "$date",
     "$map",
@@ -440,7 +440,7 @@ test("any text produces a value or a ValueDecodeError", () => {
     "$number",
   );
   const tagged = fc.tuple(tag, fc.jsonValue({ maxDepth: 3 })).map(([key, content]) => ({ [key]: content }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.array(tagged), tagged, fc.jsonValue()), (document) => {
       try {
         decodeValue(bytesOf(JSON.stringify(document)));

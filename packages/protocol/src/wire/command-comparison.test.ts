@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { commandArbitraries } from "../testing/message-arbitrary.ts";
 import { encodeValue } from "../values/value-encoder.ts";
@@ -27,9 +27,9 @@ const sameCommand = (recorded: Command, now: Command) => commandDifference(recor
 
 const FAILURE: Failure = { code: 500, message: "no" };
 
-test("a command equals itself after a round trip, regardless of its call site", () => {
+test("a command equals itself after a round trip, regardless of its call site", async () => {
   for (const arbitrary of Object.values(commandArbitraries)) {
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, fc.string(), fc.nat(), (command, callSite, inputHash) => {
         const again = decodeMessage(command.type, encodeMessage(command)) as Command;
         assert.ok(sameCommand(command, again));

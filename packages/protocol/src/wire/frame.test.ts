@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { ProtocolError, type ProtocolErrorReason } from "../protocol-error.ts";
 import { anyMessage } from "../testing/message-arbitrary.ts";
@@ -37,13 +37,13 @@ test("appending returns the credit used, which is the body length without the he
   assert.equal(writer.length, 308 + 3 * FRAME_HEADER_BYTES);
 });
 
-test("the decoded frames do not depend on how the stream is chunked", () => {
+test("the decoded frames do not depend on how the stream is chunked", async () => {
   const frame = fc.record({
     type: fc.nat(0xffff),
     session: fc.nat(0xffff_ffff),
     body: fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.uint8Array({ minLength: 100, maxLength: 3000 })),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(frame, { maxLength: 12 }),
       fc.array(fc.integer({ min: 1, max: 2000 })),
@@ -65,8 +65,8 @@ test("the decoded frames do not depend on how the stream is chunked", () => {
   );
 });
 
-test("messages encoded in place equal messages encoded separately", () => {
-  fc.assert(
+test("messages encoded in place equal messages encoded separately", async () => {
+  await fc.assert(
     fc.property(fc.array(anyMessage, { maxLength: 20 }), fc.nat(3), (messages, every) => {
       const inPlace = new FrameWriter({ bufferSize: 256 });
       const apart = new FrameWriter();
@@ -82,9 +82,9 @@ test("messages encoded in place equal messages encoded separately", () => {
   );
 });
 
-test("byte fields that are not copied produce the same output", () => {
+test("byte fields that are not copied produce the same output", async () => {
   const step = fc.record({ message: anyMessage, isWritten: fc.boolean(), isRefused: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
       const referring = new FrameWriter({ bufferSize: 256, copiedBytesMax: 2, maxBodyBytes: 5_000 });
       const copying = new FrameWriter();
@@ -149,13 +149,13 @@ test("an oversized body is rejected as soon as its header arrives", () => {
   assert.deepEqual(new FrameDecoder({ maxBodyBytes: 1001 }).push(header), []);
 });
 
-test("an oversized body can be skipped, and the frames around it arrive however the bytes are split", () => {
+test("an oversized body can be skipped, and the frames around it arrive however the bytes are split", async () => {
   const writer = new FrameWriter();
   writer.appendMessage(1, RUN);
   writer.append(MessageType.Output, 2, new Uint8Array(5_000));
   writer.appendMessage(3, RUN);
   const bytes = writer.take();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 3000 })), (cuts) => {
       const decoder = new FrameDecoder({ maxBodyBytes: 100, tooLarge: "skip" });
       const seen: TransportFrame[] = [];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { ProtocolError, type ProtocolErrorReason } from "../protocol-error.ts";
 import { anyMessage, messageArbitraries } from "../testing/message-arbitrary.ts";
@@ -88,8 +88,8 @@ test("there is an arbitrary for every type", () => {
 });
 
 for (const [name, arbitrary] of Object.entries(messageArbitraries)) {
-  test(`${name} survives encoding and decoding`, () => {
-    fc.assert(
+  test(`${name} survives encoding and decoding`, async () => {
+    await fc.assert(
       fc.property(arbitrary, (message) => {
         const body = encodeMessage(message);
         assert.deepEqual(decodeMessage(message.type, body), message);
@@ -113,8 +113,8 @@ test("large messages survive, and do not disturb earlier ones", () => {
   assert.deepEqual(small, copy);
 });
 
-test("results of many encodings do not overlap", () => {
-  fc.assert(
+test("results of many encodings do not overlap", async () => {
+  await fc.assert(
     fc.property(fc.array(anyMessage, { minLength: 2, maxLength: 50 }), (messages) => {
       const bodies = messages.map(encodeMessage);
       for (const [index, message] of messages.entries()) {
@@ -277,10 +277,10 @@ test("bytes of a decoded message are views into its body", () => {
   assert.equal(message.value.buffer, body.buffer);
 });
 
-test("completion ids and completion types are derived from messages", () => {
+test("completion ids and completion types are derived from messages", async () => {
   assert.equal(getCompletionId({ type: MessageType.RunAck, completionId: 3 }), 3);
   assert.equal(getCompletionId({ type: MessageType.End }), undefined);
-  fc.assert(
+  await fc.assert(
     fc.property(anyMessage, (message) => {
       const isCompletable = isCommandType(message.type) && getCompletionType(message.type) !== undefined;
       if (isCompletable) assert.ok((getCompletionId(message) ?? 0) > 0);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import type { RetryOptions } from "../context.ts";
 import { RetryableError, UsageError } from "../errors.ts";
@@ -67,7 +67,7 @@ test("a missing retryAfter gives no delay and no warning", () => {
     assert.equal(retryErrorDelayMs(error, NOW, assert.fail), undefined);
 });
 
-test("every policy either produces delays in whole milliseconds or is rejected", () => {
+test("every policy either produces delays in whole milliseconds or is rejected", async () => {
   const odd = fc.constantFrom(
     Number.NaN,
     Number.POSITIVE_INFINITY,
@@ -85,7 +85,7 @@ test("every policy either produces delays in whole milliseconds or is rejected",
   const number = fc.oneof(odd, fc.double(), fc.integer({ min: -5, max: 100 }));
   const interval = fc.oneof(number, fc.constantFrom("1.5s", "0ms", "-5s", "100ms"));
   const policies = fc.record({ attempts: number, factor: number, initial: interval, max: interval });
-  fc.assert(
+  await fc.assert(
     fc.property(policies, fc.integer({ min: 1, max: 5_000 }), (policy, failures) => {
       const retry = policy as RetryOptions;
       let known;

@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 
 import { decodeValue, HoldfastError } from "@holdfast/protocol";
 import { checkInput } from "@holdfast/server/internals";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { z } from "zod";
 
 import { toServerSchema } from "./server-validation-schema.ts";
@@ -151,10 +151,10 @@ const { schema } = fc.letrec<{ schema: z.ZodType }>((tie) => ({
 }));
 
 describe("the constraints derived from a schema", () => {
-  it("never reject a value that the schema accepts, despite coercion, trimming, defaults or length rules", () => {
+  it("never reject a value that the schema accepts, despite coercion, trimming, defaults or length rules", async () => {
     let taken = 0;
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(schema, fc.option(value, { nil: undefined }), (checks, input) => {
         const body = JSON.stringify(input) ?? "";
         const isTaken = checks.safeParse(decodeValue(Buffer.from(body))).success;

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { compileFunction } from "node:vm";
 
 import { JOURNAL_MISMATCH_CODE, runInProcessReplayCheck } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
 import { service } from "../services/service.ts";

@@ -1,7 +1,7 @@
 /** Replays fixed programs, and random trees of steps, waits and combinators, from every point in their journals. */
 import { describe, test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import type { Context } from "../context.ts";
 import { TerminalError } from "../errors.ts";
@@ -118,7 +118,7 @@ test("random programs reach the same outcome when replayed from any point in the
   await fc.assert(
     fc.asyncProperty(
       tree,
-      fc.infiniteStream(fc.nat({ max: 9 })),
+      fc.iterator(fc.nat({ max: 9 }), { minLength: Infinity }),
       fc.record({ inBatches: fc.boolean(), cancelled: fc.boolean(), parks: fc.boolean() }),
       async (program, choices, { inBatches, cancelled, parks }) => {
         const definition = service("program", { run: (ctx) => run(ctx, program, "p") });
@@ -147,8 +147,10 @@ describe("a replay from any point of the journal", () => {
   for (const program of replayPrograms) {
     test(program.name, async () => {
       await fc.assert(
-        fc.asyncProperty(fc.infiniteStream(fc.nat({ max: 9 })), fc.boolean(), (choices, inBatches) =>
-          replayAllPrefixes({ ...optionsFor(program), inBatches }, choices),
+        fc.asyncProperty(
+          fc.iterator(fc.nat({ max: 9 }), { minLength: Infinity }),
+          fc.boolean(),
+          (choices, inBatches) => replayAllPrefixes({ ...optionsFor(program), inBatches }, choices),
         ),
         { numRuns: ORDERS_PER_PROGRAM, seed: 4711 },
       );

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { isJson } from "./json-scan.ts";
 
@@ -14,7 +14,7 @@ function parses(text: string): boolean {
   }
 }
 
-test("isJson accepts exactly the inputs that JSON.parse accepts", () => {
+test("isJson accepts exactly the inputs that JSON.parse accepts", async () => {
   const part = fc.constantFrom(
     ...'[]{},:" \n\\0-.eué'.split(""),
     "1",
@@ -31,7 +31,7 @@ test("isJson accepts exactly the inputs that JSON.parse accepts", () => {
       ([text, at, cut, put]) => text.slice(0, at % text.length) + put + text.slice((at % text.length) + cut),
     );
   const joined = fc.array(part, { maxLength: 8 }).map((parts) => parts.join(""));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.json(), changed, joined), (text) => {
       assert.equal(isJson(Buffer.from(text)), parses(text));
     }),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { HoldfastError } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { parseBody, readFields, text } from "./http/json-request.ts";
 import { exceededJsonLimit, JSON_KEYS_MAX, findUnsafeKey } from "./strict-json.ts";
@@ -20,7 +20,7 @@ describe("suspicious keys", () => {
     });
   }
 
-  it("are not reported in harmless documents", () => {
+  it("are not reported in harmless documents", async () => {
     for (const json of [
       '{"a":{"a":1},"b":[{"a":1},{"a":2}]}',
       '["a","a"]',
@@ -30,7 +30,7 @@ describe("suspicious keys", () => {
     ]) {
       assert.equal(findUnsafeKey(json), undefined, json);
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.json(), (json) => {
         // The output of `JSON.stringify` never has duplicate keys.
         const value: unknown = JSON.parse(json);
@@ -73,7 +73,7 @@ it("limits also apply to invalid JSON, and the scan terminates on unterminated i
   assert.equal(exceededJsonLimit("[".repeat(1_000), 64), "depth");
 });
 
-it("arbitrary bodies are either parsed or rejected, and never pollute prototypes", () => {
+it("arbitrary bodies are either parsed or rejected, and never pollute prototypes", async () => {
   const words = [
     "__proto__",
     "constructor",
@@ -92,7 +92,7 @@ it("arbitrary bodies are either parsed or rejected, and never pollute prototypes
   const soup = fc
     .array(fc.constantFrom(...words), { maxLength: 30 })
     .map((parts) => Buffer.from(parts.join("")));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         soup,

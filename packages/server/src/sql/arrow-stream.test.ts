@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { test } from "node:test";
 
 import { tableFromIPC } from "@uwdata/flechette";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { encodeArrowBatch, arrowEndMarker, encodeArrowSchema } from "./arrow-stream.ts";
 import type { ResultColumn, SqlResultType } from "./result-column.ts";
@@ -63,7 +63,7 @@ function readBack(value: unknown): unknown {
   return ArrayBuffer.isView(value) || Array.isArray(value) ? [...(value as Iterable<unknown>)] : value;
 }
 
-test("a reader decodes arbitrary column names, types and values", () => {
+test("a reader decodes arbitrary column names, types and values", async () => {
   const column = fc
     .record({
       name: fc.string({ maxLength: 12 }).map((text) => text.toWellFormed()),
@@ -82,7 +82,7 @@ test("a reader decodes arbitrary column names, types and values", () => {
     // Generate no more rows than there are cells.
     lengths: fc.array(fc.nat({ max: 6 }), { maxLength: 3 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(given, ({ columns, lengths }) => {
       let at = 0;
       const rowAt = (index: number): SqlCell[] => columns.map(({ cells }) => cells[index] ?? null);
@@ -149,5 +149,5 @@ test("a stream with every type has the bytes that PyArrow validated", () => {
   const columns = Object.keys(cells).map((type) => ({ name: type, type: type as SqlResultType }));
   const row = Object.values(cells);
   const stream = streamOf(columns, [[row, row.map(() => null)], [row]]);
-  assert.equal(hash("sha256", stream), "008940aafdf551589179e5e95297ee01fdb749341c0512f00921af04db8a63d3");
+  assert.equal(hash("sha256", stream), "b964da1ec6e5ba511f8ede13d7d1a32786ad7c9de2991a9fe2a7d2aad7a0c592");
 });

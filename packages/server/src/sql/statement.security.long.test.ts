@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory } from "@holdfast/testkit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { QueryRefusal } from "./query-task.ts";
 import { SqlSnapshot } from "./snapshot.ts";
@@ -56,7 +56,7 @@ test("random statements fail only with statement errors, and none reads a privat
     fc.tuple(fc.constantFrom(...WORDS), fc.constantFrom(...WORDS)).map(([a, b]) => `SELECT * FROM ${a}.${b}`),
     fc.tuple(words, words).map(([a, b]) => `WITH x AS (SELECT ${a.join(" ")}) SELECT ${b.join(" ")} FROM x`),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(framed, (sql) => {
       const found = read(sql) ?? [];
       // The canary does not count as a leak if the statement itself contains it.
@@ -68,7 +68,7 @@ test("random statements fail only with statement errors, and none reads a privat
   );
 });
 
-test("any string can be tokenized, and the tokens plus the gaps between them reproduce the string", () => {
+test("any string can be tokenized, and the tokens plus the gaps between them reproduce the string", async () => {
   const chunks = fc.constantFrom(
     "'",
     '"',
@@ -90,7 +90,7 @@ test("any string can be tokenized, and the tokens plus the gaps between them rep
     fc.string({ unit: "binary" }),
     fc.array(chunks).map((each) => each.join("")),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, (sql) => {
       let tokens;
       try {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   checkLinearizable,
@@ -46,18 +46,18 @@ const anyHistory = fc
     });
   });
 
-test("a history generated from a sequential order is linearizable", () => {
-  fc.assert(
+test("a history generated from a sequential order is linearizable", async () => {
+  await fc.assert(
     fc.property(anyHistory, (history) => {
       assert.equal(checkLinearizable(objectModel, history), "linearizable");
     }),
   );
 });
 
-test("the verdict matches a brute-force search over all orders", () => {
+test("the verdict matches a brute-force search over all orders", async () => {
   const anyAnswer = fc.constantFrom("null", "0", "1", "2", "3", undefined);
   const small = fc.array(fc.tuple(anyOperation, fc.nat(30), fc.nat(20), anyAnswer), { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(small, (steps) => {
       const history = steps.map(([op, called, took, result]) => ({
         op,
@@ -95,8 +95,8 @@ test("the search gives up instead of running forever", () => {
   assert.equal(checkLinearizable(objectModel, [...unknown, ...history.slice(0, 1)], 1_000), "undecided");
 });
 
-test("an object operation round-trips through its string form", () => {
-  fc.assert(
+test("an object operation round-trips through its string form", async () => {
+  await fc.assert(
     fc.property(anyOperation, (operation) => {
       assert.deepEqual(parseObjectOperation(describeObjectOperation(operation)), operation);
     }),

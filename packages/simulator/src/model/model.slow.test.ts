@@ -8,7 +8,7 @@ import {
   type RecordBody,
 } from "@holdfast/engine";
 import { MessageType, messageTypeName } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { object, RESTATE, service, workflow } from "../../../engine/src/testing/manifest-builders.ts";
 import { playHistory } from "../../../engine/src/testing/random-history.ts";
@@ -19,7 +19,7 @@ import { modelWatcher } from "./histories.ts";
 // model.long.test.ts runs more histories.
 testRandomHistories(15);
 
-test("the histories cover every kind of record and handler message, both accepted and rejected", () => {
+test("the histories cover every kind of record and handler message, both accepted and rejected", async () => {
   const seen = new Set<string>();
   const note: WorldWatcher["applied"] = ({ body }, { outcome }) => {
     seen.add(`${body.kind} ${outcome.ok ? "ok" : "refused"}`);
@@ -29,7 +29,7 @@ test("the histories cover every kind of record and handler message, both accepte
   // Adding a record kind shifts all random draws, so no fixed number of histories is guaranteed to contain a rare kind.
   let missing = [...expectedKinds(), ...sdkMessages()];
   for (let seed = 1; seed <= 100 && missing.length > 0; seed++) {
-    for (const numbers of fc.sample(histories, { seed, numRuns: 20 }))
+    for (const numbers of await fc.sample(histories, { seed, numRuns: 20 }))
       playHistory(numbers, { monitored: false, watcher: { applied: note } });
     missing = missing.filter((name) => !seen.has(name));
   }

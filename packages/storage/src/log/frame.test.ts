@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { crc32 } from "node:zlib";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   alignUp,
@@ -36,8 +36,8 @@ function encode(values: LogFrameHeader, content: Uint8Array): Uint8Array {
 }
 
 describe("a frame", () => {
-  it("round-trips at any aligned offset", () => {
-    fc.assert(
+  it("round-trips at any aligned offset", async () => {
+    await fc.assert(
       fc.property(header, payload, fc.nat(5), (values, content, slot) => {
         const frame = encode(values, content);
         const bytes = new Uint8Array(slot * FRAME_ALIGNMENT + frame.length + 100).fill(0xaa);
@@ -58,16 +58,16 @@ describe("a frame", () => {
     assert.equal(alignUp(513), 1024);
   });
 
-  it("decodes arbitrary bytes at any offset without throwing", () => {
-    fc.assert(
+  it("decodes arbitrary bytes at any offset without throwing", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(400), (bytes, offset) => {
         assert.equal(decodeLogFrame(bytes, offset, NONCE, crc32).kind, "torn");
       }),
     );
   });
 
-  it("decodes bytes that resemble a frame without throwing", () => {
-    fc.assert(
+  it("decodes bytes that resemble a frame without throwing", async () => {
+    await fc.assert(
       fc.property(
         header,
         payload,
@@ -85,8 +85,8 @@ describe("a frame", () => {
     );
   });
 
-  it("with one changed byte is never decoded as a frame with different contents", () => {
-    fc.assert(
+  it("with one changed byte is never decoded as a frame with different contents", async () => {
+    await fc.assert(
       fc.property(header, payload, fc.integer({ min: 1, max: 255 }), (values, content, mask) => {
         const bytes = encode(values, content);
         const end = LOG_FRAME_HEADER_BYTES + content.length + 4;

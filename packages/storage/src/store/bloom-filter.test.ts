@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { BloomFilter } from "./bloom-filter.ts";
 
 describe("the key filter", () => {
-  it("reports every added key as present", () => {
-    fc.assert(
+  it("reports every added key as present", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string({ unit: "binary" })), (keys) => {
         const filter = new BloomFilter();
         for (const key of keys) filter.add(key);

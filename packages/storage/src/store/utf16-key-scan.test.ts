@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
 import { rowChecksum } from "./row-checksum.ts";
 import { StoreRowReader } from "./store-rows.ts";
 import { scanKeysInUtf16Order } from "./utf16-key-scan.ts";
 
-test("a scan selects and orders keys by UTF-16 code units", () => {
+test("a scan selects and orders keys by UTF-16 code units", async () => {
   using database = new DatabaseSync(":memory:");
   database.exec("CREATE TABLE invocations (number, id); CREATE TABLE journal (place, value, checksum)");
   for (const table of KEY_VALUE_TABLES)
@@ -20,7 +20,7 @@ test("a scan selects and orders keys by UTF-16 code units", () => {
   const unit = fc.constantFrom("\u0000", "a", "\ud7ff", "\ue000", "\uffff", "\u{10000}", "\u{10ffff}");
   const text = fc.string({ unit, maxLength: 4 });
   const stored = fc.uniqueArray(text, { maxLength: 60, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(stored, text, text, fc.nat(40), (keys, from, to, limit) => {
       database.exec("DELETE FROM objects");
       for (const key of keys) insert.run(key, value, rowChecksum("objects", key, value));

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import zlib from "node:zlib";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { inspectDataDirectory } from "../doctor.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
@@ -48,8 +48,8 @@ function valueOf({ size, randomPart, first, seed }: Shape): Uint8Array {
 }
 
 describe("a stored value", () => {
-  it("round-trips, and never takes much more space than the original", () => {
-    fc.assert(
+  it("round-trips, and never takes much more space than the original", async () => {
+    await fc.assert(
       fc.property(anyShape, (shape) => {
         const value = valueOf(shape);
         const stored = compressValue(value);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { formatJsonPath, formatTagFilter, parseJsonPath, parseTagFilter } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { extractTagValueAtPath } from "./json-path.ts";
 
@@ -15,8 +15,8 @@ function* placesIn(value, path = []) {
     for (const [name, inner] of Object.entries(value)) yield* placesIn(inner, [...path, name]);
 }
 
-test("finds the same value at every path as a parser does", () => {
-  fc.assert(
+test("finds the same value at every path as a parser does", async () => {
+  await fc.assert(
     fc.property(
       fc.jsonValue({ stringUnit: "grapheme", maxDepth: 4 }),
       fc.constantFrom(0, 2),
@@ -37,9 +37,9 @@ test("keeps the digits of numbers, and returns dates and bigints as strings", ()
   assert.equal(pick('{"idx":1,"a":{"id":2}}', "id"), undefined);
 });
 
-test("accepts arbitrary bytes", () => {
+test("accepts arbitrary bytes", async () => {
   const pieces = fc.array(fc.constantFrom("{", "}", "[", "]", '"a"', '"', "\\", ":", ",", "1", " ", "é"));
-  fc.assert(
+  await fc.assert(
     fc.property(
       pieces,
       fc.constantFrom("$", "a", "a[1].a", "[2]"),
@@ -48,11 +48,11 @@ test("accepts arbitrary bytes", () => {
   );
 });
 
-test("a path selects exactly one value, and a tag filter can contain any value", () => {
+test("a path selects exactly one value, and a tag filter can contain any value", async () => {
   for (const path of ["", "$..a", "$.a[*]", "a[", "$.a[?(@.b)]", "a b"])
     assert.equal(parseJsonPath(path), undefined, path);
   const value = fc.string({ minLength: 1, unit: fc.constantFrom("a", ",", "\\", "=", "\n") });
-  fc.assert(
+  await fc.assert(
     fc.property(value, value, (a, b) =>
       assert.deepEqual(parseTagFilter(formatTagFilter({ a, b })), { a, b }),
     ),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { timerDueAt, timerKey } from "../../tables/tables.ts";
 import { service } from "../../testing/manifest-builders.ts";
@@ -43,13 +43,13 @@ test("a timer fires once, however often it is reported", () => {
   assert.equal(w.tables.invocations.get(id)?.journalLength, length);
 });
 
-test("timers sort by due time, then by the order they were set in", () => {
+test("timers sort by due time, then by the order they were set in", async () => {
   const due = fc.oneof(
     fc.constantFrom(0, 1, 2 ** 31, 2 ** 32, 253402300800000, 2 ** 53 - 1),
     fc.maxSafeNat(),
   );
   const seq = fc.oneof(fc.nat(2), fc.nat(10 ** 12));
-  fc.assert(
+  await fc.assert(
     fc.property(due, seq, due, seq, (dueA, seqA, dueB, seqB) => {
       const a = timerKey(dueA, seqA);
       const b = timerKey(dueB, seqB);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import type { RuleLimits } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { defaultApplySettings, type ApplySettings } from "../../settings.ts";
 import type { HistoryTheme } from "../../testing/history-theme.ts";
@@ -345,7 +345,7 @@ const outages: HistoryTheme = {
   },
 };
 
-it("in random histories with outages, running invocations are bounded, pauses hold and no call is forgotten", () => {
+it("in random histories with outages, running invocations are bounded, pauses hold and no call is forgotten", async () => {
   const applied: WorldWatcher["applied"] = (_record, { effects }, tables) => {
     const { attemptsMax, sliceSize } = tables.settings;
     assert.equal(tables.backlog.running, runningIn(tables).length);
@@ -357,7 +357,7 @@ it("in random histories with outages, running invocations are bounded, pauses ho
   };
   const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });
   const small = fc.integer({ min: 1, max: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       histories,
       fc.record({ sliceSize: small, attemptsMax: small, rejectionsMax: small }),

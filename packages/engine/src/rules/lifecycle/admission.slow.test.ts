@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { encodeMessage, MessageType, type Queueing, type RuleLimits } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { CONSECUTIVE_RESUMES_MAX } from "../../settings.ts";
 import { service } from "../../testing/manifest-builders.ts";
@@ -163,7 +163,7 @@ const loads = fc.record({
 
 const features = Object.entries(FEATURES);
 for (const [index, [name, feature]] of features.entries()) {
-  test(`no call is lost or starved with ${name} and any other option`, () => {
+  test(`no call is lost or starved with ${name} and any other option`, async () => {
     for (const [, other] of features.slice(index)) {
       const pair = fc.constant({ ...feature, ...other });
       const examples: Array<[Setup, Load]> = [
@@ -172,16 +172,16 @@ for (const [index, [name, feature]] of features.entries()) {
           { gapTicks: 1, workMs: 3_000, failingCount: 5 },
         ],
       ];
-      fc.assert(fc.property(pair, loads, checkStream), { numRuns: 2, examples });
+      await fc.assert(fc.property(pair, loads, checkStream), { numRuns: 2, examples });
     }
   });
 }
 
-test("no call is lost or starved with three or four options", () => {
+test("no call is lost or starved with three or four options", async () => {
   const setups = fc
     .shuffledSubarray(Object.values(FEATURES), { minLength: 3, maxLength: 4 })
     .map((chosen): Setup => Object.assign({}, ...chosen));
-  fc.assert(fc.property(setups, loads, checkStream), { numRuns: 30 });
+  await fc.assert(fc.property(setups, loads, checkStream), { numRuns: 30 });
 });
 
 test("a delayed call supersedes only until debounceMax, except in the fifth edition", () => {

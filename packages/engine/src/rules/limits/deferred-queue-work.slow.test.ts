@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { verifyTables } from "../../check/check-tables.ts";
 import { object, service } from "../../testing/manifest-builders.ts";
@@ -215,7 +215,7 @@ test("a record of the sixth edition resumes the whole queue", () => {
   assert.deepEqual([q.started.length, q.w.nextDue()], [20, undefined]);
 });
 
-test("in random histories with small slices, no paused call starts and no call is forgotten", () => {
+test("in random histories with small slices, no paused call starts and no call is forgotten", async () => {
   const applied = (_record, { effects }, tables) => {
     for (const { kind, id } of effects) {
       const row = kind === "start-attempt" ? tables.invocations.get(id) : undefined;
@@ -223,7 +223,7 @@ test("in random histories with small slices, no paused call starts and no call i
     }
   };
   const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(histories, fc.integer({ min: 1, max: 4 }), (numbers, sliceSize) =>
       playHistory(numbers, { settings: { sliceSize }, watcher: { applied } }, ratesHistory),
     ),

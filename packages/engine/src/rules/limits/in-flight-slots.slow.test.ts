@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { finishInFlightCounts, inFlightHistory } from "../../testing/in-flight-history.ts";
 import { object, service } from "../../testing/manifest-builders.ts";
@@ -93,7 +93,7 @@ test("raising a limit starts the waiting calls in slices", () => {
   assert.equal(countRunning(), 20);
 });
 
-test("in random histories with slices and a backlog, no call starts without its slot, and no slot leaks", () => {
+test("in random histories with slices and a backlog, no call starts without its slot, and no slot leaks", async () => {
   const applied = (_record, { effects }, tables) => {
     for (const { kind, id, attempt } of effects) {
       const row = kind === "start-attempt" && attempt === 1 ? tables.invocations.get(id) : undefined;
@@ -106,7 +106,7 @@ test("in random histories with slices and a backlog, no call starts without its 
     sliceSize: fc.integer({ min: 1, max: 4 }),
     attemptsMax: fc.constantFrom(1, 1_000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(histories, settings, (numbers, drawn) =>
       playHistory(numbers, { settings: drawn, watcher: { applied } }, inFlightHistory),
     ),

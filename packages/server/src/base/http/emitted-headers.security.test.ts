@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { HoldfastError } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { IngressHarness } from "../../ingress/testing/ingress-harness.ts";
 import { FastPathResponse } from "./fast-path-response.ts";
@@ -52,9 +52,9 @@ function responseWith(value: string): string | undefined {
 }
 
 describe("a response header", () => {
-  it("is sent as one line with its value unchanged, or the response is not sent", () => {
+  it("is sent as one line with its value unchanged, or the response is not sent", async () => {
     let rejected = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(anyText, (value) => {
         const sent = responseWith(value);
         if (sent === undefined) {
@@ -72,8 +72,8 @@ describe("a response header", () => {
     assert.ok(rejected > 100, `${rejected}`);
   });
 
-  it("is never built from an error message", () => {
-    fc.assert(
+  it("is never built from an error message", async () => {
+    await fc.assert(
       fc.property(anyText, (text) => {
         const raw = rawProblemResponse(new HoldfastError("request-malformed", { reason: text }), "ingress");
         const [response, ...more] = parseResponses(Buffer.from(raw).toString("latin1"));

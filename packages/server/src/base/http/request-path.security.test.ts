@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { HoldfastError } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { parseUrlPath } from "./request-path.ts";
 
-it("round-trips every key that encodeURIComponent can encode, in any position", () => {
+it("round-trips every key that encodeURIComponent can encode, in any position", async () => {
   const key = fc
     .string({ unit: "binary", minLength: 1 })
     .filter((text) => text.isWellFormed() && !text.includes("\u0000") && !text.includes("\uffff"));
-  fc.assert(
+  await fc.assert(
     fc.property(key, fc.string({ unit: "grapheme" }), (text, query) => {
       const path = `/Object/${encodeURIComponent(text)}/handler`;
       const read = parseUrlPath(`${path}?${encodeURIComponent(query)}`);
@@ -64,8 +64,8 @@ it("decodes only once, and does not interpret dots, slashes or backslashes in se
   assert.deepEqual(parseUrlPath("/O//h").segments, ["O", "", "h"]);
 });
 
-it("either parses or rejects any path", () => {
-  fc.assert(
+it("either parses or rejects any path", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary-ascii" }), (text) => {
       try {
         assert.ok(parseUrlPath(`/${text}`).segments.length > 0);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { handler, service } from "@holdfast/sdk";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import { HOUR, jobs, outage, outcomes, started } from "./testing/schedule-fixture.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { object, service, TerminalError } from "@holdfast/sdk";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import pLimit from "p-limit";
 import PQueue from "p-queue";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { EngineClock } from "./engine-clock.ts";
 
@@ -81,12 +81,12 @@ describe("the engine's clock", () => {
     assert.equal(later.clock.now(), START);
   });
 
-  it("never goes backward, never falls behind the wall clock, and never stops while time passes", () => {
+  it("never goes backward, never falls behind the wall clock, and never stops while time passes", async () => {
     const move = fc.record({
       jump: fc.integer({ min: -HOUR, max: HOUR }),
       ms: fc.double({ min: 0, max: 5_000, noNaN: true }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(move), (moves) => {
         const time = new Time();
         let last = time.clock.now();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { timerDueAt } from "@holdfast/engine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { VirtualClock } from "../../base/virtual-clock.ts";
 import { PartitionHarness, START_TIME, waitTicks } from "./testing/partition-harness.ts";
@@ -96,7 +96,7 @@ describe("the timer service", () => {
     for (const { key, at } of world.fired) assert.equal(at, timerDueAt(key));
   });
 
-  it("fires each timer once and in order for any sequence of set and clear operations", () => {
+  it("fires each timer once and in order for any sequence of set and clear operations", async () => {
     const operation = fc.oneof(
       {
         weight: 5,
@@ -105,7 +105,7 @@ describe("the timer service", () => {
       { weight: 2, arbitrary: fc.record({ kind: fc.constant("clear" as const), pick: fc.nat() }) },
       { weight: 2, arbitrary: fc.record({ kind: fc.constant("advance" as const), ms: fc.nat(50) }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(operation, { maxLength: 120 }),
         fc.integer({ min: 1, max: 5 }),

@@ -1,6 +1,6 @@
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { anyMoments, compareTwoYears, FORMS, ZONES } from "./testing/slow-calendar.ts";
 
@@ -8,8 +8,8 @@ import { anyMoments, compareTwoYears, FORMS, ZONES } from "./testing/slow-calend
 const RUNS = Number(process.env["HOLDFAST_EXPRESSIONS"] ?? 2);
 
 for (const zone of ZONES) {
-  test(`two years of occurrences of every form in ${zone} match a brute-force calculation`, () => {
+  test(`two years of occurrences of every form in ${zone} match a brute-force calculation`, async () => {
     for (const form of Object.values(FORMS))
-      fc.assert(fc.property(form, fc.constant(zone), anyMoments, compareTwoYears), { numRuns: RUNS });
+      await fc.assert(fc.property(form, fc.constant(zone), anyMoments, compareTwoYears), { numRuns: RUNS });
   });
 }

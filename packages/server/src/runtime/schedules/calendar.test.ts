@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { Timetable } from "./calendar.ts";
 import { anyMoments, compareTwoYears, FORMS } from "./testing/slow-calendar.ts";
@@ -25,8 +25,8 @@ test("an hourly schedule keeps its spacing across both DST changes", () => {
   assert.deepEqual(inBerlin("30 * * * *", "2027-10-31", 3), ["31T00:30", "31T01:30", "31T02:30"]);
 });
 
-test("an interval counts from its start, and both start and end are inclusive", () => {
-  fc.assert(
+test("an interval counts from its start, and both start and end are inclusive", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 90_000 }), fc.nat(2e9), fc.nat(50), (seconds, begin, count) => {
       const times = Array.from({ length: count + 1 }, (_, index) => (begin + index * seconds) * 1_000);
       const [start, end] = [times[0], times.at(-1)].map((at) => new Date(at).toISOString());
@@ -40,9 +40,9 @@ test("an interval counts from its start, and both start and end are inclusive", 
 });
 
 // calendar.long.test.ts covers every form in ten zones.
-test("two years of occurrences of some forms match a brute-force calculation", () => {
+test("two years of occurrences of some forms match a brute-force calculation", async () => {
   const forms = fc.oneof(...Object.values(FORMS));
-  fc.assert(
+  await fc.assert(
     fc.property(forms, fc.constantFrom("Europe/Berlin", "America/Nuuk"), anyMoments, compareTwoYears),
     { numRuns: 6 },
   );
@@ -59,7 +59,7 @@ test("the syntax of other schedulers has the same meaning", () => {
     assert.deepEqual(inBerlin(theirs, "2027-01-01", 40), inBerlin(ours, "2027-01-01", 40), theirs);
 });
 
-test("counting occurrences matches enumerating them, including across DST changes", () => {
+test("counting occurrences matches enumerating them, including across DST changes", async () => {
   const changes = fc.constantFrom(
     ["Europe/Berlin", "2027-03-28T01:00Z"],
     ["Europe/Berlin", "2027-10-31T01:00Z"],
@@ -79,7 +79,7 @@ test("counting occurrences matches enumerating them, including across DST change
     fc.constant({ every: "7m" }),
   );
   const span = fc.nat(4 * 3_600_000);
-  fc.assert(
+  await fc.assert(
     fc.property(changes, timing, span, span, ([zone, change], fields, before, behind) => {
       const calendar = new Timetable({ ...fields, zone });
       const [after, until] = [Date.parse(change) - before, Date.parse(change) + behind];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { Timetable } from "./calendar.ts";
 import { describeCron } from "./cron-description.ts";
@@ -22,8 +22,8 @@ function followingAdvice(dialect: Dialect, text: string): string | undefined {
 }
 
 for (const [dialect, expressions] of Object.entries(EXPRESSIONS) as Array<[Dialect, fc.Arbitrary<string>]>)
-  test(`an expression from ${dialect} keeps its times, or its error or warning suggests an expression that does`, () => {
-    fc.assert(
+  test(`an expression from ${dialect} keeps its times, or its error or warning suggests an expression that does`, async () => {
+    await fc.assert(
       fc.property(expressions, (text) => {
         const expected = timesIn(dialect, text, AFTER, UNTIL, COUNT);
         const cron = followingAdvice(dialect, text);
@@ -122,13 +122,13 @@ test("an expression that several dialects accept has a warning only if they disa
     assert.deepEqual(lintCron(text), {}, text);
 });
 
-test("any string can be reviewed, and one that the calendar cannot use is rejected", () => {
+test("any string can be reviewed, and one that the calendar cannot use is rejected", async () => {
   const unit = fc.constantFrom(..."0 1 7 60 * ? L W # / - , + H MON @ ( ) L-2".split(" "));
   const words = fc.array(fc.oneof(fc.constant("*"), fc.string({ unit, maxLength: 3 })), {
     minLength: 4,
     maxLength: 8,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(words, (parts) => {
       const { error, equivalent } = lintCron(parts.join(" "));
       if (cronProblem(parts.join(" ")) !== undefined) assert.notEqual(error, undefined);

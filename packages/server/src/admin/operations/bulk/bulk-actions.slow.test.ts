@@ -13,7 +13,7 @@ import {
   type BulkProgress,
   type Result,
 } from "@holdfast/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { calleesHistory } from "../../../../../engine/src/testing/callees-history.ts";
 import type { HistoryTheme } from "../../../../../engine/src/testing/history-theme.ts";
@@ -165,7 +165,7 @@ async function crashDuring(
   return actsIn(log.slice(history.length));
 }
 
-const SAMPLE_NUMBERS = fc.sample(histories, { seed: 1, numRuns: 100 });
+const SAMPLE_NUMBERS = await fc.sample(histories, { seed: 1, numRuns: 100 });
 const playedSamples = new Map<HistoryTheme | undefined, LogRecord[][]>();
 
 /** Yields the same histories for every action. Each is played only once, because that takes longer than the action. */

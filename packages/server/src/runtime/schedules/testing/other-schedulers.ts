@@ -3,7 +3,7 @@
  * follow each scheduler's documented rules and share no code with the product. They test a date directly against the text of
  * a field.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export type Dialect = "vixie" | "spring" | "quartz" | "aws";
 
