@@ -87,7 +87,8 @@ function readCreds(driver: NatsDriver, file: string): Authenticator {
     // The client's parser requires LF after every line, including the last one.
     const text = `${readFileSync(file, "utf8")}\n`.replaceAll(/\s*\n\s*/g, "\n");
     const authenticator = driver.credsAuthenticator(Buffer.from(text));
-    authenticator();
+    // This authenticator is synchronous, and throws if it cannot parse the text.
+    void authenticator();
     return authenticator;
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
