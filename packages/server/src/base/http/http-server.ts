@@ -114,7 +114,7 @@ export class HttpServer {
       throw new Error("Cannot listen: the HTTP server of this Node.js version has no connection listener");
     this.#server.removeAllListeners("connection");
     if (options.http2 === true) {
-      const serve = (connection: Duplex): void => void handOver.call(this.#server, connection);
+      const serve = (connection: Duplex): void => handOver.call(this.#server, connection);
       this.#http2 = new Http2Adapter({ ...options, serve });
     }
     const serveSocket = (socket: Socket): void => {
