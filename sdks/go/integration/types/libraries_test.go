@@ -100,7 +100,7 @@ func TestNestedMessagesFollowTheRulesForUnknownFields(t *testing.T) {
 }
 
 func TestNestedMessageWithInvalidUTF8KeepsItsEncoding(t *testing.T) {
-	if data, err := value.Encode([]*wrapperspb.StringValue{{Value: "a\xff"}}); string(data) != `[{"value":"a\ufffd"}]` {
+	if data, err := value.Encode([]*wrapperspb.StringValue{{Value: "a\xff"}}); string(data) != "[{\"value\":\"a\ufffd\"}]" {
 		t.Errorf("got %s, %v", data, err)
 	}
 }

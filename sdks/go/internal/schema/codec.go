@@ -42,8 +42,9 @@ func (s *Schema) preserves(plain []byte, original any, encoded []byte) bool {
 	if s.unwrap(plain) != nil || s.Decode(plain, decoded, true) != nil {
 		return false
 	}
-	// A codec can reject invalid UTF-8, which encoding/json replaces, as it does in every other value.
-	if encoded == nil && bytes.Contains(plain, []byte(`\ufffd`)) {
+	// A codec can reject invalid UTF-8, which encoding/json replaces, as it does in every other value. It escapes
+	// the replacement only with GOEXPERIMENT=nojsonv2.
+	if encoded == nil && (bytes.Contains(plain, []byte("\ufffd")) || bytes.Contains(plain, []byte(`\ufffd`))) {
 		return true
 	}
 	// If the codec rejects both values, the plain form is the only one.
