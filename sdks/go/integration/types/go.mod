@@ -7,7 +7,7 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/sts v1.57.9
 	github.com/google/uuid v1.6.0
 	github.com/shopspring/decimal v1.6.0
-	go.opentelemetry.io/proto/otlp v1.12.0
+	go.opentelemetry.io/proto/otlp v1.5.0
 	google.golang.org/protobuf v1.36.12
 	holdfast v0.0.0
 	k8s.io/apimachinery v0.38.0
