@@ -96,21 +96,21 @@ func recordTrace(t *testing.T, hasTracedCaller bool) map[string]int {
 }
 
 func TestTracing(t *testing.T) {
-	for name, parent := range map[string]string{"traced caller": "HTTP POST", "untraced caller": "root"} {
+	for name, parent := range map[string]string{"traced caller": "POST", "untraced caller": "root"} {
 		t.Run(name, func(t *testing.T) {
 			want := map[string]int{
 				parent + " > releases/add (error)": 1,
 				parent + " > releases/add":         2, // before and after the sleep
 				parent + " > releases/announce":    1,
 				"releases/add > build":             1,
-				"build > HTTP GET (error)":         1,
+				"build > GET (error)":              1,
 				"releases/add > record":            1,
 				"record > query":                   1,
 				"releases/add > start (error)":     1,
 				"releases/add > start":             1,
 			}
 			if parent != "root" {
-				want["root > caller"], want["caller > HTTP POST"] = 1, 1
+				want["root > caller"], want["caller > POST"] = 1, 1
 			}
 			if got := recordTrace(t, parent != "root"); !maps.Equal(got, want) {
 				t.Errorf("got the spans %v, want %v", got, want)
