@@ -136,7 +136,7 @@ for (const replay of [{}, { replay: "always" }])
               const [listened, raced] = [next(ctx, "a"), next(ctx, "b")];
               const heard = [];
               void listened.then((message) => heard.push(textOf(message)));
-              void Promise.race([raced]).then((message) => heard.push(textOf(message)));
+              void Promise.race([raced, new Promise(ignore)]).then((message) => heard.push(textOf(message)));
               await Promise.race([listened, raced, ctx.sleep("1s")]);
               await ctx.sleep("1h");
               return heard;
@@ -257,7 +257,7 @@ for (const replay of [{}, { replay: "always" }])
 
       for (const [wrapper, wrap] of Object.entries({
         "an async function": async (loser) => await loser,
-        "a Promise.all": (loser) => Promise.all([loser]),
+        "a Promise.all": (loser) => Promise.all([loser, Promise.resolve()]),
         "a fulfillment callback": (loser) => loser.then(String),
         "a rejection callback": (loser) => (loser.catch(ignore), loser),
       }))
@@ -343,7 +343,7 @@ describe("abandoned work in production", () => {
       await Promise.race([ctx.signal("a"), ctx.run("quick", ignore)]);
     },
     "a step after a race of functions": async (ctx) => {
-      await Promise.race([(async () => await ctx.run("quick", ignore))()]);
+      await Promise.race([(async () => await ctx.run("quick", ignore))(), never()]);
       void work(ctx);
     },
   }))
