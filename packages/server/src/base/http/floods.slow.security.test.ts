@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
 
@@ -128,12 +129,13 @@ describe("a caller that sends", { concurrency: false }, () => {
     assertMemoryKept();
   });
 
-  it("a million tiny chunks is cut off once they use too much memory", async () => {
+  // Node merges the chunks of one read, so the size limit applies before the memory budget.
+  it("a million tiny chunks is cut off before they use too much memory", async () => {
     const socket = await open();
     const answered = answerOn(socket);
     socket.write(`${HEAD}Transfer-Encoding: chunked\r\n\r\n`);
     await pour(socket, "1\r\n1\r\n".repeat(1_000), 1_000);
-    await assertRefused(answered, 429);
+    await assertRefused(answered, 413);
     await assertServesOthers();
     assertMemoryKept();
   });
@@ -282,7 +284,15 @@ describe("bodies that many callers send concurrently", () => {
   it("in tiny chunks are also bounded, because each chunk uses more memory than its bytes", async () => {
     const socket = await open();
     const response = answerOn(socket);
-    socket.write(`${HEAD}Transfer-Encoding: chunked\r\n\r\n${"1\r\n1\r\n".repeat(5_000)}`);
+    socket.setNoDelay().write(`${HEAD}Transfer-Encoding: chunked\r\n\r\n`);
+    for (let chunks = 0; chunks < 5_000; chunks++) {
+      const { bytes } = settings.budget;
+      socket.write("1\r\n1\r\n");
+      // Node would merge the chunks of one read. The rejection releases the budget.
+      do await setImmediate();
+      while (settings.budget.bytes === bytes);
+      if (settings.budget.bytes === 0) break;
+    }
     assert.equal(await response, 429);
     socket.destroy();
     await until(() => settings.budget.bytes === 0);
