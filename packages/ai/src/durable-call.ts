@@ -173,6 +173,8 @@ export class DurableLlmCall {
     result.consumeStream = (options) => {
       const errors: unknown[] = [];
       const consumed = Promise.resolve(consume({ onError: (error) => void errors.push(error) })).then(() => {
+        // Newer versions do not consume the checked `stream`.
+        if (this.#fatal !== undefined) errors.push(this.#fatal);
         if (errors.length === 0) return;
         options?.onError?.(errors[0]);
         throw errors[0];
