@@ -4,7 +4,7 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 
-/** The compiler's file name in the executable's assets, and with .gz in dist/node. packages/cli/src/loader/typescript.ts loads it. */
+/** The compiler's file name in the executable's assets, and with .br in dist/node. packages/cli/src/loader/typescript.ts loads it. */
 export const COMPILER_FILE = "typescript.cjs";
 /** The compiler's path from the root, for `licensesOf`. */
 export const COMPILER_SOURCE = "packages/cli/node_modules/typescript/lib/typescript.js";

@@ -9,7 +9,7 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
-import { gzipSync } from "node:zlib";
+import { brotliCompressSync, constants } from "node:zlib";
 
 import { fingerprint, INPUTS_FILE } from "../../packages/cli/bin/current-build.mjs";
 import { defineBuildId } from "./build-id.mjs";
@@ -153,7 +153,9 @@ async function compile(build) {
   // For servers that run from the sources.
   files.set(CONSOLE.file, Buffer.from(page));
   files.set(DASHBOARD.file, Buffer.from(await bundlePage(build, root, DASHBOARD)));
-  files.set(`node/${COMPILER_FILE}.gz`, gzipSync(await minifiedCompiler(build, root)));
+  // The highest quality saves another 80 kB, but adds many seconds to every build.
+  const params = { [constants.BROTLI_PARAM_QUALITY]: 9 };
+  files.set(`node/${COMPILER_FILE}.br`, brotliCompressSync(await minifiedCompiler(build, root), { params }));
   /** @type {Array<["node" | "neutral", string, Readonly<Record<string, string>>]>} */
   const builds = [
     ["node", "node", { ...LIBRARY, ...PROGRAMS }],

@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { dirname } from "node:path";
 import { getAsset, isSea } from "node:sea";
 import { compileFunction } from "node:vm";
-import { gunzipSync } from "node:zlib";
+import { brotliDecompressSync } from "node:zlib";
 
 import type TypeScript from "typescript";
 
@@ -29,7 +29,9 @@ function load(): unknown {
   const require = createRequire(import.meta.url);
   // The package has a compressed copy, and a checkout has the dependency.
   const path = require.resolve("#compiler");
-  return path.endsWith(".gz") ? evaluate(gunzipSync(readFileSync(path)).toString(), path) : require(path);
+  return path.endsWith(".br")
+    ? evaluate(brotliDecompressSync(readFileSync(path)).toString(), path)
+    : require(path);
 }
 
 /** Runs CommonJS code as if it were the file at `path`. */
