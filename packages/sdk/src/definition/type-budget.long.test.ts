@@ -66,7 +66,17 @@ function instantiations(folder: string, file: string): number {
     }),
   );
   const compiler = join(ROOT, "node_modules/typescript/bin/tsc");
-  const args = [compiler, "--project", config, "--extendedDiagnostics", "--pretty", "false"];
+  // Each checker instantiates the SDK's types again, so with several, the count depends on how they divide the files.
+  const args = [
+    compiler,
+    "--project",
+    config,
+    "--checkers",
+    "1",
+    "--extendedDiagnostics",
+    "--pretty",
+    "false",
+  ];
   const { status, stdout } = spawnSync(process.execPath, args, { encoding: "utf8", timeout: TIMEOUT_MS });
   assert.equal(status, 0, stdout);
   return Number(/^Instantiations:\s+(\d+)/m.exec(stdout)?.[1]);
