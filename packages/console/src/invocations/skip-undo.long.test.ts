@@ -86,7 +86,7 @@ describe("skipping an undo", IN_BROWSER, () => {
     const page = await harness.open(`/invocations/${id}`);
     await press(page, "Skip this undo…");
     await continueToNextUndo(id, "eu", "us");
-    await page.getByText(/remaining undos wait for the step “undo us”/).waitFor();
+    await page.getByText(/earlier work wait for the step “undo us”/).waitFor();
     await press(page, "Skip undo");
     await page.getByText("This undo has finished in the meantime.").waitFor();
     assert.ok(await isStuckIn(id, "us"));
