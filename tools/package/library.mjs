@@ -153,9 +153,7 @@ async function compile(build) {
   // For servers that run from the sources.
   files.set(CONSOLE.file, Buffer.from(page));
   files.set(DASHBOARD.file, Buffer.from(await bundlePage(build, root, DASHBOARD)));
-  // The highest quality saves another 80 kB, but adds many seconds to every build.
-  const params = { [constants.BROTLI_PARAM_QUALITY]: 9 };
-  files.set(`node/${COMPILER_FILE}.br`, brotliCompressSync(await minifiedCompiler(build, root), { params }));
+  files.set(`node/${COMPILER_FILE}.br`, compress(await minifiedCompiler(build, root)));
   /** @type {Array<["node" | "neutral", string, Readonly<Record<string, string>>]>} */
   const builds = [
     ["node", "node", { ...LIBRARY, ...PROGRAMS }],
@@ -264,4 +262,13 @@ function replace(making, files) {
     rmSync(join(dist, folder), { recursive: true, force: true });
     renameSync(join(making, folder), join(dist, folder));
   }
+}
+
+/**
+ * The highest quality would save another 80 kB of the compiler, but add many seconds to every build.
+ *
+ * @param {string | Uint8Array} text
+ */
+function compress(text) {
+  return brotliCompressSync(text, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } });
 }
