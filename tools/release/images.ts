@@ -16,12 +16,12 @@ type Image = {
   readonly baseImage: string | undefined;
   /** The build context for each architecture. */
   readonly contexts: Readonly<Record<string, string>>;
+  /** If true, the first stage uses the base image of this machine's architecture, so that its commands need no emulation. */
+  readonly hasNativeStage?: true;
 };
 
 export async function buildHoldfastImage(release: Release, executables: Executables): Promise<void> {
   const dockerfile = join(ROOT, "tools/package/Dockerfile");
-  // A RUN instruction would need emulation for arm64. Docker's legacy builder does not define BUILDPLATFORM.
-  replaceOnce(dockerfile, "$BASE_IMAGE AS libraries", "--platform=$BUILDPLATFORM $BASE_IMAGE AS libraries");
   // Only a release's build context has these files.
   replaceOnce(
     dockerfile,
@@ -36,7 +36,8 @@ export async function buildHoldfastImage(release: Release, executables: Executab
     return context;
   };
   const contexts = { amd64: await contextOf("linux-x64"), arm64: await contextOf("linux-arm64") };
-  buildImage(release, { name: "holdfast", dockerfile, baseImage: release.addresses.baseImage, contexts });
+  const { baseImage } = release.addresses;
+  buildImage(release, { name: "holdfast", dockerfile, baseImage, contexts, hasNativeStage: true });
 }
 
 /** Removes the development dependencies from the checkout, so it must be the last build. */
@@ -51,7 +52,7 @@ export function buildSlipwayImage(release: Release): void {
 
 /** Uses a temporary image store, so that the base image is current and the user's store does not change. */
 function buildImage({ addresses, version, commit, output, work }: Release, image: Image): void {
-  const { name, dockerfile, contexts } = image;
+  const { name, dockerfile, contexts, hasNativeStage } = image;
   const baseImage =
     image.baseImage ??
     /^(?:ARG BASE_IMAGE=|FROM \$\{BASE_IMAGE:-)([^\s}]+)/m.exec(readFileSync(dockerfile, "utf8"))?.[1];
@@ -75,6 +76,9 @@ function buildImage({ addresses, version, commit, output, work }: Release, image
     ),
   ];
   try {
+    // Buildah 1.28 ignores the platform of a FROM instruction, so the stage gets the image by its ID.
+    if (hasNativeStage)
+      options.push(`--from=${buildah("pull", "--quiet", "--policy=always", baseImage).trim()}`);
     for (const [architecture, context] of Object.entries(contexts)) {
       const platform = `--platform=linux/${architecture}`;
       // Buildah accepts a base image of another architecture, and labels the result with the requested one.
