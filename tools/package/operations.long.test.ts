@@ -14,7 +14,7 @@ import { build } from "esbuild";
 import { ROOT } from "../source-files.ts";
 import { buildExecutable } from "./build-executable.ts";
 
-const PACKAGES = "systemd,systemd-sysv,dbus,curl,netbase";
+const PACKAGES = "systemd,systemd-sysv,dbus,curl,netbase,libatomic1";
 const canRun =
   process.getuid?.() === 0 &&
   ["mmdebstrap", "systemd-nspawn"].every((name) => spawnSync(name, ["--version"]).status === 0);
