@@ -86,15 +86,15 @@ export class NativeRaces {
 
   run(combinator: Combinator, items: unknown[], native: (items: unknown[]) => unknown): unknown {
     const usesBefore = new Map<DurableOp, number>();
+    const hidden = new Set<unknown>();
     for (const item of items) {
       const operation = this.#sourceOf(item);
       if (operation !== undefined) usesBefore.set(operation, operation.uses);
-      if (typeof item === "object" && item !== operation?.handle)
-        this.#roundOfHiddenItem = this.#operations.round;
+      if (typeof item === "object" && item !== operation?.handle) hidden.add(item);
     }
-    const { named, round } = this.#operations;
-    if (usesBefore.size === 0 && named.newestWaitsSince(round).length === 0) return native(items);
-    const result = native(this.#watch(combinator, items, new Set(usesBefore.keys())));
+    if (hidden.size > 0) this.#roundOfHiddenItem = this.#operations.round;
+    else if (usesBefore.size === 0) return native(items);
+    const result = native(this.#watch(combinator, items, new Set(usesBefore.keys()), hidden));
     const direct = new Set(items);
     const waits = Map.groupBy(usesBefore.keys(), messageName);
     for (const [name, [wait, ...others]] of waits) {
@@ -119,17 +119,22 @@ export class NativeRaces {
 
   /**
    * Returns the promises that the native function would make of the items. Each has a callback directly before the native one,
-   * so the first of those callbacks to run belongs to the winner.
+   * so the first of those callbacks to run belongs to the winner. `hidden` has the items that may contain operations.
    */
-  #watch(combinator: Combinator, items: unknown[], contestants: Set<DurableOp>): unknown[] {
+  #watch(
+    combinator: Combinator,
+    items: unknown[],
+    contestants: Set<DurableOp>,
+    hidden: Set<unknown>,
+  ): unknown[] {
     const membership = (): void => undefined;
     for (const each of contestants)
       if (messageName(each) !== undefined) (each.races ??= new Set()).add(membership);
     const { named, round } = this.#operations;
-    const hasHiddenItem = this.#roundOfHiddenItem === round;
     let isDecided = false;
     const settled = (item: unknown, decides: boolean): void => {
       if (isDecided) return;
+      hidden.delete(item);
       const received = this.#sourceOf(item);
       if (received !== undefined && contestants.delete(received)) {
         received.races?.delete(membership);
@@ -145,7 +150,7 @@ export class NativeRaces {
           this.#lose(loser);
         }
         // These may be inside a losing async function. That is a guess, so it can lead only to a warning.
-        if (hasHiddenItem)
+        if (hidden.size > 0)
           for (const wait of named.newestWaitsSince(round)) if (wait.promise.awaited) this.#lose(wait);
       });
     };

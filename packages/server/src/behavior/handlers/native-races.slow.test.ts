@@ -269,6 +269,25 @@ for (const replay of [{}, { replay: "always" }])
           assert.deepEqual((await play(loseThenWait(lose, wait), [], options)).logged, []);
         });
 
+      it("a function that waits after a step, and loses to another function, causes the warning", async () => {
+        const ask = async (ctx) => (await ctx.run("ask", ignore), await wait(ctx, "a"));
+        const lose = (ctx) => Promise.race([ask(ctx), (async () => await ctx.sleep("1s"))()]);
+        const { result, logged } = await play(loseThenWait(lose, wait), ["a1"], options);
+        assert.equal(result, "nothing");
+        assert.match(logged.join(), /still consumed a message/);
+      });
+
+      it("a listener causes no warning if no function has lost the race", () =>
+        expect(
+          async (ctx) => {
+            const heard = (async () => [await wait(ctx, "a"), await wait(ctx, "a")])();
+            await Promise.race([(async () => await ctx.run("quick", ignore))(), ctx.sleep("1h")]);
+            return await heard;
+          },
+          ["a1", "a2"],
+          ["a1", "a2"],
+        ));
+
       it("an invocation that began without the rule keeps its behavior, with a warning", async () => {
         const lose = (ctx) => Promise.race([wait(ctx, "a"), ctx.sleep("1s")]);
         const run = loseThenWait(lose, wait);
