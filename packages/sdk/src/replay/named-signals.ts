@@ -28,6 +28,8 @@ export class NamedSignalDispatcher {
   #byName: Map<string, Waits> | undefined = undefined;
   /** Signals that have arrived but that no wait has consumed. */
   #arrived: Message[] = [];
+  /** The waits that `takeWaitsSince` has not returned, in the order of their rounds. Some may have settled. */
+  #started: DurableOp[] | undefined = undefined;
   #receivedNames: Set<string> | undefined = undefined;
   #requests: Map<string, AwaitedNotification> | undefined = undefined;
 
@@ -66,6 +68,9 @@ export class NamedSignalDispatcher {
 
   add(name: string, operation: DurableOp): void {
     const waits = this.#waits(name);
+    const started = (this.#started ??= []);
+    while (started.at(-1)?.isSettled === true) started.pop();
+    started.push(operation);
     // A message that a race has returned to the buffer comes first.
     const early = waits.early.length === 0 || this.#nextFor(operation) ? undefined : waits.early.shift();
     if (early === undefined) waits.open.push(operation);
@@ -88,11 +93,11 @@ export class NamedSignalDispatcher {
       .find(({ isSettled, promise }) => !isSettled && promise.awaited);
   }
 
-  /** Returns the newest wait of each name, if it is pending, and has started in this round or later. */
-  newestWaitsSince(round: number): DurableOp[] {
-    return [...(this.#byName?.values() ?? [])]
-      .flatMap(({ open }) => open.slice(-1))
-      .filter((wait) => !wait.isSettled && wait.round >= round);
+  /** Returns the pending waits that have started in this round or later. Each is returned once, so many races take linear time. */
+  takeWaitsSince(round: number): DurableOp[] {
+    const started = this.#started ?? [];
+    const first = started.findLastIndex((wait) => wait.round < round) + 1;
+    return started.splice(first).filter(({ isSettled }) => !isSettled);
   }
 
   /** Returns the position of the buffered message that the wait would receive. */

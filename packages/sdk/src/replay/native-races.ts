@@ -151,7 +151,7 @@ export class NativeRaces {
         }
         // These may be inside a losing async function. That is a guess, so it can lead only to a warning.
         if (hidden.size > 0)
-          for (const wait of named.newestWaitsSince(round)) if (wait.promise.awaited) this.#lose(wait);
+          for (const wait of named.takeWaitsSince(round)) if (wait.promise.awaited) this.#lose(wait);
       });
     };
     return items.map((item) => {
