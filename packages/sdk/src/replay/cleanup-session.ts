@@ -19,7 +19,7 @@ const SCOPED: ReadonlySet<PropertyKey> = new Set([
   "runPointOfNoReturn",
 ]);
 
-type Scoped = { isInCleanup: boolean };
+type Scoped = { runInCleanup(call: () => unknown): unknown };
 
 export function sessionForCleanup<Session extends { readonly lifecycle: Scoped }>(
   session: Session,
@@ -28,20 +28,10 @@ export function sessionForCleanup<Session extends { readonly lifecycle: Scoped }
   return new Proxy(session, {
     get(_, key): unknown {
       const within = (call: () => unknown): unknown =>
-        SCOPED.has(key) ? runScoped(() => runInCleanupScope(session.lifecycle, call)) : call();
+        SCOPED.has(key) ? runScoped(() => session.lifecycle.runInCleanup(call)) : call();
       const member = within(() => Reflect.get(session, key));
       if (typeof member !== "function") return member;
       return (...args: unknown[]) => within(() => Reflect.apply(member, session, args));
     },
   });
-}
-
-export function runInCleanupScope<Value>(lifecycle: Scoped, call: () => Value): Value {
-  if (lifecycle.isInCleanup) return call();
-  lifecycle.isInCleanup = true;
-  try {
-    return call();
-  } finally {
-    lifecycle.isInCleanup = false;
-  }
 }

@@ -18,6 +18,7 @@ import type { CommandTracker } from "./command-tracker.ts";
 import { DurableOp, type DurableOpKind } from "./durable-operations.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
 import type { PendingSteps } from "./pending-steps.ts";
+import type { PointsOfNoReturn } from "./points-of-no-return.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
 import type { UndoStack } from "./undo-stack.ts";
 
@@ -32,12 +33,14 @@ const TRANSITIONS: Record<"stop" | "end", Partial<Record<HandlerPhase, HandlerPh
 export type Admission = "start" | "reject" | "ignore";
 
 export class HandlerLifecycle {
-  /** True during a call through `sessionForCleanup`, and inside a point of no return (see `PointsOfNoReturn`). */
-  isInCleanup = false;
+  /** False until the first cleanup or point of no return. Code that runs for every operation tests this before it calls `isInCleanup`. */
+  mayBeInCleanup = false;
   /** Undefined until `cancellations` is first used, which most attempts never do. */
   existingCancellations: AttemptCancellations | undefined = undefined;
   #phase: HandlerPhase = "running";
   #strict: StrictCancellation | undefined = undefined;
+  #isInCleanupCall = false;
+  #points: PointsOfNoReturn | undefined = undefined;
   readonly #commands: CommandTracker;
   readonly #operations: DurableOperationTable;
   readonly #steps: PendingSteps;
@@ -64,6 +67,11 @@ export class HandlerLifecycle {
 
   get hasEnded(): boolean {
     return this.#phase === "ended" || this.#phase === "unwinding";
+  }
+
+  /** True during `runInCleanup`, and inside a point of no return. */
+  get isInCleanup(): boolean {
+    return this.#isInCleanupCall || this.#points?.isInside === true;
   }
 
   /** True if the strict rule rejects the calling code's new operations. */
@@ -115,6 +123,23 @@ export class HandlerLifecycle {
     this.#strict = strict;
     // Running steps of earlier attempts report later cancellations through this object.
     void this.cancellations;
+  }
+
+  /** Call before the first point of no return. Returns `points`. */
+  usePoints(points: PointsOfNoReturn): PointsOfNoReturn {
+    this.mayBeInCleanup = true;
+    return (this.#points = points);
+  }
+
+  /** Treats the operations that `call` starts synchronously as cleanup. */
+  runInCleanup<Value>(call: () => Value): Value {
+    if (this.isInCleanup) return call();
+    this.mayBeInCleanup = this.#isInCleanupCall = true;
+    try {
+      return call();
+    } finally {
+      this.#isInCleanupCall = false;
+    }
   }
 
   /** Call when the handler has returned or thrown. */

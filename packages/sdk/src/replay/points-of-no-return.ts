@@ -23,16 +23,8 @@ export class PointsOfNoReturn {
   /** Set during a call through the context that a point passed. */
   #caller: Point | undefined = undefined;
 
-  constructor(lifecycle: { isInCleanup: boolean }, contexts: AsyncContexts | undefined) {
+  constructor(contexts: AsyncContexts | undefined) {
     this.#contexts = contexts;
-    // Every operation reads this field. It becomes an accessor only now, so that other handlers make no additional call.
-    let { isInCleanup } = lifecycle;
-    Object.defineProperty(lifecycle, "isInCleanup", {
-      get: (): boolean => isInCleanup || this.isInside,
-      set: (value: boolean): void => {
-        isInCleanup = value;
-      },
-    });
   }
 
   get isInside(): boolean {

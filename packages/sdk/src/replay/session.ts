@@ -55,7 +55,7 @@ import { safeAbortController } from "./abort-listeners.ts";
 import type { CapturedAsyncContext } from "./async-contexts.ts";
 import { AttemptEndConditions } from "./attempt-end-conditions.ts";
 import { CallPositions } from "./call-positions.ts";
-import { runInCleanupScope, sessionForCleanup } from "./cleanup-session.ts";
+import { sessionForCleanup } from "./cleanup-session.ts";
 import {
   CommandTracker,
   newRunCommand,
@@ -586,7 +586,8 @@ export class HandlerSession implements SdkSessionPort {
         return undefined;
       }
       this.#hasAddedEntries = true;
-      if (this.lifecycle.isInCleanup) (command as { isCleanup?: true }).isCleanup = true;
+      if (this.lifecycle.mayBeInCleanup && this.lifecycle.isInCleanup)
+        (command as { isCleanup?: true }).isCleanup = true;
       this.received?.addNewCommand(command);
       this.#commands.add(command, entry);
       this.#send(command);
@@ -613,7 +614,7 @@ export class HandlerSession implements SdkSessionPort {
     const isEventRequest = kind === "event request";
     // Once the handler is stopped or has ended, only a wait in its cleanup can need another event.
     if (isEventRequest && lifecycle.admitsOnlyCleanup && this.namedSignals.needs(name))
-      return runInCleanupScope(lifecycle, () => this.request(kind, name, build, read, entry));
+      return lifecycle.runInCleanup(() => this.request(kind, name, build, read, entry));
     // An event request is a part of its wait, which is named.
     if (admission === "reject")
       return lifecycle.rejectOperation(
@@ -652,7 +653,7 @@ export class HandlerSession implements SdkSessionPort {
   }
 
   register(operation: DurableOp): void {
-    operation.isCleanup = this.lifecycle.isInCleanup;
+    operation.isCleanup = this.lifecycle.mayBeInCleanup && this.lifecycle.isInCleanup;
     this.points?.add(operation);
     this.#nativeRaces?.waitStarts(operation);
     this.#operations.add(operation);
@@ -709,7 +710,7 @@ export class HandlerSession implements SdkSessionPort {
     let command = newRunCommand(completionId, name, role, options?.undo !== undefined, undoes?.completionId);
     if (options?.undo !== undefined) command = withFollows(command, options.follows ?? this.follows);
     step.followsCancel = this.lifecycle.isCancelDelivered;
-    operation.isCleanup = this.lifecycle.isInCleanup;
+    operation.isCleanup = this.lifecycle.mayBeInCleanup && this.lifecycle.isInCleanup;
     if (completionId === 0) this.#steps.abandoned.push(step);
     const renamed = this.#commands.rejectRenamed(command, this.#operations.failures);
     if (renamed !== undefined) this.failWith(renamed);
@@ -880,7 +881,9 @@ export class HandlerSession implements SdkSessionPort {
     strict: StrictCancellation,
     work: (session: HandlerSession) => Output | PromiseLike<Output>,
   ): Promise<Output> {
-    const points = (this.points ??= new PointsOfNoReturn(this.lifecycle, this.environment.contexts));
+    const points = (this.points ??= this.lifecycle.usePoints(
+      new PointsOfNoReturn(this.environment.contexts),
+    ));
     const isNested = this.lifecycle.isInCleanup;
     const protect = async (point: Point): Promise<Output> => {
       const session = sessionForCleanup(this, (call) => points.callAs(point, call));
