@@ -2,20 +2,20 @@
 
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { brotliCompressSync, constants } from "node:zlib";
+
+import { compress } from "./compress.mjs";
 
 /** Matches the URL argument of `startWorker` (packages/storage/src/start-worker.ts). */
 const THREAD_URL = /(?<=startWorker\()new URL\("(\.[^"]+)", import\.meta\.url\)/g;
 const DECOMPRESS_IMPORT = 'import { brotliDecompressSync as decompressThread } from "node:zlib";';
 
 /**
- * Returns an expression that decompresses the text. The highest quality would add seconds to each build.
+ * Returns an expression that decompresses the text.
  *
  * @param {string} text
  */
 function compressedExpression(text) {
-  const bytes = brotliCompressSync(text, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } });
-  return `decompressThread(Buffer.from("${bytes.toString("base64")}", "base64")).toString()`;
+  return `decompressThread(Buffer.from("${compress(text).toString("base64")}", "base64")).toString()`;
 }
 
 /**

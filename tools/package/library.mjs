@@ -9,12 +9,12 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
-import { brotliCompressSync, constants } from "node:zlib";
 
 import { fingerprint, INPUTS_FILE } from "../../packages/cli/bin/current-build.mjs";
 import { defineBuildId } from "./build-id.mjs";
 import { commonJsDeclarations, commonJsEntry, LOADER_FILE } from "./commonjs-entry.mjs";
 import { COMPILER_FILE, COMPILER_SOURCE, minifiedCompiler } from "./compiler.mjs";
+import { compress } from "./compress.mjs";
 import { bundlePage, CONSOLE, DASHBOARD, embedConsole } from "./console.mjs";
 import { declarationPath, declarationsOf } from "./declarations.mjs";
 import { embedGoSources } from "./embed-go-sources.mjs";
@@ -262,13 +262,4 @@ function replace(making, files) {
     rmSync(join(dist, folder), { recursive: true, force: true });
     renameSync(join(making, folder), join(dist, folder));
   }
-}
-
-/**
- * The highest quality would save another 80 kB of the compiler, but add many seconds to every build.
- *
- * @param {string | Uint8Array} text
- */
-function compress(text) {
-  return brotliCompressSync(text, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } });
 }
