@@ -32,6 +32,8 @@ type Tracked = StoredCheckpoint & {
   status: "unknown" | "unrelated" | "confirmed" | "verified" | "damaged";
   /** The elapsed time at which the contents are due to be read, in ms. */
   verifyAt: number;
+  /** The size, once the checkpoint is verified. */
+  bytes?: number;
 };
 
 export class SharedCheckpointTracker {
@@ -51,6 +53,11 @@ export class SharedCheckpointTracker {
   /** The position of the newest confirmed checkpoint that is not known to be damaged, or 0. */
   get newest(): number {
     return this.#usable()[0]?.position ?? 0;
+  }
+
+  /** The size of the checkpoint at `newest`, or 0 until this process has verified it. */
+  get newestBytes(): number {
+    return this.#usable()[0]?.bytes ?? 0;
   }
 
   /** The position of the newest checkpoint of an earlier version, or 0. Only loading such a checkpoint can confirm it. */
@@ -116,9 +123,14 @@ export class SharedCheckpointTracker {
 
   async #verify(checkpoint: Tracked, signal: AbortSignal): Promise<void> {
     const { clock, verify, onWarning } = this.#options;
-    const contents = abortable(checkpoint.files.read(checkpoint.name), signal);
+    let bytes = 0;
+    const contents = tap(checkpoint.files.read(checkpoint.name), (chunk) => {
+      signal.throwIfAborted();
+      bytes += chunk.length;
+    });
     try {
       await verify(contents);
+      checkpoint.bytes = bytes;
       checkpoint.status = "verified";
       checkpoint.verifyAt = clock.elapsed() + VERIFY_MS;
     } catch (error) {
@@ -138,12 +150,12 @@ export class SharedCheckpointTracker {
   }
 }
 
-async function* abortable(
+async function* tap(
   chunks: AsyncIterable<Uint8Array>,
-  signal: AbortSignal,
+  onChunk: (chunk: Uint8Array) => void,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   for await (const chunk of chunks) {
-    signal.throwIfAborted();
+    onChunk(chunk);
     yield chunk;
   }
 }

@@ -18,6 +18,59 @@ test("a small log is checkpointed before it fills up, and two checkpoints remain
   assert.deepEqual(shop.warnings, []);
 });
 
+const MIB = 1024 * 1024;
+
+/** Returns the number of entries after which the leader writes its next checkpoint. */
+async function entriesUntilCheckpoint({ checkpoints, subject, tick }, bytesPerEntry = 0) {
+  const { newest } = checkpoints;
+  while (checkpoints.newest === newest) {
+    subject.loggedBytes += bytesPerEntry;
+    await tick();
+  }
+  return checkpoints.newest - newest;
+}
+
+test("the entry trigger grows with a large checkpoint, also for a leader that did not write it", async () => {
+  const shop = new Installation();
+  shop.options = { limits: { logBytes: Number.POSITIVE_INFINITY, entries: 10 } };
+  const first = await shop.lead();
+  assert.equal(await entriesUntilCheckpoint(first), 10);
+  shop.storeBytes = 47 * MIB;
+  assert.equal(await entriesUntilCheckpoint(first), 10);
+  shop.storeBytes = 16;
+  const second = await shop.lead();
+  await second.tick();
+  assert.equal(await entriesUntilCheckpoint(second), 15);
+  assert.equal(await entriesUntilCheckpoint(second), 10);
+});
+
+test("a new leader writes a checkpoint if the log has reached the unscaled entry trigger", async () => {
+  const shop = new Installation();
+  shop.options = { limits: { logBytes: Number.POSITIVE_INFINITY, entries: 10 } };
+  shop.storeBytes = 47 * MIB;
+  const first = await shop.lead();
+  await entriesUntilCheckpoint(first);
+  shop.storeBytes = 16;
+  for (let count = 0; count < 10; count++) await first.tick();
+  const second = await shop.lead();
+  await second.tick();
+  assert.deepEqual([first.checkpoints.newest, second.checkpoints.newest], [10, 22]);
+});
+
+test("the log must grow by the size of a large checkpoint, unless its space is limited", async () => {
+  for (const [logBytesMax, entries] of [
+    [undefined, 11],
+    [4 * MIB, 5],
+  ]) {
+    const shop = new Installation();
+    shop.options = { limits: { logBytes: 1, entries: Number.POSITIVE_INFINITY }, logBytesMax };
+    shop.storeBytes = 1_100_000;
+    const leader = await shop.lead();
+    await leader.write();
+    assert.equal(await entriesUntilCheckpoint(leader, 105_000), entries);
+  }
+});
+
 test("a store that fails its check neither replaces a checkpoint nor allows a trim", async () => {
   const shop = new Installation();
   const { subject, write } = await shop.lead();

@@ -18,13 +18,17 @@ const SPACE_SHARE = 1 / 8;
 const POLL_MS = 1_000;
 const RETRY_MS = 30_000;
 
+/**
+ * The checkpoint size above which the entry trigger grows in proportion. With the default trigger, uploads then add at most 336
+ * bytes to an entry, which is about what a database writes for the smallest one.
+ */
+const ENTRY_TRIGGER_BYTES = 32 * 1024 * 1024;
+
+/** Both triggers grow with the last checkpoint, so that uploads stay proportional to the log that they replace. */
 export type CheckpointTriggers = {
-  /**
-   * A checkpoint is due once this many bytes have been logged since the last checkpoint. If half the size of the last
-   * checkpoint is larger, that value applies instead.
-   */
+  /** A checkpoint is due once this many bytes have been logged since the last one, or that one's size if it is larger. */
   readonly logBytes: number;
-  /** A checkpoint is also due after this many entries. A new server reads on the order of ten thousand entries per second. */
+  /** A checkpoint is also due after this many entries. See `ENTRY_TRIGGER_BYTES`. */
   readonly entries: number;
 };
 
@@ -54,7 +58,6 @@ export class SharedCheckpoints {
   readonly #options: SharedCheckpointsOptions;
   readonly #limits: CheckpointTriggers;
   readonly #catalog: SharedCheckpointTracker;
-  #bytes = 0;
   #making: PackedBackup | undefined;
 
   constructor(options: SharedCheckpointsOptions) {
@@ -135,13 +138,18 @@ export class SharedCheckpoints {
     };
   }
 
+  /**
+   * A new leader does not know how many bytes its predecessors logged. Its first check precedes the verification that tells it
+   * the checkpoint's size, so the unscaled entry trigger applies. That bounds the log even if no term reaches the byte trigger.
+   */
   #isDue(progress: number, logged: number): boolean {
-    const { hasDamage, newestUnmarked } = this.#catalog;
+    const { hasDamage, newestUnmarked, newestBytes } = this.#catalog;
     if (hasDamage || (this.newest === 0 && newestUnmarked > 0)) return true;
     const { logBytes, entries } = this.#limits;
     const spaceMax = (this.#options.logBytesMax ?? Infinity) * SPACE_SHARE;
     return (
-      progress - this.newest >= entries || logged >= Math.min(spaceMax, Math.max(logBytes, this.#bytes / 2))
+      progress - this.newest >= entries * Math.max(1, newestBytes / ENTRY_TRIGGER_BYTES) ||
+      logged >= Math.min(spaceMax, Math.max(logBytes, newestBytes))
     );
   }
 
@@ -164,7 +172,6 @@ export class SharedCheckpoints {
     this.#making = backup;
     await (bucket?.files ?? backend).write(name, contents, bytes);
     this.#making = undefined;
-    this.#bytes = bytes;
     return { name, position };
   }
 }

@@ -46,7 +46,7 @@ const cluster = {
     kind: "gauge",
     meaning: "Number of log entries after the newest shared checkpoint. Reported only by the leader",
     advice:
-      "The value drops every 100,000 entries. If it does not, the shared log is not being trimmed; check the server log for the reason",
+      "The value drops at each checkpoint: after 100,000 entries, or proportionally more if a checkpoint exceeds 32 MiB. If it does not, the shared log is not being trimmed; check the server log for the reason",
   },
 } as const satisfies Record<string, MetricFamilySpec>;
 

@@ -9,7 +9,7 @@ import { SharedLog } from "@holdfast/storage/shared";
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { LOG_MARK_META_KEY } from "../../runtime/processor/checkpointer.ts";
 import { checkpointLogId, verifyCheckpoint } from "../checkpoint-storage.ts";
-import { SharedCheckpoints } from "../shared-checkpoints.ts";
+import { SharedCheckpoints, type SharedCheckpointsOptions } from "../shared-checkpoints.ts";
 import { openStoreReplica } from "../store-replica.ts";
 
 export class Installation {
@@ -18,6 +18,9 @@ export class Installation {
   readonly warnings: string[] = [];
   readonly bucket: EntryMemory;
   readonly storage;
+  /** The options of later leaders, and the size of their stores. */
+  options: Partial<SharedCheckpointsOptions> = { logBytesMax: 8_000 };
+  storeBytes = 16;
   /** The data directory of the server that `start` starts. */
   local = { appliedPosition: 0, tables: new Map() };
 
@@ -60,14 +63,15 @@ export class Installation {
       clock: { after, elapsed: () => now },
       storage: this.storage,
       verify: verifyCheckpoint,
-      logBytesMax: 8_000,
       onWarning: (message) => this.warnings.push(message),
+      ...this.options,
     });
     const log = await this.#openLog(() => checkpoints.trimMax);
     await log.lead();
     const backUp = async () => {
       const position = log.tail();
-      const file = { name: "checkpoint.db", bytes: 16, contents: [log.markOf(position)] };
+      const contents = [log.markOf(position), new Uint8Array(this.storeBytes - 16)];
+      const file = { name: "checkpoint.db", bytes: this.storeBytes, contents };
       return { ...packBackup({ version: "0", time: "2026-01-01T00:00:00Z", position }, [file]), position };
     };
     const subject = { log, progress: 0, loggedBytes: 0, backUp };

@@ -433,7 +433,8 @@ export const settings = {
   ),
   "cluster.checkpointEntries": count(
     defaultCheckpointTriggers.entries,
-    "Number of entries in the shared log that triggers a shared checkpoint. A lower value shortens the log that a new server reads",
+    "Number of entries in the shared log that triggers a shared checkpoint. Above a checkpoint size of 32 MiB, it grows in " +
+      "proportion to that size. A lower value shortens the log that a new server reads, and uploads more",
   ),
 
   "kafka.clusters": secretSetting(
