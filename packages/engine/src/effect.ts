@@ -29,7 +29,7 @@ export type StartAttemptEffect = {
   readonly deployment: string | undefined;
   /**
    * The start message, including `knownEntries`, at the time the record was applied. Entries from later records are
-   * delivered separately. If the attempt is cancelled before its session opens, the invoker raises `knownEntries` instead.
+   * delivered separately. For a delayed attempt, the invoker can raise `knownEntries` instead.
    */
   readonly start: StartMessage;
 };

@@ -42,6 +42,7 @@ export type FetchTransportOptions = RemoteTransportOptions & {
 const SESSION = 1;
 
 export class FetchTransport implements DeploymentLink {
+  readonly endsAtWaits = true;
   readonly #options: FetchTransportOptions;
   readonly #base: URL;
   readonly #transport: HttpTransport;

@@ -49,6 +49,7 @@ import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
 import { AttemptCapacity } from "./early-suspension.ts";
 import { messageToEngineTime } from "./engine-time.ts";
 import { type AttemptFailureSink, logAttemptFailure, logHandlerFailure } from "./failure-log.ts";
+import { FanOutPacer } from "./fan-out-pacer.ts";
 import {
   verdictToError,
   delayRetryIfIncompatible,
@@ -134,6 +135,7 @@ export class Invoker implements EffectRunner {
   readonly #budget: JournalMemoryBudget;
   /** Attempts that are waiting for `#budget`. They are not in `#waiting`, which is searched whenever an attempt ends. */
   readonly #waitingForBudget = new DelayedAttempts();
+  readonly #pacer: FanOutPacer;
   readonly #askedToSuspend = new WeakSet<AttemptSession>();
   #areLossesPaused = false;
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
@@ -170,6 +172,14 @@ export class Invoker implements EffectRunner {
       onChecked: () => {
         this.#startWaitingAttempts();
         if (this.#waitingForBudget.size > 0) this.#budget.scheduleCheck();
+      },
+    });
+    this.#pacer = new FanOutPacer({
+      ...options,
+      onDue: (effect) => {
+        if (this.#closed) return;
+        this.#waiting.add(effect);
+        this.#startWaitingAttempts();
       },
     });
     this.#awaited = new HandlerWaitQueries(options.clock);
@@ -228,6 +238,8 @@ export class Invoker implements EffectRunner {
   }
 
   askToSuspend(id: string, drains = false): void {
+    // A delayed attempt can suspend only after it has started. A drain precedes a record that ends it anyway.
+    if (!drains) this.#pacer.end(id);
     this.#attempts.get(id)?.session?.requestSuspend(drains);
   }
 
@@ -260,6 +272,7 @@ export class Invoker implements EffectRunner {
     if (this.#closed) return;
     switch (effect.kind) {
       case "start-attempt":
+        if (this.#pacer.delay(effect)) return;
         if (!this.#hasCapacity() || this.#isCoolingDown(effect.id)) this.#waiting.add(effect);
         else this.#start(effect);
         return;
@@ -275,6 +288,7 @@ export class Invoker implements EffectRunner {
         );
         return;
       case "abort-attempt":
+        this.#pacer.end(effect.id);
         this.#abort(effect.id, effect.attempt, effect.reason);
         if (effect.refusal !== undefined) {
           const { attempt, refusal: code, reason: message } = effect;
@@ -289,7 +303,7 @@ export class Invoker implements EffectRunner {
   }
 
   #deliver(effect: DeliverNotificationEffect): void {
-    if (this.#waiting.hold(effect) || this.#waitingForBudget.hold(effect)) return;
+    if (this.#waiting.hold(effect) || this.#waitingForBudget.hold(effect) || this.#pacer.hold(effect)) return;
     const session = this.#session(effect.id, effect.attempt);
     const { tables } = this.#options;
     // A later record may have removed the journal, and with it the lists that the journal has read.
@@ -352,6 +366,7 @@ export class Invoker implements EffectRunner {
     if (attempt.isMetered) effect.start.isMetered = true;
     attempt.listener = new InputHashingListener(this.#options, this.#listener(attempt, transport));
     attempt.session = this.#opener.open(attempt, transport, row, effect, attempt.listener);
+    if (transport.endsAtWaits === true) this.#pacer.started(row, effect.start.knownEntries);
     // With a timeout of 0, the handler suspends at its first wait.
     if (timeouts.inactivityTimeoutMs === 0) attempt.session.requestSuspend();
     if (isHeldByPause(this.#options.tables, attempt.id)) attempt.session?.requestSuspend(true);
@@ -413,6 +428,7 @@ export class Invoker implements EffectRunner {
     const sent = isFailure ? this.#failureToRecord(attempt, received) : messageToEngineTime(received, clock);
     if (attempt.add(sent, bytes, clock.elapsed())) this.#markDirty(attempt);
     if (!attempt.isOver) return;
+    if (message.type === MessageType.Suspension) this.#pacer.suspended(attempt.id, message.completions);
     if (message.type === MessageType.End && attempt.leavesSteps) this.#cooldowns.add(attempt.target);
     this.#count(attempt, attemptOutcome(message));
     attempt.span?.ended(sent.message);
@@ -470,6 +486,8 @@ export class Invoker implements EffectRunner {
     const { tables } = this.#options;
     this.#limits = tables.limits;
     if (!tables.limits.hasPauses) return;
+    // Otherwise, a delayed attempt could start a step long after the pause.
+    this.#pacer.endAll();
     this.#watch.scan(({ id, session }) => {
       if (isHeldByPause(tables, id)) session?.requestSuspend(true);
     });
@@ -654,6 +672,7 @@ export class Invoker implements EffectRunner {
     const reason = isDeposed ? ABORT_REASON_CONNECTION_LOST : "The engine is shutting down";
     this.#closed = true;
     this.#cooldowns.close();
+    this.#pacer.endAll();
     this.#budget.close();
     this.#waitingForBudget.clear();
     this.#watch.close();

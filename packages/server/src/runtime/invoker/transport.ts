@@ -127,6 +127,8 @@ export interface DeploymentLink {
   ): SdkSession;
   /** True if `open` also accepts a prefix of the journal. The remaining entries must then follow through `deliver`. */
   readonly streamsJournal?: true;
+  /** True if an attempt ends at each wait, and the next one receives the whole journal again. */
+  readonly endsAtWaits?: true;
   /** The number of concurrent sessions that the deployment accepts, or undefined if no limit is known. */
   readonly sessionsMax?: number | undefined;
   /** Sends buffered messages now instead of at the end of the tick. */
