@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-import { fail, hideSecretArguments, run } from "./launcher.mjs";
+import { fail, failIfLibatomicIsMissing, hideSecretArguments, run } from "./launcher.mjs";
 
 const BOOTSTRAP_MAJOR_MIN = 20;
 const NODE_MAJOR_MIN = 26;
@@ -165,7 +165,10 @@ async function installLocked() {
     fail(`Could not start npm: ${error.message}`),
   );
   if (signal !== null) fail(`npm ci was terminated by ${signal}.`);
-  if (status !== 0) fail(`${output}npm ci failed with exit code ${status}.`);
+  if (status === 0) return;
+  // The installation ends with a build, which is the first use of the pinned Node.
+  failIfLibatomicIsMissing(output);
+  fail(`${output}npm ci failed with exit code ${status}.`);
 }
 
 /**

@@ -1,10 +1,12 @@
 // Runs a program on another Node binary and acts as its proxy until it exits. `bootstrap.mjs` and Slipway's tarball use this
 // file, so it is plain JavaScript for Node 20, without dependencies.
 
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 
 const PARENT_POLL_MS = 500;
+/** The exit code of Linux's dynamic loader if it cannot load a library. */
+const LOADER_FAILED = 127;
 
 /**
  * Hides the command line if it contains a secret, because every user of the machine can read it. Slipway's main.ts has the
@@ -53,6 +55,8 @@ export function run(node, nodeArgs, { isSlipway, env }) {
   child.on("error", (error) => fail(`Could not start ${node}: ${error.message}`));
   child.on("exit", (code, signal) => {
     clearInterval(watch);
+    if (code === LOADER_FAILED)
+      failIfLibatomicIsMissing(spawnSync(node, ["--version"]).stderr?.toString() ?? "");
     if (signal === null) process.exit(code ?? 1);
     process.removeAllListeners(signal);
     process.kill(process.pid, signal);
@@ -67,6 +71,16 @@ function parentOfShell(pid) {
   } catch {
     return undefined;
   }
+}
+
+/** `output` is that of a failed command that started the pinned Node. Earlier versions of Node do not need the library. */
+export function failIfLibatomicIsMissing(output) {
+  if (!output.includes("libatomic.so.1")) return;
+  fail(
+    "Node.js cannot start without the library libatomic. Install it, and run the same command again:\n" +
+      "  Debian and Ubuntu: apt-get install libatomic1\n" +
+      "  Fedora and RHEL:   dnf install libatomic",
+  );
 }
 
 export function fail(message) {
