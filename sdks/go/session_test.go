@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/internal/transport"
@@ -670,4 +671,32 @@ func TestRetryWithoutDelayIgnoresASuspensionRequestOfATestServer(t *testing.T) {
 	e.open().session.Receive(&wire.SuspendRequest{})
 	close(requested)
 	e.expectOutput("done")
+}
+
+func TestServerRaisesTheWaitThatEndsAnAttempt(t *testing.T) {
+	for _, wait := range []time.Duration{time.Minute, time.Hour} {
+		handlers := map[wire.Type]func(Context) (string, error){
+			wire.TypeSuspension: func(ctx Context) (string, error) { return "", Sleep(ctx, wait) },
+			wire.TypeError: func(ctx Context) (string, error) {
+				return Run(ctx, "a", func(context.Context) (string, error) {
+					return "", RetryAfter(errors.New("busy"), wait)
+				}, RetryPolicy{})
+			},
+		}
+		for end, handler := range handlers {
+			synctest.Test(t, func(t *testing.T) {
+				e := newFakeEngine(t, handler)
+				e.start.SuspendSleepMs = 900_000
+				e.open()
+				if wait == time.Minute {
+					synctest.Wait()
+					for len(e.out) > 0 {
+						expectEqual(t, e.next().MessageType().IsFinal(), false)
+					}
+					e.session.Receive(&wire.SuspendRequest{Early: 1})
+				}
+				e.until(end)
+			})
+		}
+	}
 }

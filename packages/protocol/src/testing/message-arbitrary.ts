@@ -288,6 +288,7 @@ const start = fc.record(
       { minLength: 1, maxLength: 2 },
     ),
     isDevelopment: fc.constant(true as const),
+    suspendSleepMs: fc.nat(),
     commitHistory,
     takesOmittedResults: fc.constant(true as const),
     hasOmittedResults: fc.constant(true as const),

@@ -248,6 +248,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.awaitedBefore !== undefined) writeInnerAwaiting(writer, 141, start.awaitedBefore);
   if (start.trace !== undefined) encodeAttemptTraceContext(writer, 150, start.trace);
   if (start.lookAhead !== undefined) writeReplayLookAhead(writer, 142, start.lookAhead);
+  if (start.suspendSleepMs !== undefined) writer.presentUint32(160, start.suspendSleepMs);
   if (start.testTime !== undefined) writer.presentUint64(170, start.testTime);
   writer.bool(171, start.isDevelopment === true);
   if (start.commitHistory !== undefined) writer.string(180, JSON.stringify(start.commitHistory));
@@ -332,6 +333,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === OMITTING_HANDLER) [start.hasOmittedResults, trueHandler] = [true, reader.string()];
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field === 142) start.lookAhead = readReplayLookAhead(reader);
+    else if (field === 160) start.suspendSleepMs = reader.uint32();
     else if (field === 170) start.testTime = reader.uint64();
     else if (field === 180) start.commitHistory = parseCommitHistoryRules(reader.string());
     else if (field === 150) start.trace = readAttemptTrace(reader);

@@ -203,6 +203,11 @@ export type StartMessage = FlowControl & {
   /** Set if a rate limit applies. When a step retry is due, the SDK then ends the attempt instead of retrying within it. */
   isMetered?: true;
   /**
+   * Set if the journal is expensive to replay. Without a request, the SDK then ends the attempt only for sleeps and backoffs of
+   * at least this many milliseconds.
+   */
+  suspendSleepMs?: number;
+  /**
    * The time of a test server, in epoch milliseconds. Its clock stands still during an attempt, so the SDK uses this value as
    * the current time, and leaves every step retry that has a delay to a later attempt.
    */

@@ -55,7 +55,7 @@ import {
   toDevelopmentEnvironment,
   toUnwatchedPort,
 } from "../replay/development/read-warnings.ts";
-import type { Environment, ValuePlace } from "../replay/environment.ts";
+import { type Environment, type ValuePlace, withSuspendSleep } from "../replay/environment.ts";
 import {
   markCodeIncompatible,
   errorString,
@@ -157,7 +157,9 @@ export class HandlerRegistry {
       this.#outsideWaits.watch(environment);
       const { testTime } = start;
       const timed: Environment =
-        testTime === undefined ? environment : { ...environment, now: () => testTime, isClockStopped: true };
+        testTime === undefined
+          ? withSuspendSleep(environment, start.suspendSleepMs)
+          : { ...environment, now: () => testTime, isClockStopped: true };
       const isDevelopment =
         environment.isDevelopment === true || (start.isDevelopment === true && !isProductionProcess());
       const own = isDevelopment ? toDevelopmentEnvironment(timed) : timed;

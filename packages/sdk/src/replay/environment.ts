@@ -43,7 +43,7 @@ export interface Environment {
   readonly messageBytesMax: number;
   /**
    * If a handler is waiting only for sleeps of at least this many milliseconds, it suspends without being asked to by the
-   * engine.
+   * engine. The engine raises the default for an attempt with a long journal.
    */
   readonly suspendSleepMs: number;
   /**
@@ -223,6 +223,12 @@ export function defaultSessionEnvironment(
     listCache: new ListCache(),
     ...overrides,
   };
+}
+
+/** Applies `StartMessage.suspendSleepMs`, unless the environment has its own value. */
+export function withSuspendSleep(environment: Environment, suspendSleepMs = 0): Environment {
+  const applies = suspendSleepMs > SUSPEND_SLEEP_MS && environment.suspendSleepMs === SUSPEND_SLEEP_MS;
+  return applies ? { ...environment, suspendSleepMs } : environment;
 }
 
 // Capture the built-in, because a repeating fake timer would never let a test run out of timers.

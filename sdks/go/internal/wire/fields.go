@@ -394,6 +394,7 @@ func (m *startBody) fields(c *codec) {
 	c.bool(128, &m.MayBeReplaced)
 	c.bool(129, &m.IsFromIngress)
 	c.bool(131, &m.TakesEarlyUndos)
+	c.uint32(160, &m.SuspendSleepMs)
 	c.uint64(170, &m.TestTime)
 	c.bool(171, &m.IsDevelopment)
 	optional(c, 130, &m.Tags, (*SetTags).fields)

@@ -135,6 +135,7 @@ export const SAMPLE_MESSAGES: Readonly<Record<string, ProtocolMessage>> = {
       { after: 3, randomSeed: 2n ** 64n - 3n },
     ],
   }),
+  "Start: long journal": startMessage({ suspendSleepMs: 900_000 }),
   "Start: test time": startMessage({ testTime: 1 }),
   "Start: development": startMessage({ isDevelopment: true }),
   "Start: from the ingress": startMessage({ isFromIngress: true }),
