@@ -234,7 +234,12 @@ export { SDK_REPORTED_CODES } from "./rules/dispatch/interrupted-attempts.ts";
 export { failureCountFromCause } from "./rules/journal/journal.ts";
 export { hasWorkflowStarted, promiseExpiryTime } from "./rules/journal/unclaimed-promises.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/lifecycle/attempt-end.ts";
-export { deadlockFailure, isSlotDeadlocked, type WaitSearchBudget } from "./rules/lifecycle/deadlock.ts";
+export {
+  deadlockFailure,
+  isSlotDeadlocked,
+  isSlotNeeded,
+  type WaitSearchBudget,
+} from "./rules/lifecycle/deadlock.ts";
 export {
   failureGroupId,
   mayHaveFailed,

@@ -476,6 +476,8 @@ export type HandlerSettings = HandlerDurationOptions &
     readonly retryPolicy: RetryPolicy;
     /** True if the abort timeout was not set explicitly. In that case a running step may exceed it. */
     readonly isAbortDefault: boolean;
+    /** True if the inactivity timeout was not set explicitly. In that case a handler with a long journal may exceed it. */
+    readonly isInactivityDefault: boolean;
     /** The retention periods that are not set at any level. */
     readonly defaultRetentions: readonly RetentionName[];
     /** The manifest of the handler, for the options that have no default. */

@@ -56,8 +56,10 @@ export function loadDevConfig(
       ? [`Connecting to other systems with these settings from the environment: ${used.join(", ")}.`]
       : []),
   ];
+  // Replays reveal mistakes in a handler, so development does not avoid them.
+  const defaults = { ...disabled, data: DEV_DIRECTORY, "session.heldJournalBytes": "0" };
   return {
-    config: loadServerConfig(options, environment, { ...disabled, data: DEV_DIRECTORY }),
+    config: loadServerConfig(options, environment, defaults),
     notice: sentences.length > 0 ? sentences.join(" ") : undefined,
   };
 }

@@ -26,6 +26,9 @@ export function resolveHandlerSettings(
     ),
     isAbortDefault:
       abortTimeoutMs === undefined && defaults.abortTimeoutMs === defaultApplySettings.abortTimeoutMs,
+    isInactivityDefault:
+      (handler.inactivityTimeoutMs ?? service.inactivityTimeoutMs) === undefined &&
+      defaults.inactivityTimeoutMs === defaultApplySettings.inactivityTimeoutMs,
   };
 }
 

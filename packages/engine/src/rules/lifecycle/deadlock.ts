@@ -26,7 +26,12 @@ import { failureOfCode } from "../core/rejections.ts";
 import { oneWaySendText } from "../core/versioned-error-texts.ts";
 import { scheduleWorkSlice, spendWorkBudget } from "../core/work-budget.ts";
 import { deliverResult } from "../journal/result-delivery.ts";
-import { isBucketFull, heldSlotBuckets, waitsForHeldSlot } from "../limits/limit-buckets.ts";
+import {
+  isAnyWaitingForSlot,
+  isBucketFull,
+  heldSlotBuckets,
+  waitsForHeldSlot,
+} from "../limits/limit-buckets.ts";
 import { isSlotAwaited } from "../limits/partition-permits.ts";
 import { completeInvocation } from "./completion.ts";
 import { breakCancelledWait } from "./detach-cancelled-call.ts";
@@ -199,4 +204,11 @@ function isWaiting(
   const operation = invocations.get(caller)?.open.get(completionId);
   if (operation?.kind !== kind || operation.detail !== target) return false;
   return !tasks.of(caller).some(({ task }) => isResultDeliveryTask(task) && task.number === completionId);
+}
+
+/** Returns true if another invocation may be waiting for a concurrency slot that this invocation holds. */
+export function isSlotNeeded(tables: Tables, row: Readonly<Invocation>): boolean {
+  if (!row.hasSlot || !isAnyWaitingForSlot(tables)) return false;
+  if (isSlotAwaited(tables, row.extras?.handlerBucket)) return true;
+  return heldSlotBuckets(row).some((bucket) => isBucketFull(tables, bucket));
 }

@@ -13,7 +13,11 @@ import {
 } from "../../ingress/index.ts";
 import { toRestateHandler, toRestateService } from "../operations/restate-views/service-view.ts";
 import { pathParam, queryParam } from "../routes/request-context.ts";
-import { entriesAfterStateEdits, requireStateful } from "../routes/state/object-state.ts";
+import {
+  entriesAfterStateEdits,
+  requireStateful,
+  suspendHeldStateWriter,
+} from "../routes/state/object-state.ts";
 import {
   type RestateResponse,
   type RestateRequest,
@@ -103,6 +107,7 @@ export async function replaceRestateObjectState(exchange: RestateRequest): Promi
   const { key } = input;
   const scope = validateScope(input.scope);
   requireValidKey(service, key, settings.keyBytesMax);
+  await suspendHeldStateWriter(engine, { service, key, ...scope });
   const outcome = await engine.propose({
     kind: "patch-state",
     service,

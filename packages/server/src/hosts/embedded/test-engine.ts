@@ -207,6 +207,7 @@ export class TestEngine extends LocalClient {
     const { log } = parts.options;
     const { openLog, endpoints, fillRandom } = parts.internals;
     const awaitedSchemas = new Set<unknown>();
+    const settings = readEngineSettings(parts.options);
     const replays = replaysOf(parts.options);
     const served = endpoints ?? endpointsFor(parts, awaitedSchemas, replays);
     using untilOpen = new DisposableStack();
@@ -220,7 +221,12 @@ export class TestEngine extends LocalClient {
       ...(fillRandom && { outside: { fillRandom } }),
       failures: embeddedLogOptions(log),
       retentionIntervalMs: TEST_RETENTION_INTERVAL_MS,
-      ...readEngineSettings(parts.options),
+      ...settings,
+      // Tests rely on a replay after each long sleep, regardless of the journal's length.
+      limits: {
+        ...settings.limits,
+        ...(parts.options.limits?.heldJournalBytes === undefined && { heldJournalBytes: 0 }),
+      },
       onFailed: (reason) => {
         throw reason;
       },

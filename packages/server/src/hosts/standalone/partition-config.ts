@@ -10,6 +10,7 @@ import type { Config, LoadedConfig } from "./config.ts";
 const DIVIDED = [
   "retention.diskBudgetBytes",
   "session.attemptsMax",
+  "session.heldJournalBytes",
   "ingress.connectionsMax",
   "ingress.principalRateMax",
   "ingress.authFailuresMax",

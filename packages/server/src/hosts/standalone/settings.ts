@@ -510,6 +510,13 @@ export const settings = {
   "session.attemptsMax": allowInfinity(
     count(engine.attemptsMax, "Maximum number of concurrent attempts. Further attempts wait"),
   ),
+  "session.heldJournalBytes": allowInfinity({
+    ...bytes(
+      engine.heldJournalBytes,
+      "Total size of the long journals whose handlers stay in memory during waits of up to 15 minutes. 0 disables this",
+    ),
+    min: 0,
+  }),
   "session.inactivityTimeout": allowInfinity(
     durationSetting(
       defaults.inactivityTimeoutMs,

@@ -127,6 +127,11 @@ export interface EngineAccess {
   queryWaits(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitedIds>>;
   /** Asks the handler of a running invocation to suspend as soon as it has nothing to do but wait. */
   askToSuspend(id: string): void;
+  /**
+   * Suspends these invocations, or all, if they are running only because their long journal keeps them in memory. Call this
+   * before an operation that does not apply to running invocations. Waits for up to two seconds.
+   */
+  suspendHeldAttempts(ids?: readonly string[]): Promise<void>;
   /** Opens a dedicated transport to the code, for replay checks. The caller must close it. */
   openReplayChecker(code: DeployedCode): ReplayChecker;
   /** Makes all applied and durable changes visible in `store`. For queries that cannot also read the in-memory tables. */

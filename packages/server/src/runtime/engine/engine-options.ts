@@ -32,6 +32,8 @@ export type EngineLimits = {
   readonly attemptsMax: number;
   /** The total size of the large journals in flight at which further attempts with a large journal wait, in bytes. */
   readonly journalBudgetBytes: number;
+  /** The total size of the long journals whose attempts stay open during waits of up to 15 minutes, in bytes. */
+  readonly heldJournalBytes: number;
   /** The maximum disk space for completed invocations, in bytes. The oldest are removed first. 0 means no limit. */
   readonly diskBudgetBytes: number;
   /**
@@ -54,6 +56,7 @@ export const defaultEngineLimits: EngineLimits = {
   messageBytesMax: 32 * 1024 * 1024,
   attemptsMax: 100_000,
   journalBudgetBytes: 256 * 1024 * 1024,
+  heldJournalBytes: 128 * 1024 * 1024,
   diskBudgetBytes: 20 * 1024 * 1024 * 1024,
   crashesMax: 20,
   crashHoldMs: 30_000,

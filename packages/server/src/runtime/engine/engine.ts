@@ -160,8 +160,7 @@ export class Engine implements EngineAccess {
       ids: this.#ids,
       bodies: this.bodies,
       meters: processor.meters,
-      attemptsMax: limits.attemptsMax,
-      journalBudgetBytes: limits.journalBudgetBytes,
+      ...limits,
       submit: (body, done, urgency) => processor.submit(body, done, urgency),
       requestTick: () => processor.requestTick(),
       position: () => processor.durablePosition,
@@ -533,6 +532,10 @@ export class Engine implements EngineAccess {
 
   askToSuspend(id: string): void {
     this.#invoker.askToSuspend(id);
+  }
+
+  suspendHeldAttempts(ids?: readonly string[]): Promise<void> {
+    return this.#invoker.holds.suspend(ids);
   }
 
   /** Asks every running attempt to suspend at its next wait. An attempt is asked only once. */

@@ -31,6 +31,18 @@ export type AttemptTimeouts = {
   readonly abortTimeoutMs: number;
   /** True if the abort timeout is the default. An executing step may then run longer than the timeout. */
   readonly isAbortDefault: boolean;
+  /** True if the inactivity timeout is the default. A held attempt may then wait longer than the timeout. */
+  readonly isInactivityDefault: boolean;
+};
+
+/** See `HeldAttempts`. */
+export type AttemptHold = {
+  /** The longest wait during which the attempt is held, in ms. */
+  readonly waitMsMax: number;
+  /** The size of the state that the attempt started with. */
+  readonly stateBytes: number;
+  /** The attempt's share of the budget. */
+  bytes: number;
 };
 
 /** The messages that report a retryable failure of the handler or of one of its steps. */
@@ -93,6 +105,10 @@ export class AttemptSession {
   readonly timeouts: AttemptTimeouts;
   /** The limits that this attempt counts against. */
   capacities: readonly AttemptCapacity[] = [];
+  /** Set if the attempt was held at its start, even if the hold has been released. */
+  hold: AttemptHold | undefined;
+  /** The last time at which the attempt was held in a wait. The inactivity timeout starts no earlier. */
+  heldAt: number | undefined;
   /** The latest early suspension request since the last message. It has no effect on the timeouts. */
   earlyRequest: SuspendMode | undefined;
   /** The handler's latest response to `requestAwaited` since the last message. */
@@ -260,7 +276,7 @@ export class AttemptSession {
     if (this.#suspendRequestedAt === undefined) {
       const silentMs = this.silentMs(now);
       const { inactivityTimeoutMs, abortTimeoutMs } = this.timeouts;
-      const isInactive = silentMs >= inactivityTimeoutMs;
+      const isInactive = Math.min(silentMs, now - (this.heldAt ?? this.#lastActivity)) >= inactivityTimeoutMs;
       if (!isInactive && (silentMs < timeoutMs || this.#isSlotRequested)) return "none";
       // The handler cannot suspend before its step ends, so postponing the request costs nothing.
       if (this.#openSteps !== undefined && this.session?.mustStayOpen?.(this.#openSteps) === true)

@@ -15,7 +15,8 @@ import type { HighChurnMap } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
-import { type AttemptCapacity, SUSPEND_IDLE_MS, IdleSuspensionSelector } from "./early-suspension.ts";
+import { isShortOfAttempts, SUSPEND_IDLE_MS, IdleSuspensionSelector } from "./early-suspension.ts";
+import type { HeldAttempts } from "./held-attempts.ts";
 
 const SWEEP_MS_MIN = 20;
 const SWEEP_MS_MAX = 1_000;
@@ -31,6 +32,7 @@ const HELD_CANCEL_SILENCE_MS = 250;
 export type AttemptWatchdogOptions = {
   readonly clock: EngineClock;
   readonly tables: Tables;
+  readonly holds: Pick<HeldAttempts, "check">;
   readonly onTimeout: (attempt: AttemptSession) => void;
 };
 
@@ -77,7 +79,8 @@ export class AttemptWatchdog {
 
   /** Call this when an attempt may be about to wait. */
   checkIfShort(attempt: AttemptSession): void {
-    if (!attempt.isOver && isShort(attempt)) this.checkWithin(SUSPEND_IDLE_MS["if-blocked"]);
+    if (!attempt.isOver && isShortOfAttempts(attempt.capacities))
+      this.checkWithin(SUSPEND_IDLE_MS["if-blocked"]);
   }
 
   /** Starts the timer that checks all attempts. It fires several times within the shortest timeout. */
@@ -100,13 +103,15 @@ export class AttemptWatchdog {
   #sweep(): void {
     this.#stopSweeping = undefined;
     this.#shortestTimeoutMs = Number.POSITIVE_INFINITY;
-    const { clock, tables } = this.#options;
+    const { clock, tables, holds } = this.#options;
     const areSlotsShort = isAnyWaitingForSlot(tables);
     const budget = { invocations: WAITERS_VISITED_MAX };
     let shortest = Number.POSITIVE_INFINITY;
     const pass = new IdleSuspensionSelector();
     const check = (attempt: AttemptSession): void => {
       const now = clock.elapsed();
+      if (attempt.hold !== undefined && holds.check(attempt, attempt.hold, now))
+        shortest = Math.min(shortest, SUSPEND_IDLE_MS["if-blocked"]);
       const timeoutMs = this.#holdsCancel(attempt)
         ? HELD_CANCEL_SILENCE_MS
         : areSlotsShort
@@ -133,7 +138,7 @@ export class AttemptWatchdog {
   /** Asks a waiting handler to suspend if its attempt is needed. Returns true if the attempt must be checked again soon. */
   #suspendIfShort(attempt: AttemptSession, pass: IdleSuspensionSelector, now: number): boolean {
     const { session, capacities, earlyRequest: requested } = attempt;
-    if (session?.suspendEarly === undefined || !isShort(attempt)) return false;
+    if (session?.suspendEarly === undefined || !isShortOfAttempts(capacities)) return false;
     if (attempt.hasPending) return true;
     if (this.isExecutingStep(attempt)) return false;
     const journalLength = attempt.rowIn(this.#options.tables)?.journalLength ?? 0;
@@ -165,14 +170,6 @@ export class AttemptWatchdog {
   close(): void {
     this.#stopSweeping?.();
   }
-}
-
-function isShort({ capacities }: AttemptSession): boolean {
-  return capacities.some(hasExcess);
-}
-
-function hasExcess({ excess }: AttemptCapacity): boolean {
-  return excess > 0;
 }
 
 /** The open steps of a failed handler were abandoned, except for its undo steps. */

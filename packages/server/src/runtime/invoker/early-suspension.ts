@@ -53,6 +53,14 @@ export class AttemptCapacity {
   }
 }
 
+export function isShortOfAttempts(capacities: readonly AttemptCapacity[]): boolean {
+  return capacities.some(hasExcess);
+}
+
+function hasExcess({ excess }: AttemptCapacity): boolean {
+  return excess > 0;
+}
+
 /** An attempt that is not executing a step. */
 export type IdleAttempt = {
   readonly capacities: readonly AttemptCapacity[];

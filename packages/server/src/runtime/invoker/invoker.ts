@@ -50,6 +50,7 @@ import { AttemptCapacity } from "./early-suspension.ts";
 import { messageToEngineTime } from "./engine-time.ts";
 import { type AttemptFailureSink, logAttemptFailure, logHandlerFailure } from "./failure-log.ts";
 import { FanOutPacer } from "./fan-out-pacer.ts";
+import { HeldAttempts } from "./held-attempts.ts";
 import {
   verdictToError,
   delayRetryIfIncompatible,
@@ -86,6 +87,8 @@ type InvokerOptions = {
   readonly attemptsMax: number;
   /** See `JournalMemoryBudget`. */
   readonly journalBudgetBytes: number;
+  /** See `HeldAttempts`. */
+  readonly heldJournalBytes: number;
   /** Throws if the record cannot be encoded. */
   readonly submit: (body: RecordBody, done: () => void, urgency?: RecordUrgency) => void;
   /** Requests a call to `flush` at the end of the current tick. */
@@ -117,6 +120,7 @@ const MESSAGES_PER_STORE_READ = 3;
 
 export class Invoker implements EffectRunner {
   readonly shutdown: InvokerShutdown;
+  readonly holds: HeldAttempts;
   readonly #options: InvokerOptions;
   readonly #attempts = new HighChurnMap<string, AttemptSession>();
   /** Attempts with messages or a loss to propose, grouped by the meter of their handler. */
@@ -159,8 +163,17 @@ export class Invoker implements EffectRunner {
     };
     this.#losses = new FairTickQueue(LOST_SESSIONS_PER_TICK, handleLoss, requestTick);
     this.#opener = new SessionOpener(options);
+    this.holds = new HeldAttempts({
+      clock: options.clock,
+      tables: options.tables,
+      // A test server advances its clock only between attempts.
+      bytesMax: options.clock.testClock === undefined ? options.heldJournalBytes : 0,
+      isExecutingStep: (attempt) => this.#watch.isExecutingStep(attempt),
+      checkWithin: (ms) => this.#watch.checkWithin(ms),
+    });
     this.#watch = new AttemptWatchdog(this.#attempts, {
       ...options,
+      holds: this.holds,
       onTimeout: (attempt) => this.#abortOverdue(attempt),
     });
     this.#capacity = new AttemptCapacity(() => options.attemptsMax);
@@ -297,6 +310,7 @@ export class Invoker implements EffectRunner {
         return;
       case "deployments-changed":
         this.#options.onDeploymentsChanged();
+        this.holds.releaseInvocations();
         return;
       default:
     }
@@ -364,6 +378,9 @@ export class Invoker implements EffectRunner {
     if (this.#options.isDevelopment === true) effect.start.isDevelopment = true;
     attempt.isMetered = row.hasSlot && isRateLimitedOrPaused(tables, row.target);
     if (attempt.isMetered) effect.start.isMetered = true;
+    // A first attempt has replayed nothing, and most never wait.
+    if (row.attempt > 1 && transport.streamsJournal === true && reportsWaits(tables, row.id))
+      this.holds.tryHold(attempt, row, effect.start);
     attempt.listener = new InputHashingListener(this.#options, this.#listener(attempt, transport));
     attempt.session = this.#opener.open(attempt, transport, row, effect, attempt.listener);
     if (transport.endsAtWaits === true) this.#pacer.started(row, effect.start.knownEntries);
@@ -396,7 +413,8 @@ export class Invoker implements EffectRunner {
       onMessage: (message, body, bytes = body.length) => this.#receive(attempt, { message, body }, bytes),
       onLost: (...report) => {
         // Check this now, because the wait can end while the loss is queued.
-        const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id));
+        const backoffsFrom = attempt.hold === undefined ? undefined : this.#options.clock.now();
+        const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id), backoffsFrom);
         this.#losses.add(() => {
           if (attempt.isOver) return;
           const { tables, followedUrl } = this.#options;
@@ -619,6 +637,7 @@ export class Invoker implements EffectRunner {
   #remove(attempt: AttemptSession): void {
     this.#awaited.resolve(attempt, undefined);
     this.#budget.release(attempt);
+    this.holds.release(attempt);
     if (this.#attempts.get(attempt.id) === attempt) {
       this.#attempts.delete(attempt.id);
       for (const capacity of attempt.capacities) capacity.used -= 1;
@@ -678,6 +697,7 @@ export class Invoker implements EffectRunner {
     this.#watch.close();
     for (const attempt of this.#attempts.values()) {
       attempt.end();
+      this.holds.release(attempt);
       attempt.span?.failed("The engine is shutting down");
       attempt.session?.abort(
         this.shutdown.phase === "draining" && attempt.handsOver ? ABORT_REASON_SHUTDOWN : reason,

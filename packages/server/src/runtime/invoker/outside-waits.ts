@@ -1,4 +1,4 @@
-/** Recognizes attempts whose handler waits for something other than a `ctx` operation. No engine behavior depends on the result. */
+/** Recognizes attempts whose handler waits for something other than a `ctx` operation. */
 
 import {
   type HandlerTarget,
@@ -8,7 +8,7 @@ import {
   lastAttemptFailure,
   type Tables,
 } from "@holdfast/engine";
-import { FIRST_AWAKEABLE_INDEX } from "@holdfast/protocol";
+import { type AwaitedIds, FIRST_AWAKEABLE_INDEX } from "@holdfast/protocol";
 
 import type { AttemptSession } from "./attempt-session.ts";
 
@@ -34,11 +34,13 @@ export function isWaitingOutside(
   suspendMsMax: number,
 ): boolean {
   if (!hasOpenStep(row) && attempt.suspendRequestedMs(now) >= suspendMsMax) return true;
-  if (attempt.reportedWaits === undefined) return false;
-  const { completions, signals, namedSignals } = attempt.reportedWaits;
+  return attempt.reportedWaits !== undefined && !hasOperationWait(attempt.reportedWaits);
+}
+
+export function hasOperationWait({ completions, signals, namedSignals }: AwaitedIds): boolean {
   // Every handler listens for the built-in signals, such as a cancellation.
   return (
-    completions.length + namedSignals.length === 0 && signals.every((index) => index < FIRST_AWAKEABLE_INDEX)
+    completions.length + namedSignals.length > 0 || signals.some((index) => index >= FIRST_AWAKEABLE_INDEX)
   );
 }
 

@@ -104,6 +104,7 @@ export async function runCallAction(
     return dryRun
       ? previewRestart(engine, row.id, request)
       : performRestart(engine, row.id, request, { documents, whyExcluded });
+  if (action === "resume" && row.status === "running") await engine.suspendHeldAttempts([row.id]);
   if (dryRun) return previewInvocationAction(engine, row, { ...request, action });
   const done = noopMoveResponse(engine, row, request);
   if (done !== undefined) return done;

@@ -18,9 +18,10 @@ const IDS_MAX = 1_000;
 export async function addMoveVerdicts(
   engine: EngineAccess,
   request: ActionRequest,
-  ids: Iterable<string>,
+  ids: readonly string[],
   verdicts: ReplayVerdicts,
 ): Promise<void> {
+  await engine.suspendHeldAttempts(ids);
   const { tables } = engine;
   const unchecked: Array<{ readonly id: string; readonly deployment: string; readonly service: string }> = [];
   for (const id of ids) {

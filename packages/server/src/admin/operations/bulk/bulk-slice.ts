@@ -52,6 +52,7 @@ export async function findBulkMatches(
   { filter, limit }: MatchQuery,
   progress: { matched: number; readonly stopped?: string } = { matched: 0 },
 ): Promise<readonly BulkCallMatch[]> {
+  if (selectsWaitingOnly(filter)) await engine.suspendHeldAttempts();
   const found: InvocationMatch[] = [];
   for await (const matches of matchingCalls(engine, filter)) {
     for (const match of matches) found.push(match);
@@ -60,6 +61,11 @@ export async function findBulkMatches(
   }
   const newest = found.toSorted((a, b) => compareByListOrder("newest", a, b)).slice(0, limit);
   return newest.map(({ id, columns: { status, createdAt } }) => ({ id, status, createdAt }));
+}
+
+/** Returns true if the filter would match a waiting invocation only after its attempt has ended. */
+function selectsWaitingOnly({ status = [] }: ParsedFilter): boolean {
+  return !status.includes("running") && (status.includes("suspended") || status.includes("backing-off"));
 }
 
 export type BulkItemResult = {

@@ -197,6 +197,7 @@ export async function editObjectState(
   removedLists: readonly string[] = [],
 ): Promise<AdminResponse> {
   const { engine } = exchange;
+  await suspendHeldStateWriter(engine, address);
   for (let attempts = 1; ; attempts++) {
     const row = stateRow(exchange, address);
     const version = expectedVersion ?? row?.stateVersion ?? 0;
@@ -220,6 +221,16 @@ export async function editObjectState(
     if (mayTryAgain && attempts < ATTEMPTS_MAX) continue;
     throw rejectionToError(outcome, { ...address, version });
   }
+}
+
+/** The state machine rejects an edit while an invocation that can write the state is running. */
+export async function suspendHeldStateWriter(
+  engine: EngineAccess,
+  { service, key, scope }: ObjectRef,
+): Promise<void> {
+  const object = engine.tables.objects.get(objectRowKey(service, key, scope));
+  const id = object?.holder ?? object?.runId;
+  if (id !== undefined) await engine.suspendHeldAttempts([id]);
 }
 
 export function requireObjectName(

@@ -218,6 +218,8 @@ export class FakeEngine implements EngineAccess {
 
   askToSuspend(): void {}
 
+  async suspendHeldAttempts(): Promise<void> {}
+
   queryWaits(): Promise<ReadonlyMap<string, AwaitedIds>> {
     return Promise.resolve(new Map<string, AwaitedIds>());
   }

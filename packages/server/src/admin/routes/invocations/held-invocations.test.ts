@@ -1,0 +1,125 @@
+/** Tests that operations treat an invocation whose attempt is held like one that has suspended. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { workflow } from "@holdfast/sdk";
+
+import { VirtualServer } from "../../../hosts/standalone/testing/virtual-server.ts";
+
+const MINUTE = 60_000;
+const sleeps = async (ctx) => {
+  for (;;) await ctx.sleep("10m");
+};
+const retries = (ctx) =>
+  ctx.run("poll", () => Promise.reject(new Error("busy")), {
+    retry: { attempts: 99, initial: "10m", max: "10m" },
+  });
+
+/** Runs `body` while the invocation is held. With `hasNewer`, it is pinned to the earlier of two deployments. */
+function whileHeld(body, { partitions = 1, wait = sleeps, options = {}, hasNewer = false } = {}) {
+  const server = new VirtualServer({ partitions, random: Math.random, log: () => {} });
+  const send = async (method, url, json) => {
+    const headers = { "content-type": "application/json" };
+    const response = await server.fetch(url, { method, headers, body: JSON.stringify(json) });
+    const text = await response.text();
+    assert.ok(response.ok, text);
+    return text === "" ? undefined : JSON.parse(text);
+  };
+  const admin = (method, path, json?) => send(method, server.adminUrl + path, json);
+  const advance = (ms) => new Promise((resolve) => server.clock.after(ms, resolve));
+  const watch = workflow("watch", options, async (ctx, _input: string) => {
+    await ctx.sleep("10s");
+    await wait(ctx);
+  });
+  const register = async (name) =>
+    (await admin("POST", "/deployments", { url: server.serve(name, [watch]) })).deployment.id;
+  return server.run(async () => {
+    await register("first");
+    const { invocationId: id } = await send(
+      "POST",
+      `${server.ingressUrl}/watch/k/run/send`,
+      "x".repeat(200_000),
+    );
+    await advance(1_000);
+    const newer = hasNewer ? await register("second") : undefined;
+    await advance(10_000);
+    const describe = () => admin("GET", `/invocations/${id}`);
+    assert.equal((await describe()).status, "running");
+    await body({ server, id, newer, admin, advance, register, describe });
+  }, 600 * MINUTE);
+}
+
+for (const partitions of [1, 2]) {
+  test(`a move applies to a held invocation, with ${partitions} partitions`, () =>
+    whileHeld(
+      async ({ id, newer, admin, describe }) => {
+        await admin("POST", `/invocations/${id}/move`, {});
+        assert.equal((await describe()).deployment, newer);
+      },
+      { partitions, hasNewer: true },
+    ));
+
+  test(`a bulk move finds a held invocation, with ${partitions} partitions`, () =>
+    whileHeld(
+      async ({ newer, admin, advance, describe }) => {
+        await admin("POST", "/invocations/bulk", { action: "move", filter: { status: ["suspended"] } });
+        await advance(5_000);
+        assert.equal((await describe()).deployment, newer);
+      },
+      { partitions, hasNewer: true },
+    ));
+}
+
+test("a held invocation in a backoff can be resumed on another deployment", () =>
+  whileHeld(
+    async ({ id, newer, admin, describe }) => {
+      await admin("POST", `/invocations/${id}/resume`, { deployment: "latest" });
+      assert.equal((await describe()).deployment, newer);
+    },
+    { wait: retries, hasNewer: true },
+  ));
+
+test('a held invocation with versioning "newest" moves to a new deployment, so that the earlier one can be removed', () =>
+  whileHeld(
+    async ({ admin, advance, register, describe }) => {
+      const { deployment: first } = await describe();
+      const second = await register("second");
+      await admin("GET", "/deployments/unserved");
+      await advance(2_000);
+      assert.equal((await describe()).deployment, second);
+      await admin("DELETE", `/deployments/${first}`);
+    },
+    { options: { versioning: "newest" } },
+  ));
+
+test("the state of a held workflow can be edited", () =>
+  whileHeld(async ({ admin }) => {
+    await admin("PUT", "/services/watch/state/k", { entries: { limit: 1 } });
+    assert.deepEqual((await admin("GET", "/services/watch/state/k")).entries, { limit: 1 });
+  }));
+
+test("a held invocation suspends after a crash, so that it does not become a suspect, and is held again later", () =>
+  whileHeld(async ({ server, advance, describe }) => {
+    await server.crash({ includesHandlers: true });
+    await advance(MINUTE);
+    assert.equal((await describe()).status, "suspended");
+    await advance(10 * MINUTE);
+    assert.equal((await describe()).status, "running");
+  }));
+
+for (const [name, wait, kinds] of [
+  ["sleeps", sleeps, []],
+  ["backoffs", retries, ["poisoned"]],
+]) {
+  test(`the ${name} of a held invocation are not reported as a slow step`, () =>
+    whileHeld(
+      async ({ admin, advance, describe }) => {
+        await advance(65 * MINUTE);
+        await admin("GET", "/incidents");
+        await advance(MINUTE);
+        const { open } = await admin("GET", "/incidents");
+        assert.deepEqual([(await describe()).status, open.map(({ kind }) => kind)], ["running", kinds]);
+      },
+      { wait },
+    ));
+}

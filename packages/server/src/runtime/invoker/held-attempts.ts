@@ -1,0 +1,174 @@
+/**
+ * Keeps attempts with a long journal open while their handlers wait, so that a wake-up does not replay the journal.
+ *
+ * An attempt is held from its start. Its Start message raises the length of the sleeps at which the SDK suspends, and its waits
+ * do not count as inactivity. The cost of a replay and the memory of an open attempt both grow with the journal, so the longest
+ * wait that is worth holding is the same for all long journals.
+ *
+ * A hold is released for the rest of the attempt when the attempt's resources are needed, or when an operation requires a
+ * suspended invocation. The SDK does not learn of the release, so the server requests the suspensions that the SDK omits.
+ */
+import {
+  ENGINE_CRASHED,
+  type Invocation,
+  isRateLimitedOrPaused,
+  isSlotNeeded,
+  replayLoadBytes,
+  type Tables,
+  timerDueAt,
+} from "@holdfast/engine";
+import type { StartMessage } from "@holdfast/protocol";
+
+import type { EngineClock } from "../processor/engine-clock.ts";
+import type { AttemptHold, AttemptSession } from "./attempt-session.ts";
+import { isShortOfAttempts, SUSPEND_IDLE_MS } from "./early-suspension.ts";
+import { hasOperationWait } from "./outside-waits.ts";
+
+/** The longest wait during which an attempt is held, in ms. */
+const HOLD_MS_MAX = 15 * 60_000;
+/** The smallest size of a long journal. It also bounds the number of holds, to 1,024 in the default budget. */
+const LONG_JOURNAL_BYTES = 128 * 1024;
+/** The size that each entry adds to its encoding, for the objects that a replay creates. */
+const BYTES_PER_ENTRY = 100;
+/** An SDK suspends for five seconds or more by default. The server sees a wait later than the SDK, so it appears shorter. */
+const LONG_WAIT_MS = 4_500;
+/** The time without new holds after all were suspended, in ms. A bulk action finds its invocations in that time. */
+const COOLDOWN_MS = 60_000;
+/** How long `suspend` waits for the handlers, and how often it checks them, in ms. */
+const SUSPEND_TIMEOUT_MS = 2_000;
+const SUSPEND_POLL_MS = 10;
+
+export type HeldAttemptsOptions = {
+  readonly clock: EngineClock;
+  readonly tables: Tables;
+  /** The maximum total size of the held attempts. */
+  readonly bytesMax: number;
+  readonly isExecutingStep: (attempt: AttemptSession) => boolean;
+  /** Requests a call to `check` for all attempts, several times within `ms`. */
+  readonly checkWithin: (ms: number) => void;
+};
+
+export class HeldAttempts {
+  readonly #options: HeldAttemptsOptions;
+  /** The attempts whose hold has not been released, by invocation ID. `#bytes` is the sum of their shares. */
+  readonly #held = new Map<string, AttemptSession>();
+  #bytes = 0;
+  #cooldownEndsAt = Number.NEGATIVE_INFINITY;
+
+  constructor(options: HeldAttemptsOptions) {
+    this.#options = options;
+  }
+
+  /** Holds the attempt if its journal is long and there is capacity. Call this before `start` is sent. */
+  tryHold(attempt: AttemptSession, row: Readonly<Invocation>, start: StartMessage): void {
+    if (journalSize(row) < LONG_JOURNAL_BYTES || this.#options.clock.elapsed() < this.#cooldownEndsAt) return;
+    // An invocation that is running in every crash is suspected of causing them, so this attempt must suspend.
+    if (row.lastFailure?.code === ENGINE_CRASHED) return;
+    const { inactivityTimeoutMs, isInactivityDefault } = attempt.timeouts;
+    const waitMsMax = isInactivityDefault
+      ? HOLD_MS_MAX
+      : Math.min(HOLD_MS_MAX, Math.floor(inactivityTimeoutMs));
+    const stateBytes = start.state.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    const bytes = journalSize(row) + stateBytes;
+    if (waitMsMax <= LONG_WAIT_MS || this.#mustRelease(attempt, row, bytes)) return;
+    attempt.hold = { waitMsMax, stateBytes, bytes };
+    this.#held.set(attempt.id, attempt);
+    this.#bytes += bytes;
+    start.suspendSleepMs = waitMsMax;
+  }
+
+  /** `addedBytes` is the size that the budget does not include yet. A rate limit counts wake-ups only if they start attempts. */
+  #mustRelease(attempt: AttemptSession, row: Readonly<Invocation>, addedBytes: number): boolean {
+    const { tables, bytesMax } = this.#options;
+    return (
+      this.#bytes + addedBytes > bytesMax ||
+      isShortOfAttempts(attempt.capacities) ||
+      isSlotNeeded(tables, row) ||
+      isRateLimitedOrPaused(tables, row.target)
+    );
+  }
+
+  /** Call this also when the attempt ends. */
+  release(attempt: AttemptSession): void {
+    if (attempt.hold === undefined || !this.#isHeld(attempt)) return;
+    this.#held.delete(attempt.id);
+    this.#bytes -= attempt.hold.bytes;
+  }
+
+  #isHeld(attempt: AttemptSession): boolean {
+    return this.#held.get(attempt.id) === attempt;
+  }
+
+  /** Call this periodically, before `checkTimeouts`. Returns true if the attempt must be checked again soon. */
+  check(attempt: AttemptSession, hold: AttemptHold, now: number): boolean {
+    const row = attempt.rowIn(this.#options.tables);
+    if (row === undefined) return false;
+    if (this.#isHeld(attempt)) {
+      const addedBytes = journalSize(row) + hold.stateBytes - hold.bytes;
+      hold.bytes += addedBytes;
+      this.#bytes += addedBytes;
+      if (this.#mustRelease(attempt, row, 0)) this.release(attempt);
+    }
+    if (attempt.hasPending || this.#options.isExecutingStep(attempt)) return false;
+    const isHeld = this.#isHeld(attempt);
+    if (isHeld && attempt.silentMs(now) < hold.waitMsMax) {
+      if (this.#isWaitingForOperation(attempt, row, now)) attempt.heldAt = now;
+      return false;
+    }
+    attempt.heldAt = undefined;
+    if (isHeld || attempt.earlyRequest !== undefined || !this.#hasLongWait(attempt, row, now)) return false;
+    if (attempt.silentMs(now) < SUSPEND_IDLE_MS["if-blocked"]) return true;
+    attempt.earlyRequest = "if-blocked";
+    attempt.session?.suspendEarly?.("if-blocked");
+    return false;
+  }
+
+  /**
+   * A handler that is blocked outside `ctx` keeps its timeouts, so the handler is asked what it is waiting for. It has half of
+   * the inactivity timeout to respond.
+   */
+  #isWaitingForOperation(attempt: AttemptSession, row: Readonly<Invocation>, now: number): boolean {
+    const time = this.#options.clock.now();
+    for (const { nextTryAt } of row.open.values()) if (nextTryAt > time) return true;
+    if (attempt.reportedWaits !== undefined) return hasOperationWait(attempt.reportedWaits);
+    if (attempt.silentMs(now) >= attempt.timeouts.inactivityTimeoutMs / 2) attempt.session?.requestAwaited();
+    return false;
+  }
+
+  /** Returns true if a sleep or a backoff was long when the attempt became idle. */
+  #hasLongWait(attempt: AttemptSession, row: Readonly<Invocation>, now: number): boolean {
+    const longFrom = this.#options.clock.now() - attempt.silentMs(now) + LONG_WAIT_MS;
+    for (const { kind, timer, nextTryAt } of row.open.values())
+      if ((kind === "sleep" ? timerDueAt(timer) : nextTryAt) >= longFrom) return true;
+    return false;
+  }
+
+  /** Releases the holds of these invocations, or all holds, and returns their attempts. */
+  releaseInvocations(ids?: readonly string[]): AttemptSession[] {
+    const attempts = (ids ?? [...this.#held.keys()]).flatMap((id) => this.#held.get(id) ?? []);
+    for (const attempt of attempts) this.release(attempt);
+    if (attempts.length > 0) this.#options.checkWithin(SUSPEND_IDLE_MS["if-blocked"]);
+    return attempts;
+  }
+
+  /** See `EngineAccess.suspendHeldAttempts`. */
+  async suspend(ids?: readonly string[]): Promise<void> {
+    const { clock, tables, isExecutingStep } = this.#options;
+    if (ids === undefined) this.#cooldownEndsAt = clock.elapsed() + COOLDOWN_MS;
+    const attempts = this.releaseInvocations(ids);
+    const isAboutToSuspend = (attempt: AttemptSession): boolean => {
+      const [row, now] = [attempt.rowIn(tables), clock.elapsed()];
+      if (row === undefined || isExecutingStep(attempt)) return false;
+      return (
+        this.#hasLongWait(attempt, row, now) || attempt.silentMs(now) >= attempt.timeouts.inactivityTimeoutMs
+      );
+    };
+    const deadline = clock.elapsed() + SUSPEND_TIMEOUT_MS;
+    while (clock.elapsed() < deadline && attempts.some(isAboutToSuspend))
+      await new Promise<void>((resolve) => void clock.after(SUSPEND_POLL_MS, resolve));
+  }
+}
+
+function journalSize(row: Readonly<Invocation>): number {
+  return replayLoadBytes(row) + row.journalLength * BYTES_PER_ENTRY;
+}
