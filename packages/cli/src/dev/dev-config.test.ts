@@ -70,3 +70,9 @@ test("dev uses an outbox from --set in production's shell, and an inherited one 
   assert.equal(outboxOf(PRODUCTION, { set: ["outbox.url=sqlite:mine"] }), "sqlite:mine");
   assert.equal(outboxOf({ HOLDFAST_DATA: "data" }, { log: LOG }), CONNECTIONS.HOLDFAST_OUTBOX_URL);
 });
+
+test("dev replays long journals after each sleep, unless an argument enables holds", () => {
+  const key = "session.heldJournalBytes";
+  assert.equal(load({}).values[key], 0);
+  assert.equal(load({}, { set: [`${key}=1024`] }).values[key], 1024);
+});
