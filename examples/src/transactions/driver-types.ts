@@ -30,5 +30,5 @@ export async function use(ctx: Context, db: Databases): Promise<void> {
   // @ts-expect-error A single connection is not a pool.
   await transaction(ctx, db.one, "f", () => count);
   // @ts-expect-error A function cannot be stored.
-  (await transaction(ctx, db.pg, "g", () => () => count))();
+  await transaction(ctx, db.pg, "g", () => () => count);
 }

@@ -13,7 +13,7 @@ import type {
   HandlerOutputOf,
 } from "@holdfast/protocol";
 
-import type { CheckDurable, IfOmitted, OmittedResult } from "./durable-value.ts";
+import type { CheckDurable, CheckNotFunction, IfOmitted, OmittedResult } from "./durable-value.ts";
 import type { TerminalError } from "./errors.ts";
 import type { OutputOf, SchemaRecord, StandardSchema } from "./standard-schema.ts";
 import type {
@@ -91,7 +91,7 @@ export interface Context {
    */
   run<Output>(
     name: string,
-    step: (step: StepContext) => Output | Promise<Output>,
+    step: ((step: StepContext) => Output | Promise<Output>) & CheckNotFunction<Output>,
     options?: IfOmitted<Output, RunOptions<OmittedResult<Output>>, RunOptions<Output>>,
   ): Promise<OmittedResult<Output>>;
 

@@ -71,6 +71,9 @@ export type IfOmitted<T, Then, Else> = [Storable<T>] extends [never] ? Then : El
  */
 export type CheckDurable<T> = [Storable<T>] extends [never] ? { readonly result: Durable<T> } : unknown;
 
+/** Like `CheckDurable`, but rejects only a function. A step that returns one has usually failed to call it. */
+export type CheckNotFunction<T> = [T] extends [(...args: never[]) => unknown] ? CheckDurable<T> : unknown;
+
 /** `never` if `T` cannot be stored. */
 type Storable<T> = [T] extends [Durable<T>] ? true : never;
 

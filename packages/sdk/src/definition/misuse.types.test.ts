@@ -157,7 +157,7 @@ async function steps(ctx: Context): Promise<void> {
   const pair: [string, Date] = await ctx.run("tuple", (): [string, Date] => ["a", new Date()]);
   assert.ok([json, tree, pair]);
   // @ts-expect-error: a function cannot be stored
-  (await ctx.run("function", () => () => 1))();
+  await ctx.run("function", () => () => 1);
   // @ts-expect-error: a function nested in a recursive type cannot be stored
   void (await ctx.run("plugins", async (): Promise<Plugin[]> => [])).length;
   const entity = await ctx.run(

@@ -18,7 +18,7 @@ import { parseStepOptions } from "../context/validate-arguments.ts";
 import { toMilliseconds } from "../definition/durations.ts";
 import { STEP_OPTION_KEYS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry-policy.ts";
-import type { CheckDurable, IfOmitted, OmittedResult } from "../durable-value.ts";
+import type { CheckDurable, CheckNotFunction, IfOmitted, OmittedResult } from "../durable-value.ts";
 import { describeArg, UsageError } from "../errors.ts";
 import { ignoreReads } from "../replay/development/read-warnings.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
@@ -120,7 +120,7 @@ export function transaction<Db extends Database, Output>(
   ctx: Context,
   db: Db,
   name: string,
-  work: (tx: TransactionOf<Db>, step: StepContext) => Output | Promise<Output>,
+  work: ((tx: TransactionOf<Db>, step: StepContext) => Output | Promise<Output>) & CheckNotFunction<Output>,
   options?: IfOmitted<
     Output,
     TransactionOptions<TransactionOf<Db>, OmittedResult<Output>>,
