@@ -49,6 +49,8 @@ function itemsIn(body: RecordBody): number {
       return body.keys.length;
     case "expire":
       return body.ids.length;
+    case "change-schedule":
+      return "times" in body.change ? body.change.times.length : 1;
     case "schedules-due":
       return body.ticks.reduce((sum, { times }) => sum + 1 + times.length, 0);
     default:
