@@ -14,7 +14,7 @@ import { findEndMessage } from "./invariants/entries.ts";
 const LATE_MS = 5_000;
 
 /** Returns true if a record reaches a marker. `tables` is the state after the record. */
-type MarkerPredicate = (step: AppliedRecord, tables: Tables) => boolean;
+export type MarkerPredicate = (step: AppliedRecord, tables: Tables) => boolean;
 
 function isLoss(code: string): MarkerPredicate {
   return ({ record: { body }, outcome }) => body.kind === "attempt-lost" && outcome.ok && body.code === code;

@@ -9,6 +9,7 @@ import type { AppliedRecord } from "./invariants/durable-state.ts";
 import type { Monitor } from "./invariants/monitor.ts";
 import type { EventOf, WorldEvent } from "./invariants/world-event.ts";
 import { LOG_MARKERS, LogMarkers, type LogMarker } from "./markers-log.ts";
+import { REMOTE_EVENT_MARKERS, REMOTE_SCHEDULE_MARKERS } from "./markers-partitions.ts";
 import { RECORD_MARKERS } from "./markers-records.ts";
 import type { VerbCoverage } from "./programs/coverage.ts";
 import type { RunResult } from "./run.ts";
@@ -42,9 +43,11 @@ export const MARKERS: readonly string[] = [
   ...CLIENT_MARKERS,
 ];
 
+const PREDICATES = Object.entries({ ...RECORD_MARKERS, ...REMOTE_EVENT_MARKERS, ...REMOTE_SCHEDULE_MARKERS });
+
 export class Markers implements Monitor {
   readonly ids: readonly string[] = [];
-  readonly counts = new Map<string, number>();
+  readonly #counts: Map<string, number>;
   readonly #coverage: VerbCoverage;
   readonly #log: LogMarkers;
   readonly #tables: Tables;
@@ -58,8 +61,9 @@ export class Markers implements Monitor {
   #wentClockBack = false;
   #hasEngineDied = false;
 
-  /** `tables` belongs to the state machine whose steps this monitor follows. */
-  constructor(coverage: VerbCoverage, tables: Tables) {
+  /** `tables` belongs to the state machine whose steps this monitor follows. All partitions add to the same `counts`. */
+  constructor(coverage: VerbCoverage, tables: Tables, counts: Map<string, number>) {
+    this.#counts = counts;
     this.#coverage = coverage;
     this.#log = new LogMarkers((marker) => this.#reach(marker));
     this.#tables = tables;
@@ -70,12 +74,11 @@ export class Markers implements Monitor {
   }
 
   #count(marker: string): void {
-    this.counts.set(marker, (this.counts.get(marker) ?? 0) + 1);
+    this.#counts.set(marker, (this.#counts.get(marker) ?? 0) + 1);
   }
 
   follow(step: AppliedRecord): void {
-    for (const [marker, shows] of Object.entries(RECORD_MARKERS))
-      if (shows(step, this.#tables)) this.#count(marker);
+    for (const [marker, shows] of PREDICATES) if (shows(step, this.#tables)) this.#count(marker);
     for (const { entry } of step.appended) this.#coverage.noteMessage(entry.type);
   }
 

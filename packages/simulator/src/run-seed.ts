@@ -83,6 +83,7 @@ export async function runSeed(
 ): Promise<SeedResult> {
   const trace = new Trace(traced);
   const coverage = new VerbCoverage();
+  const markerCounts = new Map<string, number>();
   let markers: Markers | undefined;
   const options: InvariantsOptions = {
     impossible: impossibleIn(plan),
@@ -90,7 +91,7 @@ export async function runSeed(
     usesModel: workBudgetPerRecord(plan.tuning.fold) >= defaultApplySettings.sliceSize,
     hasStreams: plan.tuning.hasStreams === true,
     further: (durable) => {
-      markers = new Markers(coverage, durable.tables);
+      markers = new Markers(coverage, durable.tables, markerCounts);
       return [markers];
     },
   };
@@ -113,7 +114,7 @@ export async function runSeed(
     traceHash: trace.hash,
     trace,
     coverage,
-    markers: markers?.counts ?? new Map(),
+    markers: markerCounts,
     checks: invariants.checks,
   };
 }

@@ -8,9 +8,12 @@ import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
 import { inFlightHistory } from "../../engine/src/testing/in-flight-history.ts";
 import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
 import { streamsHistory } from "../../engine/src/testing/streams-history.ts";
+import { REMOTE_EVENT_MARKERS, REMOTE_SCHEDULE_MARKERS } from "./markers-partitions.ts";
 import { scheduleHistories } from "./model/history-schedules.ts";
 import type { Random } from "./random.ts";
 import { withGrowth, withPartitions } from "./world/partitions/partition-plan.ts";
+import { withRemoteEvents } from "./world/partitions/remote-events-plan.ts";
+import { withRemoteSchedules } from "./world/partitions/remote-schedules-plan.ts";
 import { withBacklog } from "./world/plan-backlog.ts";
 import { withCallees, withRemoteCallees } from "./world/plan-callees.ts";
 import { withCancels } from "./world/plan-cancels.ts";
@@ -30,12 +33,16 @@ export type Theme = {
   readonly plan: (random: Random, plan: Plan) => Plan;
   /** Extends the histories that compare the state machine alone with the model. */
   readonly history?: HistoryTheme;
+  /** The markers that a batch of this theme's seeds must reach. */
+  readonly markers?: readonly string[];
 };
 
 export const THEMES: Readonly<Record<string, Theme>> = {
   backlog: { plan: withBacklog },
   callees: { plan: withCallees, history: calleesHistory },
   "remote-callees": { plan: withRemoteCallees },
+  "remote-events": { plan: withRemoteEvents, markers: Object.keys(REMOTE_EVENT_MARKERS) },
+  "remote-schedules": { plan: withRemoteSchedules, markers: Object.keys(REMOTE_SCHEDULE_MARKERS) },
   cancels: { plan: withCancels },
   growth: { plan: withGrowth },
   "in-flight": { plan: withInFlightLimits, history: inFlightHistory },

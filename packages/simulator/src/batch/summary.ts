@@ -1,12 +1,15 @@
 /** Summarizes a batch and decides whether its coverage is sufficient for it to pass. */
 
 import { MARKERS } from "../markers.ts";
+import { themeOf } from "../themes.ts";
 import type { BatchReport } from "./seed-report.ts";
 
 /** The batch size from which full coverage is required: every marker, every invariant and nearly all verb pairs. */
 export const SEEDS_FOR_COVERAGE = 250;
 /** With at least this many seeds, every verb must be used. */
 const SEEDS_FOR_VERBS = 100;
+/** With at least this many seeds of a theme, a batch must reach the markers of that theme. */
+export const SEEDS_FOR_THEME = 30;
 const PAIR_PERCENT_MIN = 95;
 const SPEED_MIN = 100;
 const HOUR_MS = 3_600_000;
@@ -54,6 +57,11 @@ export function coverageProblems(report: BatchReport): string[] {
   const coverage = report.coverage.report();
   if (report.seeds >= SEEDS_FOR_VERBS && coverage.verbsMissing.length > 0)
     problems.push(`verbs never used: ${coverage.verbsMissing.join(", ")}`);
+  for (const [base, seeds] of Object.entries(report.bases)) {
+    const unreached = missing(report, themeOf(`${base}-`)?.markers ?? []);
+    if (seeds >= SEEDS_FOR_THEME && unreached.length > 0)
+      problems.push(`markers that no seed of ${base} reached: ${unreached.join("; ")}`);
+  }
   if (report.seeds < SEEDS_FOR_COVERAGE) return problems;
   const missed = missing(report);
   if (missed.length > 0) problems.push(`markers that no run reached: ${missed.join("; ")}`);
@@ -67,8 +75,8 @@ export function coverageProblems(report: BatchReport): string[] {
   return problems;
 }
 
-function missing({ markers }: BatchReport): string[] {
-  return MARKERS.filter((marker) => (markers[marker] ?? 0) === 0);
+function missing({ markers }: BatchReport, required: readonly string[] = MARKERS): string[] {
+  return required.filter((marker) => (markers[marker] ?? 0) === 0);
 }
 
 function speedOf({ virtualMs, cpuMs }: BatchReport): number {

@@ -4,8 +4,10 @@ import { it } from "node:test";
 import { MessageType } from "@holdfast/protocol";
 import { byDepth } from "@holdfast/testkit";
 
+import { THEMES } from "../themes.ts";
 import { THEME_PREFIXES } from "./rotation.ts";
 import { simulate } from "./simulate.ts";
+import { SEEDS_FOR_THEME } from "./summary.ts";
 import { runTrapped } from "./worker.ts";
 
 /** A fixed base, so that only a code change can alter the result. `fresh-seeds.long.test.ts` uses a new one in each run. */
@@ -29,3 +31,18 @@ it("the callees theme records CancelCalls", async () => {
   }
   assert.fail("No seed recorded it");
 });
+
+for (const [theme, { markers }] of Object.entries(THEMES)) {
+  if (markers === undefined) continue;
+  it(`the ${theme} theme reaches its markers`, async () => {
+    let unreached = markers;
+    for (let number = 0; number < SEEDS_FOR_THEME && unreached.length > 0; number++) {
+      const seed = `${theme}-${BASE}-${number}`;
+      // Without an event budget, a run ends soon after its last fault.
+      const result = await runTrapped(seed, undefined, { eventBudget: 0 });
+      assert.equal(result.failure, undefined, `${seed}: ${result.failure?.message}`);
+      unreached = unreached.filter((marker) => !result.markers.has(marker));
+    }
+    assert.deepEqual(unreached, []);
+  });
+}

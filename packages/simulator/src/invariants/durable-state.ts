@@ -4,6 +4,7 @@
  */
 
 import {
+  decodePartitionMessage,
   StateMachine,
   latestWorkflowRun,
   type ObjectRef,
@@ -11,6 +12,7 @@ import {
   type Effect,
   type LogRecord,
   type ApplyOutcome,
+  type PartitionMessage,
   type RecordBody,
   type StoreReader,
 } from "@holdfast/engine";
@@ -46,6 +48,12 @@ export type InvocationHistory = {
   isRemoved: boolean;
 };
 
+export type SentMessage = {
+  readonly to: number;
+  readonly bytes: Uint8Array;
+  readonly message: PartitionMessage;
+};
+
 /** One durable record and the result of applying it. */
 export type AppliedRecord = {
   /** For a `kill` record, the ids in the call tree of its target. */
@@ -57,6 +65,9 @@ export type AppliedRecord = {
   readonly rowAccesses: number;
   /** The number of acknowledged messages that the record removed from a partition outbox. */
   readonly removedMessages: number;
+  /** The messages of another partition that the record applied, and the messages that it appended to the outboxes. */
+  readonly received: readonly PartitionMessage[];
+  readonly sent: readonly SentMessage[];
   readonly created: readonly InvocationHistory[];
   readonly removed: readonly InvocationHistory[];
   /** The entries appended to the journals of the affected invocations since those journals were last read. */
@@ -128,6 +139,8 @@ export class DurableState {
       effects,
       rowAccesses: 0,
       removedMessages: 0,
+      received: [],
+      sent: [],
       created,
       removed,
       appended,
@@ -148,14 +161,15 @@ export class DurableState {
     this.#born.clear();
     const deployment =
       "id" in record.body ? this.tables.invocations.get(record.body.id)?.deployment : undefined;
-    const headBefore = this.#outboxHead(record);
+    const linkBefore = this.#linkOf(record);
     const accessesBefore = this.tables.touched;
     const { outcome, effects } = this.#partition.apply(record);
     const rowAccesses = this.tables.touched - accessesBefore;
-    const removedMessages = this.#outboxHead(record) - headBefore;
-    // The record does not name the invocations that an event or a message starts. They come first, in the order of their creation.
+    const removedMessages = this.#linkOf(record).head - linkBefore.head;
+    // The record does not name the invocations that an event or a message starts, and partitions change the IDs of scheduled runs.
+    // These invocations come first, in the order of their creation.
     const unnamed = [...this.#born].flatMap(([id, { source }]) =>
-      source.kind === "event" || record.body.kind === "receive" ? [id] : [],
+      source.kind === "event" || source.kind === "schedule" || record.body.kind === "receive" ? [id] : [],
     );
     const touched = [...new Set([...unnamed, ...before, ...namedAfter(record, outcome, effects)])];
     const created: InvocationHistory[] = [];
@@ -186,6 +200,8 @@ export class DurableState {
       effects,
       rowAccesses,
       removedMessages,
+      received: this.#receivedBy(record, linkBefore.received),
+      sent: this.#sentBy(effects),
       created,
       removed,
       appended,
@@ -193,9 +209,27 @@ export class DurableState {
     };
   }
 
-  /** Returns the number of the oldest message in the outbox that the record acknowledges, or 0 if it acknowledges none. */
-  #outboxHead({ body }: LogRecord): number {
-    return body.kind === "receive" ? this.tables.partitions.link(body.from).head : 0;
+  /** Returns the counters of the link over which the record arrived, or zeros if it is not a `receive` record. */
+  #linkOf({ body }: LogRecord): { readonly head: number; readonly received: number } {
+    return body.kind === "receive" ? { ...this.tables.partitions.link(body.from) } : { head: 0, received: 0 };
+  }
+
+  /** `before` is the number of the last message that earlier records have applied. */
+  #receivedBy(record: LogRecord, before: number): PartitionMessage[] {
+    const { body } = record;
+    if (body.kind !== "receive") return [];
+    const { received } = this.#linkOf(record);
+    return body.messages
+      .filter((_, index) => body.first + index > before && body.first + index <= received)
+      .map(({ bytes }) => decodePartitionMessage(bytes));
+  }
+
+  #sentBy(effects: readonly Effect[]): SentMessage[] {
+    return effects.flatMap((effect) => {
+      if (effect.kind !== "send-messages") return [];
+      const bytes = new Uint8Array(this.tables.partitions.message(effect.to, effect.tail - 1));
+      return [{ to: effect.to, bytes, message: decodePartitionMessage(bytes) }];
+    });
   }
 
   /** Returns the ids of the affected invocations that can be determined only before the record is applied. */

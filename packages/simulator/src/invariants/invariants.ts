@@ -17,6 +17,7 @@ import { CancellationMonitor } from "./cancellations.ts";
 import { ClientViewMonitor } from "./client-view.ts";
 import { type InvocationHistory, DurableState } from "./durable-state.ts";
 import { EffectMonitor } from "./effects.ts";
+import { EventLedger } from "./event-ledger.ts";
 import { EventMonitor } from "./events.ts";
 import { ExecutionMonitor } from "./executions.ts";
 import { KillMonitor } from "./kills.ts";
@@ -26,6 +27,7 @@ import { CountingChecker, type Checker, type Monitor, type FinalState } from "./
 import { OperatorMonitor } from "./operators.ts";
 import { OutcomeMonitor } from "./outcomes.ts";
 import { RecoveryMonitor } from "./recovery.ts";
+import { ScheduleRunMonitor, type ScheduledRuns } from "./schedule-runs.ts";
 import { ScheduleMonitor } from "./schedules.ts";
 import { AgreementMonitor } from "./sdk-agreement.ts";
 import { StateReadMonitor } from "./state-reads.ts";
@@ -48,6 +50,13 @@ export type InvariantsOptions = {
   readonly further: (durable: DurableState, checker: Checker) => readonly Monitor[];
 };
 
+/** What the monitors of all partitions record together. */
+export type SharedHistory = { readonly events: EventLedger; readonly runs: ScheduledRuns };
+
+export function emptySharedHistory(): SharedHistory {
+  return { events: new EventLedger(), runs: new Map() };
+}
+
 export class Invariants {
   readonly #tally: CountingChecker;
   readonly #log: LogMonitor;
@@ -57,7 +66,10 @@ export class Invariants {
   readonly #monitors: readonly Monitor[];
   #sequence = 0;
 
-  constructor({ further, impossible, accidents, usesModel, hasStreams }: InvariantsOptions) {
+  constructor(
+    { further, impossible, accidents, usesModel, hasStreams }: InvariantsOptions,
+    shared: SharedHistory = emptySharedHistory(),
+  ) {
     this.#tally = new CountingChecker();
     const checker = this.#tally;
     this.#durable = new DurableState();
@@ -66,6 +78,7 @@ export class Invariants {
     this.#monitors = [
       new TimerMonitor(checker),
       new ScheduleMonitor(checker, this.#durable),
+      new ScheduleRunMonitor(checker, this.#durable, shared.runs),
       new StateReadMonitor(checker, this.#durable),
       new AttemptMonitor(checker, this.#durable),
       new StepMonitor(checker, this.#durable),
@@ -88,7 +101,7 @@ export class Invariants {
       ...(hasStreams
         ? [
             new StreamMonitor(checker, this.#durable),
-            new EventMonitor(checker, this.#durable),
+            new EventMonitor(checker, this.#durable, shared.events),
             new ListMonitor(checker),
           ]
         : []),

@@ -8,7 +8,6 @@
  */
 
 import {
-  decodePartitionMessage,
   partitionOfId,
   routeToPartition,
   callRoutingKey,
@@ -76,14 +75,9 @@ export class PartitionExchange {
 
   #follow(side: MonitoredPartition, step: AppliedRecord): void {
     const { body } = step.record;
-    const applied = body.kind === "receive" ? this.#receive(side, body, step) : [];
-    const sent = step.effects.flatMap((effect) => {
-      if (effect.kind !== "send-messages") return [];
-      const bytes = new Uint8Array(side.durable.tables.partitions.message(effect.to, effect.tail - 1));
-      this.#link(side.partition, effect.to).messages.push(bytes);
-      return [{ to: effect.to, message: decodePartitionMessage(bytes) }];
-    });
-    this.#calls.follow(side, step, { applied: applied.map(decodePartitionMessage), sent });
+    if (body.kind === "receive") this.#receive(side, body, step);
+    for (const { to, bytes } of step.sent) this.#link(side.partition, to).messages.push(bytes);
+    this.#calls.follow(side, step);
     this.#limits.follow(side, step);
     for (const { id, target, idempotencyKey } of step.created) {
       const place = callRoutingKey(this.#layout, { ...target, idempotencyKey });
@@ -96,12 +90,11 @@ export class PartitionExchange {
     }
   }
 
-  /** Returns the messages that the record must apply. */
   #receive(
     side: MonitoredPartition,
     { from, first, messages }: PartitionMessagesRecord,
     { outcome, effects }: AppliedRecord,
-  ): Uint8Array[] {
+  ): void {
     const { partition } = side;
     const link = this.#link(from, partition);
     const { head, received } = side.durable.tables.partitions.link(from);
@@ -119,7 +112,7 @@ export class PartitionExchange {
         !outcome.ok && received === before,
         () => `${name} after message ${before}`,
       );
-      return [];
+      return;
     }
     const fresh = messages.slice(before + 1 - first).map(({ bytes }) => bytes);
     link.applied += fresh.length;
@@ -134,7 +127,6 @@ export class PartitionExchange {
       () =>
         `${name} with ${fresh.length} new messages after message ${before}, but it has ${effects.length} effects and ends at message ${received}`,
     );
-    return fresh;
   }
 
   #checkConfiguration(side: MonitoredPartition, { deployments, limitRules, partitions }: Tables): void {

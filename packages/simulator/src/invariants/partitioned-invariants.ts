@@ -10,7 +10,7 @@ import { layoutOf } from "../world/partitions/partition-network.ts";
 import type { PartitionTuning } from "../world/tuning.ts";
 import type { InvocationHistory } from "./durable-state.ts";
 import { checkGrowth } from "./growth.ts";
-import { Invariants, type InvariantsOptions } from "./invariants.ts";
+import { emptySharedHistory, Invariants, type InvariantsOptions } from "./invariants.ts";
 import type { Monitor, FinalState } from "./monitor.ts";
 import { PartitionExchange } from "./partition-exchange.ts";
 import { PredictionMonitor } from "./predictions.ts";
@@ -27,22 +27,26 @@ export class PartitionedInvariants {
 
   constructor(options: InvariantsOptions, tuning: PartitionTuning) {
     this.#layout = layoutOf(tuning);
+    const shared = emptySharedHistory();
     this.#partitions = tuning.aheadMs.map(
       (_, partition) =>
-        new Invariants({
-          ...options,
-          further: (durable, checker) => {
-            this.#sides.push({ partition, durable, checker });
-            const exchange: Monitor = {
-              ids: ["PAR-1", "PAR-2", "PAR-3", "PAR-4", "PAR-5", "PAR-8"],
-              follow: (step) => this.#exchange[partition]?.follow?.(step),
-              observe: (...told) => this.#exchange[partition]?.observe?.(...told),
-              atRest: (finalState) => this.#exchange[partition]?.atRest?.(finalState),
-            };
-            const predictions = tuning.isPredictable ? [new PredictionMonitor(checker, durable)] : [];
-            return [exchange, ...predictions, ...options.further(durable, checker)];
+        new Invariants(
+          {
+            ...options,
+            further: (durable, checker) => {
+              this.#sides.push({ partition, durable, checker });
+              const exchange: Monitor = {
+                ids: ["PAR-1", "PAR-2", "PAR-3", "PAR-4", "PAR-5", "PAR-8"],
+                follow: (step) => this.#exchange[partition]?.follow?.(step),
+                observe: (...told) => this.#exchange[partition]?.observe?.(...told),
+                atRest: (finalState) => this.#exchange[partition]?.atRest?.(finalState),
+              };
+              const predictions = tuning.isPredictable ? [new PredictionMonitor(checker, durable)] : [];
+              return [exchange, ...predictions, ...options.further(durable, checker)];
+            },
           },
-        }),
+          shared,
+        ),
     );
     this.#exchange = this.#newExchange();
   }

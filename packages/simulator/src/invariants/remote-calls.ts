@@ -38,11 +38,6 @@ type Request = {
 /** `last` is the number of the last message that the sender needed for the stop. It is unknown until its slices have run. */
 type Stop = { readonly request: Request; readonly kind: "cancel" | "kill"; last?: number };
 
-type Traffic = {
-  readonly applied: readonly PartitionMessage[];
-  readonly sent: ReadonlyArray<{ readonly to: number; readonly message: PartitionMessage }>;
-};
-
 type LinkOf = (
   from: number,
   to: number,
@@ -65,17 +60,18 @@ export class RemoteCalls {
     this.#linkOf = linkOf;
   }
 
-  follow(side: MonitoredPartition, step: AppliedRecord, { applied, sent }: Traffic): void {
-    for (const message of applied) {
-      const request = message.kind === "reply" ? this.#requests.get(keyOf(message.requester)) : undefined;
+  follow(side: MonitoredPartition, step: AppliedRecord): void {
+    for (const message of step.received) {
+      const request =
+        message.kind === "reply" ? this.#requests.get(requestKey(message.requester)) : undefined;
       if (request !== undefined) request.hasArrived = true;
     }
-    this.#checkReplies(side, { applied, sent });
+    this.#checkReplies(side, step);
     this.#followJournals(side, step);
-    for (const { to, message } of sent) this.#recordRequest(side, to, message);
+    for (const { to, message } of step.sent) this.#recordRequest(side, to, message);
     this.#recordCancelled(side);
     this.#followOutcomes(side, step);
-    this.#checkOrder(side, step, applied);
+    this.#checkOrder(side, step);
     this.#checkStops(side);
   }
 
@@ -88,16 +84,16 @@ export class RemoteCalls {
     const caller = requester === undefined ? undefined : durable.account(requester.id);
     if (requester === undefined || caller === undefined) return;
     const request: Request = { from, to, requester, hasArrived: false, isCancelled: false };
-    this.#requests.set(keyOf(requester), request);
+    this.#requests.set(requestKey(requester), request);
     const open = this.#open.get(caller) ?? new Map<number, Request>();
     this.#open.set(caller, open.set(requester.completionId, request));
     if (requester.resultId !== undefined) open.set(requester.resultId, request);
   }
 
-  #checkReplies(side: MonitoredPartition, { applied, sent }: Traffic): void {
-    const asked = applied.flatMap((message) => requesterOf(message) ?? []).map(keyOf);
+  #checkReplies(side: MonitoredPartition, { received, sent }: AppliedRecord): void {
+    const asked = received.flatMap((message) => requesterOf(message) ?? []).map(requestKey);
     const replies = sent.flatMap(({ message }) => (message.kind === "reply" ? [message] : []));
-    const replied = replies.map(({ requester }) => keyOf(requester));
+    const replied = replies.map(({ requester }) => requestKey(requester));
     if (asked.length + replied.length === 0) return;
     side.checker.holds(
       "PAR-3",
@@ -105,7 +101,7 @@ export class RemoteCalls {
       () => `the requests [${asked.join()}] got the replies [${replied.join()}]`,
     );
     for (const reply of replies) {
-      const request = this.#requests.get(keyOf(reply.requester));
+      const request = this.#requests.get(requestKey(reply.requester));
       if (request !== undefined)
         request.reply = { ...reply, earlier: this.#outcomes.get(reply.id)?.length ?? 0 };
     }
@@ -200,10 +196,9 @@ export class RemoteCalls {
 
   #checkOrder(
     side: MonitoredPartition,
-    { record: { body }, created, effects }: AppliedRecord,
-    applied: readonly PartitionMessage[],
+    { record: { body }, created, effects, received }: AppliedRecord,
   ): void {
-    for (const message of applied) {
+    for (const message of received) {
       if (body.kind !== "receive" || message.kind !== "invoke" || message.startAt !== 0) continue;
       // Another message with the same idempotency key can have created the invocation.
       const account =
@@ -243,6 +238,6 @@ function requesterOf(message: PartitionMessage): Reply["requester"] | undefined 
   return message.kind === "invoke" || message.kind === "lookup" ? message.requester : undefined;
 }
 
-function keyOf({ id, request }: Reply["requester"]): string {
+export function requestKey({ id, request }: Reply["requester"]): string {
   return `${id}/${request}`;
 }

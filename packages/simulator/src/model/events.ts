@@ -313,7 +313,8 @@ export function requestEvent(
     periods.filter((each) => position > each.after && position <= each.until);
   const isSkipped = (position: number): boolean =>
     periodsAt(position).some(({ rerun }) => rerun.includes(name));
-  const from = after === 0 ? invocation.eventsAfter - lookBackMs * POSITIONS_PER_MS : after;
+  const since = invocation.eventsAfter - lookBackMs * POSITIONS_PER_MS;
+  const from = after === 0 ? Math.min(since, invocation.eventsSeen ?? since) : after;
   const event = state.events.find(
     (each) => each.topic === topic && each.position > from && !isSkipped(each.position),
   );

@@ -173,6 +173,8 @@ export type ModelInvocation = {
   readonly lists: Set<ModelList>;
   /** The position after which the invocation sees events. */
   readonly eventsAfter: number;
+  /** With several partitions, the last event that both the invocation's partition and its creator's had applied. */
+  readonly eventsSeen: number | undefined;
   undoneEvents?: UndoneEvents | undefined;
   /** The event that has paused an attempt. See `events.ts`. */
   eventQuestion?: { readonly event: string; readonly attempt: number } | undefined;
@@ -273,7 +275,9 @@ export type ModelSchedule = {
 
 export type ModelTime = {
   readonly due: number;
-  readonly id?: string;
+  id?: string;
+  /** True from the start of a run in another partition until that partition's first report. */
+  isSent?: boolean;
   readonly calendar?: number | undefined;
   kind?: "backfill" | "delayed" | "catch-up" | undefined;
   state: "waiting" | "running" | "succeeded" | "failed" | "cancelled" | RunSkipReason;

@@ -24,7 +24,8 @@ export type Submission = {
   readonly inherited?: RestartInheritance | undefined;
   readonly restateVersion?: number;
   readonly deployment?: string | undefined;
-  readonly eventsAfter?: number;
+  readonly eventsAfter?: number | undefined;
+  readonly eventsSeen?: number | undefined;
   readonly undoneEvents?: ModelInvocation["undoneEvents"];
   readonly lists?: ReadonlySet<ModelList>;
   /** Called before the invocation starts. */
@@ -73,6 +74,9 @@ export function newInvocation(state: ModelState, submission: Submission): ModelI
       submission.eventsAfter ??
       submission.inherited?.eventsAfter ??
       Math.max(state.eventPosition, state.now * POSITIONS_PER_MS - 1),
+    eventsSeen:
+      state.placement &&
+      Math.min(state.eventPosition, submission.eventsSeen ?? submission.eventsAfter ?? Infinity),
     undoneEvents: submission.undoneEvents,
     result: undefined,
     journalUntil: 0,

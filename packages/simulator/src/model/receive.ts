@@ -15,6 +15,8 @@ import { Refused, type ModelState } from "./model-state.ts";
 import type { MessageOf, ModelMessage } from "./partition-state.ts";
 import { serveInvoke, serveLookup } from "./replies.ts";
 import { applyReply, applyResult } from "./requests.ts";
+import { serveRun, stopRun } from "./schedule-runs.ts";
+import { applyRunReport } from "./schedule-state.ts";
 import { applySignal } from "./signals.ts";
 import type { Stack } from "./tasks.ts";
 
@@ -41,7 +43,11 @@ export function applyMessage(state: ModelState, from: number, message: ModelMess
   linkTo(state, from).received += 1;
   switch (message.kind) {
     case "invoke":
-      return serveInvoke(state, from, message);
+      return (message.source.kind === "schedule" ? serveRun : serveInvoke)(state, from, message);
+    case "run-report":
+      return applyRunReport(state, message);
+    case "stop-run":
+      return stopRun(state, message.id, message.how);
     case "lookup":
       return serveLookup(state, from, message);
     case "reply":

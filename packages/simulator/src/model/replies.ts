@@ -21,8 +21,8 @@ import { existing, inputOf, submit } from "./submit.ts";
 
 export function serveInvoke(state: ModelState, from: number, message: MessageOf<"invoke">): void {
   const { requester, id, target, isCancelled = false } = message;
-  if (requester === undefined && !["failure", "event"].includes(message.source.kind))
-    throw new Error("The model covers only the remote calls of handlers, subscribers and failure handlers");
+  if (requester === undefined && !["failure", "event", "schedule"].includes(message.source.kind))
+    throw new Error(`The model does not cover remote calls with the source ${message.source.kind}`);
   const input = inputOf(message.bytes);
   stopUnstarted(state, existing(state, id, target));
   const known = existing(state, id, target);
@@ -35,6 +35,8 @@ export function serveInvoke(state: ModelState, from: number, message: MessageOf<
       startAt: isCancelled ? state.now + 1 : message.startAt,
       journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
       cancelKey: message.extras?.cancelKey,
+      eventsAfter: message.extras?.eventsAfter,
+      eventsSeen: message.extras?.eventsSeen,
       queueing: message.extras?.queueing,
       origin: message.extras?.origin,
       undoneEvents: message.extras?.undoneEvents,

@@ -6,7 +6,10 @@
 import type { StoredScheduleSettings } from "@holdfast/protocol";
 
 import { summarizeEnding } from "./endings.ts";
+import { ANY_TEXT } from "./formatting.ts";
+import { send } from "./links.ts";
 import type { ModelInvocation, ModelSchedule, ModelState, ModelTime } from "./model-state.ts";
+import type { MessageOf } from "./partition-state.ts";
 
 const MISSED = new Set(["late", "backlog", "refused", "unreadable"]);
 
@@ -38,8 +41,8 @@ export function queueOf(schedule: ModelSchedule): ModelTime[] {
   );
 }
 
-export function outcomeOf({ state }: ModelTime): "ran" | "waiting" | "skipped" | "missed" {
-  if (state === "waiting") return state;
+export function outcomeOf({ state, isSent }: ModelTime): "ran" | "waiting" | "skipped" | "missed" {
+  if (state === "waiting" || isSent === true) return "waiting";
   if (["running", "succeeded", "failed", "cancelled"].includes(state)) return "ran";
   return MISSED.has(state) ? "missed" : "skipped";
 }
@@ -66,16 +69,27 @@ export function arm(state: ModelState, schedule: ModelSchedule): void {
   if (due !== undefined) state.setTimer({ kind: "schedule", id: name, completionId: 0, due: [due, due] });
 }
 
-/**
- * Updates a schedule when one of its invocations completes. With `pauseOnFailure`, a failure pauses the schedule, but a
- * cancellation or a kill does not.
- */
+/** Reports the completion of an invocation to its schedule, if it has one. Schedules belong to partition 0. */
 export function endRun(state: ModelState, invocation: ModelInvocation): void {
-  const { id, source } = invocation;
-  const schedule = source.kind === "schedule" ? state.schedules.get(source.id) : undefined;
+  const { id, source, result } = invocation;
+  if (source.kind !== "schedule") return;
+  const report = { result: summarizeEnding(invocation), message: result?.kind === "failure" ? ANY_TEXT : "" };
+  const message = { kind: "run-report", schedule: source.id, id, report } as const;
+  if ((state.placement?.partition ?? 0) === 0) applyRunReport(state, message);
+  else send(state, 0, message);
+}
+
+/** With `pauseOnFailure`, a failure pauses the schedule, but a cancellation or a kill does not. */
+export function applyRunReport(
+  state: ModelState,
+  { schedule: name, id, report }: MessageOf<"run-report">,
+): void {
+  const schedule = state.schedules.get(name);
   const time = schedule?.times.find((each) => each.id === id && each.state === "running");
   if (schedule === undefined || time === undefined) return;
-  time.state = summarizeEnding(invocation);
+  time.isSent = false;
+  if ("startedAs" in report) return;
+  time.state = "why" in report ? report.why : report.result;
   if (
     time.state === "failed" &&
     settingsOf(schedule).pauseOnFailure === true &&

@@ -10,7 +10,7 @@ type Parts = Readonly<Record<string, string | number | undefined>>;
 export function modelScheduleParts(schedule: ModelSchedule): Parts {
   const count = (outcome: string): number =>
     schedule.times.filter((time) => outcomeOf(time) === outcome).length;
-  const states = schedule.times.map(({ state }) => state);
+  const states = schedule.times.map(({ state, isSent }) => (isSent === true ? "waiting" : state));
   return {
     settings: sortedText(settingsOf(schedule)),
     since: schedule.since,

@@ -4,22 +4,12 @@
  */
 
 import type { DueOccurrence, RecordBody, DueOccurrences } from "@holdfast/engine";
-import {
-  encodeValue,
-  pickFlowControl,
-  MessageType,
-  type HeaderPair,
-  type OverlapPolicy,
-  type StoredScheduleSettings,
-} from "@holdfast/protocol";
+import type { OverlapPolicy, StoredScheduleSettings } from "@holdfast/protocol";
 
-import { entryOf } from "./journal.ts";
-import { cancel, kill } from "./lifecycle.ts";
 import { Refused, type ModelSchedule, type ModelState, type ModelTime } from "./model-state.ts";
-import { namedOrigin, storedOrigin } from "./origins.ts";
+import { startRun, stopRun } from "./schedule-runs.ts";
 import { arm, dropWaiting, outcomeOf, overlay, queueOf, settingsOf, timesInState } from "./schedule-state.ts";
-import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
-import { existing, requireCapacity, resolve, submit } from "./submit.ts";
+import { serviceOf } from "./services.ts";
 
 type Change = Extract<RecordBody, { readonly kind: "change-schedule" }>;
 type Unchanged = { readonly unchanged: true } | undefined;
@@ -83,7 +73,7 @@ export function changeSchedule(
     case "run":
     case "backfill": {
       const leftOut: number[] = [];
-      const waiting = timesInState(schedule, "waiting").map(({ due }) => due);
+      const waiting = schedule.times.filter((time) => outcomeOf(time) === "waiting").map(({ due }) => due);
       for (const time of change.times) {
         if (change.once === true && (waiting.includes(time.due) || hasRun(schedule, time)))
           leftOut.push(time.due);
@@ -253,10 +243,7 @@ function offer(
     });
   if (overlap === "cancel" || overlap === "kill") {
     for (const time of rivals("waiting")) time.state = "replaced";
-    for (const run of rivals("running")) {
-      const invocation = state.invocations.get(run.id ?? "");
-      if (invocation !== undefined) (overlap === "kill" ? kill : cancel)(state, invocation);
-    }
+    for (const run of rivals("running")) stopRun(state, run.id ?? "", overlap);
   }
   const isRegularSkip = overlap === "skip" && origin === "timer";
   if (isRegularSkip && rivals("running").length > 0)
@@ -275,7 +262,7 @@ function offer(
   const outcome = isInTheWay ? "overlap" : isFull() ? "backlog" : "waiting";
   const time: ModelTime = { due, id, kind, calendar: covers?.calendar, state: outcome };
   schedule.times.push(time);
-  if (time.state === "waiting" && overlap === "allow") begin(state, schedule, time);
+  if (time.state === "waiting" && overlap === "allow") startRun(state, schedule, time);
   else if (time.state === "waiting") admitWaiting(state, schedule);
   // Only one regular occurrence waits for a delayed run. Later occurrences treat that run as an ordinary overlap.
   if (isRegularSkip)
@@ -299,49 +286,5 @@ function kindOf(schedule: ModelSchedule, overlap: OverlapPolicy, origin: Origin)
 function admitWaiting(state: ModelState, schedule: ModelSchedule): void {
   for (const time of queueOf(schedule))
     if (time.state === "waiting" && timesInState(schedule, "running").length === 0)
-      begin(state, schedule, time);
-}
-
-function begin(state: ModelState, schedule: ModelSchedule, time: ModelTime): void {
-  const settings = settingsOf(schedule);
-  const { service, handler, input, encodedInput } = settings;
-  const iso = new Date(time.due).toISOString();
-  const isRun = handlerOf(serviceOf(state, service)?.manifest, handler)?.kind === "run";
-  const key = isRun
-    ? `${settings.key ?? schedule.name}@${iso.replace(/\.000Z$/, "Z")}`
-    : (settings.key ?? "");
-  const id = time.id ?? "";
-  try {
-    const address = { service, handler, key };
-    const target = {
-      ...address,
-      kind: resolve(state, { ...address, ...pickFlowControl(settings) }),
-      ...pickFlowControl(settings),
-    };
-    time.state = existing(state, id, target) === undefined ? "running" : "exists";
-    if (time.state === "exists") return;
-    requireCapacity(state, target);
-    const headers: HeaderPair[] = [
-      ["x-holdfast-schedule", schedule.name],
-      ["x-holdfast-due", iso],
-    ];
-    const value = encodedInput === undefined ? encodeValue(input) : new TextEncoder().encode(encodedInput);
-    const first = entryOf({ type: MessageType.Input, headers, value }, 0, {
-      cause: schemaStamp(state, target),
-    });
-    const source = { kind: "schedule", id: schedule.name } as const;
-    submit(state, {
-      id,
-      target,
-      idempotencyKey: undefined,
-      inputHash: 0,
-      startAt: 0,
-      source,
-      origin: storedOrigin(state, namedOrigin("schedule", schedule.name, time.due)),
-      journal: [first],
-    });
-  } catch (error) {
-    if (!(error instanceof Refused)) throw error;
-    time.state = "refused";
-  }
+      startRun(state, schedule, time);
 }

@@ -1,4 +1,4 @@
-/** The handlers that events start. Only the `streams` theme deploys them. */
+/** The handlers that events start. Only the `streams` and `remote-events` themes deploy them. */
 
 import {
   event,

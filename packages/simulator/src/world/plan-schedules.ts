@@ -9,6 +9,8 @@ import { WORLD_START_MS } from "./process-clock.ts";
 
 type Add = (at: number, body: OperationBody) => void;
 type Submit = Operation & { readonly kind: "submit" };
+/** The schedules are active for `span` milliseconds. All times of a schedule's operations are relative to `start`. */
+type Timeline = { readonly start: number; readonly span: number; readonly outageEnds: readonly number[] };
 
 /** The periods divide a minute or an hour evenly, so that the monitor can compute the occurrences without a calendar. */
 const CRONS = [
@@ -23,22 +25,23 @@ export function periodOf({ cron, every }: { readonly cron?: unknown; readonly ev
   return 1_000 * (CRONS.find(([text]) => text === cron)?.[1] ?? Number.parseInt(every ?? "", 10));
 }
 
-export function withSchedules(random: Random, plan: Plan): Plan {
+/** `start` is the time from which the plan accepts operations, in milliseconds. */
+export function withSchedules(random: Random, plan: Plan, start = 0): Plan {
   const operations = [...plan.operations];
-  const add: Add = (at, body) => operations.push({ id: operations.length, at, ...body });
+  let id = Math.max(...operations.map((operation) => operation.id));
+  const add: Add = (at, body) => operations.push({ id: ++id, at: start + at, ...body });
   const submissions = plan.operations.filter(
     (each): each is Submit => each.kind === "submit" && each.program.target.service !== "flow",
   );
   const outageEnds = plan.faults.flatMap((fault) =>
-    fault.kind === "engine-crash" || fault.kind === "engine-stop" ? fault.at + fault.downMs : [],
+    fault.kind === "engine-crash" || fault.kind === "engine-stop" ? fault.at + fault.downMs - start : [],
   );
   for (let count = submissions.length === 0 ? 0 : random.between(1, 3); count > 0; count--)
     drawSchedule(
       random,
       `schedule-${count}`,
       random.pick(submissions),
-      Math.max(plan.healAt, 8_000),
-      outageEnds,
+      { start, span: Math.max(plan.healAt - start, 8_000), outageEnds },
       add,
     );
   return { ...plan, operations: operations.sort((a, b) => a.at - b.at || a.id - b.id) };
@@ -48,13 +51,12 @@ function drawSchedule(
   random: Random,
   name: string,
   submit: Submit,
-  span: number,
-  outageEnds: readonly number[],
+  { start, span, outageEnds }: Timeline,
   add: Add,
 ): void {
   const { program, scope, limitKey } = submit;
   const { target } = program;
-  const iso = (at: number): string => new Date(WORLD_START_MS + at).toISOString();
+  const iso = (at: number): string => new Date(WORLD_START_MS + start + at).toISOString();
   const drawTiming = (): { cron?: string; zone?: string; every?: string } => {
     const seconds = Math.ceil(span / random.between(3, 12) / 1_000);
     const cron = CRONS.find(([, period]) => period >= seconds)?.[0];

@@ -1,6 +1,6 @@
 /** Runs a plan on two to four partitions. Adds faults of the links, and operations that race with the messages in flight. */
 
-import { defaultApplySettings } from "@holdfast/engine";
+import { defaultApplySettings, must } from "@holdfast/engine";
 
 import { FRESH_KEY, PROMISE_NAMES, type CallNode, type Node, type Program } from "../../programs/program.ts";
 import type { Random } from "../../random.ts";
@@ -10,7 +10,7 @@ import type { Tuning } from "../tuning.ts";
 /** Longer than any run. */
 const KEPT_MS = 1_000 * 86_400_000;
 /** The time that the partitions get to start, connect and register the first deployment. They need about one second. */
-const STARTUP_MS = 3_000;
+export const STARTUP_MS = 3_000;
 const SMALL_SLICE = 2;
 const SHARED_PATTERNS = ["handler:thing/*", "handler:thing/go", "handler:plain/*"];
 const SEND = { kind: "submit", mode: "send", delayMs: 0 } as const;
@@ -24,12 +24,14 @@ const INTERFERING: ReadonlySet<Operation["kind"]> = new Set([
 ]);
 const RESTARTS: ReadonlySet<Operation["kind"]> = new Set(["restart", "restart-failed"]);
 
-type Draft = {
+export type LinkFaults = {
   readonly random: Random;
+  /** The number of partitions. */
   readonly count: number;
-  readonly add: (at: number, body: OperationBody) => number;
   readonly strike: (at: number, partition: number, body: FaultBody) => void;
 };
+
+type Draft = LinkFaults & { readonly add: (at: number, body: OperationBody) => number };
 
 export function withPartitions(random: Random, plan: Plan): Plan {
   const count = random.between(2, 4);
@@ -64,7 +66,6 @@ export function withPartitions(random: Random, plan: Plan): Plan {
   // Runs with small slices do not use the reference model. Only they get these rules, because the model has no permits.
   if (settings.sliceSize === SMALL_SLICE)
     drawSharedLimits({ ...draft, random: random.fork("limits") }, plan.healAt);
-  const byTime = (a: Fault | Operation, b: Fault | Operation): number => a.at - b.at || a.id - b.id;
   return {
     tuning: { ...plan.tuning, fold: settings, partitions },
     operations: operations
@@ -73,6 +74,10 @@ export function withPartitions(random: Random, plan: Plan): Plan {
     faults: faults.map(afterStartup).sort(byTime),
     healAt: plan.healAt + STARTUP_MS,
   };
+}
+
+function byTime(a: Fault | Operation, b: Fault | Operation): number {
+  return a.at - b.at || a.id - b.id;
 }
 
 function isFirstRegistration(operation: Operation): boolean {
@@ -120,7 +125,30 @@ function drawSettings(random: Random, { fold }: Tuning, isPredictable: boolean):
   return { ...fold, ...retention, sliceSize, journalEntriesMax };
 }
 
-function drawLinkFault({ random, count, strike }: Draft, at: number): void {
+/** Adds faults to a plan that has partitions. Its outcomes are no longer predicted, because the caller also adds programs. */
+export function withLinkFaults(random: Random, plan: Plan, draw: (links: LinkFaults) => void): Plan {
+  const partitions = must(plan.tuning.partitions, "partitions of the plan");
+  const faults = [...plan.faults];
+  draw({
+    random,
+    count: partitions.aheadMs.length,
+    strike: (at, partition, body) => {
+      if (at < plan.healAt) faults.push({ id: faults.length, at, partition, ...body });
+    },
+  });
+  const tuning = { ...plan.tuning, partitions: { ...partitions, isPredictable: false } };
+  return { ...plan, tuning, faults: faults.sort(byTime) };
+}
+
+/** Makes messages accumulate in all connections. They are lost, or arrive after the next connection has delivered them again. */
+export function drawBrokenLinks({ random, count, strike }: LinkFaults, at: number): void {
+  for (let partition = 0; partition < count; partition++) {
+    strike(at, partition, { kind: "link-stall", ms: 300 });
+    strike(at + 290, partition, { kind: "link-break", lateMs: random.pick([0, 500]) });
+  }
+}
+
+export function drawLinkFault({ random, count, strike }: LinkFaults, at: number): void {
   const fault = random.pick<FaultBody>([
     { kind: "link-stall", ms: random.pick([5, 500, 5_000]) },
     { kind: "link-break", lateMs: random.pick([0, 100, 1_000]) },
@@ -130,7 +158,8 @@ function drawLinkFault({ random, count, strike }: Draft, at: number): void {
 }
 
 /** Adds handlers that keep sending calls to two objects, while the links stall and break. */
-function drawBurst({ random, count, add, strike }: Draft, at: number): void {
+function drawBurst(draft: Draft, at: number): void {
+  const { random, count, add } = draft;
   const send = (key: string): Node => {
     const program: Program = { target: { service: "thing", key, handler: "go" }, body: [] };
     return { kind: "send", program, delayMs: 0, headers: false, after: [] };
@@ -138,11 +167,7 @@ function drawBurst({ random, count, add, strike }: Draft, at: number): void {
   const branches = [100, 250, 400].map((ms) => [sleep(ms), send(random.pick(["burst", "flood"]))]);
   for (let left = count; left > 0; left--)
     add(at, { ...SEND, program: flow([send("burst"), { kind: "branches", join: "all", branches }]) });
-  for (let partition = 0; partition < count; partition++) {
-    // Messages accumulate in a connection. They are lost, or arrive after the next connection has delivered them again.
-    strike(at, partition, { kind: "link-stall", ms: 300 });
-    strike(at + 290, partition, { kind: "link-break", lateMs: random.pick([0, 500]) });
-  }
+  drawBrokenLinks(draft, at);
 }
 
 /** Adds chains of calls that are stopped before or after the replies arrive. The first callee can have a settled promise. */
@@ -193,14 +218,14 @@ function drawSharedLimits(draft: Draft, healAt: number): void {
   }
 }
 
-function flow(body: readonly Node[], key = FRESH_KEY): Program {
+export function flow(body: readonly Node[], key = FRESH_KEY): Program {
   return { target: { service: "flow", key, handler: "run" }, body };
 }
 
-function call(program: Program): CallNode {
+export function call(program: Program): CallNode {
   return { kind: "call", program, headers: false, askId: false, cancel: false };
 }
 
-function sleep(ms: number): Node {
+export function sleep(ms: number): Node {
   return { kind: "sleep", ms, named: false };
 }
