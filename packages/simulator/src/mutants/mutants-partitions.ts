@@ -1,8 +1,10 @@
-/** Seeded bugs in the outboxes, the links, the calls between partitions, and growth. */
+/** Seeded bugs in the outboxes, the links, the calls, events and scheduled runs between partitions, and growth. */
 
 import type { Mutant } from "./mutant.ts";
 
 const LINKS = "packages/server/src/runtime/processor/partition-links.ts";
+const RECEIVE = "packages/engine/src/records/receive-partition-messages.ts";
+const SCHEDULES = "packages/engine/src/rules/schedules/schedules.ts";
 
 export const PARTITION_MUTANTS: readonly Mutant[] = [
   {
@@ -43,7 +45,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     name: "messages-applied-twice",
     theme: "partitions",
     breaks: "A late batch from a broken connection takes effect again.",
-    file: "packages/engine/src/records/receive-partition-messages.ts",
+    file: RECEIVE,
     find: "if (first + index <= received) continue;",
     replace: "",
   },
@@ -86,6 +88,63 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: "packages/engine/src/records/cross-partition-requests.ts",
     find: "context.at + 1 : message.startAt,",
     replace: "context.at + 1 : 0,",
+  },
+  {
+    name: "remote-event-not-deduplicated",
+    theme: "remote-events",
+    breaks: "Two partitions emit an event with the same ID, and partition 0 accepts both.",
+    file: RECEIVE,
+    find: "acceptEvent(context, { ...event, value }, resolved);",
+    replace: "acceptEvent(context, { ...event, id: undefined, value }, resolved);",
+  },
+  {
+    name: "remote-callee-misses-an-overtaking-event",
+    theme: "remote-events",
+    breaks:
+      "A callee does not receive an event that was emitted after its call, but reached its partition first.",
+    file: "packages/engine/src/rules/events/event-broadcast.ts",
+    find: "Math.min(eventsSeen, log.position)",
+    replace: "log.position",
+  },
+  {
+    name: "remote-event-overtaken-by-its-sender",
+    theme: "remote-events",
+    breaks: "A handler continues when partition 0 has its event, although other partitions do not.",
+    file: LINKS,
+    find: "flushesTo([own, ...others])",
+    replace: "flushesTo([own])",
+  },
+  {
+    name: "remote-event-overtaken-by-a-timeout",
+    theme: "remote-events",
+    breaks: "A wait times out while an accepted event is in transit to its partition.",
+    file: "packages/server/src/runtime/processor/event-timeout-barrier.ts",
+    find: "if (partitions.isCoordinator) return keys;",
+    replace: "if (!partitions.isCoordinator) return keys;",
+  },
+  {
+    name: "remote-run-ends-with-its-start",
+    theme: "remote-schedules",
+    breaks: "A schedule forgets a run in another partition once it has started, so the next run overlaps it.",
+    file: SCHEDULES,
+    find: "row.running = row.running.map((each) => (each.id === id ? run : each));",
+    replace: "row.running = row.running.filter((each) => each.id !== id);",
+  },
+  {
+    name: "remote-run-never-reports-its-end",
+    theme: "remote-schedules",
+    breaks: "A run that was stopped in another partition blocks its schedule permanently.",
+    file: SCHEDULES,
+    find: "else sendToPartition(context, COORDINATOR_ID,",
+    replace: 'else if (result !== "cancelled") sendToPartition(context, COORDINATOR_ID,',
+  },
+  {
+    name: "remote-run-not-stopped",
+    theme: "remote-schedules",
+    breaks: "The overlap policies cancel and kill do not stop a run in another partition.",
+    file: "packages/engine/src/records/schedules-due.ts",
+    find: 'else sendToPartition(context, to, { kind: "stop-run", id, how });',
+    replace: "",
   },
   {
     name: "permits-ignore-used-slots",

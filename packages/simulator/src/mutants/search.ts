@@ -19,7 +19,7 @@ const HISTORIES_MAX = 200;
 const REPEATS_MAX = 100;
 const STATE_MACHINE = /^packages\/engine\/src\/(rules|records)\//;
 /** Histories have one partition, and are compared with the model, which has no slices. */
-const THEMES_WITHOUT_HISTORIES = ["slices", "backlog", "partitions"];
+const THEMES_WITHOUT_HISTORIES = ["slices", "backlog", "partitions", "remote-events", "remote-schedules"];
 /** The number of events to spend on shrinking one plan, which is a few seconds of CPU time. */
 const SHRINK_EVENTS = 120_000;
 /** The cost of creating and checking a world, expressed in events. */
