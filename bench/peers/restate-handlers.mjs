@@ -8,6 +8,7 @@ import * as restate from "@restatedev/restate-sdk";
 import { createResolver } from "../src/handlers/awakeable-resolver.ts";
 import { startControl } from "../src/handlers/control.ts";
 import { longRun } from "../src/handlers/timing.ts";
+import { growthServices } from "./restate-growth.mjs";
 
 const FAN_CALLS = 100;
 
@@ -98,7 +99,7 @@ const long = restate.workflow({
 });
 
 const server = createServer(
-  restate.createEndpointHandler({ services: [target, bench, flow, counter, long] }),
+  restate.createEndpointHandler({ services: [target, bench, flow, counter, long, ...growthServices] }),
 );
 server.listen(0, "127.0.0.1", () =>
   process.send?.({ url: `http://127.0.0.1:${server.address().port}`, controlPort: control.port }),

@@ -71,6 +71,23 @@ test("the streams and chat scenarios complete and verify their work", async (t) 
   for (const { holdfast } of scenarios.slice(0, 2)) assert.equal(figuresOf(holdfast)?.extra?.["lost"], 0);
 });
 
+test("every growth scenario completes, and counts bytes at both sizes", async (t) => {
+  const json = join(temporaryDirectory(t), "results.json");
+  const args = [PROGRAM, "--only", "growth", "--contenders", "holdfast", "--quick", "--json", json];
+  await using run = new Child({ command: process.execPath, args });
+  assert.equal((await run.ended).code, 0);
+  const { scenarios } = readResults(json);
+  assert.equal(scenarios.length, 5);
+  for (const { name, holdfast = { failed: "no outcome" } } of scenarios) {
+    if ("absent" in holdfast) {
+      t.skip(holdfast.absent);
+      continue;
+    }
+    const { bytesAtTenth = 0, bytes = 0 } = figuresOf(holdfast)?.extra ?? {};
+    assert.ok(bytesAtTenth > 0 && bytes > 0, `${name}: ${JSON.stringify(holdfast)}`);
+  }
+});
+
 test("the steady-state benchmark charges checkpoints and expiry to their setup", async () => {
   const args = [STEADY_STATE, "--only", "steps-10", "--expiry", "--rounds", "1", "--percent", "2"];
   await using run = new Child({ command: process.execPath, args });

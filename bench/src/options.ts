@@ -38,8 +38,8 @@ export const HELP = `Benchmarks Holdfast against comparable systems and prints m
 
   npm run bench -- [options]
 
-A full run takes about 90 minutes on two cores. The sleepers, pages, streams, chat, stall, overload, go and
-cluster (servers that share a log) scenarios run only if you select them with --only.
+A full run takes about 90 minutes on two cores. The sleepers, pages, streams, chat, stall, growth, overload, go
+and cluster (servers that share a log) scenarios run only if you select them with --only.
 
   --quick              run shorter, smaller measurements (under five minutes)
   --only NAME[,NAME]   run only these scenarios; --help lists them

@@ -100,7 +100,7 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
       "partition-faults",
       "slipway-kubernetes",
     ],
-    paths: ["fault-tests/src/outcome/replica-releases."],
+    paths: ["fault-tests/src/outcome/replica-releases.", "bench/src/main."],
   },
   prometheus: { paths: [`${STANDALONE}prometheus.long.`] },
   "ps-and-lsof": { paths: [`${SLIPWAY}processes/`] },

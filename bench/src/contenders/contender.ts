@@ -93,6 +93,8 @@ export interface ControlView {
   /** The number of distinct keys counted, by name. */
   readonly distinct: Readonly<Record<string, number>>;
   readonly notes: Readonly<Record<string, number | string>>;
+  /** The bytes that the process has received on the connections that it accepted, without the control requests. */
+  readonly receivedBytes: number;
 }
 
 export async function readControl(port: number): Promise<ControlView> {

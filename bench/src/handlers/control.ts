@@ -5,6 +5,8 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 
+import { countReceivedBytes } from "./received-bytes.ts";
+
 export interface Control {
   readonly port: number;
   /** Increments the counter `name`. If `key` is given, also counts the distinct keys seen for that name. */
@@ -20,11 +22,13 @@ export async function startControl(): Promise<Control> {
   const server = createServer((_request, response) => {
     response.writeHead(200, { "content-type": "application/json" });
     const distinct = Object.fromEntries([...keys].map(([name, seen]) => [name, seen.size]));
-    response.end(JSON.stringify({ counts, distinct, notes }));
+    response.end(JSON.stringify({ counts, distinct, notes, receivedBytes: receivedBytes() }));
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const receivedBytes = countReceivedBytes(port);
   return {
-    port: (server.address() as AddressInfo).port,
+    port,
     count: (name, key) => {
       counts[name] = (counts[name] ?? 0) + 1;
       if (key === undefined) return;

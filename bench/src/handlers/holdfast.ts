@@ -3,6 +3,7 @@ import { handler, object, serve, service, workflow } from "@holdfast/sdk";
 
 import { createResolver } from "./awakeable-resolver.ts";
 import { startControl } from "./control.ts";
+import { growthServices } from "./holdfast-growth.ts";
 import { longRun } from "./timing.ts";
 
 const FAN_CALLS = 100;
@@ -84,5 +85,8 @@ const long = workflow("long", { inactivityTimeout: "1s" }, async (ctx, steps: nu
   return promise;
 });
 
-const endpoint = await serve({ services: [target, bench, flow, counter, long, troubled], port: 0 });
+const endpoint = await serve({
+  services: [target, bench, flow, counter, long, troubled, ...growthServices],
+  port: 0,
+});
 process.send?.({ url: endpoint.url, controlPort: control.port });

@@ -4,6 +4,7 @@ import type { Cell } from "./cell.ts";
 import { clusterCells } from "./cluster.ts";
 import { embeddedCells } from "./embedded.ts";
 import { goCells } from "./go-cells.ts";
+import { growthCells } from "./growth/growth-cells.ts";
 import { idleCells, memoryAfterCells } from "./idle.ts";
 import { loadCells } from "./load-cells.ts";
 import { longJournalCells } from "./long-journal.ts";
@@ -39,4 +40,6 @@ export const allCells: readonly Cell[] = [
   ...clusterCells,
   ...goCells,
   ...memoryAfterCells,
+  // These use the long-lived servers, and must not change the memory that the previous scenario measures.
+  ...growthCells,
 ];

@@ -30,7 +30,7 @@ export const idleCells: readonly Cell[] = [
   },
 ];
 
-/** Runs last, on the server that has handled all the other measurements. */
+/** Measures the server that has handled all the earlier measurements. */
 export const memoryAfterCells: readonly Cell[] = [
   {
     scenario: "memory-after",
