@@ -8,7 +8,7 @@ import { buildCheckout, usePackedProgram } from "./contenders/packed-program.ts"
 import { hasOnlyLoopback, restartInNetworkNamespace } from "./machine/network-namespace.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
 import { headerText, scenarioText } from "./report/table.ts";
-import { readResults, writeReport, writeResults } from "./report/write-report.ts";
+import { writeReport, writeResults } from "./report/write-report.ts";
 
 /** Set after the restart in a network namespace, where a failed installation cannot be retried. */
 const ABSENCES_VARIABLE = "HOLDFAST_BENCH_ABSENCES";
@@ -22,7 +22,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (options.report !== undefined) {
-    writeReport(readResults(options.report));
+    writeReport(options.report);
     return 0;
   }
   return measure(options);

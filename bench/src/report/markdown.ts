@@ -17,12 +17,31 @@ const DETAIL_LABELS: Readonly<Record<string, string>> = {
   latencyMs: "ms for the slowest call",
 };
 /** Scenarios whose latency and cost are shown for every contender. */
-const IN_DETAIL = new Set(["empty @ 1", "empty @ 50", "steps-10 @ 1", "steps-10 @ 50", "payload @ 50"]);
+const IN_DETAIL = new Set([
+  "empty @ 1",
+  "empty @ 50",
+  "steps-10 @ 1",
+  "steps-10 @ 50",
+  "call @ 50",
+  "object-hot @ 50",
+  "payload @ 50",
+]);
+/** The costs that the page shows for the `growth` scenarios, by field. */
+const GROWTH_LABELS: Readonly<Record<string, string>> = {
+  bytes: "Bytes",
+  cpuMicros: "CPU (µs)",
+  latencyMs: "p50 (ms)",
+  attempts: "Attempts",
+  delayMs: "Delay (ms)",
+  stepsPerCheckpoint: "Steps per checkpoint",
+};
 const BYTES_PER_MIB = 1024 * 1024;
 
 export function figuresMarkdown(run: Results): string {
   const isCluster = ({ name }: ScenarioRecord): boolean => name.startsWith("cluster-");
   const isGo = ({ name }: ScenarioRecord): boolean => name.startsWith("go-");
+  const isGrowth = ({ name }: ScenarioRecord): boolean => name.startsWith("growth-");
+  const hasOwnSection = (each: ScenarioRecord): boolean => isGo(each) || isGrowth(each);
   const isCompared = ({ ratio }: ScenarioRecord): boolean => Object.keys(ratio).length > 0;
   const section = (
     title: string,
@@ -33,11 +52,16 @@ export function figuresMarkdown(run: Results): string {
     return scenarios.length === 0 ? [] : [`### ${title}`, format(scenarios)];
   };
   return [
-    ...section("One server", (each) => isCompared(each) && !isCluster(each) && !isGo(each), comparison),
+    ...section(
+      "One server",
+      (each) => isCompared(each) && !isCluster(each) && !hasOwnSection(each),
+      comparison,
+    ),
     ...section("Latency and cost per operation", (each) => IN_DETAIL.has(scenarioLabel(each)), costs),
     ...section("Three servers", (each) => isCompared(each) && isCluster(each), comparison),
     ...section("Go handlers", isGo, (go) => `${comparison(go)}\n\n${costs(go, { withMemory: true })}`),
-    ...section("Holdfast-only scenarios", (each) => !isCompared(each) && !isGo(each), details),
+    ...section("Cost at ten times the size", isGrowth, growth),
+    ...section("Holdfast-only scenarios", (each) => !isCompared(each) && !hasOwnSection(each), details),
     "### Machine and versions",
     runText(run),
     versions(run),
@@ -77,6 +101,22 @@ function costs(scenarios: readonly ScenarioRecord[], { withMemory = false } = {}
     ["Scenario", "Contender", ...head, ...(withMemory ? ["Peak handler memory (MiB)"] : [])],
     rows,
   );
+}
+
+function growth(scenarios: readonly ScenarioRecord[]): string {
+  const rows = scenarios.flatMap((scenario) =>
+    Object.entries(GROWTH_LABELS).flatMap(([field, label]) =>
+      CONTENDER_NAMES.flatMap((name) => {
+        const extra = figuresFor(name, scenario)?.extra ?? {};
+        const [smaller, larger, factor] = [`${field}AtTenth`, field, `${field}Growth`].map(
+          (key) => extra[key],
+        );
+        if (smaller === undefined || larger === undefined || factor === undefined) return [];
+        return [[scenario.name, label, name, shortNumber(smaller), shortNumber(larger), ratioText(factor)]];
+      }),
+    ),
+  );
+  return table(["Scenario", "Measure", "Contender", "Smaller size", "Larger size", "Growth"], rows);
 }
 
 function details(scenarios: readonly ScenarioRecord[]): string {

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { globSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 
@@ -7,14 +9,45 @@ import { readSection } from "@holdfast/testkit";
 import { combineRounds } from "./figures.ts";
 import { figuresMarkdown } from "./markdown.ts";
 import { scenarioText } from "./table.ts";
-import { BENCHMARKS_PAGE, readResults } from "./write-report.ts";
+import { BENCHMARKS_PAGE, readResults, sectionOf, writeReport } from "./write-report.ts";
 
 const RESULTS = fileURLToPath(new URL("../../results.json", import.meta.url));
 
 describe("the report", () => {
-  it("in docs/internals/benchmarks.md matches bench/results.json", () => {
-    const hint = "npm run bench -- --report bench/results.json writes the tables";
-    assert.equal(readSection("figures", BENCHMARKS_PAGE), figuresMarkdown(readResults(RESULTS)), hint);
+  it("in docs/internals/benchmarks.md matches each result file in bench", () => {
+    const files = globSync("results*.json", { cwd: dirname(RESULTS) });
+    assert.ok(files.includes("results.json"));
+    for (const file of files) {
+      const expected = figuresMarkdown(readResults(join(dirname(RESULTS), file)));
+      const hint = `npm run bench -- --report bench/${file} writes the tables`;
+      assert.equal(readSection(sectionOf(file), BENCHMARKS_PAGE), expected, hint);
+    }
+  });
+
+  it("rejects a result file that has no section in the page", () => {
+    assert.throws(() => writeReport("other.json"), /has no section <!-- other:begin -->/);
+  });
+
+  it("shows both sizes of a growth scenario for every contender, in a section of its own", () => {
+    const figures = (bytesAtTenth, bytes) =>
+      combineRounds([
+        { round: 0, value: bytes, extra: { bytesAtTenth, bytes, bytesGrowth: bytes / bytesAtTenth } },
+      ]);
+    const scenario = {
+      name: "growth-polling",
+      title: "a polling loop",
+      connections: 0,
+      unit: "bytes",
+      better: "lower",
+      holdfast: figures(200, 2_000),
+      peers: { restate: figures(100, 150) },
+      ratio: { restate: { min: 0.075, median: 0.075, max: 0.075 } },
+    } as const;
+    const text = figuresMarkdown({ ...readResults(RESULTS), scenarios: [scenario] });
+    assert.deepEqual(text.match(/^\| growth-.*/gm), [
+      "| growth-polling | Bytes | holdfast | 200 | 2,000 | 10× |",
+      "| growth-polling | Bytes | restate | 100 | 150 | 1.5× |",
+    ]);
   });
 
   it("shows the Go scenarios with the peak memory of all rounds, and omits empty sections", () => {

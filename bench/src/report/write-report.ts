@@ -1,6 +1,6 @@
 /** Reads and writes the JSON results, and writes the tables in docs/internals/benchmarks.md. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { writeSection } from "@holdfast/testkit";
@@ -21,6 +21,14 @@ export function readResults(path: string): Results {
   return JSON.parse(readFileSync(path, "utf8")) as Results;
 }
 
-export function writeReport(run: Results): void {
-  writeSection("figures", figuresMarkdown(run), BENCHMARKS_PAGE);
+/** Each published run has its own section of the page, which is named after its result file. */
+export function sectionOf(path: string): string {
+  return basename(path, ".json");
+}
+
+export function writeReport(path: string): void {
+  const marker = `<!-- ${sectionOf(path)}:begin -->`;
+  if (!readFileSync(BENCHMARKS_PAGE, "utf8").includes(marker))
+    throw new Error(`${BENCHMARKS_PAGE} has no section ${marker}. Rename ${path}, or add the section.`);
+  writeSection(sectionOf(path), figuresMarkdown(readResults(path)), BENCHMARKS_PAGE);
 }
