@@ -1,22 +1,15 @@
 /** Counts the work of one operation on one connection. Unlike timings, these counts repeat on a busy machine. */
-import { join } from "node:path";
-
-import { Child, freePort, TemporaryDirectory } from "@holdfast/testkit";
-
-import { portArguments } from "../contenders/holdfast.ts";
-import { HOST, startHandlers, untilHealthy } from "../contenders/processes.ts";
 import { HttpConnection } from "../http/connection.ts";
 import { requestTemplate } from "../http/request-template.ts";
 import { readMetrics } from "../machine/metrics.ts";
 import { workloadOf } from "../scenarios/load-cells.ts";
 import type { ProbeReport } from "./probe.ts";
+import { startProbed, totalCalls, type ProbedProcesses } from "./probed-processes.ts";
 
 /** Each count is the minimum of this many operations, because occasional work, such as growing a buffer, only adds to it. */
 const SAMPLES = 8;
 const WARM_UP_OPERATIONS = 12;
 const KEY_LENGTH = 20;
-const INTERPRETER_ONLY = ["--no-opt", "--no-maglev", "--no-sparkplug", "--no-flush-bytecode"];
-const NODE_OPTIONS = [...INTERPRETER_ONLY, "--import", new URL("probe.ts", import.meta.url).href];
 
 const SCENARIOS = ["empty", "steps-10", "payload"];
 
@@ -28,35 +21,10 @@ export interface OperationWork {
   readonly calls: Readonly<Record<"server" | "handler", ProbeReport["calls"]>>;
 }
 
-/** Runs the sources of `checkout`, so that no build is needed and each call has a file name. */
 export async function countWork(checkout: string): Promise<Map<string, OperationWork>> {
   await using stack = new AsyncDisposableStack();
-  const directory = new TemporaryDirectory();
-  const ports = { ingressPort: await freePort(), adminPort: await freePort() };
-  const ingress = { host: HOST, port: ports.ingressPort };
-  const server = stack.use(
-    new Child({
-      command: process.execPath,
-      args: [
-        ...NODE_OPTIONS,
-        join(checkout, "packages/cli/src/main.ts"),
-        "serve",
-        "--data",
-        directory.file("data"),
-        ...portArguments(ports.ingressPort, ports.adminPort),
-      ],
-      environment: { HOLDFAST_CHECKPOINT_INTERVAL: "1h" },
-      hasChannel: true,
-    }),
-  );
-  await untilHealthy("holdfast", server, ingress);
-  const program = {
-    name: "holdfast",
-    handlers: join(checkout, "bench/src/handlers/holdfast.ts"),
-    nodeOptions: NODE_OPTIONS,
-    registration: (url: string) => ({ url }),
-  } as const;
-  const handler = stack.use((await startHandlers(program, ports, directory.file("handlers.log"))).child);
+  const processes = stack.use(await startProbed(checkout));
+  const { ingress } = processes;
   const connection = stack.adopt(await HttpConnection.open(ingress), (each) => each.close());
 
   let keys = 0;
@@ -76,8 +44,7 @@ export async function countWork(checkout: string): Promise<Map<string, Operation
   for (const name of SCENARIOS) {
     for (let count = 0; count < WARM_UP_OPERATIONS; count++) await run(name);
     const samples: OperationWork[] = [];
-    while (samples.length < SAMPLES)
-      samples.push(await sample(server, handler, `http://${HOST}:${ports.adminPort}`, () => run(name)));
+    while (samples.length < SAMPLES) samples.push(await sample(processes, () => run(name)));
     work.set(name, cheapestOf(samples));
   }
   return work;
@@ -89,18 +56,12 @@ function send(connection: HttpConnection, request: string): Promise<string> {
   });
 }
 
-async function sample(
-  serverProcess: Child,
-  handlerProcess: Child,
-  adminUrl: string,
-  run: () => Promise<void>,
-): Promise<OperationWork> {
-  const probeBoth = (): Promise<[ProbeReport, ProbeReport]> =>
-    Promise.all([probe(serverProcess), probe(handlerProcess)]);
+async function sample(processes: ProbedProcesses, run: () => Promise<void>): Promise<OperationWork> {
+  const { adminUrl } = processes;
   const before = await readMetrics(adminUrl);
-  await probeBoth();
+  await processes.probe();
   await run();
-  const [server, handler] = await probeBoth();
+  const [server, handler] = await processes.probe();
   const after = await readMetrics(adminUrl);
   const growth = (metric: string): number => after(metric) - before(metric);
   const counts = {
@@ -114,15 +75,6 @@ async function sample(
     handlerHeapBytes: handler.heapBytes,
   };
   return { counts, calls: { server: server.calls, handler: handler.calls } };
-}
-
-function probe(child: Child): Promise<ProbeReport> {
-  child.send({});
-  return child.message();
-}
-
-function totalCalls({ calls }: ProbeReport): number {
-  return [...calls.values()].reduce((sum, count) => sum + count, 0);
 }
 
 function cheapestOf(samples: readonly OperationWork[]): OperationWork {

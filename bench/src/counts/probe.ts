@@ -30,9 +30,11 @@ if (isMainThread) {
   await session.post("Profiler.enable");
   await session.post("Profiler.startPreciseCoverage", { callCount: true });
   promiseHooks.onInit(() => void promises++);
-  globalThis.setTimeout = timers.setTimeout = withoutHousekeeping(timers.setTimeout);
-  globalThis.setInterval = timers.setInterval = withoutHousekeeping(timers.setInterval);
-  syncBuiltinESMExports();
+  if (!new URL(import.meta.url).searchParams.has("keep-timers")) {
+    globalThis.setTimeout = timers.setTimeout = withoutHousekeeping(timers.setTimeout);
+    globalThis.setInterval = timers.setInterval = withoutHousekeeping(timers.setInterval);
+    syncBuiltinESMExports();
+  }
   process.on("message", () => void report(session, promises));
 }
 
