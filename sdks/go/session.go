@@ -187,6 +187,7 @@ func (s *session) Abort(cause *transport.AbortError) {
 	switch cause.Code {
 	case transport.AbortServerShutdown:
 		disposal = keepSteps
+		s.keepProposedResults() // A result can be on its way while the server closes the session.
 	case transport.AbortKilled:
 		disposal = forgetSteps
 	case transport.AbortConnectionLost:

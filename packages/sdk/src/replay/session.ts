@@ -302,8 +302,11 @@ export class HandlerSession implements SdkSessionPort {
 
   abort(reason: string): void {
     if (this.isOver && this.#halted === undefined) return;
-    if (reason === ABORT_REASON_SHUTDOWN) this.#steps.leave();
-    else if (reason === ABORT_REASON_CONNECTION_LOST || reason === ABORT_REASON_SUPERSEDED) {
+    if (reason === ABORT_REASON_SHUTDOWN) {
+      // A result can be on its way while the server closes the session.
+      this.#steps.keepOutcomes(true);
+      this.#steps.leave();
+    } else if (reason === ABORT_REASON_CONNECTION_LOST || reason === ABORT_REASON_SUPERSEDED) {
       this.#steps.keepOutcomes(true);
       if (this.#engine.wasSilent?.() === true) this.#steps.leaveBriefly();
     }
