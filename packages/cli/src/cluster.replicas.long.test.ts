@@ -1,21 +1,11 @@
 /** Tests which servers hold the copies of each partition, and what callers and operators see. */
 
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { isDeepStrictEqual } from "node:util";
 
 import { connect } from "@holdfast/client";
-import { object } from "@holdfast/sdk";
-import { evenLayout, routeToPartition } from "@holdfast/server/internals";
-import {
-  EngineProcess,
-  postgresPrograms,
-  PostgresServer,
-  TemporaryDirectory,
-  until,
-} from "@holdfast/testkit";
+import { evenLayout } from "@holdfast/server/internals";
+import { type EngineProcess, postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
 
 import {
   encodeSharedLogEntry,
@@ -23,18 +13,7 @@ import {
   ZERO_ENTRY_HASH,
 } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
-
-const POLL = { pauseMs: 300 };
-const KEYS = [0, 1].map((partition) =>
-  ["a", "b", "c", "d", "e", "f", "g"].find((key) => routeToPartition(evenLayout(2), key) === partition),
-);
-const counter = object("counter", {
-  add: async (ctx) => {
-    const total = ((await ctx.state.get<number>("total")) ?? 0) + 1;
-    ctx.state.set("total", total);
-    return total;
-  },
-});
+import { counter, PartitionedCluster, POLL } from "./testing/partitioned-cluster.ts";
 
 const skip = postgresPrograms() === undefined && "needs PostgreSQL";
 const opened = new AsyncDisposableStack();
@@ -46,107 +25,6 @@ before(async () => {
   handlersUrl = opened.use(await served([counter])).url;
 });
 after(() => opened.disposeAsync());
-
-/** Servers with two partitions. Each server's name is one letter, to which the cluster adds a suffix. */
-class Cluster implements AsyncDisposable {
-  readonly servers = new Map<string, EngineProcess>();
-  readonly #opened = new AsyncDisposableStack();
-  readonly #folder = this.#opened.use(new TemporaryDirectory());
-  readonly #settings: Record<string, string | number>;
-  #total = 0;
-
-  constructor(schema: string, settings = {}) {
-    this.#settings = { "log.url": postgres.url(schema), "partitions.count": 2, ...settings };
-  }
-
-  get any(): EngineProcess {
-    return [...this.servers.values()][0];
-  }
-
-  async start(names: readonly string[], extra = {}): Promise<void> {
-    const startOne = async (name: string): Promise<void> => {
-      const settings = { ...this.#settings, "cluster.name": name, ...extra };
-      this.servers.set(
-        name,
-        this.#opened.use(await EngineProcess.start({ data: this.#folder.file(name), settings })),
-      );
-    };
-    await Promise.all(names.map(startOne));
-  }
-
-  async stop(name: string): Promise<void> {
-    assert.equal((await this.servers.get(name).stop()).code, 0);
-    this.servers.delete(name);
-  }
-
-  async destroy(name: string): Promise<void> {
-    await this.servers.get(name).kill();
-    this.servers.delete(name);
-    rmSync(this.#folder.file(name), { recursive: true, maxRetries: 10 });
-  }
-
-  /** Returns the directories of a server's copies. */
-  stored(name: string): string[] {
-    const path = join(this.#folder.file(name), "partitions-0");
-    return existsSync(path) ? readdirSync(path).toSorted() : [];
-  }
-
-  /** Returns undefined while the leader is changing. An idle connection would delay the removal of a copy. */
-  async get(path: string) {
-    const response = await fetch(this.any.adminUrl + path, { headers: { connection: "close" } });
-    const body = await response.json();
-    return response.ok ? body : undefined;
-  }
-
-  /** Waits until the disks have these numbers of copies, all of which run. Returns the cluster's state. */
-  settled(counts: readonly number[]) {
-    const names = [...this.servers.keys()].toSorted();
-    const copies = counts.reduce((sum, count) => sum + count) / 2;
-    let info;
-    const isPlaced = ({ id, servers, holders }): boolean => {
-      const running = servers.map(({ name }) => name).toSorted();
-      return (
-        running.length === copies &&
-        isDeepStrictEqual(running, holders?.toSorted() ?? running) &&
-        isDeepStrictEqual(
-          running.map((name) => name[0]),
-          names.filter((name) => this.stored(name).includes(String(id))),
-        )
-      );
-    };
-    const isSettled = async () => {
-      info = await this.get("/cluster");
-      const stored = names.map((name) => this.stored(name).length).toSorted((a, b) => a - b);
-      return isDeepStrictEqual(stored, counts) && info?.partitions.every(isPlaced) && info;
-    };
-    return until(isSettled, () => JSON.stringify([names.map((name) => this.stored(name)), info]), POLL);
-  }
-
-  /** Increments a counter in each partition through every server, without retries. */
-  async increment(): Promise<void> {
-    for (const { ingressUrl } of this.servers.values()) {
-      this.#total += 1;
-      for (const key of KEYS) {
-        const response = await fetch(`${ingressUrl}/counter/${key}/add`, {
-          method: "POST",
-          headers: { connection: "close" },
-        });
-        assert.equal(await response.text(), String(this.#total));
-      }
-    }
-  }
-
-  /** Keeps calling until `work` has finished. */
-  async underLoad(work: () => Promise<unknown>): Promise<void> {
-    let isDone = false;
-    const load = until(() => this.increment().then(() => isDone), "the work to finish", { pauseMs: 50 });
-    await Promise.all([load, work().finally(() => (isDone = true))]);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#opened.disposeAsync();
-  }
-}
 
 /** Waits for the server to log `reason`. Fails if it leads partition 1 instead. */
 async function untilRejected(server: EngineProcess, reason: RegExp): Promise<void> {
@@ -162,7 +40,7 @@ async function untilRejected(server: EngineProcess, reason: RegExp): Promise<voi
 }
 
 test("copies move to joining servers and back from leaving ones, and no call fails", { skip }, async () => {
-  await using cluster = new Cluster("moves", { "cluster.replaceAfter": "1s" });
+  await using cluster = new PartitionedCluster(postgres.url("moves"), { "cluster.replaceAfter": "1s" });
   await cluster.start(["a"]);
   await cluster.any.register(handlersUrl);
   await cluster.underLoad(async () => {
@@ -178,7 +56,7 @@ test("copies move to joining servers and back from leaving ones, and no call fai
 });
 
 test("a server without partitions serves both APIs, and recovers the lost ones", { skip }, async () => {
-  await using cluster = new Cluster("spare");
+  await using cluster = new PartitionedCluster(postgres.url("spare"));
   const names = ["a", "b", "c", "d", "e"];
   await cluster.start(names);
   await cluster.settled([0, 1, 1, 1, 1]);
@@ -209,7 +87,7 @@ test("a server without partitions serves both APIs, and recovers the lost ones",
 });
 
 test("a server does not load a partition whose log has been deleted", { skip }, async () => {
-  await using cluster = new Cluster("deleted");
+  await using cluster = new PartitionedCluster(postgres.url("deleted"));
   const names = ["a", "b", "c"];
   await cluster.start(names);
   await cluster.settled([1, 1, 2]);
@@ -221,7 +99,7 @@ test("a server does not load a partition whose log has been deleted", { skip }, 
 });
 
 test("a server does not load a partition whose holders have found lost entries", { skip }, async () => {
-  await using cluster = new Cluster("lost");
+  await using cluster = new PartitionedCluster(postgres.url("lost"));
   const names = ["a", "b", "c"];
   await cluster.start(names);
   await cluster.any.register(handlersUrl);
@@ -238,7 +116,7 @@ test("a server does not load a partition whose holders have found lost entries",
 });
 
 test("a returning holder reports entries that were lost while all holders were down", { skip }, async () => {
-  await using cluster = new Cluster("absent");
+  await using cluster = new PartitionedCluster(postgres.url("absent"));
   await cluster.start(["a"]);
   await cluster.any.register(handlersUrl);
   const { position } = (await cluster.settled([2])).partitions[1];
@@ -254,7 +132,7 @@ test("a returning holder reports entries that were lost while all holders were d
 });
 
 test("a server that stays down keeps its copies, which are reported as missing", { skip }, async () => {
-  await using cluster = new Cluster("missing", { "cluster.replaceAfter": "1h" });
+  await using cluster = new PartitionedCluster(postgres.url("missing"), { "cluster.replaceAfter": "1h" });
   await cluster.start(["a", "b", "c"]);
   const { partitions } = await cluster.settled([1, 1, 2]);
   const name = partitions[1].holders.find((holder) => !partitions[0].holders.includes(holder));
@@ -293,7 +171,7 @@ test(
     } as const;
     await entries.put(1, encodeSharedLogEntry({ ...marker, writer, payload }).bytes);
 
-    await using cluster = new Cluster("earlier");
+    await using cluster = new PartitionedCluster(postgres.url("earlier"));
     await cluster.start(["a"]);
     await cluster.any.register(handlersUrl);
     await cluster.start(["b", "c"]);

@@ -28,7 +28,7 @@ const LEADERS_HEADER = "x-holdfast-leaders";
 const BALANCE_MS = 250;
 /** A move must stay in the plan for this multiple of `cluster.takeOverAfter`. */
 const STEADY_TAKE_OVERS = 2;
-/** How long a move delays new attempts while it waits for running steps to end. */
+/** How long a move delays new attempts while it waits for steps that cannot be handed over. */
 const QUIESCE_MS = 1_000;
 /** The delay after a postponed move doubles from the first value to the second. */
 const [POSTPONE_MS_MIN, POSTPONE_MS_MAX] = [2_000, MINUTE];

@@ -710,8 +710,9 @@ export class Engine implements EngineAccess {
     for (const part of [this.#activation, this.#retention, this.#inFlightCounter, this.bodies]) part.close();
     const { onWarning } = this.#options;
     const drainMs = this.#options.drainMs ?? 0;
-    if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording))
-      await this.drain(drainMs);
+    // Only a drain leaves the running steps to the next leader, so a quiesced engine needs one even without a timeout.
+    const mayDrain = drainMs > 0 || this.#invoker.shutdown.phase === "quiescing";
+    if (mayDrain && (this.#invoker.runningCount > 0 || this.#invoker.isRecording)) await this.drain(drainMs);
     if (this.links !== undefined) warnOfUnrecordedSteps(this.#invoker.idsWithUnrecordedSteps(), onWarning);
     this.links?.close();
     this.#endAttempts();

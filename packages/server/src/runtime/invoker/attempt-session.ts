@@ -23,7 +23,7 @@ import { isEmitEventMessage, mustWaitForEmits, type EventBarrier } from "../proc
 import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
 import type { AttemptCapacity } from "./early-suspension.ts";
 import type { InputHashingListener } from "./input-hashing-listener.ts";
-import type { SdkSession } from "./transport.ts";
+import type { DeploymentLink, SdkSession } from "./transport.ts";
 import type { EncodedSdkMessage } from "./truncate-failure.ts";
 
 export type AttemptTimeouts = {
@@ -93,8 +93,7 @@ export class AttemptSession {
   readonly usesRestateSdk: boolean;
   /** For Restate's SDKs, the completion IDs of the steps that have no result yet. */
   readonly #openSteps: Set<number> | undefined;
-  /** See `Transport.handsOver`. */
-  handsOver = false;
+  link: Pick<DeploymentLink, "handsOver" | "hasStoppingProcess"> | undefined;
   /** True if the attempt's Start message marked it as metered. */
   isMetered = false;
   /** See `StartMessage.isStrict`. */
@@ -157,6 +156,11 @@ export class AttemptSession {
   rowIn(tables: Tables): Readonly<Invocation> | undefined {
     const row = tables.invocations.get(this.id);
     return row?.status === "running" && row.attempt === this.attempt ? row : undefined;
+  }
+
+  /** See `DeploymentLink.handsOver`. */
+  get handsOver(): boolean {
+    return this.link?.handsOver === true;
   }
 
   get isOver(): boolean {

@@ -365,7 +365,7 @@ export class Invoker implements EffectRunner {
     attempt.barrier = this.#options.eventBarrier?.();
     attempt.barrier?.attemptStarted(row);
     this.#budget.reserve(attempt, row);
-    attempt.handsOver = transport.handsOver === true;
+    attempt.link = transport;
     this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt started");
     this.#attempts.set(effect.id, attempt);
     attempt.capacities = this.#capacitiesOf(transport);

@@ -222,6 +222,10 @@ describe("a process that goes away", () => {
     openMany(world, 10, 10);
     await world.settle();
     assert.deepEqual([a.served.length, b.served.length, world.lost.size], [5, 15, 0]);
+    assert.equal(world.wire.hasStoppingProcess, true);
+    a.cut();
+    await world.settle();
+    assert.equal(world.wire.hasStoppingProcess, false);
   });
 });
 
@@ -319,6 +323,38 @@ describe("an engine that starts while handlers are executing steps", () => {
     openMany(world, 100, 1);
     await world.pass(0);
     assert.deepEqual([a.served, b.served, c.served], [[idOf(100)], b.atWork, c.atWork]);
+  });
+
+  it("keeps searching while no process claims a retry", async () => {
+    const [a, b] = [new Replica("a"), new Replica("b")];
+    b.atWork = [idOf(0)];
+    const world = new ReplicaWorld((dial) => (dial === 25 ? b : a));
+    openMany(world, 0, 2, 2);
+    await world.pass(0);
+    assert.ok(b.served.includes(idOf(0)));
+    assert.equal(a.served.length + b.served.length, 2);
+  });
+
+  it("waits for a slow search while processes keep responding", async () => {
+    const [a, b] = [new Replica("a"), new Replica("b")];
+    b.atWork = [idOf(0)];
+    const world = new ReplicaWorld((dial) => (dial === 10 ? b : a));
+    world.dialMs = 900;
+    openMany(world, 0, 2, 2);
+    await world.pass(10_000);
+    assert.ok(b.served.includes(idOf(0)));
+    assert.equal(a.served.length + b.served.length, 2);
+  });
+
+  it("remembers its own steps although the reports also name the attempts of other partitions", async () => {
+    const [a, b] = [new Replica("a"), new Replica("b")];
+    b.atWork = Array.from({ length: 20_000 }, (_, number) => idOf(number));
+    const world = new ReplicaWorld(roundRobin([a, b]));
+    world.open(idOf(30_000));
+    await world.pass(0);
+    openMany(world, 0, 10, 2);
+    await world.pass(0);
+    assert.deepEqual(b.served, b.atWork.slice(0, 10));
   });
 
   it("does not wait indefinitely for a process that sends no report", async () => {

@@ -25,10 +25,16 @@ const UNSPREAD_SESSIONS_MAX = 10;
 const SPREAD_MS = 1_000;
 /** How long an attempt waits for the process that ran the previous attempt. */
 const HOME_WAIT_MS = 2_000;
+/** On a busy machine, the first search can take longer. The wait is renewed this often, if processes keep responding. */
+const HOME_WAIT_RENEWALS = 4;
 /** The maximum number of connections to one deployment. Additional replicas get no work. */
 const INSTANCES_MAX = 100;
 /** The number of entries that `#homes` keeps. Older ones are dropped and their next attempts go to any process. */
 const HOMES_MAX = 10_000;
+/** The first reports can name every running attempt of a cluster, so up to this many of their entries do not count toward that limit. */
+const INITIAL_HOMES_MAX = 100_000;
+/** A search misses a process in about 2% of cases. The first one is repeated this often while no process claims a waiting retry. */
+const EXTRA_SEARCHES = 3;
 /** Entries are evicted in batches, because each new iteration of a `Map` passes over the recently deleted entries. */
 const HOMES_EVICTED = 1_000;
 const PLACED_PER_TICK = 500;
@@ -66,7 +72,10 @@ export class NativeTransport implements DeploymentLink {
   readonly #pending = new Set<PendingSession>();
   /** Maps an invocation id to the process that may still be executing its steps. */
   readonly #homes = new Map<string, string>();
+  #homesMax = HOMES_MAX;
   readonly #search: ReplicaSearch;
+  #extraSearches = EXTRA_SEARCHES;
+  #responseCount = 0;
   /** Cancels the timer that limits how long sessions wait for a specific process. Set while sessions are waiting. */
   #stopHomeWait: (() => void) | undefined;
   /** True once processes that were running before the engine started have had time to respond. */
@@ -111,6 +120,10 @@ export class NativeTransport implements DeploymentLink {
     let lowest = Number.POSITIVE_INFINITY;
     for (const { sessionsMax } of this.#connections.values()) lowest = Math.min(lowest, sessionsMax);
     return this.#connections.size === 0 ? undefined : lowest * this.#connections.size;
+  }
+
+  get hasStoppingProcess(): boolean {
+    return this.#draining.size > 0;
   }
 
   get connectionCount(): number {
@@ -208,7 +221,27 @@ export class NativeTransport implements DeploymentLink {
   /** Starts a search for processes, and the timer that limits the wait. Call this when sessions are waiting for a connection. */
   #startSearch(): void {
     if (this.#stopHomeWait !== undefined) return;
-    this.#stopHomeWait = this.#options.clock.after(HOME_WAIT_MS, () => this.#endHomeWait());
+    this.#startHomeWait(HOME_WAIT_RENEWALS);
+    this.#search.begin(true);
+  }
+
+  #startHomeWait(renewals: number): void {
+    const responseCount = this.#responseCount;
+    this.#stopHomeWait = this.#options.clock.after(HOME_WAIT_MS, () => {
+      const isProgressing = !this.#search.isOver && this.#responseCount > responseCount;
+      if (!this.#isDiscoveryDone && isProgressing && renewals > 0) this.#startHomeWait(renewals - 1);
+      else this.#endHomeWait();
+    });
+  }
+
+  /** Call this when a search has ended and all processes have reported. A missed process would have its running steps repeated. */
+  #concludeSearch(): void {
+    const mayRepeat = !this.#isDiscoveryDone && this.#extraSearches > 0 && !this.#connections.has(UNNAMED);
+    const isUnclaimed = ({ start }: PendingSession): boolean =>
+      start.attempt > 1 && !this.#homes.has(start.invocationId);
+    if (!mayRepeat || !Array.from(this.#pending).some(isUnclaimed)) return this.#endHomeWait();
+    this.#extraSearches -= 1;
+    this.#assign();
     this.#search.begin(true);
   }
 
@@ -239,7 +272,7 @@ export class NativeTransport implements DeploymentLink {
       this.#rejectPending(failure);
       return;
     }
-    if (this.#unreported.size === 0) this.#endHomeWait();
+    if (this.#unreported.size === 0) this.#concludeSearch();
     if (!this.#connections.has(UNNAMED)) this.#scheduleRescan();
   }
 
@@ -278,6 +311,7 @@ export class NativeTransport implements DeploymentLink {
 
   #connected(socket: ByteSocket, { head, instance = UNNAMED, sealer }: DialResponse): ReplicaDialResult {
     const isNamed = instance !== UNNAMED;
+    this.#responseCount += 1;
     if (this.#connections.has(instance)) {
       socket.destroy();
       return isNamed ? "known" : "unnamed";
@@ -293,6 +327,8 @@ export class NativeTransport implements DeploymentLink {
       ...(creditBytes === undefined ? {} : { creditBytes }),
       onGoAway: () => this.#drain(connection),
       onAtWork: (invocationIds, goesOn) => {
+        if (!this.#isDiscoveryDone)
+          this.#homesMax = Math.min(this.#homesMax + invocationIds.length, HOMES_MAX + INITIAL_HOMES_MAX);
         for (const invocationId of invocationIds) this.#remember(invocationId, instance);
         if (!goesOn) this.#onReported(connection);
       },
@@ -320,16 +356,16 @@ export class NativeTransport implements DeploymentLink {
   #remember(invocationId: string, instance: string): void {
     this.#homes.delete(invocationId);
     this.#homes.set(invocationId, instance);
-    if (this.#homes.size <= HOMES_MAX + HOMES_EVICTED) return;
+    if (this.#homes.size <= this.#homesMax + HOMES_EVICTED) return;
     for (const oldest of this.#homes.keys()) {
       this.#homes.delete(oldest);
-      if (this.#homes.size === HOMES_MAX) return;
+      if (this.#homes.size === this.#homesMax) return;
     }
   }
 
   #onReported(connection: NativeEndpointLink): void {
     if (!this.#unreported.delete(connection) || this.#isClosed) return;
-    if (this.#unreported.size === 0 && this.#search.isOver) this.#endHomeWait();
+    if (this.#unreported.size === 0 && this.#search.isOver) this.#concludeSearch();
     else this.#assign();
   }
 

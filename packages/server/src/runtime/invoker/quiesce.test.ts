@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { it } from "node:test";
 
 import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
-import { serve, service } from "@holdfast/sdk";
+import { fetchHandler, serve, service, toNodeHandler } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
 import { SharedLog } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
@@ -13,37 +15,82 @@ import { LocalClient } from "../../hosts/embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
 import { registration } from "../processor/testing/partition-harness.ts";
 
-it("an engine quiesces only between steps, and starts the delayed attempts if it gives up", async () => {
-  await using opened = new AsyncDisposableStack();
+/** Starts a leader with one running step, "first", which ends when the test calls `finish`. */
+async function withRunningStep(opened: AsyncDisposableStack, { isFetch = false, drainMs = 0 } = {}) {
   const started = [];
-  const finish = Promise.withResolvers<void>();
+  const { promise, resolve: finish } = Promise.withResolvers<void>();
   const images = service("images", {
-    build: (ctx, name) => ctx.run("build", () => (started.push(name), finish.promise)),
+    build: (ctx, name) =>
+      ctx.run("build", async ({ signal }) => {
+        started.push(name);
+        await promise;
+        return signal.aborted ? "aborted" : name;
+      }),
   });
-  const { url } = opened.adopt(await serve({ services: [images], port: 0 }), (served) => served.close());
-  const log = await SharedLog.open({
-    store: new MemoryEntryStore(new EntryMemory()),
-    writer: "",
-    edition: SHARED_LOG_VERSION,
-  });
-  await log.lead();
-  let elapsed = 0;
-  const parts = { clock: { ...systemClock, elapsed: () => elapsed }, log, store: await MemoryStore.open() };
-  const engine = await Engine.open({ ...parts, onFailed: assert.fail, onWarning: assert.fail });
-  opened.defer(() => (finish.resolve(), engine.abandon()));
+  let endpoint;
+  if (isFetch) {
+    const handle = toNodeHandler(fetchHandler([images]));
+    const server = createServer((req, res) => void handle(req, res)).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    opened.defer(() => server.close().closeAllConnections());
+    endpoint = { url: `http://127.0.0.1:${server.address().port}` };
+  } else endpoint = opened.adopt(await serve({ services: [images], port: 0 }), (served) => served.close());
+  const memory = new EntryMemory();
+  let skippedMs = 0;
+  const clock = { ...systemClock, elapsed: () => systemClock.elapsed() + skippedMs };
+  const lead = async () => {
+    const store = new MemoryEntryStore(memory);
+    const log = await SharedLog.open({ store, writer: "", edition: SHARED_LOG_VERSION });
+    const parts = { clock, log, drainMs, store: await MemoryStore.open() };
+    const engine = await Engine.recover({ ...parts, onFailed: assert.fail, onWarning: assert.fail });
+    assert.equal(await log.lead(), true);
+    await engine.start(false);
+    opened.defer(() => (finish(), engine.abandon()));
+    return { engine, client: new LocalClient(engine) };
+  };
+  const { engine, client } = await lead();
+  const { url } = endpoint;
   await engine.propose(registration(engine.deploymentId(), url, await engine.discover(url, {})));
-  const client = new LocalClient(engine);
-  const { invocationId: id } = await client.send(images.build, "first");
-  await until(() => engine.tables.invocations.get(id).open.size > 0);
+  const send = (name: string) => client.send(images.build, name);
+  const { invocationId: id } = await send("first");
+  await until(() => started.length > 0 && (isFetch || engine.tables.invocations.get(id).open.size > 0));
+  const skip = (ms: number) => void (skippedMs += ms);
+  return { engine, id, started, finish, send, lead, skip };
+}
 
-  const postponed = engine.quiesce(1_000);
-  await client.send(images.build, "second");
-  elapsed += 1_000;
+for (const drainMs of [0, 5_000])
+  it(`with a drain timeout of ${drainMs} ms, the next leader gets the result of a running step`, async () => {
+    await using opened = new AsyncDisposableStack();
+    const { engine, id, started, finish, lead, skip } = await withRunningStep(opened, { drainMs });
+    skip(10_000);
+    assert.equal(await engine.quiesce(1_000), true);
+    await engine.close();
+    const { client } = await lead();
+    finish();
+    assert.deepEqual([await client.handle(id).attach(), started], ["first", ["first"]]);
+  });
+
+it("the next leader gets a result that was sent while the previous one closed", async () => {
+  await using opened = new AsyncDisposableStack();
+  const { engine, id, started, finish, lead } = await withRunningStep(opened);
+  assert.equal(await engine.quiesce(1_000), true);
+  finish();
+  await engine.close();
+  const { client } = await lead();
+  assert.deepEqual([await client.handle(id).attach(), started], ["first", ["first"]]);
+});
+
+it("behind fetchHandler, an engine quiesces only between steps, and starts the delayed attempts if it gives up", async () => {
+  await using opened = new AsyncDisposableStack();
+  const { engine, started, finish, send, skip } = await withRunningStep(opened, { isFetch: true });
+  const postponed = engine.quiesce(10_000);
+  await send("second");
+  skip(10_000);
   assert.equal(await postponed, false);
   await until(() => started.length === 2);
 
-  const quiesced = engine.quiesce(5_000);
-  await client.send(images.build, "third");
-  finish.resolve();
+  const quiesced = engine.quiesce(600_000);
+  await send("third");
+  finish();
   assert.deepEqual([await quiesced, started], [true, ["first", "second"]]);
 });

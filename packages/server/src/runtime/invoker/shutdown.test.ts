@@ -6,10 +6,10 @@ import { InvokerShutdown } from "./shutdown.ts";
 const rowOf = (id: string, handler = "work") => ({ id, target: { service: "jobs", handler } });
 
 /** Returns a shutdown with one attempt, "slow", whose step never ends. */
-function withRunningStep() {
+function withRunningStep(transport = { handsOver: false }) {
   let elapsed = 0;
   let timers = [];
-  const attempt = { ...rowOf("slow"), handsOver: true, silentMs: () => 0, recordActivity() {} };
+  const attempt = { ...rowOf("slow"), ...transport, silentMs: () => 0, recordActivity() {} };
   const shutdown = new InvokerShutdown({
     clock: { elapsed: () => elapsed, after: (_ms, run) => timers.push(run) },
     attempts: [attempt],
@@ -48,4 +48,13 @@ it("an invocation that is left to the next leader may not start again, while oth
   await advance(100);
   assert.equal(await quiesced, false);
   assert.deepEqual([shutdown.mayStart(rowOf("slow")), shutdown.mayStart(rowOf("new"))], [false, true]);
+});
+
+it("a step that can be handed over delays a handover only while a handler process is stopping", async () => {
+  for (const hasStoppingProcess of [false, true]) {
+    const { shutdown, advance } = withRunningStep({ handsOver: true, link: { hasStoppingProcess } });
+    const quiesced = shutdown.quiesce(100);
+    await advance(100);
+    assert.equal(await quiesced, !hasStoppingProcess);
+  }
 });

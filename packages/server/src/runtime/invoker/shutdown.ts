@@ -1,7 +1,7 @@
 /**
  * Stops an invoker without interrupting steps, and decides which attempts may still start. There are three operations:
  *
- * - `quiesce` waits for a moment between steps, for a handover that can be postponed.
+ * - `quiesce` waits until no step would be interrupted, for a handover that can be postponed.
  * - `serveDuringSlowSteps` keeps serving other calls while slow steps finish, before a drain.
  * - `drain` starts nothing more, and waits for the running steps.
  *
@@ -77,8 +77,8 @@ export class InvokerShutdown {
   }
 
   /**
-   * Delays new attempts for up to `ms`, until no step is running. If it returns true, they stay delayed, and the caller must
-   * close the engine. Otherwise, work continues and no step was interrupted.
+   * Delays new attempts for up to `ms`, until every running step can be handed over. If it returns true, they stay delayed,
+   * and the caller must drain and close the engine. Otherwise, work continues and no step was interrupted.
    */
   async quiesce(ms: number): Promise<boolean> {
     if (this.phase === "serving") this.#state.phase = "quiescing";
@@ -88,13 +88,15 @@ export class InvokerShutdown {
     return false;
   }
 
-  /** Returns true as soon as no step is running. Returns false after `ms`, or immediately if a step has already taken that long. */
+  /** Returns false after `ms`, or immediately if a step that cannot be handed over has already taken that long. */
   async #waitForSteps(ms: number): Promise<boolean> {
     const { clock, watch } = this.#deps;
     const requested = new Set<AttemptSession>();
     for (const deadline = clock.elapsed() + ms; clock.elapsed() < deadline;) {
       // Other transports may report a step only after it has ended, so their attempts must end or suspend.
-      const busy = this.#running().filter((each) => !each.handsOver || watch.isExecutingStep(each));
+      const busy = this.#running().filter(
+        (each) => !each.handsOver || (each.link?.hasStoppingProcess === true && watch.isExecutingStep(each)),
+      );
       if (busy.length === 0) return true;
       for (const attempt of busy) {
         const silentMs = attempt.silentMs(clock.elapsed());

@@ -145,6 +145,8 @@ export interface DeploymentLink {
   readonly connectionCount?: number;
   /** True if step functions can keep running after this server stops, and can deliver their results to the next server. */
   readonly handsOver?: true;
+  /** True while a process is finishing its attempts. The next server could not connect to it, and would repeat its steps. */
+  readonly hasStoppingProcess?: boolean;
   close(): void;
 }
 

@@ -117,6 +117,8 @@ export class ReplicaWorld {
   /** Picks the result of a connection attempt, as a load balancer would. `dial` is the number of earlier attempts. */
   choose: (dial: number) => DialOutcome;
   dials = 0;
+  /** The time that a connection attempt takes, in ms. */
+  dialMs = 0;
   /** The number of connection attempts that have been neither answered nor cancelled. */
   hanging = 0;
   /**
@@ -146,10 +148,12 @@ export class ReplicaWorld {
         this.hanging -= 1;
       };
     }
-    queueMicrotask(() => {
+    const respond = (): void => {
       if (way === "refused") listener.failed("refused");
       else this.#response(way, listener);
-    });
+    };
+    if (this.dialMs > 0) return this.clock.after(this.dialMs, respond);
+    queueMicrotask(respond);
     return () => {};
   }
 
