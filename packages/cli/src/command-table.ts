@@ -193,6 +193,11 @@ const cluster: readonly CliCommandInfo[] = [
     load: async () => (await import("./commands/cluster.ts")).handOver,
   },
   {
+    name: "remove",
+    summary: "move a server's partitions to the others, so that it can be stopped",
+    load: async () => (await import("./commands/cluster-remove.ts")).remove,
+  },
+  {
     name: "finish-upgrade",
     summary: "start the new data format, after which the cluster cannot go back",
     load: async () => (await import("./commands/cluster.ts")).finishUpgrade,

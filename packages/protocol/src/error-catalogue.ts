@@ -666,6 +666,24 @@ export const errorCatalogue = {
     message: "The leader cannot verify that the shared log is complete",
     hint: "The leader keeps its role, because it may have the only copy of acknowledged work. Check the log's backend and the checkpoint storage, and retry.",
   },
+  "server-not-found": {
+    status: 404,
+    source: "admin",
+    message: "The cluster has no server named {name}",
+    hint: "Use the full name that holdfast cluster list shows. A server that has been down for cluster.replaceAfter is already removed.",
+  },
+  "removal-blocked": {
+    status: 409,
+    source: "admin",
+    message: "The server {name} cannot be removed: {reason}",
+    hint: "Start another server first, or lower cluster.replicas. To run a single server on purpose, stop the others.",
+  },
+  "membership-unavailable": {
+    status: 503,
+    source: "admin",
+    message: "The membership log cannot be updated: {reason}",
+    hint: "Check the backend of the shared log, and repeat the request.",
+  },
   "upgrade-blocked": {
     status: 409,
     source: "admin",

@@ -37,6 +37,7 @@ test("every entry follows the style rules", () => {
       "query-failed",
       "query-unavailable",
       "backup-unavailable",
+      "membership-unavailable",
     ];
     if (source !== "invocation" && status >= 500) assert.ok(serverFaults.includes(code), code);
   }

@@ -22,6 +22,7 @@ export {
 export { countNoun, formatNumber, pluralNoun } from "./text/pluralize.ts";
 export { COMMIT_QUESTION_TEXT, resolveCommitCommand } from "./admin/commit-question-text.ts";
 export { clusterFormatText } from "./admin/cluster-format.ts";
+export { partitionsDelayingRemoval } from "./admin/server-removal.ts";
 export { formatExecutionCount, invocationStatusNote } from "./admin/invocation-text.ts";
 export {
   callIdentity,

@@ -7,6 +7,7 @@ import {
   type ClusterServerInfo,
   escapeLine,
   HoldfastError,
+  partitionsDelayingRemoval,
 } from "@holdfast/protocol";
 
 import { mutationFlags, type CliCommand, connectFlags, defineCommand, yesFlag } from "../command.ts";
@@ -53,9 +54,10 @@ function expiredTermText({ name }: ClusterServerInfo): string {
 
 function showPartitions(
   partitions: readonly ClusterPartitionInfo[],
-  { members = [] }: ClusterInfo,
+  info: ClusterInfo,
   out: CliOutput,
 ): void {
+  const { members = [] } = info;
   out.list(partitions, [
     ["PARTITION", ({ id }) => id, "right"],
     [
@@ -80,7 +82,11 @@ function showPartitions(
     ],
   ]);
   const byName = new Map(partitions.flatMap(({ servers }) => servers).map((server) => [server.name, server]));
-  const statuses = new Map(members.map(({ name, status }) => [name, status]));
+  const removalStatus = (name: string): string =>
+    partitionsDelayingRemoval(info, name).length === 0 ? "removable" : "leaving";
+  const statuses = new Map(
+    members.map(({ name, status, isLeaving }) => [name, isLeaving === true ? removalStatus(name) : status]),
+  );
   const rows = [...new Set([...byName.keys(), ...statuses.keys()])].map((name) => ({
     name,
     server: byName.get(name) ?? members.find((member) => member.name === name),
@@ -90,7 +96,11 @@ function showPartitions(
   out.list(rows, [
     ["SERVER", ({ name }) => name],
     ["VERSION", ({ server }) => (server === undefined ? "" : formatVersion(server))],
-    ["STATUS", ({ name }) => (statuses.get(name) === "down" ? { text: "down", style: "red" } : "up")],
+    [
+      "STATUS",
+      ({ name }) =>
+        statuses.get(name) === "down" ? { text: "down", style: "red" } : (statuses.get(name) ?? "up"),
+    ],
     ["PARTITIONS", ({ held }) => held.map(({ id }) => id).join(", ") || "none"],
   ]);
   for (const partition of partitions) showPartitionNotes(partition, out);

@@ -229,6 +229,19 @@ export class AdminClient {
   }
 
   /**
+   * Starts to move a server's partitions to the other servers, and returns without waiting. `cluster()` shows the progress. Throws
+   * a HoldfastClientError with the code `removal-blocked` if too few servers would remain.
+   */
+  removeServer(name: string): Promise<ClusterInfo> {
+    return this.#transport.exchange("PUT", ["cluster", "removals", name], {});
+  }
+
+  /** Cancels `removeServer`, so that the server gets partitions again. */
+  cancelServerRemoval(name: string): Promise<ClusterInfo> {
+    return this.#transport.json(["cluster", "removals", name], { method: "DELETE" });
+  }
+
+  /**
    * Makes an upgraded cluster write its newest data format, after which older versions cannot join. Throws a HoldfastClientError
    * with the code `upgrade-blocked` while an older server runs.
    */

@@ -135,6 +135,8 @@ export type PendingUpgrade = {
 export type ClusterMemberInfo = {
   readonly name: string;
   readonly status: "up" | "down";
+  /** True once an operator has requested the server's removal. Such a server is not listed while it is down. */
+  readonly isLeaving?: boolean;
   /** Release 0.6.0 omits `version` and `build`. */
   readonly version?: string;
   readonly build?: string;
@@ -147,6 +149,8 @@ export type ClusterPartitionInfo = {
   readonly id: number;
   /** The servers to which the partition is assigned. `servers` lists the actual copies. Present with `replicas`. */
   readonly holders?: readonly string[];
+  /** True if the partition has `replicas` holders, all of which run a healthy and current copy. Release 0.6.0 omits it. */
+  readonly isReplicated?: boolean;
   readonly epoch?: number;
   readonly position?: number;
   readonly checkpointPosition?: number;

@@ -93,9 +93,9 @@ import {
   routingOf,
 } from "./routes/request-context.ts";
 import { getBackup } from "./routes/server/backup-route.ts";
+import * as cluster from "./routes/server/cluster-routes.ts";
 import { isConsoleRequest, sendConsolePage } from "./routes/server/console-page.ts";
 import * as server from "./routes/server/server-info.ts";
-import { getCluster, handOverLeadershipRoute } from "./routes/server/server-info.ts";
 import { deleteStateList, getStateListItems, listStateLists } from "./routes/state/lists.ts";
 import {
   getInboxRoute,
@@ -140,9 +140,11 @@ const ROUTES: readonly Row[] = [
   ["GET", "/history", "viewer", getMetricsHistory],
   ["GET", "/version", "viewer", restateVersionRoute],
   ["GET", "/whoami", "viewer", server.getOperatorIdentity],
-  ["GET", "/cluster", "viewer", getCluster],
-  ["POST", "/cluster/hand-over", "operator", handOverLeadershipRoute],
-  ["POST", "/cluster/finish-upgrade", "admin", server.finishUpgradeRoute],
+  ["GET", "/cluster", "viewer", cluster.getCluster],
+  ["POST", "/cluster/hand-over", "operator", cluster.handOverLeadershipRoute],
+  ["POST", "/cluster/finish-upgrade", "admin", cluster.finishUpgradeRoute],
+  ["PUT", "/cluster/removals/:name", "operator", cluster.removeServerRoute],
+  ["DELETE", "/cluster/removals/:name", "operator", cluster.cancelServerRemovalRoute],
   ["GET", "/limits", "viewer", server.getServerLimits],
   ["GET", "/limits/rules", "viewer", rules.listLimitRules],
   ["PUT", "/limits/rules", "operator", unversionedPutLimitsRoute],

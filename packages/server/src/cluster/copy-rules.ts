@@ -12,9 +12,16 @@ export type ClusterAssignment = {
   readonly holders: PartitionHolders;
   /** The holders that may get each partition in a planned move, in order of preference. */
   readonly leaders: PartitionHolders;
+  /** By partition, true if it has `replicas` holders, all of which have a current copy. */
+  readonly replicated: readonly boolean[];
 };
 
-export function toClusterAssignment({ replicas, members, holders }: MembershipState): ClusterAssignment {
+export function toClusterAssignment({
+  replicas,
+  members,
+  holders,
+  leaving = [],
+}: MembershipState): ClusterAssignment {
   const available = new Set(
     members.filter((each) => !each.isDown && !each.isCoolingDown).map(({ name }) => name),
   );
@@ -26,21 +33,29 @@ export function toClusterAssignment({ replicas, members, holders }: MembershipSt
       ...(version === undefined ? {} : { version }),
       ...(build === undefined ? {} : { build }),
       ...(formatMax === undefined ? {} : { formatMax }),
+      ...(leaving.includes(name) && { isLeaving: true }),
     })),
     holders,
     leaders: balancePreferredLeaders(holders.map((list) => list.filter((name) => available.has(name)))),
+    replicated: holders.map(
+      (list, partition) =>
+        members.filter((each) => list.includes(each.name) && hasCurrentCopy(each, partition)).length >=
+        replicas,
+    ),
   };
 }
 
 /** Returns the server that loads a temporary copy, if no working server has the partition or is assigned to it. */
 export function temporaryHolder(
-  { members, holders }: MembershipState,
+  { members, holders, leaving = [] }: MembershipState,
   partition: number,
 ): string | undefined {
   const working = members.filter(({ isDown, copies }) => !isDown && copies[partition]?.status !== "failed");
   if (working.some(({ name, copies }) => partition in copies || holders[partition]?.includes(name)))
     return undefined;
-  return sortedByName(working)[partition % working.length]?.name;
+  const staying = working.filter(({ name }) => !leaving.includes(name));
+  const candidates = staying.length > 0 ? staying : working;
+  return sortedByName(candidates)[partition % candidates.length]?.name;
 }
 
 /** True if the partition is assigned to other servers than `own`, and all of them have a current copy. */

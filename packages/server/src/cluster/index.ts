@@ -71,6 +71,7 @@ export {
   toClusterAssignment,
 } from "./copy-rules.ts";
 export { type CopyStatus, type LeaderHint, type MemberReport, Membership } from "./membership.ts";
+export { recordRemoval, type RemovalRequest } from "./server-removal.ts";
 export { FollowerLossWatch } from "./follower-loss.ts";
 export { UnderReplicationWatch } from "./under-replication.ts";
 export { termExpiryMs } from "./term-expiry.ts";

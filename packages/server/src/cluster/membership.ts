@@ -54,6 +54,11 @@ export type MembershipState = {
   readonly replicas: number;
   readonly members: readonly Member[];
   readonly holders: PartitionHolders;
+  /**
+   * The members that an operator is removing. Release 0.6.0 omits this field from its heartbeats, which cancels the removals, so
+   * the two versions never disagree about the assignment.
+   */
+  readonly leaving?: readonly string[];
 };
 
 export type MembershipOptions = {
@@ -141,13 +146,9 @@ export class Membership {
   }
 
   /** Returns undefined for a damaged entry, or one of a deleted cluster. The next heartbeat supersedes it. */
-  #decode({ bytes }: StoredLogEntry): MembershipState | undefined {
-    try {
-      const state = JSON.parse(Buffer.from(bytes).toString()) as MembershipState;
-      return state.cluster === this.#options.cluster ? state : undefined;
-    } catch {
-      return undefined;
-    }
+  #decode(entry: StoredLogEntry): MembershipState | undefined {
+    const state = decodeMembershipState(entry);
+    return state?.cluster === this.#options.cluster ? state : undefined;
   }
 
   #adopt(state: MembershipState): void {
@@ -215,17 +216,32 @@ export class Membership {
     // A new server has to load data anyway, so it takes the place of the member that has been down the longest.
     const isNew =
       Object.keys(report.copies).length === 0 && !previous.members.some((each) => each.name === name);
-    const replaced = isNew ? others.find(({ isDown }) => isDown) : undefined;
+    const isLeaving = (member: Member): boolean => previous.leaving?.includes(member.name) === true;
+    const replaced = isNew ? others.find((each) => each.isDown && !isLeaving(each)) : undefined;
     const own = { ...report, name, run: this.#run, beat: ++this.#beats };
     const members = [...others.filter((each) => each !== replaced), own];
     const replicas = Math.max(...members.map((each) => each.replicas));
     const copies = new Map(members.map((each) => [each.name, each.copies]));
+    const leaving = members.filter(isLeaving).map((each) => each.name);
+    const staying = members.filter((each) => !isLeaving(each));
+    // If other servers have failed since the request, a leaving server keeps copies until they are replaced.
+    const assignable =
+      staying.length >= replicas ? staying : members.filter((each) => !isLeaving(each) || !each.isDown);
     const holders = assignCopies({
       previous: previous.holders,
-      servers: [...copies.keys()],
+      servers: assignable.map((each) => each.name),
       replicas,
       hasCopy: (server, partition) => copies.get(server)?.[partition] !== undefined,
     });
-    return { cluster, replicas, members, holders };
+    return { cluster, replicas, members, holders, ...(leaving.length > 0 && { leaving }) };
+  }
+}
+
+/** Returns undefined for a damaged entry. */
+export function decodeMembershipState({ bytes }: StoredLogEntry): MembershipState | undefined {
+  try {
+    return JSON.parse(Buffer.from(bytes).toString()) as MembershipState;
+  } catch {
+    return undefined;
   }
 }

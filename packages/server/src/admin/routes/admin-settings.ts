@@ -31,7 +31,11 @@ export interface ClusterAdmin {
   info(): ClusterInfo;
   /** Set if there are several partitions. */
   readonly partition?:
-    | { info(): Promise<Pick<ClusterInfo, "partitions" | "replicas" | "members">> }
+    | {
+        info(): Promise<Pick<ClusterInfo, "partitions" | "replicas" | "members">>;
+        /** Starts or cancels the removal of a server. Call it only if `info` lists members. */
+        changeRemoval(request: { readonly name: string; readonly isLeaving: boolean }): Promise<void>;
+      }
     | undefined;
   /** See `FormatUpgrade`. */
   readonly upgrade: { status(info: ClusterInfo): PendingUpgrade | undefined; finish(): Promise<void> };

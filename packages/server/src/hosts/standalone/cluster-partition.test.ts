@@ -11,8 +11,9 @@ test("a follower is no rebalancing target while the leader has an older edition"
   const open = (edition) => SharedLog.open({ store: new MemoryEntryStore(memory), writer: "", edition });
   const log = await open(5);
   using partition = ClusterPartitionHost.of(
-    { peers: { placement: { partition: 1 } }, shared: { onRest() {}, tell() {} } },
+    { peers: { placement: { partition: 1 } }, shared: { onRest() {}, tell() {}, assignment() {} } },
     {
+      node: { name: "own" },
       member: { log, isStandingBy: true, state: { role: "following" }, whyBehind() {} },
       isFit: () => true,
       takeOverMs: 1_000,
@@ -60,7 +61,7 @@ test("the cluster's state omits a follower that is down, although its last repor
   using partition = ClusterPartitionHost.of(
     {
       peers: { placement: { partition: 0 } },
-      shared: { onRest() {}, tell() {}, assignment: () => ({ members, holders: [] }) },
+      shared: { onRest() {}, tell() {}, assignment: () => ({ members, holders: [], replicated: [] }) },
     },
     {},
   );

@@ -1,8 +1,10 @@
 /** What a cluster server adds if it is one partition of several: it shares news of leaders, and balances them. */
 
 import type { IncomingHttpHeaders } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
 
-import { MINUTE, type ClusterInfo } from "@holdfast/protocol";
+import { MINUTE, type ClusterInfo, type ClusterPartitionInfo } from "@holdfast/protocol";
+import type { SharedLogStore } from "@holdfast/storage/shared";
 
 import { type ServerLog, systemClock } from "../../base/index.ts";
 import {
@@ -20,9 +22,12 @@ import {
   type PeerHandler,
   planLeaderMoves,
   FOLLOWER_REPORT_HEADER,
+  recordRemoval,
+  type RemovalRequest,
 } from "../../cluster/index.ts";
 import type { Engine, Rpc } from "../../runtime/index.ts";
 import type { PartitionHostHooks, SharedLogServerInfo } from "./partition-host.ts";
+import { openSharedLog } from "./shared-log-backend.ts";
 
 const LEADERS_HEADER = "x-holdfast-leaders";
 const BALANCE_MS = 250;
@@ -32,6 +37,8 @@ const STEADY_TAKE_OVERS = 2;
 const QUIESCE_MS = 1_000;
 /** The delay after a postponed move doubles from the first value to the second. */
 const [POSTPONE_MS_MIN, POSTPONE_MS_MAX] = [2_000, MINUTE];
+/** How long a request waits for the supervisor to read its entry in the membership log, and the interval between checks. */
+const [MEMBERSHIP_MS, MEMBERSHIP_POLL_MS] = [5_000, 20];
 const INFO_MS = 2_000;
 const INFO: Rpc<undefined, ClusterInfo> = { name: "cluster-info" };
 
@@ -44,6 +51,7 @@ export type ClusterPartitionDeps = {
   readonly readiness: FollowerReadiness;
   readonly isFit: () => boolean;
   readonly takeOverMs: number;
+  readonly logUrl: string;
   readonly log: ServerLog;
 };
 
@@ -86,7 +94,7 @@ export class ClusterPartitionHost implements Disposable {
    */
   get isCandidate(): boolean {
     const { member } = this.#parts;
-    return !this.#isCoolingDown && member.isStandingBy && member.log?.followsOlderEdition !== true;
+    return !this.#mustYield && member.isStandingBy && member.log?.followsOlderEdition !== true;
   }
 
   /** Undefined if the server holds every partition. */
@@ -96,6 +104,19 @@ export class ClusterPartitionHost implements Disposable {
 
   get #isCoolingDown(): boolean {
     return systemClock.elapsed() < this.#cooldownUntil;
+  }
+
+  /** True if an operator wants this server to give up the partition. A leaving server can remain a holder while others are missing. */
+  get #mustYield(): boolean {
+    const { name } = this.#parts.node;
+    return (
+      this.#isCoolingDown ||
+      (this.#isLeaving(name) && this.assignment?.holders[this.number]?.includes(name) === false)
+    );
+  }
+
+  #isLeaving(name: string): boolean {
+    return this.assignment?.members.some((each) => each.name === name && each.isLeaving === true) === true;
   }
 
   /**
@@ -147,12 +168,31 @@ export class ClusterPartitionHost implements Disposable {
       ...info,
       servers: info.servers.filter(({ name }, index) => index === 0 || !down.has(name)),
     });
-    const partitions = results.map((each, id) => ({
+    const partitions = results.map((each, id): ClusterPartitionInfo => ({
       id,
       ...(each.status === "fulfilled" ? withoutStopped(each.value) : { servers: [] }),
-      ...(assignment && { holders: assignment.holders[id] ?? [] }),
     }));
-    return { partitions, ...(assignment && { replicas: assignment.replicas, members: assignment.members }) };
+    if (assignment === undefined) return { partitions };
+    return {
+      partitions: partitions.map((each) => {
+        const holders = assignment.holders[each.id] ?? [];
+        const areRunning = holders.every((holder) => each.servers.some(({ name }) => name === holder));
+        return { ...each, holders, isReplicated: areRunning && assignment.replicated[each.id] === true };
+      }),
+      replicas: assignment.replicas,
+      // A removed server stays a member for `cluster.replaceAfter`, but only so that a restart does not cancel its removal.
+      members: assignment.members.filter(({ status, isLeaving }) => status === "up" || isLeaving !== true),
+    };
+  }
+
+  /** See `recordRemoval`. Resolves when `info` reflects the change. */
+  async changeRemoval(request: RemovalRequest): Promise<void> {
+    const { node, logUrl } = this.#parts;
+    const openMembershipLog = (): Promise<SharedLogStore> => openSharedLog(logUrl, "members");
+    await recordRemoval({ clock: systemClock, own: node.name, openMembershipLog }, request);
+    const deadline = systemClock.elapsed() + MEMBERSHIP_MS;
+    while (this.#isLeaving(request.name) !== request.isLeaving && systemClock.elapsed() < deadline)
+      await sleep(MEMBERSHIP_POLL_MS);
   }
 
   /** Makes all processes of this server hand over their partitions. */
@@ -211,10 +251,12 @@ export class ClusterPartitionHost implements Disposable {
     const engine = this.#engine;
     if (to === undefined || engine === undefined || systemClock.elapsed() < this.#moveAt) return;
     this.#moveAt = Infinity;
-    // An even spread is no reason to interrupt a step, but an operator's handover is.
-    if (await member.handOver(to, async () => this.#isCoolingDown || (await engine.quiesce(QUIESCE_MS)))) {
+    // An even spread is no reason to interrupt a step, but an operator's command is.
+    const isRequested = this.#mustYield;
+    if (await member.handOver(to, async () => isRequested || (await engine.quiesce(QUIESCE_MS)))) {
       this.#moveAt = 0;
-      log.write("info", "rebalancing", `Handing over to ${to}, to spread the leaders evenly`, { to });
+      const reason = isRequested ? "at an operator's request" : "to spread the leaders evenly";
+      log.write("info", "rebalancing", `Handing over to ${to}, ${reason}`, { to });
       return;
     }
     if (this.#postponeMs === POSTPONE_MS_MIN)

@@ -228,9 +228,21 @@ export abstract class ClusterReplica implements ClusterAdmin {
       },
     });
     this.readiness = this.#createReadiness(takeOverMs);
-    const isFit = (): boolean => this.#eligibility.whyIneligible() === undefined;
-    const own = { node, member: this.member, roster: this.roster, isFit, takeOverMs, log };
-    this.partition = ClusterPartitionHost.of(partition, { ...own, readiness: this.readiness });
+    this.partition = this.#createPartitionHost(takeOverMs);
+  }
+
+  #createPartitionHost(takeOverMs: number): ClusterPartitionHost | undefined {
+    const { values, log, node, partition } = this.#parts;
+    return ClusterPartitionHost.of(partition, {
+      node,
+      member: this.member,
+      roster: this.roster,
+      readiness: this.readiness,
+      isFit: () => this.#eligibility.whyIneligible() === undefined,
+      takeOverMs,
+      logUrl: values["log.url"],
+      log,
+    });
   }
 
   #createReadiness(takeOverMs: number): FollowerReadiness {

@@ -3,90 +3,11 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { it } from "node:test";
 
-import { partitionDirectory } from "@holdfast/storage/data-directory";
-import { seededRandom, temporaryDirectory, until } from "@holdfast/testkit";
+import { seededRandom } from "@holdfast/testkit";
 
-import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
-import { Membership } from "../../cluster/membership.ts";
-import { CopyReconciler } from "./copy-reconciler.ts";
+import { createCluster, REPLACE_S } from "./testing/reconciler-cluster.ts";
 
 const SEED = Number(process.env.HOLDFAST_SEED ?? 1);
-const [PARTITIONS, REPLACE_S] = [6, 60];
-
-/** Real reconcilers, membership and directories, with a manual clock and without processes. */
-function createCluster(t, memory = new EntryMemory()) {
-  const root = temporaryDirectory(t);
-  const servers = new Map();
-  const events: string[] = [];
-  const warnings: string[] = [];
-  let [now, removing] = [0, 0];
-  const pathOf = (name, number) => partitionDirectory(join(root, name), 0, number);
-  const start = async (name, { replicas = 2, status = "current" } = {}) => {
-    // No two servers have the same time.
-    const offset = 1e9 * servers.size;
-    const clock = { elapsed: () => now + offset };
-    const partitions = Array.from({ length: PARTITIONS }, (_, number) => ({
-      number,
-      status,
-      isHeld: false,
-      isReady: true,
-      leader: { leader: { name: `leader of ${name}` }, epoch: 1 },
-      add() {
-        this.isHeld = true;
-        mkdirSync(pathOf(name, number), { recursive: true });
-      },
-      release() {
-        this.isHeld = false;
-        removing++;
-      },
-      setDraining(value) {
-        this.isDraining = value;
-      },
-    }));
-    const store = new MemoryEntryStore(memory);
-    const membership = new Membership({
-      clock,
-      store,
-      name,
-      cluster: "id",
-      partitions: PARTITIONS,
-      replaceMs: REPLACE_S * 1_000,
-    });
-    const write = (_level, kind) => {
-      events.push(kind);
-      if (kind === "copy-removed") removing--;
-    };
-    const reconciler = new CopyReconciler({
-      clock,
-      name,
-      replicas,
-      membership,
-      partitions,
-      data: join(root, name),
-      log: { write, warn: (message) => warnings.push(message) },
-      onSync() {},
-    });
-    for (const each of await reconciler.join()) each.add();
-    servers.set(name, { reconciler, membership, partitions });
-    return servers.get(name);
-  };
-  const run = async (seconds) => {
-    for (let left = seconds; left > 0; left--) {
-      now += 1_000;
-      for (const { reconciler } of servers.values()) await reconciler.step();
-      if (removing > 0) await until(() => removing === 0, "the removals", { pauseMs: 1 });
-    }
-  };
-  const settle = async (names) => {
-    for (const name of names) await start(name);
-    await run(10);
-    events.length = 0;
-  };
-  const holdersOf = (number) =>
-    [...servers.keys()].filter((name) => servers.get(name).partitions[number].isHeld);
-  const copies = () => Array.from({ length: PARTITIONS }, (_, number) => holdersOf(number).length).join("");
-  return { memory, servers, events, warnings, pathOf, start, run, settle, holdersOf, copies };
-}
 
 it("a restart of one server or of all moves no data", async (t) => {
   const { servers, events, start, run, settle, copies } = createCluster(t);

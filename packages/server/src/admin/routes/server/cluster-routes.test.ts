@@ -59,6 +59,12 @@ describe("servers that share a log", () => {
     assert.deepEqual([logged.length, logged[0]?.action], [1, "hand over"]);
   });
 
+  it("need no removal if each of them holds all data", async () => {
+    const response = await harness.send("PUT", "/cluster/removals/b", {});
+    assertProblem(response, 409, "removal-blocked", "admin");
+    assert.match(response.json.hint, /^Stop the server/);
+  });
+
   it("do not hand over if the log may be incomplete", async (t) => {
     t.after(() => (risk = undefined));
     servers = [serverNamed("a", "leading"), serverNamed("b", "following")];

@@ -1,15 +1,7 @@
 /** The `/health`, `/counts`, `/metrics`, `/whoami`, `/limits`, `/config` and `/activate` routes. */
 
 import { readRestoreHistory } from "@holdfast/engine";
-import {
-  HoldfastError,
-  type ActivationResult,
-  type ClusterInfo,
-  type ClusterServerInfo,
-  type HealthInfo,
-  type Identity,
-  type ServerCounts,
-} from "@holdfast/protocol";
+import { type ActivationResult, type HealthInfo, type Identity, type ServerCounts } from "@holdfast/protocol";
 
 import {
   type HttpRequest,
@@ -36,14 +28,7 @@ import { countByStatus } from "../../operations/invocations/invocation-counts.ts
 import { activePauseRules } from "../../operations/limits/limit-rule-usage.ts";
 import { sumBy } from "../../operations/pagination/merge-pages.ts";
 import { allDeployments } from "../../operations/registry/deployment-lookup.ts";
-import type { ClusterAdmin } from "../admin-settings.ts";
-import {
-  type AdminRequest,
-  type AdminResponse,
-  readQuery,
-  withAuditEntry,
-  booleanParam,
-} from "../request-context.ts";
+import { type AdminRequest, type AdminResponse, readQuery, booleanParam } from "../request-context.ts";
 
 type Sources = Pick<AdminRequest, "engine" | "settings">;
 
@@ -155,65 +140,4 @@ export async function activateRoute(exchange: AdminRequest): Promise<AdminRespon
   if (wasPassive) settings.onAction?.(auditToLogEntry(entry));
   const body: ActivationResult = { wasPassive: (await activateOtherPartitions(engine)) || wasPassive };
   return { body };
-}
-
-// The routes under `/cluster`, for servers that share a log.
-
-export async function getCluster(exchange: AdminRequest): Promise<AdminResponse> {
-  readQuery(exchange);
-  return { body: await infoOf(clusterOf(exchange)) };
-}
-
-/** Responds before handing over leadership, because the response could not be sent afterwards. */
-export async function handOverLeadershipRoute(exchange: AdminRequest): Promise<AdminResponse> {
-  readQuery(exchange);
-  const { engine, operator } = exchange;
-  const cluster = clusterOf(exchange);
-  const info = await infoOf(cluster);
-  const target = info.servers[0]?.name ?? "";
-  for (const { servers } of [info, ...(info.partitions ?? [])])
-    if (servers[0]?.name === target) requireSuccessor(servers.slice(1));
-  const risk = await cluster.checkLog();
-  if (risk !== undefined) throw new HoldfastError("handover-unsafe", {}, { message: risk.message });
-  await withAuditEntry(exchange, operator, (audit) =>
-    engine.propose({ kind: "keep-documents" }, audit({ action: "hand over", target })),
-  );
-  setImmediate(() => cluster.handOver());
-  return { status: 202, body: info };
-}
-
-export async function finishUpgradeRoute(exchange: AdminRequest): Promise<AdminResponse> {
-  readQuery(exchange);
-  const { engine, operator } = exchange;
-  const cluster = clusterOf(exchange);
-  const { upgrade } = await infoOf(cluster);
-  await cluster.upgrade.finish();
-  if (upgrade !== undefined)
-    await withAuditEntry(exchange, operator, (audit) =>
-      engine.propose(
-        { kind: "keep-documents" },
-        audit({ action: "finish upgrade", target: `format ${upgrade.format}` }),
-      ),
-    );
-  return { body: await infoOf(cluster) };
-}
-
-function requireSuccessor(followers: readonly ClusterServerInfo[]): void {
-  if (followers.length === 0) throw new HoldfastError("no-other-server");
-  if (followers.some(({ unfit }) => unfit === undefined)) return;
-  const message = `No other server is healthy enough to lead: ${followers.map(({ name, unfit }) => `${name}, because ${unfit}`).join("; ")}`;
-  const hint =
-    "Fix these problems or start another server. If you stop this server, one of the others takes over anyway.";
-  throw new HoldfastError("no-other-server", {}, { message, hint });
-}
-
-function clusterOf({ settings }: AdminRequest): ClusterAdmin {
-  if (settings.cluster === undefined) throw new HoldfastError("not-clustered");
-  return settings.cluster;
-}
-
-async function infoOf(cluster: ClusterAdmin): Promise<ClusterInfo> {
-  const info = { ...cluster.info(), ...(await cluster.partition?.info()) };
-  const upgrade = cluster.upgrade.status(info);
-  return { ...info, ...(upgrade && { upgrade }) };
 }
