@@ -5,7 +5,12 @@ import { fileURLToPath } from "node:url";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { openDataDirectory, partitionDirectories, readLayoutFile } from "./data-directory.ts";
+import {
+  openDataDirectory,
+  partitionDirectories,
+  partitionDirectory,
+  readLayoutFile,
+} from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
 import { growPartitionCount } from "./growth.ts";
 import { markDirectoryMoved } from "./moved-directory.ts";
@@ -80,4 +85,11 @@ test("a crash at any step leaves the old partitions or the new ones, and the com
   await running.close();
   markDirectoryMoved(second, "postgres://db/holdfast");
   await assert.rejects(growPartitionCount(data, 8), { name: "GrowthError", hint: /log copy/ });
+});
+
+test("the directory of a cluster's server is rejected with a pointer to log copy", async () => {
+  using data = new TemporaryDirectory();
+  cpSync(`${FIXTURES}data-format-5`, partitionDirectory(data.path, 0, 0), { recursive: true });
+  markDirectoryMoved(data.path, "postgres://db/holdfast");
+  await assert.rejects(growPartitionCount(data.path, 4), { name: "GrowthError", hint: /log copy/ });
 });

@@ -57,7 +57,8 @@ export async function growPartitionCount(
   count: number,
   options: RepartitionOptions = {},
 ): Promise<number> {
-  requirePartitionLayoutFile(directory);
+  // The partitions of a cluster's server have no layout file.
+  if (!isDirectoryMoved(directory)) requirePartitionLayoutFile(directory);
   const old = readLayoutFile(directory);
   const paths = old === undefined ? [directory] : partitionDirectories(directory, old);
   if ([directory, ...paths].some(isDirectoryMoved))

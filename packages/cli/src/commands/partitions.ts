@@ -11,7 +11,8 @@ import { toStartupError } from "../server/start-failure.ts";
 export const grow: CliCommand = defineCommand({
   description:
     "Stop the server and create a backup first, because only a restore reduces the number of partitions. IDs, state and in-flight " +
-    "invocations are kept. If the command is interrupted, repeat it. See docs/operations/partitions.md.",
+    "invocations are kept. If the command is interrupted, repeat it. " +
+    "For a shared log, first move the data into a directory with holdfast log copy. See docs/operations/partitions.md.",
   args: [{ name: "count", help: "the new number of partitions, a multiple of the current number" }],
   options: { data: stringFlag("DIR", "the data directory of the stopped server") },
   examples: [
