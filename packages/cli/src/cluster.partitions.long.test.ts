@@ -130,6 +130,9 @@ test("a server is rejected if its layout differs from that of the log", { skip }
     /has 2 partitions, but the settings specify 3/,
   );
   await refuses(start("c", "parts", { "partitions.pinned": "counter" }), /has the pinned services \[\]/);
+  const unspecified = await start("unspecified", undefined, { "log.url": postgres.url("parts") });
+  assert.equal((await connect({ adminUrl: unspecified.adminUrl }).admin.cluster()).partitions.length, 2);
+  await unspecified.stop();
   await (await start("one-part", "whole", { "partitions.count": 1 })).stop();
   await refuses(start("d", "whole"), /has 1 partition, but the settings specify 2/);
 });

@@ -10,7 +10,7 @@ import {
 } from "@holdfast/protocol";
 import type { ClusterPart, LoadedConfig, Rehearsal, ServerOptions } from "@holdfast/server";
 import { holdSpareLogThread } from "@holdfast/server/log-thread";
-import { hasPartitions } from "@holdfast/server/partitions";
+import { hasPartitions, withStoredPartitionCount } from "@holdfast/server/partitions";
 import { hasEngineData, startServer } from "@holdfast/server/serve";
 import type { RunningSupervisor } from "@holdfast/server/supervisor";
 
@@ -105,6 +105,10 @@ async function start(options: ServerOptions): Promise<StartedServer> {
   // Node's built-in code cache is valid only for the default V8 flags. Without it, a thread takes twice as long to start.
   using _spare = await holdSpareLogThread();
   tuneV8();
+  return await withStoredPartitionCount(options.config, (config) => startProcesses({ ...options, config }));
+}
+
+async function startProcesses(options: ServerOptions): Promise<StartedServer> {
   if (!hasPartitions(options.config)) {
     const server = await startServer(options);
     return Object.assign(server, { recovery: server.engine.recovery });

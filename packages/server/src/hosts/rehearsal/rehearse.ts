@@ -14,7 +14,7 @@ import { readAlertReceivers } from "../../monitoring/index.ts";
 import { InvocationIdSecret } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "../standalone/config.ts";
 import { invalidLogCopy } from "../standalone/log-copy.ts";
-import { hasPartitions, configuredLayout } from "../standalone/partition-layout.ts";
+import { hasPartitions, configuredLayout, withStoredPartitionCount } from "../standalone/partition-layout.ts";
 import { mergeResumableWork, findRehearsalPendingWork, type RehearsalBacklog } from "./pending-work.ts";
 import { replaySharedLog, type SharedLogRehearsalResult } from "./replay-shared-log.ts";
 
@@ -52,7 +52,8 @@ export async function rehearse(config: LoadedConfig): Promise<Rehearsal> {
       failures.push(error);
     }
   };
-  const replayed = await (values["log.url"] === "" ? replayDirectory : replaySharedLog)(config, onTables);
+  const replay = values["log.url"] === "" ? replayDirectory : replaySharedLog;
+  const replayed = await withStoredPartitionCount(config, (effective) => replay(effective, onTables));
   if (failures[0] !== undefined) throw failures[0];
   const warnings = [...config.warnings, ...replayed.warnings];
   return { ...replayed, warnings, ...mergeResumableWork(work), destinations };

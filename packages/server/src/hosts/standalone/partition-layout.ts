@@ -27,6 +27,23 @@ export function hasPartitions({ values }: LoadedConfig): boolean {
   );
 }
 
+/**
+ * Calls `start`. If that finds a shared log with several partitions, and the settings have no number, calls it again with the log's
+ * number. Reading the number first would cost every start another connection.
+ */
+export async function withStoredPartitionCount<Result>(
+  config: LoadedConfig,
+  start: (config: LoadedConfig) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await start(config);
+  } catch (error) {
+    const count = error instanceof HoldfastError ? error.details["storedPartitions"] : undefined;
+    if (typeof count !== "number" || config.sources["partitions.count"] !== "default") throw error;
+    return await start({ ...config, values: { ...config.values, "partitions.count": count } });
+  }
+}
+
 /** The caller must hold the directory's lock. A setting that has its default accepts any stored value. */
 export function openPartitionLayout(config: LoadedConfig): LayoutFileData {
   const { data } = config.values;

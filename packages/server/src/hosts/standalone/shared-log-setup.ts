@@ -287,8 +287,7 @@ export async function requirePartitionLayout(
 }
 
 export function partitionCountError(stored: number, requested: number): HoldfastError {
-  return configError(
-    `The shared log has ${stored} ${stored === 1 ? "partition" : "partitions"}, but the settings specify ${requested}`,
-    `Start the server with --partitions ${stored}. To add partitions, see docs/operations/partitions.md.`,
-  );
+  const message = `The shared log has ${stored} ${stored === 1 ? "partition" : "partitions"}, but the settings specify ${requested}`;
+  const hint = `Start the server with --partitions ${stored}. To add partitions, see docs/operations/partitions.md.`;
+  return new HoldfastError("config-invalid", { storedPartitions: stored }, { message, hint });
 }
