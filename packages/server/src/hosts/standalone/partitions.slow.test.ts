@@ -182,3 +182,17 @@ it("completes the dry run of a registration while a partition has undelivered me
   };
   assert.equal((await engine.propose({ ...record, dryRun: true })).ok, true);
 });
+
+it("counts a message's wait only from the start of its sender", async (t) => {
+  const { servers, ingressUrls, keyIn, start, stop } = await servePartitions(t, SERVICES);
+  await stop(2);
+  const body = JSON.stringify({ to: keyIn(2), items: [1] });
+  const headers = { "content-type": "application/json" };
+  assert.ok((await fetch(`${ingressUrls[1]}/sender/${keyIn(1)}/send`, { method: "POST", headers, body })).ok);
+  const waitingSince = () => servers[1].engine.links.outboxes().find(({ to }) => to === 2).oldestSentAt;
+  const sentAt = await until(waitingSince, "the message");
+  await until(() => Date.now() > sentAt, "the clock to advance");
+  await stop(1);
+  await start(1);
+  assert.ok(waitingSince() > sentAt);
+});

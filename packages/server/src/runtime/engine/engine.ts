@@ -279,6 +279,7 @@ export class Engine implements EngineAccess {
       ? this.#processor.capacityRejectionOf({ kind: "keep-documents" })
       : undefined;
     if (rejection !== undefined) throw rejection;
+    if (this.links !== undefined) this.links.sendingSince = this.now();
     const warning = outdatedDataWarning(this.tables, this.now());
     if (warning !== undefined) this.#options.onWarning(warning);
     for (const change of [

@@ -97,6 +97,8 @@ export class PartitionLinks {
   #isClosed = false;
   /** While this is set, no `receive` record is proposed. See `backup/partition-backup.ts`. */
   isPostponing = false;
+  /** The time at which the engine started its work. Messages from before a restore or a downtime have not waited for their receiver. */
+  sendingSince = 0;
 
   /** Create it while everything in the tables is in the log, and open connections only once the engine has started. */
   constructor(deps: PartitionLinkDeps) {
@@ -199,7 +201,7 @@ export class PartitionLinks {
   }
 
   outboxes(): PartitionLinkState[] {
-    return [...this.#outboxes.values()].map((outbox) => outbox.state());
+    return [...this.#outboxes.values()].map((outbox) => outbox.state(this.sendingSince));
   }
 
   close(): void {
@@ -243,7 +245,7 @@ export class PartitionLinks {
 
 export type PartitionLinkState = {
   readonly to: number;
-  /** The number of unacknowledged messages, and the time at which the oldest one was sent, or 0 if there is none. */
+  /** The number of unacknowledged messages, and the time at which the oldest one was sent, or 0 if there is none. See `sendingSince`. */
   readonly messages: number;
   readonly oldestSentAt: number;
   /** True if the two partitions disagree about which messages were sent. No further message is sent. */
@@ -406,11 +408,14 @@ class Outbox {
     return () => this.#waiting.delete(waiter);
   }
 
-  state(): PartitionLinkState {
+  state(sendingSince: number): PartitionLinkState {
     const { partitions } = this.#deps.tables;
     const oldest = this.#acknowledged + 1;
     const messages = this.#durableTail - oldest;
-    const oldestSentAt = messages === 0 ? 0 : readPartitionMessageTime(partitions.message(this.#to, oldest));
+    const oldestSentAt =
+      messages === 0
+        ? 0
+        : Math.max(sendingSince, readPartitionMessageTime(partitions.message(this.#to, oldest)));
     return { to: this.#to, messages, oldestSentAt, hasDiverged: this.#hasDiverged };
   }
 }
