@@ -114,7 +114,7 @@ function sharedLogFailure(cause: Error): CliError | undefined {
   if (cause instanceof LogUnreachableError) {
     return new CliError("log-unreachable", cause.message, {
       exitCode: ExitCode.engineFailed,
-      hint: "Check the URL and the network. If the log is temporarily unavailable, it is safe to have a supervisor restart the server.",
+      hint: cause.hint,
       cause,
     });
   }

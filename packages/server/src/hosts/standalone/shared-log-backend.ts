@@ -46,6 +46,24 @@ const BACKENDS: readonly Backend[] = [
  */
 export class LogUnreachableError extends Error {
   override readonly name = "LogUnreachableError";
+
+  get hint(): string {
+    return isConnectionLimit(this.cause)
+      ? "The database has reached its connection limit. Raise max_connections or the user's limit. docs/reference/log-backends.md says how many a server needs."
+      : "Check the URL and the network. If the log is temporarily unavailable, it is safe to have a supervisor restart the server.";
+  }
+}
+
+/** PostgreSQL's code, and MySQL's codes for the limits of the server and of a user. */
+const CONNECTION_LIMITS: ReadonlySet<unknown> = new Set([
+  "53300",
+  "ER_CON_COUNT_ERROR",
+  "ER_TOO_MANY_USER_CONNECTIONS",
+]);
+
+function isConnectionLimit(error: unknown): boolean {
+  const { code, cause } = Object(error) as NodeJS.ErrnoException;
+  return CONNECTION_LIMITS.has(code) || (cause !== undefined && isConnectionLimit(cause));
 }
 
 /** The `config-invalid` errors whose cause can be a renewal in progress, such as a missing certificate file. */
