@@ -38,12 +38,12 @@ export class PartitionedCluster implements AsyncDisposable {
     return [...this.servers.values()][0];
   }
 
-  async start(names: readonly string[], extra = {}): Promise<void> {
+  async start(names: readonly string[], extra = {}, options = {}): Promise<void> {
     const startOne = async (name: string): Promise<void> => {
       const settings = { ...this.#settings, "cluster.name": name, ...extra };
       this.servers.set(
         name,
-        this.#opened.use(await EngineProcess.start({ data: this.#folder.file(name), settings })),
+        this.#opened.use(await EngineProcess.start({ ...options, data: this.#folder.file(name), settings })),
       );
     };
     await Promise.all(names.map(startOne));
