@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { handler, service, type Context } from "@holdfast/sdk";
+import { handler, object, service, shared, type Context } from "@holdfast/sdk";
 import { Gate } from "@holdfast/testkit";
 
 import { createTestEngine, type TestEngineOptions } from "../../hosts/embedded/test-engine.ts";
@@ -96,6 +96,21 @@ describe("no attempt is held", () => {
       assert.equal(world.state(), "suspended 2");
     });
   }
+
+  it("in a shared handler, which sees new state only in a new attempt", async () => {
+    const job = object("job", {
+      finish: async (ctx) => ctx.state.set("isDone", true),
+      poll: shared({}, async (ctx, _input: string) => {
+        while ((await ctx.state.get("isDone")) !== true) await ctx.sleep("10s");
+      }),
+    });
+    await using engine = await createTestEngine({ services: [job], limits: { heldJournalBytes: 1_000_000 } });
+    const { invocationId } = await engine.send(job.poll, "key", LARGE);
+    await engine.advance("15s");
+    await engine.call(job.finish, "key");
+    await engine.advance("1h");
+    assert.equal(statusOf(engine, invocationId), "completed");
+  });
 });
 
 describe("the timeouts of a held attempt", () => {

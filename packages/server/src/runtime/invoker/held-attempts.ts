@@ -62,6 +62,8 @@ export class HeldAttempts {
   /** Holds the attempt if its journal is long and there is capacity. Call this before `start` is sent. */
   tryHold(attempt: AttemptSession, row: Readonly<Invocation>, start: StartMessage): void {
     if (journalSize(row) < LONG_JOURNAL_BYTES || this.#options.clock.elapsed() < this.#cooldownEndsAt) return;
+    // A shared handler reads the state that its attempt started with, so a polling loop would never see a change.
+    if (row.target.kind === "shared") return;
     // An invocation that is running in every crash is suspected of causing them, so this attempt must suspend.
     if (row.lastFailure?.code === ENGINE_CRASHED) return;
     const { inactivityTimeoutMs, isInactivityDefault } = attempt.timeouts;
