@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// defaultLongWait applies unless the server raises it for a long journal.
-	defaultLongWait = 5 * time.Second
+	// longWait is the shortest sleep or backoff that ends the attempt without a request.
+	longWait = 5 * time.Second
 	// failureDelay is how long other work may delay the end of an attempt in which a step has failed.
 	failureDelay = time.Second
 	// pauseDelay replaces failureDelay if the invocation has to wait for an operator anyway.
@@ -71,7 +71,7 @@ func (s *session) decide() {
 	case isBusy || len(s.awaited) == 0:
 	case retried != nil:
 		delay := retried.retryAt.Sub(s.now())
-		endsAttempt := isRequested || delay >= s.longWait() && len(s.awaitedBesidesSteps()) == 0
+		endsAttempt := isRequested || delay >= longWait && len(s.awaitedBesidesSteps()) == 0
 		if s.start.TestTime != 0 {
 			// A test server's clock stands still, so exactly the retries without a delay happen in this attempt.
 			endsAttempt = delay > 0 || s.isDraining
@@ -85,14 +85,14 @@ func (s *session) decide() {
 	}
 }
 
-// longWait returns the shortest sleep or backoff that ends the attempt without a request.
-func (s *session) longWait() time.Duration {
-	return max(defaultLongWait, time.Duration(s.start.SuspendSleepMs)*time.Millisecond)
+// longSleep returns longWait, unless the server has raised it for the sleeps of a long journal.
+func (s *session) longSleep() time.Duration {
+	return max(longWait, time.Duration(s.start.SuspendSleepMs)*time.Millisecond)
 }
 
 func (s *session) mayCompleteSoon(op *operation) bool {
 	return op.command == nil || op.command.Type != wire.TypeSleep ||
-		int64(op.command.At) < s.now().Add(s.longWait()).UnixMilli()
+		int64(op.command.At) < s.now().Add(s.longSleep()).UnixMilli()
 }
 
 // failsBefore prefers a failure that pauses the invocation, and otherwise the earlier one.

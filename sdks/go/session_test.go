@@ -688,7 +688,7 @@ func TestRetryWithoutDelayIgnoresASuspensionRequestOfATestServer(t *testing.T) {
 	e.expectOutput("done")
 }
 
-func TestServerRaisesTheWaitThatEndsAnAttempt(t *testing.T) {
+func TestServerRaisesTheLimitForSleepsButNotForBackoffs(t *testing.T) {
 	for _, wait := range []time.Duration{time.Minute, time.Hour} {
 		handlers := map[wire.Type]func(Context) (string, error){
 			wire.TypeSuspension: func(ctx Context) (string, error) { return "", Sleep(ctx, wait) },
@@ -703,7 +703,7 @@ func TestServerRaisesTheWaitThatEndsAnAttempt(t *testing.T) {
 				e := newFakeEngine(t, handler)
 				e.start.SuspendSleepMs = 900_000
 				e.open()
-				if wait == time.Minute {
+				if wait == time.Minute && end == wire.TypeSuspension {
 					synctest.Wait()
 					for len(e.out) > 0 {
 						expectEqual(t, e.next().MessageType().IsFinal(), false)

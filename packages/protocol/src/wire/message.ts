@@ -203,8 +203,8 @@ export type StartMessage = FlowControl & {
   /** Set if a rate limit applies. When a step retry is due, the SDK then ends the attempt instead of retrying within it. */
   isMetered?: true;
   /**
-   * Set if the journal is expensive to replay. Without a request, the SDK then ends the attempt only for sleeps and backoffs of
-   * at least this many milliseconds.
+   * Set if the journal is expensive to replay. Without a request, the SDK then suspends only for sleeps of at least this many
+   * milliseconds. Backoffs are not affected.
    */
   suspendSleepMs?: number;
   /**

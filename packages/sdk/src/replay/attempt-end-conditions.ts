@@ -61,7 +61,7 @@ export class AttemptEndConditions {
     if (running !== undefined) {
       this.#blocker = () => running.state === "running";
     } else if (!this.#isRequested && this.#early === undefined) {
-      const longFrom = environment.elapsed() + environment.suspendSleepMs;
+      const longFrom = environment.elapsed() + (environment.heldSleepMs ?? environment.suspendSleepMs);
       const wait = middleItem(
         awaited.filter(({ kind, endsAt }) => (kind === "sleep" ? endsAt < longFrom : kind !== "run")),
       );

@@ -43,9 +43,11 @@ export interface Environment {
   readonly messageBytesMax: number;
   /**
    * If a handler is waiting only for sleeps of at least this many milliseconds, it suspends without being asked to by the
-   * engine. The engine raises the default for an attempt with a long journal.
+   * engine.
    */
   readonly suspendSleepMs: number;
+  /** Replaces `suspendSleepMs` for sleeps, but not for backoffs, in an attempt with a long journal. */
+  readonly heldSleepMs?: number;
   /**
    * How long the code may take to issue the remaining recorded commands after all notifications have been replayed. The
    * delay is needed because the code may be awaiting a non-`ctx` promise.
@@ -228,7 +230,7 @@ export function defaultSessionEnvironment(
 /** Applies `StartMessage.suspendSleepMs`, unless the environment has its own value. */
 export function withSuspendSleep(environment: Environment, suspendSleepMs = 0): Environment {
   const applies = suspendSleepMs > SUSPEND_SLEEP_MS && environment.suspendSleepMs === SUSPEND_SLEEP_MS;
-  return applies ? { ...environment, suspendSleepMs } : environment;
+  return applies ? { ...environment, heldSleepMs: suspendSleepMs } : environment;
 }
 
 // Capture the built-in, because a repeating fake timer would never let a test run out of timers.

@@ -117,7 +117,8 @@ function decideOnFailure(
  * may complete at any moment.
  */
 function decideOnLongWait({ awaited, active, environment }: AttemptWaitState): SuspendDecision {
-  const isLong = (until: number): boolean => until - environment.elapsed() >= environment.suspendSleepMs;
+  const longMs = environment.heldSleepMs ?? environment.suspendSleepMs;
+  const isLong = (until: number): boolean => until - environment.elapsed() >= longMs;
   if (active.length === 0) {
     return awaited.every(({ kind, endsAt }) => kind === "sleep" && isLong(endsAt))
       ? { kind: "suspend" }

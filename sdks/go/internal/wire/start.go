@@ -56,7 +56,7 @@ type Start struct {
 	// TestTime is the time of a test server in milliseconds since the Unix epoch. It stands still during an attempt.
 	TestTime uint64
 
-	// SuspendSleepMs is set if the journal is expensive to replay. A shorter sleep or backoff ends the attempt only on request.
+	// SuspendSleepMs is set if the journal is expensive to replay. A shorter sleep ends the attempt only on request.
 	SuspendSleepMs uint32
 
 	// CommitHistory is set while the server has a restore window. See [ParseCommitHistoryRules].

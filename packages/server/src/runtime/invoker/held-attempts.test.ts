@@ -48,7 +48,6 @@ describe("an attempt with a long journal", () => {
     "sleeps that exceed the inactivity timeout": sleeps("90s"),
     "races of a sleep and a signal": loop((ctx) => Promise.race([ctx.sleep("90s"), ctx.signal("stop")])),
     "a wait for a signal": (ctx) => ctx.signal("stop"),
-    "a step's backoffs": (ctx) => ctx.run("poll", busy, backoff("90s")),
   };
   for (const [name, body] of Object.entries(waits)) {
     it(`is not replayed during ${name}`, async () => {
@@ -71,6 +70,11 @@ describe("an attempt with a long journal", () => {
   it("suspends immediately for a sleep of more than 15 minutes", async () => {
     await using world = await resumed(sleeps("16m"));
     assert.equal(world.state(), "suspended 2");
+  });
+
+  it("ends for a step's backoff, so that operators find the failing invocation", async () => {
+    await using world = await resumed((ctx) => ctx.run("poll", busy, backoff("90s")));
+    assert.equal(world.state(), "backing-off 2");
   });
 
   it("suspends after 15 minutes without a message", async () => {
@@ -129,18 +133,6 @@ describe("the timeouts of a held attempt", () => {
     assert.equal(rowOf(world.engine, world.id).lastFailure?.code, "abort-timeout");
   });
 
-  it("give a step its whole time after a backoff", async () => {
-    const gate = new Gate();
-    let executions = 0;
-    const body = (ctx) => ctx.run("poll", () => (executions++ === 0 ? busy() : gate.pass()), backoff("90s"));
-    await using world = await resumed(body, { options: { abortTimeout: "5s" } });
-    await world.engine.advance("150s");
-    assert.deepEqual([gate.arrivals, world.state()], [1, "running 2"]);
-    await world.engine.advance("8s");
-    assert.equal(rowOf(world.engine, world.id).lastFailure?.code, "abort-timeout");
-    gate.open();
-  });
-
   it("do not report its sleep as a wait outside ctx", async () => {
     await using world = await resumed(sleeps("10m"));
     for (let checks = 0; checks < 3; checks++) {
@@ -170,16 +162,13 @@ describe("a held attempt gives way", () => {
     assert.equal(world.state(), "suspended 2");
   });
 
-  const waits = { suspended: sleeps("10m"), "backing-off": (ctx) => ctx.run("poll", busy, backoff("10m")) };
-  for (const [status, body] of Object.entries(waits)) {
-    it(`to a call that needs its concurrency slot, and becomes ${status}`, async () => {
-      await using world = await resumed(body, { rules: { "handler:watch/*": { concurrency: 1 } } });
-      assert.equal(world.state(), "running 2");
-      const { invocationId } = await world.engine.send(world.watch.quick);
-      await world.engine.advance("1s");
-      assert.deepEqual([world.state(), world.state(invocationId)], [`${status} 2`, "completed 1"]);
-    });
-  }
+  it("to a call that needs its concurrency slot", async () => {
+    await using world = await resumed(sleeps("10m"), { rules: { "handler:watch/*": { concurrency: 1 } } });
+    assert.equal(world.state(), "running 2");
+    const { invocationId } = await world.engine.send(world.watch.quick);
+    await world.engine.advance("1s");
+    assert.deepEqual([world.state(), world.state(invocationId)], ["suspended 2", "completed 1"]);
+  });
 
   it("when attempts are scarce, without the idle time that a wide caller gets", async () => {
     const gate = new Gate();

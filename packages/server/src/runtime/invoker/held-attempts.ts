@@ -5,6 +5,8 @@
  * do not count as inactivity. The cost of a replay and the memory of an open attempt both grow with the journal, so the longest
  * wait that is worth holding is the same for all long journals.
  *
+ * A step's backoff is never held, because repairs, incidents and alerts find failing invocations by the status "backing-off".
+ *
  * A hold is released for the rest of the attempt when the attempt's resources are needed, or when an operation requires a
  * suspended invocation. The SDK does not learn of the release, so the server requests the suspensions that the SDK omits.
  */
@@ -22,7 +24,7 @@ import type { StartMessage } from "@holdfast/protocol";
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptHold, AttemptSession } from "./attempt-session.ts";
 import { isShortOfAttempts, SUSPEND_IDLE_MS } from "./early-suspension.ts";
-import { hasOperationWait } from "./outside-waits.ts";
+import { hasOpenStep, hasOperationWait } from "./outside-waits.ts";
 
 /** The longest wait during which an attempt is held, in ms. */
 const HOLD_MS_MAX = 15 * 60_000;
@@ -43,7 +45,6 @@ export type HeldAttemptsOptions = {
   readonly tables: Tables;
   /** The maximum total size of the held attempts. */
   readonly bytesMax: number;
-  readonly isExecutingStep: (attempt: AttemptSession) => boolean;
   /** Requests a call to `check` for all attempts, several times within `ms`. */
   readonly checkWithin: (ms: number) => void;
 };
@@ -111,10 +112,10 @@ export class HeldAttempts {
       this.#bytes += addedBytes;
       if (this.#mustRelease(attempt, row, 0)) this.release(attempt);
     }
-    if (attempt.hasPending || this.#options.isExecutingStep(attempt)) return false;
+    if (attempt.hasPending || hasOpenStep(row)) return false;
     const isHeld = this.#isHeld(attempt);
     if (isHeld && attempt.silentMs(now) < hold.waitMsMax) {
-      if (this.#isWaitingForOperation(attempt, row, now)) attempt.heldAt = now;
+      if (this.#isWaitingForOperation(attempt, now)) attempt.heldAt = now;
       return false;
     }
     attempt.heldAt = undefined;
@@ -129,19 +130,17 @@ export class HeldAttempts {
    * A handler that is blocked outside `ctx` keeps its timeouts, so the handler is asked what it is waiting for. It has half of
    * the inactivity timeout to respond.
    */
-  #isWaitingForOperation(attempt: AttemptSession, row: Readonly<Invocation>, now: number): boolean {
-    const time = this.#options.clock.now();
-    for (const { nextTryAt } of row.open.values()) if (nextTryAt > time) return true;
+  #isWaitingForOperation(attempt: AttemptSession, now: number): boolean {
     if (attempt.reportedWaits !== undefined) return hasOperationWait(attempt.reportedWaits);
     if (attempt.silentMs(now) >= attempt.timeouts.inactivityTimeoutMs / 2) attempt.session?.requestAwaited();
     return false;
   }
 
-  /** Returns true if a sleep or a backoff was long when the attempt became idle. */
+  /** Returns true if a sleep was long when the attempt became idle. */
   #hasLongWait(attempt: AttemptSession, row: Readonly<Invocation>, now: number): boolean {
     const longFrom = this.#options.clock.now() - attempt.silentMs(now) + LONG_WAIT_MS;
-    for (const { kind, timer, nextTryAt } of row.open.values())
-      if ((kind === "sleep" ? timerDueAt(timer) : nextTryAt) >= longFrom) return true;
+    for (const { kind, timer } of row.open.values())
+      if (kind === "sleep" && timerDueAt(timer) >= longFrom) return true;
     return false;
   }
 
@@ -155,12 +154,12 @@ export class HeldAttempts {
 
   /** See `EngineAccess.suspendHeldAttempts`. */
   async suspend(ids?: readonly string[]): Promise<void> {
-    const { clock, tables, isExecutingStep } = this.#options;
+    const { clock, tables } = this.#options;
     if (ids === undefined) this.#cooldownEndsAt = clock.elapsed() + COOLDOWN_MS;
     const attempts = this.releaseInvocations(ids);
     const isAboutToSuspend = (attempt: AttemptSession): boolean => {
       const [row, now] = [attempt.rowIn(tables), clock.elapsed()];
-      if (row === undefined || isExecutingStep(attempt)) return false;
+      if (row === undefined || hasOpenStep(row)) return false;
       return (
         this.#hasLongWait(attempt, row, now) || attempt.silentMs(now) >= attempt.timeouts.inactivityTimeoutMs
       );

@@ -9,13 +9,7 @@ import { quickRetries, SessionWorld, settle } from "./testing/session-harness.ts
 import { TcpProxy } from "./testing/tcp-proxy.ts";
 
 const HOUR = 3_600_000;
-const waits = {
-  suspended: (ctx) => ctx.sleep("10m"),
-  "backing-off": (ctx) =>
-    ctx.run("poll", () => Promise.reject(new Error("busy")), {
-      retry: { attempts: 9, initial: "10m", max: "10m" },
-    }),
-};
+const sleeps = (ctx) => ctx.sleep("10m");
 
 async function held(wait) {
   const watch = service("watch", { run: async (ctx, _input: string) => (await ctx.signal("go"), wait(ctx)) });
@@ -27,31 +21,27 @@ async function held(wait) {
   const { invocationId: id } = await world.client.send(watch.run, "x".repeat(200_000));
   await until(() => (world.engine.askToSuspend(id), world.status(id) === "suspended"));
   await world.signal(id, "go", null);
-  await until(() =>
-    [...world.row(id).open.values()].some(({ kind, failures }) => kind === "sleep" || failures > 0),
-  );
+  await until(() => [...world.row(id).open.values()].some(({ kind }) => kind === "sleep"));
   await settle();
   assert.equal(world.status(id), "running");
   return { world, served, proxy, id, [Symbol.asyncDispose]: () => world.close() };
 }
 
-for (const [status, wait] of Object.entries(waits)) {
-  it(`a held invocation becomes ${status} when its handler's process stops`, async () => {
-    await using test = await held(wait);
-    await test.served.close();
-    await until(() => test.world.status(test.id) === status);
-    assert.equal(test.world.row(test.id).lostAttempts, 0);
-  });
+it("a held invocation suspends when its handler's process stops", async () => {
+  await using test = await held(sleeps);
+  await test.served.close();
+  await until(() => test.world.status(test.id) === "suspended");
+  assert.equal(test.world.row(test.id).lostAttempts, 0);
+});
 
-  it(`a held invocation becomes ${status} when the server stops`, async () => {
-    await using test = await held(wait);
-    await test.world.engine.close();
-    assert.equal(test.world.status(test.id), status);
-  });
-}
+it("a held invocation suspends when the server stops", async () => {
+  await using test = await held(sleeps);
+  await test.world.engine.close();
+  assert.equal(test.world.status(test.id), "suspended");
+});
 
-it("a connection that breaks during a held backoff does not count against the retry policy", async () => {
-  await using test = await held(waits["backing-off"]);
+it("a connection that breaks during a held sleep does not count against the retry policy", async () => {
+  await using test = await held(sleeps);
   const { world, id } = test;
   test.proxy.cutAll();
   await until(() => world.row(id).attempt > 2 || world.status(id) === "completed");

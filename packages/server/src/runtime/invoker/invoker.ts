@@ -168,7 +168,6 @@ export class Invoker implements EffectRunner {
       tables: options.tables,
       // A test server advances its clock only between attempts.
       bytesMax: options.clock.testClock === undefined ? options.heldJournalBytes : 0,
-      isExecutingStep: (attempt) => this.#watch.isExecutingStep(attempt),
       checkWithin: (ms) => this.#watch.checkWithin(ms),
     });
     this.#watch = new AttemptWatchdog(this.#attempts, {
@@ -413,8 +412,7 @@ export class Invoker implements EffectRunner {
       onMessage: (message, body, bytes = body.length) => this.#receive(attempt, { message, body }, bytes),
       onLost: (...report) => {
         // Check this now, because the wait can end while the loss is queued.
-        const backoffsFrom = attempt.hold === undefined ? undefined : this.#options.clock.now();
-        const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id), backoffsFrom);
+        const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id));
         this.#losses.add(() => {
           if (attempt.isOver) return;
           const { tables, followedUrl } = this.#options;

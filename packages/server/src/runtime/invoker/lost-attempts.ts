@@ -58,16 +58,9 @@ export function lostAttemptErrorCode({ code }: AttemptLoss): string {
   return code === DEPLOYMENT_BUSY_CODE || code === SESSION_CLOSED ? DEPLOYMENT_UNAVAILABLE : code;
 }
 
-/**
- * Returns true if the invocation was not executing anything and therefore cannot have caused the connection loss. A step
- * counts as executing, unless its retry is due after `backoffsFrom`.
- */
-export function isOnlyWaiting(
-  row: Readonly<Invocation> | undefined,
-  backoffsFrom = Number.POSITIVE_INFINITY,
-): boolean {
+/** Returns true if the invocation was not executing anything and therefore cannot have caused the connection loss. */
+export function isOnlyWaiting(row: Readonly<Invocation> | undefined): boolean {
   if (row === undefined || row.open.size === 0) return false;
-  for (const { kind, nextTryAt } of row.open.values())
-    if (kind === "run" && nextTryAt <= backoffsFrom) return false;
+  for (const operation of row.open.values()) if (operation.kind === "run") return false;
   return true;
 }

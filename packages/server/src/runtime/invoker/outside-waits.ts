@@ -78,7 +78,7 @@ export class AbortedWaits {
   }
 }
 
-function hasOpenStep({ open }: Readonly<Invocation>): boolean {
+export function hasOpenStep({ open }: Readonly<Invocation>): boolean {
   for (const { kind } of open.values()) if (kind === "run") return true;
   return false;
 }

@@ -65,7 +65,7 @@ export async function findBulkMatches(
 
 /** Returns true if the filter would match a waiting invocation only after its attempt has ended. */
 function selectsWaitingOnly({ status = [] }: ParsedFilter): boolean {
-  return !status.includes("running") && (status.includes("suspended") || status.includes("backing-off"));
+  return !status.includes("running") && status.includes("suspended");
 }
 
 export type BulkItemResult = {

@@ -10,13 +10,9 @@ const MINUTE = 60_000;
 const sleeps = async (ctx) => {
   for (;;) await ctx.sleep("10m");
 };
-const retries = (ctx) =>
-  ctx.run("poll", () => Promise.reject(new Error("busy")), {
-    retry: { attempts: 99, initial: "10m", max: "10m" },
-  });
 
 /** Runs `body` while the invocation is held. With `hasNewer`, it is pinned to the earlier of two deployments. */
-function whileHeld(body, { partitions = 1, wait = sleeps, options = {}, hasNewer = false } = {}) {
+function whileHeld(body, { partitions = 1, options = {}, hasNewer = false } = {}) {
   const server = new VirtualServer({ partitions, random: Math.random, log: () => {} });
   const send = async (method, url, json) => {
     const headers = { "content-type": "application/json" };
@@ -29,7 +25,7 @@ function whileHeld(body, { partitions = 1, wait = sleeps, options = {}, hasNewer
   const advance = (ms) => new Promise((resolve) => server.clock.after(ms, resolve));
   const watch = workflow("watch", options, async (ctx, _input: string) => {
     await ctx.sleep("10s");
-    await wait(ctx);
+    await sleeps(ctx);
   });
   const register = async (name) =>
     (await admin("POST", "/deployments", { url: server.serve(name, [watch]) })).deployment.id;
@@ -70,13 +66,13 @@ for (const partitions of [1, 2]) {
     ));
 }
 
-test("a held invocation in a backoff can be resumed on another deployment", () =>
+test("a held invocation can be resumed on another deployment", () =>
   whileHeld(
     async ({ id, newer, admin, describe }) => {
       await admin("POST", `/invocations/${id}/resume`, { deployment: "latest" });
       assert.equal((await describe()).deployment, newer);
     },
-    { wait: retries, hasNewer: true },
+    { hasNewer: true },
   ));
 
 test('a held invocation with versioning "newest" moves to a new deployment, so that the earlier one can be removed', () =>
@@ -107,19 +103,11 @@ test("a held invocation suspends after a crash, so that it does not become a sus
     assert.equal((await describe()).status, "running");
   }));
 
-for (const [name, wait, kinds] of [
-  ["sleeps", sleeps, []],
-  ["backoffs", retries, ["poisoned"]],
-]) {
-  test(`the ${name} of a held invocation are not reported as a slow step`, () =>
-    whileHeld(
-      async ({ admin, advance, describe }) => {
-        await advance(65 * MINUTE);
-        await admin("GET", "/incidents");
-        await advance(MINUTE);
-        const { open } = await admin("GET", "/incidents");
-        assert.deepEqual([(await describe()).status, open.map(({ kind }) => kind)], ["running", kinds]);
-      },
-      { wait },
-    ));
-}
+test("the sleeps of a held invocation are not reported as a slow step", () =>
+  whileHeld(async ({ admin, advance, describe }) => {
+    await advance(65 * MINUTE);
+    await admin("GET", "/incidents");
+    await advance(MINUTE);
+    const { open } = await admin("GET", "/incidents");
+    assert.deepEqual([(await describe()).status, open], ["running", []]);
+  }));
