@@ -51,8 +51,8 @@ export type HeldAttemptsOptions = {
 
 export class HeldAttempts {
   readonly #options: HeldAttemptsOptions;
-  /** The attempts whose hold has not been released, by invocation ID. `#bytes` is the sum of their shares. */
-  readonly #held = new Map<string, AttemptSession>();
+  /** The open attempts that started with a hold, by invocation ID. `#bytes` is the sum of the unreleased shares. */
+  readonly #attempts = new Map<string, AttemptSession>();
   #bytes = 0;
   #cooldownEndsAt = Number.NEGATIVE_INFINITY;
 
@@ -74,8 +74,8 @@ export class HeldAttempts {
     const stateBytes = start.state.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
     const bytes = journalSize(row) + stateBytes;
     if (waitMsMax <= LONG_WAIT_MS || this.#mustRelease(attempt, row, bytes)) return;
-    attempt.hold = { waitMsMax, stateBytes, bytes };
-    this.#held.set(attempt.id, attempt);
+    attempt.hold = { waitMsMax, stateBytes, bytes, isReleased: false };
+    this.#attempts.set(attempt.id, attempt);
     this.#bytes += bytes;
     start.suspendSleepMs = waitMsMax;
   }
@@ -91,29 +91,31 @@ export class HeldAttempts {
     );
   }
 
-  /** Call this also when the attempt ends. */
-  release(attempt: AttemptSession): void {
-    if (attempt.hold === undefined || !this.#isHeld(attempt)) return;
-    this.#held.delete(attempt.id);
-    this.#bytes -= attempt.hold.bytes;
+  /** Call this when an attempt ends. */
+  remove(attempt: AttemptSession): void {
+    if (attempt.hold === undefined) return;
+    this.#release(attempt);
+    if (this.#attempts.get(attempt.id) === attempt) this.#attempts.delete(attempt.id);
   }
 
-  #isHeld(attempt: AttemptSession): boolean {
-    return this.#held.get(attempt.id) === attempt;
+  #release({ hold }: AttemptSession): void {
+    if (hold === undefined || hold.isReleased) return;
+    hold.isReleased = true;
+    this.#bytes -= hold.bytes;
   }
 
   /** Call this periodically, before `checkTimeouts`. Returns true if the attempt must be checked again soon. */
   check(attempt: AttemptSession, hold: AttemptHold, now: number): boolean {
     const row = attempt.rowIn(this.#options.tables);
     if (row === undefined) return false;
-    if (this.#isHeld(attempt)) {
+    if (!hold.isReleased) {
       const addedBytes = journalSize(row) + hold.stateBytes - hold.bytes;
       hold.bytes += addedBytes;
       this.#bytes += addedBytes;
-      if (this.#mustRelease(attempt, row, 0)) this.release(attempt);
+      if (this.#mustRelease(attempt, row, 0)) this.#release(attempt);
     }
     if (attempt.hasPending || hasOpenStep(row)) return false;
-    const isHeld = this.#isHeld(attempt);
+    const isHeld = !hold.isReleased;
     if (isHeld && attempt.silentMs(now) < hold.waitMsMax) {
       if (this.#isWaitingForOperation(attempt, now)) attempt.heldAt = now;
       return false;
@@ -144,10 +146,10 @@ export class HeldAttempts {
     return false;
   }
 
-  /** Releases the holds of these invocations, or all holds, and returns their attempts. */
+  /** Releases the holds of these invocations, or all holds, and returns their attempts, including those released earlier. */
   releaseInvocations(ids?: readonly string[]): AttemptSession[] {
-    const attempts = (ids ?? [...this.#held.keys()]).flatMap((id) => this.#held.get(id) ?? []);
-    for (const attempt of attempts) this.release(attempt);
+    const attempts = (ids ?? [...this.#attempts.keys()]).flatMap((id) => this.#attempts.get(id) ?? []);
+    for (const attempt of attempts) this.#release(attempt);
     if (attempts.length > 0) this.#options.checkWithin(SUSPEND_IDLE_MS["if-blocked"]);
     return attempts;
   }

@@ -635,7 +635,7 @@ export class Invoker implements EffectRunner {
   #remove(attempt: AttemptSession): void {
     this.#awaited.resolve(attempt, undefined);
     this.#budget.release(attempt);
-    this.holds.release(attempt);
+    this.holds.remove(attempt);
     if (this.#attempts.get(attempt.id) === attempt) {
       this.#attempts.delete(attempt.id);
       for (const capacity of attempt.capacities) capacity.used -= 1;
@@ -695,7 +695,7 @@ export class Invoker implements EffectRunner {
     this.#watch.close();
     for (const attempt of this.#attempts.values()) {
       attempt.end();
-      this.holds.release(attempt);
+      this.holds.remove(attempt);
       attempt.span?.failed("The engine is shutting down");
       attempt.session?.abort(
         this.shutdown.phase === "draining" && attempt.handsOver ? ABORT_REASON_SHUTDOWN : reason,

@@ -111,3 +111,10 @@ test("the sleeps of a held invocation are not reported as a slow step", () =>
     const { open } = await admin("GET", "/incidents");
     assert.deepEqual([(await describe()).status, open], ["running", []]);
   }));
+
+test("a move that immediately follows a registration applies to a held invocation", () =>
+  whileHeld(async ({ id, admin, register, describe }) => {
+    const newer = await register("second");
+    await admin("POST", `/invocations/${id}/move`, {});
+    assert.equal((await describe()).deployment, newer);
+  }));
