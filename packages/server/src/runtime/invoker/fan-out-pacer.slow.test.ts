@@ -88,6 +88,11 @@ async function fanOut(count, collect, failing = []) {
 const COLLECTORS = {
   "Promise.all": all,
   "Promise.allSettled": async (ctx, calls) => (await Promise.allSettled(calls)).length,
+  "a Promise.all with timeouts": (ctx, calls) =>
+    all(
+      ctx,
+      calls.map((call) => Promise.race([call, ctx.sleep("1h")])),
+    ),
   "a loop": async (ctx, calls) => {
     for (const call of calls) await call;
     return calls.length;

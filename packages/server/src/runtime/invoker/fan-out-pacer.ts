@@ -22,8 +22,8 @@ import { decodeMessage, MessageType } from "@holdfast/protocol";
 import type { EngineClock } from "../processor/engine-clock.ts";
 import { JOURNAL_LOAD_BUDGET } from "./journal-loading-session.ts";
 
-/** The number of open operations up to which nothing is delayed. The last result of a fan-out is therefore never delayed. */
-const UNPACED_OPERATIONS_MAX = 8;
+/** The number of open calls up to which nothing is delayed. The last result of a fan-out is therefore never delayed. */
+const UNPACED_CALLS_MAX = 8;
 /** The interval between two attempts, as a share of the time spent collecting. */
 const INTERVAL_SHARE = 1 / 4;
 /** Limits of that interval, in ms. A short journal is cheap to send, so it does not justify a long delay. */
@@ -155,7 +155,7 @@ export class FanOutPacer {
   #mayDelay({ open, target, hasSlot }: Readonly<Invocation>): boolean {
     const { clock, tables } = this.#options;
     return (
-      open.size > UNPACED_OPERATIONS_MAX &&
+      hasManyCalls(open) &&
       clock.testClock === undefined &&
       // The state in the Start message would be older than the results that were added during the delay.
       target.kind !== "shared" &&
@@ -163,6 +163,15 @@ export class FanOutPacer {
       !(hasSlot && isAnyWaitingForSlot(tables))
     );
   }
+}
+
+/** Sleeps do not count, because the timeout of a call stays open after its result. */
+function hasManyCalls(open: Invocation["open"]): boolean {
+  let calls = 0;
+  for (const { kind } of open.values())
+    if ((kind === "call" || kind === "attach" || kind === "remote") && ++calls > UNPACED_CALLS_MAX)
+      return true;
+  return false;
 }
 
 function intervalMsMax(entries: number): number {
