@@ -172,6 +172,15 @@ export class HeldAttempts {
   }
 }
 
+/** Returns true if the handler has reported a wait, during which it would have suspended without its hold. */
+export function isInHeldWait(
+  { hold, reportedWaits }: AttemptSession,
+  row: Readonly<Invocation> | undefined,
+): boolean {
+  if (hold === undefined || reportedWaits === undefined || row === undefined) return false;
+  return hasOperationWait(reportedWaits) && !hasOpenStep(row);
+}
+
 function journalSize(row: Readonly<Invocation>): number {
   return replayLoadBytes(row) + row.journalLength * BYTES_PER_ENTRY;
 }

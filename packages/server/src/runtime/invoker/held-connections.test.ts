@@ -21,7 +21,7 @@ async function held(wait) {
   const { invocationId: id } = await world.client.send(watch.run, "x".repeat(200_000));
   await until(() => (world.engine.askToSuspend(id), world.status(id) === "suspended"));
   await world.signal(id, "go", null);
-  await until(() => [...world.row(id).open.values()].some(({ kind }) => kind === "sleep"));
+  await until(async () => world.row(id).attempt === 2 && (await world.engine.queryWaits([id])).has(id));
   await settle();
   assert.equal(world.status(id), "running");
   return { world, served, proxy, id, [Symbol.asyncDispose]: () => world.close() };
@@ -40,10 +40,14 @@ it("a held invocation suspends when the server stops", async () => {
   assert.equal(test.world.status(test.id), "suspended");
 });
 
-it("a connection that breaks during a held sleep does not count against the retry policy", async () => {
-  await using test = await held(sleeps);
-  const { world, id } = test;
-  test.proxy.cutAll();
-  await until(() => world.row(id).attempt > 2 || world.status(id) === "completed");
-  assert.notEqual(world.status(id), "completed");
-});
+for (const [name, wait] of Object.entries({
+  sleep: sleeps,
+  "wait for a signal": (ctx) => ctx.signal("stop"),
+}))
+  it(`a connection that breaks during a held ${name} does not count against the retry policy`, async () => {
+    await using test = await held(wait);
+    const { world, id } = test;
+    test.proxy.cutAll();
+    await until(() => world.row(id).attempt > 2 || world.status(id) === "completed");
+    assert.notEqual(world.status(id), "completed");
+  });

@@ -50,7 +50,7 @@ import { AttemptCapacity } from "./early-suspension.ts";
 import { messageToEngineTime } from "./engine-time.ts";
 import { type AttemptFailureSink, logAttemptFailure, logHandlerFailure } from "./failure-log.ts";
 import { FanOutPacer } from "./fan-out-pacer.ts";
-import { HeldAttempts } from "./held-attempts.ts";
+import { HeldAttempts, isInHeldWait } from "./held-attempts.ts";
 import {
   verdictToError,
   delayRetryIfIncompatible,
@@ -412,7 +412,8 @@ export class Invoker implements EffectRunner {
       onMessage: (message, body, bytes = body.length) => this.#receive(attempt, { message, body }, bytes),
       onLost: (...report) => {
         // Check this now, because the wait can end while the loss is queued.
-        const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id));
+        const row = this.#options.tables.invocations.get(attempt.id);
+        const wasWaiting = isOnlyWaiting(row) || isInHeldWait(attempt, row);
         this.#losses.add(() => {
           if (attempt.isOver) return;
           const { tables, followedUrl } = this.#options;
