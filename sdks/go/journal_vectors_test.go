@@ -246,7 +246,7 @@ func normalize(message wire.Message) wire.Message {
 func waitUntilIdle(s *session) {
 	for isIdle := false; !isIdle; time.Sleep(100 * time.Microsecond) {
 		s.mu.Lock()
-		isIdle = s.isOver || s.hasFinished && s.busySteps > 0 && len(s.awaited) == 0 || len(s.awaited) > 0 && !slices.ContainsFunc(s.awaited, func(op *operation) bool {
+		isIdle = s.isOver || s.isFetching || s.hasFinished && s.busySteps > 0 && len(s.awaited) == 0 || len(s.awaited) > 0 && !slices.ContainsFunc(s.awaited, func(op *operation) bool {
 			_, isReady := op.next()
 			return isReady || op.isInterrupted()
 		})

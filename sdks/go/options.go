@@ -139,7 +139,8 @@ func WorkflowRetention(d time.Duration) ServiceOption {
 	return durationOption("WorkflowRetention", d, func(o *handlerOptions) **int64 { return &o.WorkflowRetentionMs })
 }
 
-// LazyState fetches each state entry when it is read, instead of sending all of the key's state with every attempt.
+// LazyState never sends state with an attempt, so each first read of an entry waits for the log. A large state does not
+// need this option, because a handler fetches only the entries that it reads.
 func LazyState() ServiceOption {
 	return serviceOption(func(o *handlerOptions) { o.LazyState = true })
 }

@@ -77,6 +77,7 @@ type session struct {
 	cancellation
 	stepTable
 	suspension
+	stateFetch
 	isOver  bool
 	outcome AttemptOutcome
 	over    chan struct{} // closed with isOver, if interceptors wait for that
@@ -168,6 +169,8 @@ func (s *session) Receive(message wire.Message) {
 		s.isDraining = s.isDraining || m.Drains
 		s.isSuspendRequested = s.isSuspendRequested || m.Early == 0
 		s.isSuspendRequestedEarly = m.Early != 0
+	case *wire.FetchedState:
+		s.receiveFetchedState(m)
 	case *wire.AwaitingRequest:
 		s.send(&wire.Awaiting{Awaited: awaitedSet(s.awaited)})
 	default:

@@ -38,14 +38,14 @@ func enterState(ctx Context, operation string, writes bool) (*handlerContext, *s
 	return c, &s.state, nil
 }
 
-// isEager reports whether a read is served from memory. A replay repeats the kind of read that was recorded.
+// isEager reports whether a read is recorded with its result. A replay repeats the kind of read that was recorded.
 func (s *session) isEager(eager, lazy wire.Type, isKnown bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if next := s.peek(); next != nil && (next.Type == eager || next.Type == lazy) {
 		return next.Type == eager
 	}
-	return isKnown
+	return isKnown || s.start.ServesState
 }
 
 // Get returns the value for the invocation's key, or the zero value if there is none.
@@ -61,13 +61,14 @@ func (st *State[T]) Lookup(ctx Context) (value T, ok bool, err error) {
 		return value, false, err
 	}
 	result, isKnown := cache.known[st.name]
+	isKnown = isKnown || cache.isComplete
 	op := &operation{}
-	if c.session.isEager(wire.TypeGetEagerState, wire.TypeGetLazyState, isKnown || cache.isComplete) {
-		if op.command, err = c.issue(&wire.Command{Type: wire.TypeGetEagerState, Key: st.name, Result: result}); err != nil {
+	if c.session.isEager(wire.TypeGetEagerState, wire.TypeGetLazyState, isKnown) {
+		read := &wire.Command{Type: wire.TypeGetEagerState, Key: st.name, Result: result, IsFetched: !isKnown}
+		if op.command, err = c.readEagerly(cache, read); err != nil {
 			return value, false, err
 		}
 		op.result.Result = op.command.Result
-		c.session.recordStateRead(op.command)
 	} else {
 		command := &wire.Command{Type: wire.TypeGetLazyState, Key: st.name}
 		op = c.request(command)
@@ -144,14 +145,16 @@ func StateKeys(ctx Context) ([]string, error) {
 		}
 		return c.session.receiveStateKeys(slices.Sorted(slices.Values(op.result.Keys))), nil
 	}
-	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(cache.known)), func(key string) bool {
-		return cache.known[key].Kind != wire.ResultValue
-	})
-	issued, err := c.issue(&wire.Command{Type: wire.TypeGetEagerStateKeys, Keys: keys})
+	read := &wire.Command{Type: wire.TypeGetEagerStateKeys, IsFetched: !cache.isComplete}
+	if cache.isComplete {
+		read.Keys = slices.DeleteFunc(slices.Sorted(maps.Keys(cache.known)), func(key string) bool {
+			return cache.known[key].Kind != wire.ResultValue
+		})
+	}
+	issued, err := c.readEagerly(cache, read)
 	if err != nil {
 		return nil, err
 	}
-	c.session.recordStateRead(issued)
 	return c.session.receiveStateKeys(slices.Sorted(slices.Values(issued.Keys))), nil
 }
 

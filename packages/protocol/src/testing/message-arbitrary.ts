@@ -293,6 +293,7 @@ const start = fc.record(
     takesOmittedResults: fc.constant(true as const),
     hasOmittedResults: fc.constant(true as const),
     isFromIngress: fc.constant(true as const),
+    servesState: fc.constant(true as const),
     takesEarlyUndos: fc.constant(true as const),
     mayBeReplaced: fc.constant(true as const),
     recordedOn: text,
@@ -390,6 +391,16 @@ const controlArbitraries: Readonly<Record<string, fc.Arbitrary<ProtocolMessage>>
     PLAIN,
   ),
   SuspendRequest: fc.constant({ type: MessageType.SuspendRequest }),
+  FetchedState: fc.record(
+    {
+      type: fc.constant(MessageType.FetchedState),
+      value: bytes,
+      keys: fc.array(text, { maxLength: 4 }),
+      rest: fc.array(fc.tuple(text, bytes), { maxLength: 4 }),
+      isComplete: fc.boolean(),
+    },
+    { ...PLAIN, requiredKeys: ["type", "keys", "rest", "isComplete"] },
+  ),
   AwaitingRequest: fc.constant({ type: MessageType.AwaitingRequest }),
   Awaiting: awaitingAs(MessageType.Awaiting),
 };

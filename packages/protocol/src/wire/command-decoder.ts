@@ -3,6 +3,7 @@ import { ProtocolError } from "../protocol-error.ts";
 import { parseQueueOptions, type Queueing } from "../queue-options.ts";
 import {
   DELAY_PROTO_FIELD,
+  FETCHED_PROTO_FIELD,
   QUEUE_OPTIONS_PROTO_FIELD,
   PROMISE_PROTO_FIELDS,
   OUTPUT_PROTO_FIELDS,
@@ -244,7 +245,7 @@ function readGetEagerState(reader: ProtobufReader): Decoded<"GetEagerState"> {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else if (field === 14) command.value = reader.wrappedBytes();
-    else readCommandMeta(reader, field, command);
+    else readFetchedOrMeta(reader, field, command);
   }
   return command;
 }
@@ -253,9 +254,18 @@ function readGetEagerStateKeys(reader: ProtobufReader): Decoded<"GetEagerStateKe
   const command: Decoded<"GetEagerStateKeys"> = { type: MessageType.GetEagerStateKeys, keys: [] };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 14) command.keys = readProtoStateKeys(reader);
-    else readCommandMeta(reader, field, command);
+    else readFetchedOrMeta(reader, field, command);
   }
   return command;
+}
+
+function readFetchedOrMeta(
+  reader: ProtobufReader,
+  field: number,
+  command: Decoded<"GetEagerState"> | Decoded<"GetEagerStateKeys">,
+): void {
+  if (field !== FETCHED_PROTO_FIELD) readCommandMeta(reader, field, command);
+  else if (reader.bool()) command.isFetched = true;
 }
 
 function readCompletePromise(reader: ProtobufReader): Decoded<"CompletePromise"> {

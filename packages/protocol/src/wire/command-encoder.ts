@@ -29,6 +29,8 @@ import {
 export const DELAY_PROTO_FIELD = 100;
 /** A Holdfast extension: the queueing options of a call, as a string. */
 export const QUEUE_OPTIONS_PROTO_FIELD = 130;
+/** The field that holds `isFetched` of an eager read. */
+export const FETCHED_PROTO_FIELD = 100;
 
 export const OUTPUT_PROTO_FIELDS: ResultProtoFields = { void: 0, value: 14, failure: 15 };
 export const PROMISE_PROTO_FIELDS: ResultProtoFields = { void: 0, value: 2, failure: 3 };
@@ -71,9 +73,11 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       return;
     case MessageType.GetEagerState:
       writer.string(1, command.key);
+      if (command.isFetched === true) writer.bool(FETCHED_PROTO_FIELD, true);
       if (command.value === undefined) return writer.presentBytes(13, EMPTY_BYTES);
       return writer.wrappedBytes(14, command.value);
     case MessageType.GetEagerStateKeys:
+      if (command.isFetched === true) writer.bool(FETCHED_PROTO_FIELD, true);
       return writeProtoStateKeys(writer, 14, command.keys);
     case MessageType.CompletePromise:
       writer.string(1, command.key);

@@ -16,6 +16,7 @@ import {
   writeExtensionMessage,
   writeNested,
 } from "./extension-message-codec.ts";
+import { readFetchedState, readStateEntry, writeFetchedState, writeStateEntries } from "./fetched-state.ts";
 import type { InheritedCommand } from "./inherited-commands.ts";
 import {
   ErrorBehavior,
@@ -81,6 +82,7 @@ type StartFlag =
   | "isMetered"
   | "endsCalls"
   | "takesEarlyUndos"
+  | "servesState"
   | "takesOmittedResults"
   | "mayBeReplaced"
   | "isDevelopment"
@@ -93,6 +95,7 @@ const START_FLAGS = new Map<number, StartFlag>([
   [128, "mayBeReplaced"],
   [129, "isFromIngress"],
   [131, "takesEarlyUndos"],
+  [132, "servesState"],
   [153, "takesOmittedResults"],
   [171, "isDevelopment"],
 ]);
@@ -112,6 +115,8 @@ export function writeControlMessage(writer: ProtobufWriter, message: NonJournalM
       return writeProtoPairs(writer, 1, Object.entries(message.tags));
     case MessageType.RunAck:
       return writeRunAck(writer, message);
+    case MessageType.FetchedState:
+      return writeFetchedState(writer, message);
     case MessageType.Start:
       return writeStart(writer, message);
     case MessageType.Suspension:
@@ -150,6 +155,8 @@ export function readControlMessage(reader: ProtobufReader, type: number): NonJou
       return { type, tags: readTags(reader) };
     case MessageType.RunAck:
       return readRunAck(reader);
+    case MessageType.FetchedState:
+      return readFetchedState(reader);
     case MessageType.Start:
       return readStart(reader);
     case MessageType.Suspension:
@@ -184,12 +191,7 @@ export function writeRestateStart(writer: ProtobufWriter, start: StartMessage, v
   // Send the entry count of a replay check in a different field. An SDK that does not support replay checks then sees a
   // Start without entries and rejects it, instead of executing steps.
   writer.uint32(start.isTrial === true ? REPLAY_CHECK_ENTRIES : 3, start.knownEntries);
-  for (const [key, value] of start.state) {
-    const mark = writer.begin(4);
-    writer.string(1, key);
-    writer.bytes(2, value);
-    writer.end(mark);
-  }
+  writeStateEntries(writer, 4, start.state);
   writer.bool(5, start.partialState);
   writer.string(6, start.key);
   writer.uint32(7, start.retryCount);
@@ -240,6 +242,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.bool(128, start.mayBeReplaced === true);
   writer.bool(129, start.isFromIngress === true);
   writer.bool(131, start.takesEarlyUndos === true);
+  if (start.servesState === true) writer.bool(132, true);
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
     writeProtoPairs(writer, 1, Object.entries(start.tags));
@@ -374,19 +377,6 @@ function checkInvocationId(raw: Uint8Array, text: string): string {
       "The binary and text invocation ids in the Start message differ",
     );
   return text;
-}
-
-function readStateEntry(reader: ProtobufReader): readonly [string, Uint8Array] {
-  let key = "";
-  let value: Uint8Array = EMPTY_BYTES;
-  const outer = reader.enter();
-  for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) key = reader.string();
-    else if (field === 2) value = reader.bytes();
-    else reader.skip();
-  }
-  reader.leave(outer);
-  return [key, value];
 }
 
 function writeAwaiting(writer: ProtobufWriter, awaiting: AwaitedIds): void {

@@ -34,6 +34,8 @@ export interface SdkSessionPort {
 /** A set of handlers that an engine can drive. Implemented by the SDK in-process, and by a connection to a remote SDK. */
 export interface HandlerEndpoint {
   readonly manifest: EndpointManifest;
+  /** The endpoint supports `StartMessage.servesState`. */
+  readonly fetchesState?: true;
   /** Opens a session for one attempt. `start` is delivered by this call; journal messages follow through `receive`. */
   open(start: StartMessage, engine: EngineSessionPort): SdkSessionPort;
   /** In-process only. Returns the attempt whose handler is running the calling code, or undefined inside a step. */

@@ -308,7 +308,7 @@ export class FrameWriter {
   }
 
   /** Appends the list in as many frames as it needs, at least one. */
-  appendAtWork(invocationIds: readonly string[], sessionsMax = 0): void {
+  appendAtWork(invocationIds: readonly string[], sessionsMax = 0, fetchesState = false): void {
     let at = 0;
     do {
       const start = this.#writer.gap(FRAME_HEADER_BYTES);
@@ -319,6 +319,7 @@ export class FrameWriter {
       at += AT_WORK_IDS_MAX;
       this.#writer.bool(2, at < invocationIds.length);
       this.#writer.uint32(3, Math.min(sessionsMax, 2 ** 32 - 1));
+      this.#writer.bool(4, fetchesState);
       this.#end(start, FrameType.AtWork, 0);
     } while (at < invocationIds.length);
   }
@@ -396,19 +397,28 @@ export function decodeRunningStepsFrame(body: Uint8Array): {
   readonly invocationIds: readonly string[];
   readonly goesOn: boolean;
   readonly sessionsMax?: number;
+  /** The SDK supports `StartMessage.servesState`. */
+  readonly fetchesState?: true;
 } {
   const reader = new ProtobufReader();
   reader.open(body);
   const invocationIds: string[] = [];
   let goesOn = false;
   let sessionsMax = 0;
+  let fetchesState = false;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) invocationIds.push(invocationIdOf(reader.bytes()));
     else if (field === 2) goesOn = reader.bool();
     else if (field === 3) sessionsMax = reader.uint32();
+    else if (field === 4) fetchesState = reader.bool();
     else reader.skip();
   }
-  return { invocationIds, goesOn, ...(sessionsMax > 0 ? { sessionsMax } : {}) };
+  return {
+    invocationIds,
+    goesOn,
+    ...(sessionsMax > 0 ? { sessionsMax } : {}),
+    ...(fetchesState && { fetchesState }),
+  };
 }
 
 function invocationIdOf(raw: Uint8Array): string {

@@ -44,6 +44,8 @@ export const MessageType = {
   AwaitingRequest: 0x0302,
   /** Holdfast extension, from the SDK: the response to AwaitingRequest. It is shown to operators but not recorded. */
   Awaiting: 0x0303,
+  /** Holdfast extension, from the engine: the result of a read that has `isFetched`. It is not recorded. */
+  FetchedState: 0x0304,
   /** Holdfast extension, from the SDK: record a `SchemaNote`. Sent only if the Start has `takesSchemaNotes`. */
   ProposeSchemaNote: 0x0310,
   /** Holdfast extension, from the SDK: replace the invocation's tags. Sent only if Start has `tags` and the new tags differ. */
@@ -131,6 +133,8 @@ export type StartMessage = FlowControl & {
   readonly state: ReadonlyArray<readonly [key: string, value: Uint8Array]>;
   /** True when `state` may be incomplete and unknown keys must be fetched with lazy reads. */
   readonly partialState: boolean;
+  /** The engine has withheld a large state, and completes the reads that have `isFetched`. See `fetched-state.ts`. */
+  servesState?: true;
   /** Object or workflow key; "" for plain services. */
   readonly key: string;
   /** Failed attempts since the last stored command. */
@@ -404,6 +408,19 @@ export type SuspensionFlags = {
   readonly isBlocked?: true;
 };
 
+/** The result of the oldest fetched read that has none yet. */
+export type FetchedStateMessage = {
+  readonly type: typeof MessageType.FetchedState;
+  /** The result of GetEagerState. Absent if the entry does not exist. */
+  readonly value?: Uint8Array;
+  /** The result of GetEagerStateKeys. */
+  readonly keys: readonly string[];
+  /** With `isComplete`, the entries that the attempt has neither fetched nor written. */
+  readonly rest: StartMessage["state"];
+  /** True if the SDK now knows every entry. */
+  readonly isComplete: boolean;
+};
+
 export type RequestAwaitingSetMessage = { readonly type: typeof MessageType.AwaitingRequest };
 export type AwaitingMessage = AwaitedIds & { readonly type: typeof MessageType.Awaiting };
 
@@ -437,16 +454,20 @@ export type GetLazyStateKeysCommand = CommandMeta & {
   readonly type: typeof MessageType.GetLazyStateKeys;
   readonly completionId: number;
 };
-/** A read served from the state in Start. It is journaled with its result, which is `undefined` if the key was absent. */
+/** A read of the attempt's state. It is journaled with its result, which is `undefined` if the key was absent. */
 export type GetEagerStateCommand = CommandMeta & {
   readonly type: typeof MessageType.GetEagerState;
   readonly key: string;
   readonly value: Uint8Array | undefined;
+  /** The handler waited for the result. See `fetched-state.ts`. */
+  readonly isFetched?: true;
 };
 export type GetEagerStateKeysCommand = CommandMeta & {
   readonly type: typeof MessageType.GetEagerStateKeys;
   readonly keys: readonly string[];
+  readonly isFetched?: true;
 };
+export type EagerStateRead = GetEagerStateCommand | GetEagerStateKeysCommand;
 export type GetPromiseCommand = KeyedRead & { readonly type: typeof MessageType.GetPromise };
 export type PeekPromiseCommand = KeyedRead & { readonly type: typeof MessageType.PeekPromise };
 export type CompletePromiseCommand = CommandMeta & {
@@ -618,6 +639,7 @@ export type EngineMessage =
   | StartMessage
   | JournalMessage
   | RunAckMessage
+  | FetchedStateMessage
   | SuspendRequestMessage
   | RequestAwaitingSetMessage;
 

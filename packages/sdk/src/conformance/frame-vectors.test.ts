@@ -95,6 +95,7 @@ test("the codecs write and read the connection frames", () => {
     Credit: (writer) => writer.appendCredit(3, 524_288),
     GoAway: (writer) => writer.appendGoAway("shutdown"),
     "AtWork: empty": (writer) => writer.appendAtWork([], 10_000),
+    "AtWork: fetches state": (writer) => writer.appendAtWork([], 10_000, true),
     "AtWork: one invocation": (writer) => writer.appendAtWork([INVOCATION_ID]),
   };
   for (const [name, write] of Object.entries(writers)) {

@@ -1,7 +1,8 @@
-/** Implements `ctx.state`. Values that were sent with the attempt are read from memory. Other values are fetched. */
-import { MessageType } from "@holdfast/protocol";
+/** Implements `ctx.state`. Values that were sent with the attempt are read from memory. Other values are fetched or read lazily. */
+import { type EagerStateRead, type FetchedStateMessage, MessageType } from "@holdfast/protocol";
 
 import type { OpenState } from "../context.ts";
+import type { StackCutoffFn } from "../replay/command-tracker.ts";
 import { watchPromise } from "../replay/development/unconsumed-handles.ts";
 import { neverSettles } from "../replay/durable-operations.ts";
 import { AttemptOver } from "../replay/error-conversion.ts";
@@ -21,7 +22,7 @@ interface Cache {
 export class HandlerStateAccessor implements OpenState {
   readonly #session: HandlerSession;
   readonly #cache: Cache;
-  /** True for exclusive handlers. No other handler can change the state concurrently, so a fetched value stays valid. */
+  /** True for exclusive handlers. No other handler can change the state concurrently, so a lazy read stays valid. */
   readonly #isExclusive: boolean;
 
   constructor(session: HandlerSession, isExclusive: boolean, sharesCacheWith?: HandlerStateAccessor) {
@@ -46,30 +47,76 @@ export class HandlerStateAccessor implements OpenState {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.get");
     const key = toStoredString(name, "The name passed to ctx.state.get");
-    if (!this.#isEager(MessageType.GetEagerState, this.#cache.known.has(key)))
-      return this.#fetch(key) as Promise<Value | undefined>;
+    const isKnown = this.#cache.isComplete || this.#cache.known.has(key);
+    if (!this.#isEager(MessageType.GetEagerState, isKnown))
+      return this.#readLazily(key) as Promise<Value | undefined>;
     const read = { type: MessageType.GetEagerState, key, value: this.#cache.known.get(key) };
-    const issued = session.issue(read, this.get);
-    if (issued?.type !== MessageType.GetEagerState) return neverSettles();
-    const { value } = issued;
-    session.recordStateRead(key, value);
-    return value === undefined ? Promise.resolve(undefined) : (this.#read(key, value) as Promise<Value>);
+    return this.#readEagerly(read, isKnown, this.get) as Promise<Value | undefined>;
   }
 
   #keys(): Promise<readonly string[]> {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.keys");
-    if (!this.#isEager(MessageType.GetEagerStateKeys, false)) {
+    const { known, isComplete } = this.#cache;
+    if (!this.#isEager(MessageType.GetEagerStateKeys, isComplete)) {
       const build = (completionId: number) => ({ type: MessageType.GetLazyStateKeys, completionId }) as const;
       return session.request("state", "keys", build, readVoidResult, this.keys).promise as Promise<
         readonly string[]
       >;
     }
-    const keys = [...this.#cache.known].filter(([, value]) => value !== undefined).map(([key]) => key);
-    const issued = session.issue({ type: MessageType.GetEagerStateKeys, keys: keys.toSorted() }, this.keys);
-    if (issued?.type !== MessageType.GetEagerStateKeys) return neverSettles();
-    session.recordStateRead("", JSON.stringify(issued.keys));
-    return Promise.resolve(issued.keys);
+    const keys = isComplete ? [...known].filter(([, value]) => value !== undefined).map(([key]) => key) : [];
+    const read = { type: MessageType.GetEagerStateKeys, keys: keys.toSorted() };
+    return this.#readEagerly(read, isComplete, this.keys) as Promise<readonly string[]>;
+  }
+
+  /** Issues a read that is recorded with its result. Unless `isKnown`, the engine adds that result. */
+  #readEagerly(read: EagerStateRead, isKnown: boolean, entry: StackCutoffFn): Promise<unknown> {
+    const session = this.#session;
+    if (!isKnown || session.stateFetches?.isBatchOpen === true)
+      (read as { isFetched?: true }).isFetched = true;
+    const issued = session.issue(read, entry) as EagerStateRead | undefined;
+    if (issued === undefined) return neverSettles();
+    return issued.isFetched === true ? this.#waitFor(issued, issued === read) : this.#resultOf(issued);
+  }
+
+  #waitFor(read: EagerStateRead, isNew: boolean): Promise<unknown> {
+    const session = this.#session;
+    const isRequest = isNew && session.start.servesState === true;
+    return new Promise((resolve) => {
+      const settle = (fetched: EagerStateRead): void => {
+        session.received?.addRead(fetched);
+        resolve(this.#resultOf(fetched));
+      };
+      session
+        .useStateFetches()
+        .add(read, settle, isRequest ? (response) => this.#store(read, response) : undefined);
+    });
+  }
+
+  #resultOf(read: EagerStateRead): Promise<unknown> {
+    const session = this.#session;
+    if (read.type === MessageType.GetEagerStateKeys) {
+      session.recordStateRead("", JSON.stringify(read.keys));
+      return Promise.resolve(read.keys);
+    }
+    const { key, value } = read;
+    session.recordStateRead(key, value);
+    if (value === undefined) return Promise.resolve(undefined);
+    try {
+      return Promise.resolve(session.values.decode(value, session.values.keyed("state", key)));
+    } catch (error) {
+      return error instanceof AttemptOver ? neverSettles() : Promise.reject(error as Error);
+    }
+  }
+
+  /** Caches the entries of a response, except for those that the handler has written since its request. */
+  #store(read: EagerStateRead, { value, rest, isComplete }: FetchedStateMessage): void {
+    const cache = this.#cache;
+    if (cache.isComplete) return;
+    if (read.type === MessageType.GetEagerState && !cache.known.has(read.key))
+      cache.known.set(read.key, value);
+    for (const [key, stored] of rest) if (!cache.known.has(key)) cache.known.set(key, stored);
+    cache.isComplete = isComplete;
   }
 
   set(name: string, value: unknown): void {
@@ -112,21 +159,12 @@ export class HandlerStateAccessor implements OpenState {
     return new StateList(this.#session, key, () => this.clear(key)) as List<Item>;
   }
 
-  #read(key: string, stored: Uint8Array): Promise<unknown> {
-    const { values } = this.#session;
-    try {
-      return Promise.resolve(values.decode(stored, values.keyed("state", key)));
-    } catch (error) {
-      return error instanceof AttemptOver ? neverSettles() : Promise.reject(error as Error);
-    }
-  }
-
   /**
-   * Fetches a value, and caches it only if it is still current. A replayed read is not cached, because it returns an old
+   * Reads a value lazily, and caches it only if it is still current. A replayed read is not cached, because it returns an old
    * value and the replayed writes that follow it do not update the cache. A read is also not cached if the state is cleared
    * before its result arrives.
    */
-  #fetch(key: string): Promise<unknown> {
+  #readLazily(key: string): Promise<unknown> {
     const session = this.#session;
     const isReplay = session.peekRecorded() !== undefined;
     const build = (completionId: number) => ({ type: MessageType.GetLazyState, key, completionId }) as const;
@@ -148,8 +186,8 @@ export class HandlerStateAccessor implements OpenState {
   }
 
   /**
-   * Returns true if the read is served from memory (eager) instead of being fetched (lazy). A replay uses the kind of read
-   * that was recorded. A new read is eager if the value is known.
+   * Returns true if the read is recorded with its result (eager) instead of waiting for a completion (lazy). A replay uses
+   * the kind of read that was recorded. A new read is eager if the result is known or can be fetched.
    */
   #isEager(eagerType: number, isKnown: boolean): boolean {
     if (this.#session.admit() === "reject") return false; // A lazy read rejects instead of throwing.
@@ -157,6 +195,6 @@ export class HandlerStateAccessor implements OpenState {
     const lazyType =
       eagerType === MessageType.GetEagerState ? MessageType.GetLazyState : MessageType.GetLazyStateKeys;
     if (recorded?.type === eagerType) return true;
-    return recorded?.type !== lazyType && (this.#cache.isComplete || isKnown);
+    return recorded?.type !== lazyType && (isKnown || this.#session.start.servesState === true);
   }
 }

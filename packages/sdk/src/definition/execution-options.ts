@@ -37,7 +37,10 @@ export interface ExecutionOptions extends HandlerFailureOptions {
   readonly idempotencyRetention?: Duration;
   /** Workflows only: how long the result, state and promises are kept after the workflow completes. Default "1d". */
   readonly workflowRetention?: Duration;
-  /** Fetch state when it is read, instead of sending all of it with each attempt. Default false. */
+  /**
+   * Never send state with an attempt. Each first read of an entry then waits for the log. Only `fetchHandler` needs this for a
+   * large state. Default false.
+   */
   readonly lazyState?: boolean;
   /** If true, only other handlers can call this service or handler, and HTTP clients cannot. Default false. */
   readonly ingressPrivate?: boolean;

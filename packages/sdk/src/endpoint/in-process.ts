@@ -45,6 +45,7 @@ export function inProcessEndpoint(
   );
   return {
     manifest,
+    fetchesState: true,
     open: (start: StartMessage, engine: EngineSessionPort): SdkSessionPort =>
       programs.open(start, engine, environment),
     callingAttempt(): StartMessage | undefined {

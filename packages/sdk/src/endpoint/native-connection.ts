@@ -133,6 +133,7 @@ export class SdkNativeConnection {
     this.#writer.appendAtWork(
       [...options.environment.left.invocationIds(), ...(options.openElsewhere ?? [])],
       options.sessionsMax,
+      true,
     );
     this.#scheduleWrite();
   }

@@ -72,6 +72,24 @@ it("a replay check executes neither an in-flight step nor a new one, and logs no
   assert.equal(executed, 0);
 });
 
+it("a replay check follows a journal with fetched reads", async () => {
+  const read = (key: string) => ({
+    type: MessageType.GetEagerState,
+    key,
+    value: encodeValue(key),
+    isFetched: true,
+  });
+  const go = (last: string) => async (ctx) => {
+    await run(ctx, await ctx.state.get("a"));
+    await ctx.state.get("x");
+    await ctx.state.get("y");
+    await run(ctx, last);
+  };
+  const journal = [read("a"), ...step(1, "a"), read("x"), read("y"), ...step(2, "b")];
+  assert.equal((await verdict(go("b"), journal, { key: "k" })).kind, "goes-on");
+  assert.equal((await verdict(go("c"), journal, { key: "k" })).kind, "stops");
+});
+
 it("suggests a fix that restores compatibility for each kind of change", async () => {
   const cases = {
     inserted: [

@@ -7,6 +7,7 @@ import {
   type Command,
   type CommitHistoryRules,
   decodeValue,
+  type EagerStateRead,
   encodeValue,
   FAILURE_INFO_HEADER,
   type InputCommand,
@@ -137,9 +138,17 @@ export class ReceivedValues {
     const { type } = command;
     if (type === MessageType.Call || type === MessageType.OneWayCall || type === MessageType.EmitEvent)
       this.#starts += 1;
-    else if (type === MessageType.GetEagerStateKeys)
-      this.#addValue("state keys", JSON.stringify(command.keys), 0);
-    else if (type === MessageType.GetEagerState) this.addState(command.key, command.value);
+    else if (
+      (type === MessageType.GetEagerState || type === MessageType.GetEagerStateKeys) &&
+      command.isFetched !== true
+    )
+      this.addRead(command);
+  }
+
+  /** Call for a fetched read when the handler receives its result. `addCommand` adds the other eager reads. */
+  addRead(read: EagerStateRead): void {
+    if (read.type === MessageType.GetEagerState) this.addState(read.key, read.value);
+    else this.#addValue("state keys", JSON.stringify(read.keys), 0);
   }
 
   /**

@@ -110,6 +110,7 @@ import { PointsOfNoReturn, type Point } from "./points-of-no-return.ts";
 import { ReceivedValues } from "./received-values.ts";
 import { isSchemaSignal, ValidationNoteTracker } from "./schema-notes.ts";
 import { SessionCodec } from "./session-codec.ts";
+import { StateFetches } from "./state-fetches.ts";
 import { ABORT_REASON_SUPERSEDED, stepExecutionGroupKey } from "./step-executions.ts";
 import { StepRunner, type ParsedStepOptions } from "./step-runner.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
@@ -157,6 +158,8 @@ export class HandlerSession implements SdkSessionPort {
   /** Undefined unless the engine has a restore window. */
   readonly received: ReceivedValues | undefined;
   #nativeRaces: NativeRaces | undefined = undefined;
+  /** Undefined until the handler first waits for a fetched read. */
+  stateFetches: StateFetches | undefined = undefined;
   /** Undefined until the handler reaches a point of no return. */
   points: PointsOfNoReturn | undefined = undefined;
   isOver = false;
@@ -276,6 +279,9 @@ export class HandlerSession implements SdkSessionPort {
       this.#acknowledgeNote();
     } else if (isNotificationOrAck(message)) {
       this.#push(message);
+    } else if (message.type === MessageType.FetchedState) {
+      if (this.stateFetches?.receive(message) !== true)
+        this.#failProtocol("state that no read has requested");
     } else {
       this.#failProtocol("a command that is not part of the journal");
     }
@@ -351,9 +357,15 @@ export class HandlerSession implements SdkSessionPort {
       return;
     }
     Promise.resolve(result).then(
-      (value) => this.#finalizer.finish({ kind: "returned", value }),
-      (error: unknown) => this.#finalizer.finish({ kind: "threw", error }),
+      (value) => this.#finish({ kind: "returned", value }),
+      (error: unknown) => this.#finish({ kind: "threw", error }),
     );
+  }
+
+  /** A callback that the handler does not await must not lose its writes only because its read was fetched. */
+  #finish(outcome: Parameters<InvocationFinalizer["finish"]>[0]): void {
+    if (this.stateFetches?.isDelaying !== true) this.#finalizer.finish(outcome);
+    else void this.stateFetches.whenCaughtUp().then(() => this.#finalizer.finish(outcome));
   }
 
   // -- 2. notifications -------------------------------------------------------------------------------------------------
@@ -546,9 +558,14 @@ export class HandlerSession implements SdkSessionPort {
         `${what} cannot be used inside a ctx.run step, because a step is recorded as a single result. ${advice}`,
       );
     if (this.points !== undefined && !this.lifecycle.isInCleanup) this.points.assertCallerIsKnown(what);
+    this.stateFetches?.operationStarts();
     if (!this.#finalizer.reportsLateCall) return;
     this.#finalizer.reportsLateCall = false;
     logCallAfterReturn(this, what);
+  }
+
+  useStateFetches(): StateFetches {
+    return (this.stateFetches ??= new StateFetches(this));
   }
 
   /** Call for each eager read of state. */
@@ -721,7 +738,8 @@ export class HandlerSession implements SdkSessionPort {
     if (issued === undefined) return operation.promise;
     step.kept = this.#commands.kept?.step(completionId);
     // A cancelled replay is certain to reach only recorded commands, so a crash must not lose that of a step with an undo.
-    const needsDurableStart = role === "at-most-once" || (options?.undo !== undefined && this.#canHoldStep);
+    const prefersDurableStart = options?.undo !== undefined || this.stateFetches?.isReordered === true;
+    const needsDurableStart = role === "at-most-once" || (prefersDurableStart && this.#canHoldStep);
     if (needsDurableStart && issued === command && !step.kept) this.notes.holdStep(completionId);
     if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;

@@ -108,7 +108,7 @@ func (a *attempt) open() {
 
 func (a *attempt) deliver(m wire.Message) {
 	switch m.(type) {
-	case *wire.Notification, *wire.RunAck, *wire.SuspendRequest, *wire.AwaitingRequest:
+	case *wire.Notification, *wire.RunAck, *wire.FetchedState, *wire.SuspendRequest, *wire.AwaitingRequest:
 	default:
 		a.close(fmt.Sprintf("the server sent an unexpected %v message", m.MessageType()))
 		return

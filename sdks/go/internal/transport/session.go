@@ -30,8 +30,9 @@ type Runner interface {
 // share, so they must only record the event and wake the attempt. They may be called concurrently, and may race
 // with the attempt's final message. A panic in them ends only this attempt.
 type Session interface {
-	// Receive delivers a *wire.Notification, *wire.RunAck, *wire.SuspendRequest or *wire.AwaitingRequest in the
-	// server's order. A shutdown of this process arrives as a SuspendRequest with Drains. The session owns m.
+	// Receive delivers a *wire.Notification, *wire.RunAck, *wire.FetchedState, *wire.SuspendRequest or
+	// *wire.AwaitingRequest in the server's order. A shutdown of this process arrives as a SuspendRequest with
+	// Drains. The session owns m.
 	Receive(m wire.Message)
 
 	// Abort reports that the attempt has ended without its final message. It is called at most once.

@@ -59,6 +59,8 @@ func newMessage(t Type) Message {
 		return new(RunAttemptFailed)
 	case TypeSuspendRequest:
 		return new(SuspendRequest)
+	case TypeFetchedState:
+		return new(FetchedState)
 	case TypeAwaitingRequest:
 		return new(AwaitingRequest)
 	case TypeAwaiting:

@@ -19,6 +19,9 @@ type Command struct {
 	Keys    []string
 	Items   [][]byte
 
+	// IsFetched asks the server to add the result of an eager read, and to respond with [FetchedState].
+	IsFetched bool
+
 	// ValueType is the Go type of Value or Result, which a replay needs for its comparison. It is never encoded.
 	ValueType reflect.Type
 

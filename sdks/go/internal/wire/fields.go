@@ -67,8 +67,10 @@ func (m *Command) fields(c *codec) {
 		c.string(1, &m.Key)
 	case TypeGetEagerState:
 		c.string(1, &m.Key)
+		c.bool(100, &m.IsFetched)
 		c.result(13, 14, 0, &m.Result)
 	case TypeGetEagerStateKeys:
+		c.bool(100, &m.IsFetched)
 		c.nested(14, true, func() { c.strings(1, &m.Keys) })
 	case TypeCompletePromise:
 		c.string(1, &m.Key)
@@ -306,6 +308,19 @@ func (m *AtWork) fields(c *codec) {
 	c.items(1, &m.InvocationIDs)
 	c.bool(2, &m.Continues)
 	c.uint32(3, &m.MaxSessions)
+	c.bool(4, &m.FetchesState)
+}
+
+func (m *FetchedState) fields(c *codec) {
+	c.optBytes(1, &m.Value)
+	c.strings(2, &m.Keys)
+	messages(c, 3, &m.Rest, (*StateEntry).fields)
+	c.bool(4, &m.IsComplete)
+}
+
+func (e *StateEntry) fields(c *codec) {
+	c.string(1, &e.Key)
+	c.bytes(2, &e.Value)
 }
 
 func (m *RunAck) fields(c *codec) {
@@ -354,10 +369,7 @@ func (m *startBody) fields(c *codec) {
 	if m.IsReplayCheck {
 		c.uint32(140, &m.checkEntries)
 	}
-	messages(c, 4, &m.State, func(e *StateEntry, c *codec) {
-		c.string(1, &e.Key)
-		c.bytes(2, &e.Value)
-	})
+	messages(c, 4, &m.State, (*StateEntry).fields)
 	c.bool(5, &m.PartialState)
 	c.string(6, &m.Key)
 	c.uint32(7, &m.RetryCount)
@@ -395,6 +407,7 @@ func (m *startBody) fields(c *codec) {
 	c.bool(129, &m.IsFromIngress)
 	c.bool(131, &m.TakesEarlyUndos)
 	c.uint32(160, &m.SuspendSleepMs)
+	c.bool(132, &m.ServesState)
 	c.uint64(170, &m.TestTime)
 	c.bool(171, &m.IsDevelopment)
 	optional(c, 130, &m.Tags, (*SetTags).fields)

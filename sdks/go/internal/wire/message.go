@@ -177,6 +177,14 @@ type SuspendRequest struct {
 	Early  uint32 // if not 0, the request applies only until the next notification
 }
 
+// FetchedState is the result of the oldest read with [Command.IsFetched] that has none yet.
+type FetchedState struct {
+	Value      Opt[[]byte]  // of GetEagerState, if the entry exists
+	Keys       []string     // of GetEagerStateKeys
+	Rest       []StateEntry // with IsComplete, the entries that the attempt has neither fetched nor written
+	IsComplete bool         // the SDK now knows every entry
+}
+
 // AwaitingRequest asks an attempt what it waits for.
 type AwaitingRequest struct{}
 
@@ -215,6 +223,7 @@ type AtWork struct {
 	InvocationIDs [][]byte // raw IDs
 	Continues     bool     // the list continues in the next frame
 	MaxSessions   uint32
+	FetchesState  bool // the SDK supports [Start.ServesState]
 }
 
 func (*Start) MessageType() Type                { return TypeStart }
@@ -225,6 +234,7 @@ func (*ProposeRunCompletion) MessageType() Type { return TypeProposeRunCompletio
 func (*RunAck) MessageType() Type               { return TypeRunAck }
 func (*RunAttemptFailed) MessageType() Type     { return TypeRunAttemptFailed }
 func (*SuspendRequest) MessageType() Type       { return TypeSuspendRequest }
+func (*FetchedState) MessageType() Type         { return TypeFetchedState }
 func (*AwaitingRequest) MessageType() Type      { return TypeAwaitingRequest }
 func (*Awaiting) MessageType() Type             { return TypeAwaiting }
 func (*ProposeSchemaNote) MessageType() Type    { return TypeProposeSchemaNote }

@@ -257,6 +257,12 @@ func (c *codec) optUint32(n uint32, v *Opt[uint32]) {
 	}
 }
 
+func (c *codec) optBytes(n uint32, v *Opt[[]byte]) {
+	if c.bytesIf(n, v.Set, &v.Value) {
+		v.Set = true
+	}
+}
+
 func (c *codec) optString(n uint32, v *Opt[string]) {
 	if c.stringIf(n, v.Set, &v.Value) {
 		v.Set = true

@@ -7,6 +7,7 @@ type Start struct {
 	KnownEntries     uint32
 	State            []StateEntry
 	PartialState     bool // keys that are not in State need a lazy read
+	ServesState      bool // the server completes reads with [Command.IsFetched], which replace lazy reads
 	Key              string
 	RetryCount       uint32 // failed attempts since the last stored command
 	SinceLastEntryMs uint64

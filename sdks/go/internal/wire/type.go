@@ -21,6 +21,7 @@ const (
 	TypeSuspendRequest       Type = 0x0301
 	TypeAwaitingRequest      Type = 0x0302
 	TypeAwaiting             Type = 0x0303
+	TypeFetchedState         Type = 0x0304
 	TypeProposeSchemaNote    Type = 0x0310
 	TypeSetTags              Type = 0x0320
 	TypeStepOutput           Type = 0x0330
@@ -119,6 +120,7 @@ var typeNames = map[Type]string{
 	TypeRunAck:                        "RunAck",
 	TypeRunAttemptFailed:              "RunAttemptFailed",
 	TypeSuspendRequest:                "SuspendRequest",
+	TypeFetchedState:                  "FetchedState",
 	TypeAwaitingRequest:               "AwaitingRequest",
 	TypeAwaiting:                      "Awaiting",
 	TypeProposeSchemaNote:             "ProposeSchemaNote",
