@@ -20,6 +20,7 @@ import type { Result, StartMessage } from "@holdfast/protocol";
 
 import type { EventRecipient } from "./event-rows.ts";
 import type { JournalEntry, LimitRule } from "./rows.ts";
+import type { StateSnapshot } from "./state-snapshots.ts";
 
 export type StartAttemptEffect = {
   readonly kind: "start-attempt";
@@ -32,6 +33,8 @@ export type StartAttemptEffect = {
    * delivered separately. For a delayed attempt, the invoker can raise `knownEntries` instead.
    */
   readonly start: StartMessage;
+  /** Set if the state is large. `start` then omits it, and the invoker serves it from here. */
+  readonly snapshot: StateSnapshot | undefined;
 };
 export type DeliverNotificationEffect = {
   readonly kind: "deliver";

@@ -204,6 +204,7 @@ export {
 } from "./rules/deployments/releases.ts";
 export { rejectOldRestateRestart, usesRestateSdk } from "./rules/deployments/restate-compatibility.ts";
 export { addSchemaToStartMessage } from "./rules/deployments/schema-stamp.ts";
+export { LARGE_STATE_SIZE, type StateSnapshot } from "./state-snapshots.ts";
 export { addProgressToStartMessage, replayCheckStartMessage } from "./rules/dispatch/attempt-start.ts";
 export { countCapacityWaiters, isInBacklog, nextRetryTime } from "./rules/dispatch/backlog.ts";
 export { replacementOf, callGroupKey } from "./rules/dispatch/call-groups.ts";

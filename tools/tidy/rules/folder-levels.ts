@@ -27,6 +27,7 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["tables", "The state of a partition: in-memory rows on top of a checkpoint"],
     ["codec", "The encoding of records and rows in every released format"],
     ["effect.ts", "The output of the state machine"],
+    ["state-snapshots.ts", "The snapshots of large states that attempts read from"],
     ["log-record.ts", "The input of the state machine"],
     ["partition-rows.ts", "The messages between partitions, and the rows of their outboxes"],
     ["partition-limit-permit-rows.ts", "The rows and messages of limits that span partitions"],

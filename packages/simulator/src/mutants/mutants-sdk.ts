@@ -167,8 +167,8 @@ export const sdkMutants: readonly Mutant[] = [
     name: "lazy-state-taken-for-empty",
     breaks: "With lazy state, a handler treats its state as empty.",
     file: "packages/engine/src/rules/dispatch/attempt-start.ts",
-    find: "partialState: !isEager,",
-    replace: "partialState: !keyed,",
+    find: "partialState: state === undefined,",
+    replace: 'partialState: row.target.kind === "plain",',
   },
   {
     name: "cancel-not-thrown",

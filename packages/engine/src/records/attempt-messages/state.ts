@@ -13,6 +13,7 @@ import { updateStateVersion } from "../../rules/core/state-versions.ts";
 import { editObject } from "../../rules/dispatch/object-locks.ts";
 import { dropInheritedValue, stateSeenByHandler } from "../../rules/restarts/inherited-state.ts";
 import { clearLists } from "../../rules/streams/state-lists.ts";
+import { preserveStateEntry } from "../../state-snapshots.ts";
 import { compareCodeUnits } from "../../tables/key-order.ts";
 import { toObjectRowKey } from "../../tables/tables.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
@@ -57,6 +58,7 @@ export function applySetState(attempt: CommandContext, command: SetStateCommand)
   }
   appendCommandToJournal(attempt);
   dropInheritedValue(row, command.key);
+  preserveStateEntry(object, command.key);
   object.state = withEntry(object.state, command.key, command.value);
   object.stateBytes += grownBy;
   updateStateVersion(context.tables, row.target.service, object);
@@ -74,6 +76,7 @@ export function applyClearState(attempt: CommandContext, command: ClearStateComm
     updateStateVersion(context.tables, row.target.service, object);
   const removed = object.state.get(command.key);
   if (removed === undefined) return undefined;
+  preserveStateEntry(object, command.key);
   deleteKey(object.state, command.key);
   object.stateBytes -= removed.length + command.key.length;
   updateStateVersion(context.tables, row.target.service, object);

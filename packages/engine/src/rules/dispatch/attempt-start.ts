@@ -10,6 +10,7 @@ import {
 
 import { deriveRandomSeed } from "../../hash.ts";
 import type { Invocation, JournalEntry } from "../../rows.ts";
+import { LARGE_STATE_SIZE, stateSize, StateSnapshot } from "../../state-snapshots.ts";
 import { toObjectRowKey, type Tables } from "../../tables/tables.ts";
 import { setDeadline } from "../calls/deadlines.ts";
 import { deferAttemptIfStopPending } from "../calls/pending-cancels-and-kills.ts";
@@ -37,9 +38,14 @@ export function startAdmittedAttempt(context: ApplyContext, row: Invocation): vo
     setDeadline(context, row, context.tables.invocationSettings(row).manifest?.timeoutMs);
   countBreakerAttempt(context.tables, row.deployment ?? "");
   row.restateVersion = selectRestateVersion(context, row);
+  const isEager = row.target.kind !== "plain" && !context.tables.invocationSettings(row).lazyState;
+  const object = isEager ? context.tables.objects.get(toObjectRowKey(row.target)) : undefined;
+  // A restart can read earlier values, and its kept writes change nothing, so it receives the whole state.
+  const isLarge = object !== undefined && stateSize(object) > LARGE_STATE_SIZE && row.inherited === undefined;
+  const state = isEager && !isLarge ? [...(stateSeenByHandler(row, object?.state) ?? [])] : undefined;
   const start = addStepKeysToStartMessage(
     context.tables,
-    withLostAttempts(startMessage(context, row), row),
+    withLostAttempts(startMessage(context, row, state), row),
     row,
   );
   context.effects.push({
@@ -48,6 +54,7 @@ export function startAdmittedAttempt(context: ApplyContext, row: Invocation): vo
     attempt: row.attempt,
     deployment: row.deployment,
     start: addTagsToStartMessage(context.tables, start, row),
+    snapshot: isLarge ? new StateSnapshot(object) : undefined,
   });
 }
 
@@ -83,31 +90,27 @@ export function replayCheckStartMessage(
     ...(omittedResultIds(journal).length > 0 && { hasOmittedResults: true }),
     isTrial: true,
     attempt: row.attempt + 1,
-    state: [],
-    partialState: true,
   };
 }
 
-function startMessage(context: Pick<ApplyContext, "tables" | "at">, row: Readonly<Invocation>): StartMessage {
+function startMessage(
+  context: Pick<ApplyContext, "tables" | "at">,
+  row: Readonly<Invocation>,
+  state?: StartMessage["state"],
+): StartMessage {
   const { tables } = context;
-  const settings = tables.invocationSettings(row);
   const stepFailures: Array<readonly [number, number]> = [];
   const stepDelays: Array<readonly [number, number]> = [];
   for (const [completionId, { failures, nextTryAt }] of row.open) {
     if (failures > 0) stepFailures.push([completionId, failures]);
     if (nextTryAt > context.at) stepDelays.push([completionId, nextTryAt - context.at]);
   }
-  const keyed = row.target.kind !== "plain";
-  const isEager = keyed && !settings.lazyState;
-  const state = isEager
-    ? stateSeenByHandler(row, tables.objects.get(toObjectRowKey(row.target))?.state)
-    : undefined;
   const start: StartMessage = {
     type: MessageType.Start,
     invocationId: row.id,
     knownEntries: row.journalLength,
-    state: state === undefined ? [] : [...state],
-    partialState: !isEager,
+    state: state ?? [],
+    partialState: state === undefined,
     key: row.target.key,
     retryCount: row.failuresSinceCommand,
     sinceLastEntryMs: Math.max(0, context.at - row.lastEntryAt),

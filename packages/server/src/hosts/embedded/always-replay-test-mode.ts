@@ -75,6 +75,7 @@ export class AlwaysReplayTestMode {
     this.#endpoints.push(endpoint);
     return {
       manifest: endpoint.manifest,
+      ...(endpoint.fetchesState === true && { fetchesState: true }),
       open: (start, engine) =>
         start.isTrial === true ? endpoint.open(start, engine) : this.#open(endpoint, start, engine),
     };

@@ -1,6 +1,6 @@
 /** The transport for handlers that run in the engine's own process. It passes message objects directly, without a socket. */
 
-import type { JournalEntry } from "@holdfast/engine";
+import type { JournalEntry, StateSnapshot } from "@holdfast/engine";
 import {
   decodeMessage,
   encodeMessage,
@@ -11,11 +11,14 @@ import {
   type EngineMessage,
   type HandlerEndpoint,
   type SdkMessage,
+  type SdkSessionPort,
   type StartMessage,
 } from "@holdfast/protocol";
 
+import { StateServer, withWholeState } from "./state-server.ts";
 import {
   failedSession,
+  type RestateAttemptInfo,
   runAck,
   type SdkSession,
   type SessionListener,
@@ -27,6 +30,7 @@ export class InProcessTransport implements DeploymentLink {
   readonly #messageBytesMax: number;
   readonly isReachable = true;
   readonly streamsJournal = true;
+  readonly servesState = true;
 
   constructor(endpoint: HandlerEndpoint, messageBytesMax: number) {
     this.#endpoint = endpoint;
@@ -36,7 +40,13 @@ export class InProcessTransport implements DeploymentLink {
   /** Does nothing, because messages are delivered immediately. */
   send(): void {}
 
-  open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): SdkSession {
+  open(
+    start: StartMessage,
+    journal: readonly JournalEntry[],
+    listener: SessionListener,
+    _restate?: RestateAttemptInfo,
+    snapshot?: StateSnapshot,
+  ): SdkSession {
     // The services may come from an older copy of the package.
     if (start.isStrict === true && this.#endpoint.manifest.takesFailures !== true)
       return failedSession(listener, "protocol-violation", NO_STRICT_CANCEL_ERROR.message);
@@ -46,7 +56,15 @@ export class InProcessTransport implements DeploymentLink {
     if (start.hasOmittedResults === true && this.#endpoint.manifest.takesNewSeeds !== true)
       return failedSession(listener, "protocol-violation", NO_OMITTED_RESULTS_MESSAGE);
     let isOver = false;
-    const sdk = this.#endpoint.open(start, {
+    // The response is deferred, because the SDK is the caller and must not be reentered.
+    const stateServer =
+      snapshot !== undefined && this.#endpoint.fetchesState === true
+        ? new StateServer(snapshot, listener, (message) => queueMicrotask(() => sdk.receive(message)))
+        : undefined;
+    const receiver = stateServer ?? listener;
+    const sent: StartMessage =
+      stateServer === undefined ? withWholeState(start, snapshot) : { ...start, servesState: true };
+    const sdk: SdkSessionPort = this.#endpoint.open(sent, {
       receive: (message) => {
         if (isOver) return;
         const body = encodeMessage(message);
@@ -54,17 +72,17 @@ export class InProcessTransport implements DeploymentLink {
           isOver = true;
           sdk.abort("message too large");
           const reason = `A message of ${body.length} bytes exceeds the limit session.messageBytesMax (${this.#messageBytesMax})`;
-          listener.onLost("message-too-large", reason, true);
+          receiver.onLost("message-too-large", reason, true);
           return;
         }
         // Decode the encoded message instead of passing on the original object, which may differ from its encoding. The
         // state machine must see exactly what a replay will read from the log.
-        listener.onMessage(decodeMessage(message.type, body) as SdkMessage, body);
+        receiver.onMessage(decodeMessage(message.type, body) as SdkMessage, body);
       },
       closed: (reason) => {
         if (isOver) return;
         isOver = true;
-        listener.onLost("connection-lost", reason, true);
+        receiver.onLost("connection-lost", reason, true);
       },
     });
     for (const entry of journal) sdk.receive(decode(entry));
@@ -82,7 +100,7 @@ export class InProcessTransport implements DeploymentLink {
         isOver = true;
         sdk.abort(reason);
       },
-      consumed: () => {},
+      consumed: (bytes) => stateServer?.consumed(bytes),
     };
   }
 

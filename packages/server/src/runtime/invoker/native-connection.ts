@@ -3,7 +3,7 @@
  * receiver grants credits, which limit the bytes in flight in each session.
  */
 
-import type { JournalEntry } from "@holdfast/engine";
+import type { JournalEntry, StateSnapshot } from "@holdfast/engine";
 import {
   HighChurnMap,
   decodeRunningStepsFrame,
@@ -11,6 +11,7 @@ import {
   decodeMessage,
   decodeSessionEndReason,
   encodeMessage,
+  type FetchedStateMessage,
   errorMessage,
   FRAME_BODY_BYTES_MAX,
   FrameDecoder,
@@ -27,8 +28,10 @@ import {
 } from "@holdfast/protocol";
 
 import type { ByteSocket, Clock } from "../../base/index.ts";
+import { StateServer, withWholeState } from "./state-server.ts";
 import {
   boundedStartMessage,
+  stateFitsInMessage,
   runAck,
   toSessionLoss,
   type SdkSession,
@@ -110,6 +113,8 @@ export class NativeEndpointLink {
   #nextSession = 1;
   /** The limit that the process has announced. An SDK that announces its limit also supports early suspension requests. */
   #announcedSessionsMax: number | undefined;
+  /** The process reports this itself, because the replicas of a deployment can have different SDKs during a rollout. */
+  #fetchesState = false;
   /** The number of sessions that were open when the process last rejected one. */
   #estimatedSessionsMax = UNANNOUNCED_SESSIONS_MAX;
   /**
@@ -151,13 +156,22 @@ export class NativeEndpointLink {
     journal: readonly JournalEntry[],
     listener: SessionListener,
     mayBeAtWork: boolean,
+    snapshot?: StateSnapshot,
   ): SdkSession {
+    const { messageBytesMax } = this.#options;
+    // A state that exceeds the limit is read lazily by every SDK, so that all attempts use the same completion IDs.
+    const state =
+      snapshot !== undefined && stateFitsInMessage(snapshot.bytes, messageBytesMax) ? snapshot : undefined;
+    const stateServer =
+      state !== undefined && this.#fetchesState
+        ? new StateServer(state, listener, (message) => this.#sendMessage(session, message))
+        : undefined;
     const number = this.#nextSession;
     this.#nextSession += 1;
     const session: OpenSession = {
       number,
       invocationId: start.invocationId,
-      listener,
+      listener: stateServer ?? listener,
       credit: this.#creditBytes,
       queue: [],
       allowance: this.#creditBytes,
@@ -168,7 +182,8 @@ export class NativeEndpointLink {
       isOver: false,
     };
     this.#sessions.set(number, session);
-    this.#begin(session, boundedStartMessage(start, this.#options.messageBytesMax));
+    if (stateServer !== undefined) this.#begin(session, { ...start, servesState: true });
+    else this.#begin(session, boundedStartMessage(withWholeState(start, state), messageBytesMax));
     for (const entry of journal) this.#send(session, entry.type, entry.body);
     this.#scheduleWrite();
     return {
@@ -181,7 +196,10 @@ export class NativeEndpointLink {
         this.#send(session, MessageType.AwaitingRequest, NO_BODY);
         return !session.isOver && !this.#isClosed;
       },
-      consumed: (bytes) => this.#consumed(session, bytes),
+      consumed: (bytes) => {
+        stateServer?.consumed(bytes);
+        this.#consumed(session, bytes);
+      },
       abort: (reason) => {
         if (session.isOver) return;
         this.#options.onBrokenOff(session.invocationId);
@@ -237,6 +255,10 @@ export class NativeEndpointLink {
     this.#scheduleWrite();
     // The listener must not be called synchronously.
     queueMicrotask(() => session.listener.onLost(toSessionLoss(error), reason, true));
+  }
+
+  #sendMessage(session: OpenSession, message: FetchedStateMessage): void {
+    this.#send(session, message.type, encodeMessage(message));
   }
 
   #sendAck(session: OpenSession, ack: RunAckMessage): void {
@@ -344,6 +366,7 @@ export class NativeEndpointLink {
       report = { invocationIds: [], goesOn: false };
     }
     this.#announcedSessionsMax ??= report.sessionsMax;
+    this.#fetchesState ||= report.fetchesState === true;
     this.#options.onAtWork(report.invocationIds, report.goesOn);
   }
 

@@ -7,14 +7,20 @@
  * attempt waits briefly until the process is reconnected or the search fails to find it.
  */
 
-import type { JournalEntry } from "@holdfast/engine";
+import type { JournalEntry, StateSnapshot } from "@holdfast/engine";
 import type { StartMessage } from "@holdfast/protocol";
 
 import type { ByteSocket } from "../../base/index.ts";
 import { NativeEndpointLink } from "./native-connection.ts";
 import type { DialEndpoint, DialResponse } from "./native-dial.ts";
 import { ReplicaSearch, type ReplicaDialResult } from "./replica-discovery.ts";
-import type { RemoteTransportOptions, SdkSession, SessionListener, DeploymentLink } from "./transport.ts";
+import type {
+  RemoteTransportOptions,
+  RestateAttemptInfo,
+  SdkSession,
+  SessionListener,
+  DeploymentLink,
+} from "./transport.ts";
 
 const SEARCH_AGAIN_MS = 10_000;
 /**
@@ -53,6 +59,7 @@ type PendingSession = {
   readonly start: StartMessage;
   readonly journal: readonly JournalEntry[];
   readonly listener: SessionListener;
+  readonly snapshot: StateSnapshot | undefined;
   session: SdkSession | undefined;
   /** Calls to the session's methods that were made before a connection was available. */
   readonly backlog: Array<(session: SdkSession) => void>;
@@ -61,6 +68,7 @@ type PendingSession = {
 export class NativeTransport implements DeploymentLink {
   readonly handsOver = true;
   readonly streamsJournal = true;
+  readonly servesState = true;
   readonly #options: NativeTransportOptions;
   /** The connections by process id, with the most recently chosen last. */
   readonly #connections = new Map<string, NativeEndpointLink>();
@@ -134,12 +142,18 @@ export class NativeTransport implements DeploymentLink {
     for (const connection of this.#connections.values()) connection.send();
   }
 
-  open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): SdkSession {
+  open(
+    start: StartMessage,
+    journal: readonly JournalEntry[],
+    listener: SessionListener,
+    _restate?: RestateAttemptInfo,
+    snapshot?: StateSnapshot,
+  ): SdkSession {
     this.#isUsed = true;
     if (this.#isCoolingDown) this.#rescan();
     const connection = this.#connectionFor(start);
-    if (connection !== undefined) return this.#begin(connection, start, journal, listener);
-    const pending: PendingSession = { start, journal, listener, session: undefined, backlog: [] };
+    if (connection !== undefined) return this.#begin(connection, start, journal, listener, snapshot);
+    const pending: PendingSession = { start, journal, listener, snapshot, session: undefined, backlog: [] };
     this.#pending.add(pending);
     this.#startSearch();
     return deferred(pending, () => this.#pending.delete(pending));
@@ -174,9 +188,10 @@ export class NativeTransport implements DeploymentLink {
     start: StartMessage,
     journal: readonly JournalEntry[],
     listener: SessionListener,
+    snapshot: StateSnapshot | undefined,
   ): SdkSession {
     const returnsHome = this.#homes.size > 0 && this.#homes.delete(start.invocationId);
-    const session = connection.open(start, journal, listener, returnsHome);
+    const session = connection.open(start, journal, listener, returnsHome, snapshot);
     if (connection.isExhausted) this.#replace(connection);
     return session;
   }
@@ -195,7 +210,7 @@ export class NativeTransport implements DeploymentLink {
     if (this.#isAssigningLater) return;
     let placed = 0;
     for (const pending of this.#pending) {
-      const { start, journal, listener, backlog } = pending;
+      const { start, journal, listener, snapshot, backlog } = pending;
       const connection = this.#connectionFor(start);
       if (connection === undefined) continue;
       if (placed++ === PLACED_PER_TICK) {
@@ -203,7 +218,7 @@ export class NativeTransport implements DeploymentLink {
         return;
       }
       this.#pending.delete(pending);
-      const session = this.#begin(connection, start, journal, listener);
+      const session = this.#begin(connection, start, journal, listener, snapshot);
       pending.session = session;
       for (const call of backlog) call(session);
     }

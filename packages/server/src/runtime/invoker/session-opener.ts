@@ -35,9 +35,11 @@ import {
   journalLoadWorkUnits,
   JournalLoadingSession,
 } from "./journal-loading-session.ts";
+import { withWholeState } from "./state-server.ts";
 import { FairTickQueue } from "./tick-queue.ts";
 import {
   failedSession,
+  type RestateAttemptInfo,
   type SdkSession,
   type SessionListener,
   type RunIfLeader,
@@ -78,7 +80,7 @@ export class SessionOpener {
     attempt: AttemptSession,
     transport: DeploymentLink,
     row: Readonly<Invocation>,
-    { start }: StartAttemptEffect,
+    { start, snapshot }: StartAttemptEffect,
     listener: SessionListener,
   ): SdkSession {
     const { tables, tracer } = this.#options;
@@ -110,10 +112,14 @@ export class SessionOpener {
       const span = tracer?.attempt(row, input);
       attempt.span = span;
       if (manifest?.needsTrace === true) start.trace = this.#attemptTraces.of(row, input, span);
-      return transport.open(start, sent, listener, {
+      const restate: RestateAttemptInfo = {
         version: row.restateVersion,
         trace: () => span?.headers() ?? this.#traces.of(row, input),
-      });
+      };
+      // A lost attempt may have started steps that it did not record. Waiting for a read could give them other keys.
+      return transport.servesState === true && (start.lostEntries ?? 0) === 0
+        ? transport.open(start, sent, listener, restate, snapshot)
+        : transport.open(withWholeState(start, snapshot), sent, listener, restate);
     };
     const length = start.knownEntries;
     const hasLists = journalListIds(row) !== undefined;

@@ -1,6 +1,6 @@
 /** The interface between the invoker and the transports. It defines how an attempt is driven, regardless of transport. */
 
-import type { JournalEntry } from "@holdfast/engine";
+import type { JournalEntry, StateSnapshot } from "@holdfast/engine";
 import {
   MessageType,
   type RunAckMessage,
@@ -117,14 +117,17 @@ export type RemoteTransportOptions = {
 export interface DeploymentLink {
   /**
    * Opens a session and sends `start`, followed by `journal` (exactly `start.knownEntries` entries). `restate` is for
-   * handlers that use Restate's SDKs.
+   * handlers that use Restate's SDKs. `snapshot` is the state that `start` omits, and requires `servesState`.
    */
   open(
     start: StartMessage,
     journal: readonly JournalEntry[],
     listener: SessionListener,
     restate: RestateAttemptInfo,
+    snapshot?: StateSnapshot,
   ): SdkSession;
+  /** True if `open` accepts a snapshot. An SDK that cannot fetch from it receives the whole state. */
+  readonly servesState?: true;
   /** True if `open` also accepts a prefix of the journal. The remaining entries must then follow through `deliver`. */
   readonly streamsJournal?: true;
   /** True if an attempt ends at each wait, and the next one receives the whole journal again. */
@@ -163,7 +166,11 @@ export type TransportDown = {
 export function boundedStartMessage(start: StartMessage, messageBytesMax: number): StartMessage {
   let bytes = 0;
   for (const [key, value] of start.state) bytes += key.length + value.length;
-  return bytes <= messageBytesMax / 2 ? start : { ...start, state: [], partialState: true };
+  return stateFitsInMessage(bytes, messageBytesMax) ? start : { ...start, state: [], partialState: true };
+}
+
+export function stateFitsInMessage(stateBytes: number, messageBytesMax: number): boolean {
+  return stateBytes <= messageBytesMax / 2;
 }
 
 export function runAck(completionId: number, links: readonly string[] | undefined): RunAckMessage {

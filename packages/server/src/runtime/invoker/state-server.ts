@@ -1,0 +1,151 @@
+/**
+ * Serves a large state to one attempt, entry by entry. See `fetched-state.ts` in the protocol package.
+ *
+ * A read returns the snapshot from the start of the attempt, plus the writes that the handler has sent before it. The snapshot
+ * was durable before the attempt started, so a response need not wait for the log. Nothing here outlives the attempt.
+ */
+
+import { LARGE_STATE_SIZE, type StateSnapshot } from "@holdfast/engine";
+import {
+  type EagerStateRead,
+  encodeMessage,
+  type FetchedStateMessage,
+  MessageType,
+  type SdkMessage,
+  type StartMessage,
+} from "@holdfast/protocol";
+
+import type { LostAttemptRetry, SessionListener, SessionLoss } from "./transport.ts";
+
+/** The number of round trips that every attempt may make before it receives the rest of the state. */
+const ROUND_TRIPS_MIN = 2;
+/** So many reads that arrive together do not count as a round trip. The rest would duplicate the reads that are still in flight. */
+const LARGE_BATCH_READS = 256;
+/**
+ * A small request can add a large value to the journal, which the session's flow control does not limit. After this many added
+ * bytes, further messages wait until the earlier ones are durable.
+ */
+const ADDED_BYTES_MAX = 4 * 1024 * 1024;
+
+const NONE: readonly never[] = [];
+
+type Mutable<Message> = { -readonly [Field in keyof Message]: Message[Field] };
+type Received = readonly [message: SdkMessage, body: Uint8Array, bytes: number];
+
+export function withWholeState(start: StartMessage, snapshot: StateSnapshot | undefined): StartMessage {
+  return snapshot === undefined ? start : { ...start, state: snapshot.entries(), partialState: false };
+}
+
+export class StateServer implements SessionListener {
+  readonly #snapshot: StateSnapshot;
+  readonly #next: SessionListener;
+  readonly #send: (message: FetchedStateMessage) => void;
+  /** The entries that the handler has fetched or written. `undefined` marks an entry that does not exist. */
+  readonly #known = new Map<string, Uint8Array | undefined>();
+  #isCleared = false;
+  /** True once the SDK knows every entry. */
+  #isComplete = false;
+  /** The rest is sent once the round trips have cost about as much as sending it would. */
+  #roundTripsLeft: number;
+  #readsInRoundTrip = 0;
+  /** The flow-control size of the forwarded messages that are not durable yet. */
+  #unconsumedBytes = 0;
+  #addedBytes = 0;
+  /** Undefined unless `ADDED_BYTES_MAX` is exceeded. */
+  #waiting: Received[] | undefined;
+
+  constructor(snapshot: StateSnapshot, next: SessionListener, send: (message: FetchedStateMessage) => void) {
+    this.#snapshot = snapshot;
+    this.#next = next;
+    this.#send = send;
+    this.#roundTripsLeft = ROUND_TRIPS_MIN + Math.floor(snapshot.size / LARGE_STATE_SIZE);
+  }
+
+  onMessage(message: SdkMessage, body: Uint8Array, bytes = body.length): void {
+    if (this.#waiting !== undefined) {
+      this.#waiting.push([message, body, bytes]);
+      return;
+    }
+    this.#unconsumedBytes += bytes;
+    const isRead =
+      message.type === MessageType.GetEagerState || message.type === MessageType.GetEagerStateKeys;
+    if (isRead && message.isFetched === true) return this.#serve(message, bytes);
+    if (message.type === MessageType.SetState) this.#known.set(message.key, message.value);
+    else if (message.type === MessageType.ClearState) this.#known.set(message.key, undefined);
+    else if (message.type === MessageType.ClearAllState) {
+      this.#known.clear();
+      this.#isCleared = this.#isComplete = true;
+    }
+    this.#next.onMessage(message, body, bytes);
+  }
+
+  /** Drops the waiting messages, as if the connection had broken before them. */
+  onLost(code: SessionLoss, reason: string, reached: boolean, next?: LostAttemptRetry): void {
+    this.#waiting = undefined;
+    this.#next.onLost(code, reason, reached, next);
+  }
+
+  /** Call with every `SdkSession.consumed`. */
+  consumed(bytes: number): void {
+    this.#unconsumedBytes -= bytes;
+    if (this.#unconsumedBytes > 0) return;
+    this.#addedBytes = 0;
+    if (this.#waiting === undefined) return;
+    // The listener must not be called synchronously.
+    queueMicrotask(() => {
+      const waiting = this.#waiting ?? [];
+      this.#waiting = undefined;
+      for (const received of waiting) this.onMessage(...received);
+    });
+  }
+
+  #serve(read: Mutable<EagerStateRead>, bytes: number): void {
+    const sendsRest = this.#countRoundTrip() && !this.#isComplete;
+    const value = read.type === MessageType.GetEagerState ? this.#value(read.key) : undefined;
+    const keys = read.type === MessageType.GetEagerStateKeys ? this.#keys() : NONE;
+    const rest = sendsRest ? this.#rest() : NONE;
+    this.#isComplete ||= sendsRest;
+    const response: Mutable<FetchedStateMessage> = {
+      type: MessageType.FetchedState,
+      keys,
+      rest,
+      isComplete: sendsRest,
+    };
+    if (value !== undefined) response.value = value;
+    this.#send(response);
+    // The transport decoded the message for this call, and copying it would cost more than the read.
+    if (read.type === MessageType.GetEagerState) read.value = value;
+    else read.keys = keys;
+    const body = encodeMessage(read);
+    this.#addedBytes += body.length;
+    if (this.#addedBytes > ADDED_BYTES_MAX) this.#waiting = [];
+    this.#next.onMessage(read, body, bytes);
+  }
+
+  /** Returns true if the handler has used up its round trips. Reads that arrive together count as one. */
+  #countRoundTrip(): boolean {
+    this.#readsInRoundTrip += 1;
+    if (this.#readsInRoundTrip === LARGE_BATCH_READS) this.#roundTripsLeft += 1;
+    if (this.#readsInRoundTrip > 1) return false;
+    queueMicrotask(() => (this.#readsInRoundTrip = 0));
+    this.#roundTripsLeft -= 1;
+    return this.#roundTripsLeft < 0;
+  }
+
+  #value(key: string): Uint8Array | undefined {
+    if (!this.#known.has(key) && !this.#isCleared) this.#known.set(key, this.#snapshot.get(key));
+    return this.#known.get(key);
+  }
+
+  #keys(): string[] {
+    // Listing the keys has already cost a large part of sending the rest.
+    this.#roundTripsLeft = Math.min(this.#roundTripsLeft, ROUND_TRIPS_MIN);
+    const keys = this.#rest().map(([key]) => key);
+    for (const [key, value] of this.#known) if (value !== undefined) keys.push(key);
+    return keys.toSorted();
+  }
+
+  #rest(): StartMessage["state"] {
+    return this.#isCleared ? [] : this.#snapshot.entries().filter(([key]) => !this.#known.has(key));
+  }
+}
