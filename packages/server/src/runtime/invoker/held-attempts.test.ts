@@ -153,6 +153,25 @@ describe("a held attempt gives way", () => {
     assert.equal(world.state(await world.start()), "running 2");
   });
 
+  it("within a memory budget that includes the states that attempts can fetch", async () => {
+    const watch = object("watch", {
+      run: async (ctx) => {
+        ctx.state.set("large", LARGE);
+        await ctx.sleep("10s");
+        await sleeps("10m")(ctx);
+      },
+    });
+    const options = { services: [watch], limits: { heldJournalBytes: 500_000 } };
+    await using engine = await createTestEngine(options as TestEngineOptions);
+    const statuses: string[] = [];
+    for (const key of ["a", "b"]) {
+      const { invocationId } = await engine.send(watch.run, key);
+      await engine.advance("11s");
+      statuses.push(statusOf(engine, invocationId));
+    }
+    assert.deepEqual(statuses, ["running", "suspended"]);
+  });
+
   it("when its journal outgrows the budget", async () => {
     const body = loop(async (ctx) => (await ctx.sleep("30s"), ctx.run("poll", () => LARGE)));
     await using world = await resumed(body, { limits: { heldJournalBytes: 500_000 } });

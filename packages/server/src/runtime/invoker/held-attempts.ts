@@ -16,10 +16,10 @@ import {
   isRateLimitedOrPaused,
   isSlotNeeded,
   replayLoadBytes,
+  type StartAttemptEffect,
   type Tables,
   timerDueAt,
 } from "@holdfast/engine";
-import type { StartMessage } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptHold, AttemptSession } from "./attempt-session.ts";
@@ -61,7 +61,7 @@ export class HeldAttempts {
   }
 
   /** Holds the attempt if its journal is long and there is capacity. Call this before `start` is sent. */
-  tryHold(attempt: AttemptSession, row: Readonly<Invocation>, start: StartMessage): void {
+  tryHold(attempt: AttemptSession, row: Readonly<Invocation>, { start, snapshot }: StartAttemptEffect): void {
     if (journalSize(row) < LONG_JOURNAL_BYTES || this.#options.clock.elapsed() < this.#cooldownEndsAt) return;
     // A shared handler reads the state that its attempt started with, so a polling loop would never see a change.
     if (row.target.kind === "shared") return;
@@ -71,7 +71,9 @@ export class HeldAttempts {
     const waitMsMax = isInactivityDefault
       ? HOLD_MS_MAX
       : Math.min(HOLD_MS_MAX, Math.floor(inactivityTimeoutMs));
-    const stateBytes = start.state.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    // A snapshot retains the state even if its row is evicted, and the handler can fetch all of it.
+    const stateBytes =
+      snapshot?.bytes ?? start.state.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
     const bytes = journalSize(row) + stateBytes;
     if (waitMsMax <= LONG_WAIT_MS || this.#mustRelease(attempt, row, bytes)) return;
     attempt.hold = { waitMsMax, stateBytes, bytes, isReleased: false };

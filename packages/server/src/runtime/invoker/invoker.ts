@@ -379,7 +379,7 @@ export class Invoker implements EffectRunner {
     if (attempt.isMetered) effect.start.isMetered = true;
     // A first attempt has replayed nothing, and most never wait.
     if (row.attempt > 1 && transport.streamsJournal === true && reportsWaits(tables, row.id))
-      this.holds.tryHold(attempt, row, effect.start);
+      this.holds.tryHold(attempt, row, effect);
     attempt.listener = new InputHashingListener(this.#options, this.#listener(attempt, transport));
     attempt.session = this.#opener.open(attempt, transport, row, effect, attempt.listener);
     if (transport.endsAtWaits === true) this.#pacer.started(row, effect.start.knownEntries);
