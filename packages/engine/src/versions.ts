@@ -160,6 +160,8 @@ const BEHAVIORS = {
   encodedScheduleInputs: 10,
   /** An operator can supply a step's result that the SDK has omitted. See `journal/supplied-results.ts`. */
   omittedResults: 10,
+  /** A journal can have fetched reads, which older SDKs replay in a different order. See `state-snapshots.ts`. */
+  fetchedReads: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

@@ -500,6 +500,7 @@ export {
   STEP_REPETITION_NOTE_SUBJECT,
   suppliedResult,
 } from "./wire/omitted-result.ts";
+export { hasFetchedReads, NO_FETCHED_READS_MESSAGE } from "./wire/fetched-reads.ts";
 export { usesStrictCancellation, NO_STRICT_CANCEL_ERROR } from "./wire/strict-cancellation.ts";
 export {
   type DeclaredSchedule,

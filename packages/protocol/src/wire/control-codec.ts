@@ -64,6 +64,7 @@ const NATIVE_RESTATE_VERSION = 6;
 const REPLAY_CHECK_ENTRIES = 140;
 /** The Start field that holds the handler of a strict invocation. See `strict-cancellation.ts`. */
 const STRICT_HANDLER = 151;
+/** The Start field that holds the handler if the invocation has new seeds or fetched reads. */
 const RESEEDED_HANDLER = 152;
 const OMITTING_HANDLER = 154;
 /** The Suspension fields that hold `SuspensionFlags`. */
@@ -213,6 +214,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.string(100, start.service);
   let handler =
     start.newSeeds === undefined ? start.handler : `${start.handler} (its random values need a newer SDK)`;
+  if (start.hasFetchedReads === true) handler = `${start.handler} (its fetched state needs a newer SDK)`;
   if (start.hasOmittedResults === true) handler = `${start.handler} (its omitted results need a newer SDK)`;
   if (start.isStrict === true) {
     writer.string(101, `${handler} (its strict cancellation needs a newer SDK)`);
@@ -258,7 +260,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   for (const seed of start.newSeeds ?? []) writeNewSeed(writer, 114, seed);
   if (start.takesOmittedResults === true) writer.bool(153, true);
   if (start.hasOmittedResults === true) writer.presentString(OMITTING_HANDLER, start.handler);
-  else if (start.newSeeds !== undefined) writer.presentString(RESEEDED_HANDLER, start.handler);
+  else if (handler !== start.handler) writer.presentString(RESEEDED_HANDLER, start.handler);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);

@@ -190,6 +190,8 @@ export type StartMessage = FlowControl & {
   takesOmittedResults?: true;
   /** The journal has an omitted result. An SDK that does not know this field rejects the attempt. */
   hasOmittedResults?: true;
+  /** The journal has a fetched read, so an SDK up to 0.6.0 must reject the attempt. The encoding only hides the handler's name. */
+  hasFetchedReads?: true;
   /** The journal records strict cancellation. See `strict-cancellation.ts`. */
   isStrict?: true;
   /** The schemas that the handler had when the invocation was accepted. */

@@ -1,5 +1,6 @@
 /** Starts attempts, and builds their Start messages. */
 import {
+  hasFetchedReads,
   isCommandType,
   MessageType,
   pickFlowControl,
@@ -41,8 +42,12 @@ export function startAdmittedAttempt(context: ApplyContext, row: Invocation): vo
   const isEager = row.target.kind !== "plain" && !context.tables.invocationSettings(row).lazyState;
   const object = isEager ? context.tables.objects.get(toObjectRowKey(row.target)) : undefined;
   // A restart can read earlier values, and its kept writes change nothing, so it receives the whole state.
-  const isLarge = object !== undefined && stateSize(object) > LARGE_STATE_SIZE && row.inherited === undefined;
-  const state = isEager && !isLarge ? [...(stateSeenByHandler(row, object?.state) ?? [])] : undefined;
+  const isWithheld =
+    object !== undefined &&
+    stateSize(object) > LARGE_STATE_SIZE &&
+    row.inherited === undefined &&
+    context.tables.hasBehavior("fetchedReads");
+  const state = isEager && !isWithheld ? [...(stateSeenByHandler(row, object?.state) ?? [])] : undefined;
   const start = addStepKeysToStartMessage(
     context.tables,
     withLostAttempts(startMessage(context, row, state), row),
@@ -54,7 +59,7 @@ export function startAdmittedAttempt(context: ApplyContext, row: Invocation): vo
     attempt: row.attempt,
     deployment: row.deployment,
     start: addTagsToStartMessage(context.tables, start, row),
-    snapshot: isLarge ? new StateSnapshot(object) : undefined,
+    snapshot: isWithheld ? new StateSnapshot(object) : undefined,
   });
 }
 
@@ -88,6 +93,7 @@ export function replayCheckStartMessage(
     ...(row.status === "suspended" && awaiting !== undefined ? { awaitedBefore: awaiting } : {}),
     ...(usesStrictCancellation(journal) && { isStrict: true }),
     ...(omittedResultIds(journal).length > 0 && { hasOmittedResults: true }),
+    ...(hasFetchedReads(journal) && { hasFetchedReads: true }),
     isTrial: true,
     attempt: row.attempt + 1,
   };

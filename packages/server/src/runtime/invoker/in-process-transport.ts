@@ -6,6 +6,7 @@ import {
   encodeMessage,
   MessageType,
   NO_NEW_SEEDS_MESSAGE,
+  NO_FETCHED_READS_MESSAGE,
   NO_OMITTED_RESULTS_MESSAGE,
   NO_STRICT_CANCEL_ERROR,
   type EngineMessage,
@@ -55,6 +56,8 @@ export class InProcessTransport implements DeploymentLink {
     // Every SDK that takes new seeds also replays omitted results.
     if (start.hasOmittedResults === true && this.#endpoint.manifest.takesNewSeeds !== true)
       return failedSession(listener, "protocol-violation", NO_OMITTED_RESULTS_MESSAGE);
+    if (start.hasFetchedReads === true && this.#endpoint.fetchesState !== true)
+      return failedSession(listener, "protocol-violation", NO_FETCHED_READS_MESSAGE);
     let isOver = false;
     // The response is deferred, because the SDK is the caller and must not be reentered.
     const stateServer =

@@ -16,6 +16,8 @@ import {
   deployedRelease,
 } from "@holdfast/engine";
 import {
+  hasFetchedReads,
+  NO_FETCHED_READS_MESSAGE,
   NO_NEW_SEEDS_MESSAGE,
   omittedResultIds,
   usesStrictCancellation,
@@ -100,6 +102,11 @@ export class SessionOpener {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
       if (usesStrictCancellation(journal)) attempt.isStrict = start.isStrict = true;
       if (journal.length > 1 && omittedResultIds(journal).length > 0) start.hasOmittedResults = true;
+      if (journal.length > 1 && hasFetchedReads(journal)) {
+        if (attempt.usesRestateSdk)
+          return failedSession(listener, "protocol-violation", NO_FETCHED_READS_MESSAGE);
+        start.hasFetchedReads = true;
+      }
       const input = journal[0];
       if (input !== undefined) addSchemaToStartMessage(tables, start, input);
       if (attempt.attempt > 1 && manifest?.takesPassed === true)

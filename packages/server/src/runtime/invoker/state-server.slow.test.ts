@@ -3,8 +3,17 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 
-import { type EngineMessage, type HandlerEndpoint, MessageType, type Servable } from "@holdfast/protocol";
+import {
+  decodeMessage,
+  encodeMessage,
+  type EngineMessage,
+  type HandlerEndpoint,
+  MessageType,
+  type Servable,
+  type StartMessage,
+} from "@holdfast/protocol";
 import { object, shared, type ObjectContext, type SharedContext } from "@holdfast/sdk";
+import { requireContextSession } from "@holdfast/sdk/internals";
 import { Gate, until } from "@holdfast/testkit";
 
 import { createInProcessEndpoints } from "./in-process-endpoints.ts";
@@ -15,6 +24,7 @@ import {
   overSocket,
   SessionWorld,
   settle,
+  type WorldOptions,
 } from "./testing/session-harness.ts";
 
 const NAMES = Array.from({ length: 400 }, (_, index) => `m${100 + index}`);
@@ -27,6 +37,7 @@ async function open(
   connect: ConnectHandlers,
   write: (ctx: ObjectContext, input: unknown) => Promise<unknown>,
   read: (ctx: SharedContext) => Promise<unknown> = async () => {},
+  options: WorldOptions = {},
 ) {
   const tenant = object(
     "tenant",
@@ -37,7 +48,7 @@ async function open(
       read: shared({}, read),
     },
   );
-  const world = await SessionWorld.open(await connect([tenant]));
+  const world = await SessionWorld.open(await connect([tenant]), options);
   t.after(() => world.close());
   await world.client.call(tenant.fill, "a");
   return { world, tenant };
@@ -54,10 +65,12 @@ function fetchedReads(world: SessionWorld, id: string): number {
 }
 
 /** Runs the handlers in this process, and collects the names of the entries that each attempt receives. */
-function observed(attempts: string[][], isOlderSdk = false): ConnectHandlers {
+function observed(attempts: string[][], isOlderSdk = () => false): ConnectHandlers {
   const wrap = (endpoint: HandlerEndpoint): HandlerEndpoint => ({
     manifest: endpoint.manifest,
-    ...(!isOlderSdk && { fetchesState: true }),
+    get fetchesState() {
+      return (isOlderSdk() ? undefined : true) as true;
+    },
     open(start, engine) {
       const names = start.state.map(([name]) => name);
       attempts.push(names);
@@ -215,9 +228,64 @@ describe("a large state", () => {
 
   it("is sent with the attempt to an older SDK", async (t) => {
     const attempts: string[][] = [];
-    const { world, tenant } = await open(t, observed(attempts, true), (ctx) => ctx.state.get("m100"));
+    const { world, tenant } = await open(
+      t,
+      observed(attempts, () => true),
+      (ctx) => ctx.state.get("m100"),
+    );
     assert.equal(await world.client.call(tenant.write, "a", null), valueOf("m100"));
     assert.deepEqual(attempts.at(-1), NAMES);
+  });
+
+  it("is sent with the attempt until the cluster's upgrade is finished", async (t) => {
+    const attempts: string[][] = [];
+    const read = (ctx: ObjectContext) => ctx.state.get("m100");
+    const { world, tenant } = await open(t, observed(attempts), read, undefined, {
+      settings: { edition: 9 },
+    });
+    const handle = await world.client.send(tenant.write, "a", null);
+    assert.equal(await handle.attach(), valueOf("m100"));
+    assert.deepEqual([attempts.at(-1), fetchedReads(world, handle.invocationId)], [NAMES, 0]);
+  });
+
+  it("pauses an invocation with a fetched read on an older SDK, until a current one resumes it", async (t) => {
+    let [isOlderSdk, runs] = [false, 0];
+    const { world, tenant } = await open(
+      t,
+      observed([], () => isOlderSdk),
+      async (ctx) => {
+        const value = await ctx.state.get("m100");
+        isOlderSdk = ++runs === 1;
+        if (isOlderSdk) throw new Error("replay");
+        return value;
+      },
+    );
+    const handle = await world.client.send(tenant.write, "a", null);
+    const id = handle.invocationId;
+    await until(() => ["completed", "paused"].includes(world.status(id)), "the second attempt");
+    assert.deepEqual([world.status(id), runs], ["paused", 1]);
+    assert.match(world.reason(id), /read of a large state, which this SDK cannot replay/);
+    isOlderSdk = false;
+    await world.request({ kind: "resume", id, deployment: undefined });
+    assert.equal(await handle.attach(), valueOf("m100"));
+  });
+
+  it("hides the handler of a journal with a fetched read from an older remote SDK", async (t) => {
+    const starts: StartMessage[] = [];
+    const { world, tenant } = await open(t, inProcess, async (ctx) => {
+      starts.push(requireContextSession(ctx, "the test").start);
+      await ctx.state.get("m100");
+      if (starts.length === 1) throw new Error("replay");
+    });
+    await world.client.call(tenant.write, "a", null);
+    const encoded = starts.map((start) => encodeMessage(start));
+    const isHidden = (body: Uint8Array) =>
+      Buffer.from(body).includes("write (its fetched state needs a newer SDK)");
+    assert.deepEqual(encoded.map(isHidden), [false, true]);
+    assert.deepEqual(
+      encoded.map((body) => (decodeMessage(MessageType.Start, body) as StartMessage).handler),
+      ["write", "write"],
+    );
   });
 
   it("adds a bounded number of bytes to the journal while the log is stalled", async (t) => {
