@@ -44,6 +44,7 @@ export const GATE_FILES: readonly string[] = [
   "packages/storage/src/log/crash.long.test.ts",
   "packages/storage/src/store/store-upgrade.long.test.ts",
   "packages/ai/src/server.long.test.ts",
+  "bench/src/counts/growth.long.test.ts",
   "bench/src/counts/counts.long.test.ts",
   "fuzz/src/corpus.long.test.ts",
   "tools/compatibility/go-exports.long.test.ts",

@@ -100,7 +100,11 @@ export const PROGRAM_USERS: Readonly<Record<string, Users>> = {
       "partition-faults",
       "slipway-kubernetes",
     ],
-    paths: ["fault-tests/src/outcome/replica-releases.", "bench/src/main."],
+    paths: [
+      "fault-tests/src/outcome/replica-releases.",
+      "bench/src/main.",
+      "bench/src/counts/shared-log-growth.",
+    ],
   },
   prometheus: { paths: [`${STANDALONE}prometheus.long.`] },
   "ps-and-lsof": { paths: [`${SLIPWAY}processes/`] },
