@@ -308,7 +308,10 @@ export class FrameWriter {
   }
 
   /** Appends the list in as many frames as it needs, at least one. */
-  appendAtWork(invocationIds: readonly string[], sessionsMax = 0, fetchesState = false): void {
+  appendAtWork(
+    invocationIds: readonly string[],
+    { sessionsMax = 0, fetchesState, keepsResults }: ProcessTraits = {},
+  ): void {
     let at = 0;
     do {
       const start = this.#writer.gap(FRAME_HEADER_BYTES);
@@ -319,7 +322,8 @@ export class FrameWriter {
       at += AT_WORK_IDS_MAX;
       this.#writer.bool(2, at < invocationIds.length);
       this.#writer.uint32(3, Math.min(sessionsMax, 2 ** 32 - 1));
-      this.#writer.bool(4, fetchesState);
+      this.#writer.bool(4, fetchesState === true);
+      this.#writer.bool(5, keepsResults === true);
       this.#end(start, FrameType.AtWork, 0);
     } while (at < invocationIds.length);
   }
@@ -392,13 +396,19 @@ export function decodeCreditFrame(body: Uint8Array): number {
   return bytes;
 }
 
+/** What a handler process announces in its first AtWork list. */
+type ProcessTraits = {
+  readonly sessionsMax?: number | undefined;
+  /** The SDK supports `StartMessage.servesState`. */
+  readonly fetchesState?: boolean;
+  /** The process keeps its unacknowledged step results when the server stops. Release 0.6.0 drops them. */
+  readonly keepsResults?: boolean;
+};
+
 /** Decodes the body of an AtWork frame. Throws ProtocolError. */
-export function decodeRunningStepsFrame(body: Uint8Array): {
+export function decodeRunningStepsFrame(body: Uint8Array): ProcessTraits & {
   readonly invocationIds: readonly string[];
   readonly goesOn: boolean;
-  readonly sessionsMax?: number;
-  /** The SDK supports `StartMessage.servesState`. */
-  readonly fetchesState?: true;
 } {
   const reader = new ProtobufReader();
   reader.open(body);
@@ -406,11 +416,13 @@ export function decodeRunningStepsFrame(body: Uint8Array): {
   let goesOn = false;
   let sessionsMax = 0;
   let fetchesState = false;
+  let keepsResults = false;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) invocationIds.push(invocationIdOf(reader.bytes()));
     else if (field === 2) goesOn = reader.bool();
     else if (field === 3) sessionsMax = reader.uint32();
     else if (field === 4) fetchesState = reader.bool();
+    else if (field === 5) keepsResults = reader.bool();
     else reader.skip();
   }
   return {
@@ -418,6 +430,7 @@ export function decodeRunningStepsFrame(body: Uint8Array): {
     goesOn,
     ...(sessionsMax > 0 ? { sessionsMax } : {}),
     ...(fetchesState && { fetchesState }),
+    ...(keepsResults && { keepsResults }),
   };
 }
 

@@ -94,8 +94,9 @@ test("the codecs write and read the connection frames", () => {
     CloseSession: (writer) => writer.appendCloseSession(3, "killed"),
     Credit: (writer) => writer.appendCredit(3, 524_288),
     GoAway: (writer) => writer.appendGoAway("shutdown"),
-    "AtWork: empty": (writer) => writer.appendAtWork([], 10_000),
-    "AtWork: fetches state": (writer) => writer.appendAtWork([], 10_000, true),
+    "AtWork: empty": (writer) => writer.appendAtWork([], { sessionsMax: 10_000 }),
+    "AtWork: fetches state": (writer) => writer.appendAtWork([], { sessionsMax: 10_000, fetchesState: true }),
+    "AtWork: keeps results": (writer) => writer.appendAtWork([], { sessionsMax: 10_000, keepsResults: true }),
     "AtWork: one invocation": (writer) => writer.appendAtWork([INVOCATION_ID]),
   };
   for (const [name, write] of Object.entries(writers)) {

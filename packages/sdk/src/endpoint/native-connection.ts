@@ -132,8 +132,7 @@ export class SdkNativeConnection {
     if (options.saysAtWork !== true) return;
     this.#writer.appendAtWork(
       [...options.environment.left.invocationIds(), ...(options.openElsewhere ?? [])],
-      options.sessionsMax,
-      true,
+      { sessionsMax: options.sessionsMax, fetchesState: true, keepsResults: true },
     );
     this.#scheduleWrite();
   }

@@ -168,7 +168,8 @@ func (c *connection) queue(session uint32, m wire.Message) {
 // queueAtWork adds a list of invocations in at least one frame. It requires c.mu.
 func (c *connection) queueAtWork(invocationIDs []string, maxSessions int) {
 	m := wire.AtWork{Continues: true, MaxSessions: uint32(min(uint64(maxSessions), math.MaxUint32))}
-	m.FetchesState = maxSessions > 0 // Only the first list describes the process.
+	// Only the first list describes the process.
+	m.FetchesState, m.KeepsResults = maxSessions > 0, maxSessions > 0
 	for _, id := range invocationIDs {
 		if len(m.InvocationIDs) == maxAtWorkIDs {
 			c.queue(0, &m)

@@ -226,9 +226,9 @@ func TestAtWork(t *testing.T) {
 	anonymous.expectNothing()
 
 	first := f.connect(headerInstance, "a")
-	first.expect(0, &wire.AtWork{MaxSessions: 7, FetchesState: true})
+	first.expect(0, &wire.AtWork{MaxSessions: 7, FetchesState: true, KeepsResults: true})
 	s := first.open(100)
-	f.connect(headerInstance, "a").expect(0, &wire.AtWork{MaxSessions: 7, FetchesState: true})
+	f.connect(headerInstance, "a").expect(0, &wire.AtWork{MaxSessions: 7, FetchesState: true, KeepsResults: true})
 
 	var ids []string
 	raw := [][]byte{rawID(100)}
@@ -238,8 +238,8 @@ func TestAtWork(t *testing.T) {
 	f.leaveSteps(nil, ids...)
 	second := f.connect(headerInstance, "b")
 	second.expect(0,
-		&wire.AtWork{InvocationIDs: raw[:maxAtWorkIDs], Continues: true, MaxSessions: 7, FetchesState: true},
-		&wire.AtWork{InvocationIDs: raw[maxAtWorkIDs:], MaxSessions: 7, FetchesState: true})
+		&wire.AtWork{InvocationIDs: raw[:maxAtWorkIDs], Continues: true, MaxSessions: 7, FetchesState: true, KeepsResults: true},
+		&wire.AtWork{InvocationIDs: raw[maxAtWorkIDs:], MaxSessions: 7, FetchesState: true, KeepsResults: true})
 	equal(t, second.response.Header.Get(headerInstance), first.response.Header.Get(headerInstance))
 	equal(t, second.response.Header.Get(headerInstance) != "", true)
 

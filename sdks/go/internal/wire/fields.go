@@ -309,6 +309,7 @@ func (m *AtWork) fields(c *codec) {
 	c.bool(2, &m.Continues)
 	c.uint32(3, &m.MaxSessions)
 	c.bool(4, &m.FetchesState)
+	c.bool(5, &m.KeepsResults)
 }
 
 func (m *FetchedState) fields(c *codec) {

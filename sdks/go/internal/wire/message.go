@@ -224,6 +224,7 @@ type AtWork struct {
 	Continues     bool     // the list continues in the next frame
 	MaxSessions   uint32
 	FetchesState  bool // the SDK supports [Start.ServesState]
+	KeepsResults  bool // unacknowledged step results survive when the server stops
 }
 
 func (*Start) MessageType() Type                { return TypeStart }

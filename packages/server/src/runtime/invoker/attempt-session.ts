@@ -94,7 +94,7 @@ export class AttemptSession {
   readonly usesRestateSdk: boolean;
   /** For Restate's SDKs, the completion IDs of the steps that have no result yet. */
   readonly #openSteps: Set<number> | undefined;
-  link: Pick<DeploymentLink, "handsOver" | "hasStoppingProcess"> | undefined;
+  link: Pick<DeploymentLink, "handsOver" | "mayRepeatSteps"> | undefined;
   /** True if the attempt's Start message marked it as metered. */
   isMetered = false;
   /** See `StartMessage.isStrict`. */

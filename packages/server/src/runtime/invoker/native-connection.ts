@@ -111,6 +111,8 @@ export class NativeEndpointLink {
   readonly #creditBytes: number;
   readonly #sessions = new HighChurnMap<number, OpenSession>();
   #nextSession = 1;
+  /** True once the process has announced that it keeps its unacknowledged step results when the server stops. */
+  keepsResults = false;
   /** The limit that the process has announced. An SDK that announces its limit also supports early suspension requests. */
   #announcedSessionsMax: number | undefined;
   /** The process reports this itself, because the replicas of a deployment can have different SDKs during a rollout. */
@@ -367,6 +369,7 @@ export class NativeEndpointLink {
     }
     this.#announcedSessionsMax ??= report.sessionsMax;
     this.#fetchesState ||= report.fetchesState === true;
+    this.keepsResults ||= report.keepsResults === true;
     this.#options.onAtWork(report.invocationIds, report.goesOn);
   }
 

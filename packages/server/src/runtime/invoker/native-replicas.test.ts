@@ -222,10 +222,10 @@ describe("a process that goes away", () => {
     openMany(world, 10, 10);
     await world.settle();
     assert.deepEqual([a.served.length, b.served.length, world.lost.size], [5, 15, 0]);
-    assert.equal(world.wire.hasStoppingProcess, true);
+    assert.equal(world.wire.mayRepeatSteps, true);
     a.cut();
     await world.settle();
-    assert.equal(world.wire.hasStoppingProcess, false);
+    assert.equal(world.wire.mayRepeatSteps, false);
   });
 });
 
@@ -323,6 +323,18 @@ describe("an engine that starts while handlers are executing steps", () => {
     openMany(world, 100, 1);
     await world.pass(0);
     assert.deepEqual([a.served, b.served, c.served], [[idOf(100)], b.atWork, c.atWork]);
+  });
+
+  it("reports that a handover may repeat steps while a process runs an older SDK", async () => {
+    const [a, b] = [new Replica("a"), new Replica("b")];
+    b.keepsResults = false;
+    const world = new ReplicaWorld(roundRobin([a, b]));
+    world.open(idOf(0));
+    await world.pass(0);
+    assert.equal(world.wire.mayRepeatSteps, true);
+    b.cut();
+    await world.settle();
+    assert.equal(world.wire.mayRepeatSteps, false);
   });
 
   it("keeps searching while no process claims a retry", async () => {

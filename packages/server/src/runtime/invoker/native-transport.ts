@@ -130,8 +130,8 @@ export class NativeTransport implements DeploymentLink {
     return this.#connections.size === 0 ? undefined : lowest * this.#connections.size;
   }
 
-  get hasStoppingProcess(): boolean {
-    return this.#draining.size > 0;
+  get mayRepeatSteps(): boolean {
+    return this.#draining.size > 0 || [...this.#connections.values()].some((each) => !each.keepsResults);
   }
 
   get connectionCount(): number {

@@ -50,11 +50,11 @@ it("an invocation that is left to the next leader may not start again, while oth
   assert.deepEqual([shutdown.mayStart(rowOf("slow")), shutdown.mayStart(rowOf("new"))], [false, true]);
 });
 
-it("a step that can be handed over delays a handover only while a handler process is stopping", async () => {
-  for (const hasStoppingProcess of [false, true]) {
-    const { shutdown, advance } = withRunningStep({ handsOver: true, link: { hasStoppingProcess } });
+it("a step that can be handed over delays a handover only if its deployment may repeat steps", async () => {
+  for (const mayRepeatSteps of [false, true]) {
+    const { shutdown, advance } = withRunningStep({ handsOver: true, link: { mayRepeatSteps } });
     const quiesced = shutdown.quiesce(100);
     await advance(100);
-    assert.equal(await quiesced, !hasStoppingProcess);
+    assert.equal(await quiesced, !mayRepeatSteps);
   }
 });

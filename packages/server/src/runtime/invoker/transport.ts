@@ -148,8 +148,11 @@ export interface DeploymentLink {
   readonly connectionCount?: number;
   /** True if step functions can keep running after this server stops, and can deliver their results to the next server. */
   readonly handsOver?: true;
-  /** True while a process is finishing its attempts. The next server could not connect to it, and would repeat its steps. */
-  readonly hasStoppingProcess?: boolean;
+  /**
+   * True if a handover could repeat steps despite `handsOver`. The next server cannot connect to a process that is stopping, and
+   * an older SDK drops a result that is in flight while its session closes.
+   */
+  readonly mayRepeatSteps?: boolean;
   close(): void;
 }
 

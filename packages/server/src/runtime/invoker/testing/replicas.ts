@@ -71,6 +71,8 @@ export class Replica {
   readonly served: string[] = [];
   /** The invocations whose steps the replica is executing, or undefined if it does not report them. */
   atWork: readonly string[] | undefined = [];
+  /** False for the SDKs of release 0.6.0 and earlier. */
+  keepsResults = true;
 
   constructor(name?: string) {
     this.name = name;
@@ -163,7 +165,7 @@ export class ReplicaWorld {
     listener.opened(socket as unknown as ByteSocket, { head, instance: replica.name });
     const { atWork } = replica;
     if (replica.name !== undefined && atWork !== undefined)
-      socket.say((writer) => writer.appendAtWork(atWork));
+      socket.say((writer) => writer.appendAtWork(atWork, { keepsResults: replica.keepsResults }));
   }
 
   open(invocationId: string, attempt = 1): SdkSession {
