@@ -55,7 +55,7 @@ export interface Context {
   /**
    * Aborts when the attempt ends before the handler returns. This happens if the invocation is suspended, killed or paused,
    * if the attempt times out, or if the connection is lost. Cancelling the invocation does not abort this signal. Use
-   * `cancelSignal` for that.
+   * `cancelSignal` for that. If running steps continue for the next server, it aborts when they have ended.
    */
   readonly abortSignal: AbortSignal;
   /**

@@ -13,6 +13,7 @@ import { STREAM_OPTION_KEYS } from "../definition/option-names.ts";
 import type { TerminalError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { AbandonedStep } from "./abandoned-steps.ts";
+import { safeAbortController } from "./abort-listeners.ts";
 import type { AsyncContexts } from "./async-contexts.ts";
 import { ignoreReads, isWatchingReads } from "./development/read-warnings.ts";
 import type { DurableOp } from "./durable-operations.ts";
@@ -54,8 +55,10 @@ export class PendingSteps {
   /** Called when a later attempt cancels a step function that this attempt started. */
   cancelledLater: ((reason: TerminalError) => void) | undefined = undefined;
   stateReads: StateReads | undefined = undefined;
-  /** True once the handler has accessed `ctx.abortSignal`, on which the running functions may then depend. */
-  #usesAbortSignal = false;
+  /** Set once the handler has accessed `ctx.abortSignal`, on which the running functions may then depend. */
+  #handlerSignal: AbortSignal | undefined = undefined;
+  /** The executions that continue for the next server. */
+  #handedOver: readonly StepExecution[] | undefined = undefined;
   /** The executions that continue after the connection was lost. */
   #continuing: StepExecution[] | undefined = undefined;
   /** While `#notes.holdsSteps` is true, steps are held even after the replay is over. `release` starts them. */
@@ -179,6 +182,13 @@ export class PendingSteps {
     this.#held = [];
   }
 
+  /** Call before the attempt ends because the server stops. A result can be in flight while the server closes the session. */
+  handOver(): void {
+    this.keepOutcomes(true);
+    this.#handedOver = this.active.flatMap(({ execution }) => execution ?? []);
+    this.leave();
+  }
+
   /**
    * Call before the attempt ends, if the engine may have missed its last messages. Without a `journalId`, a later attempt could not
    * tell whether the outcomes belong to its journal.
@@ -189,15 +199,35 @@ export class PendingSteps {
 
   /** Call before the attempt ends because the engine has given up on this process, which has turned out to be alive. */
   leaveBriefly(): void {
-    if (this.start.journalId !== undefined && !this.#usesAbortSignal)
+    if (this.start.journalId !== undefined && this.#handlerSignal === undefined)
       this.#continuing = this.active.flatMap((step) => step.leaveBriefly() ?? []);
   }
 
-  /** Call when the handler accesses `ctx.abortSignal`. Returns a replacement if functions continue although that signal has aborted. */
-  useAbortSignal(): AbortSignal | undefined {
-    this.#usesAbortSignal = true;
+  /** Returns the value of `ctx.abortSignal`. It follows `attemptSignal`, except while functions continue without the attempt. */
+  useAbortSignal(attemptSignal: AbortSignal): AbortSignal {
     const signals = this.#continuing?.map(({ signal }) => signal) ?? [];
-    return signals.length === 0 ? undefined : AbortSignal.any(signals);
+    if (signals.length > 0) return AbortSignal.any(signals);
+    return (this.#handlerSignal ??= this.#createHandlerSignal(attemptSignal));
+  }
+
+  /** The signal waits until every function that was handed over has finished or was aborted, because its step would be repeated. */
+  #createHandlerSignal(attemptSignal: AbortSignal): AbortSignal {
+    const controller = safeAbortController(this);
+    const onAttemptEnd = (): void => {
+      const running = new Set(this.#handedOver?.filter(({ isAborted }) => !isAborted));
+      if (running.size === 0) controller.abort(attemptSignal.reason);
+      for (const execution of running) {
+        const release = (): void => {
+          running.delete(execution);
+          if (running.size === 0) controller.abort(attemptSignal.reason);
+        };
+        execution.signal.addEventListener("abort", release);
+        execution.whenFinished(release);
+      }
+    };
+    if (attemptSignal.aborted) onAttemptEnd();
+    else attemptSignal.addEventListener("abort", onAttemptEnd);
+    return controller.signal;
   }
 
   /** Call once for each step. Returns its idempotency key, or undefined if the key is derived from the invocation id. */

@@ -308,11 +308,8 @@ export class HandlerSession implements SdkSessionPort {
 
   abort(reason: string): void {
     if (this.isOver && this.#halted === undefined) return;
-    if (reason === ABORT_REASON_SHUTDOWN) {
-      // A result can be on its way while the server closes the session.
-      this.#steps.keepOutcomes(true);
-      this.#steps.leave();
-    } else if (reason === ABORT_REASON_CONNECTION_LOST || reason === ABORT_REASON_SUPERSEDED) {
+    if (reason === ABORT_REASON_SHUTDOWN) this.#steps.handOver();
+    else if (reason === ABORT_REASON_CONNECTION_LOST || reason === ABORT_REASON_SUPERSEDED) {
       this.#steps.keepOutcomes(true);
       if (this.#engine.wasSilent?.() === true) this.#steps.leaveBriefly();
     }
@@ -1094,7 +1091,7 @@ export class HandlerSession implements SdkSessionPort {
 
   /** The value of `ctx.abortSignal`. */
   get handlerAbortSignal(): AbortSignal {
-    return this.#steps.useAbortSignal() ?? this.abortSignal;
+    return this.#steps.useAbortSignal(this.abortSignal);
   }
 
   /** Ends the attempt with an error that is not the invocation's outcome. `abortsSteps` discards the running executions. */

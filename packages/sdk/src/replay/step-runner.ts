@@ -228,6 +228,11 @@ export class StepRunner {
     };
   }
 
+  /** The execution whose function is running. */
+  get execution(): StepExecution | undefined {
+    return this.#execution;
+  }
+
   get hasLostRace(): boolean {
     return this.#cancellation !== undefined;
   }

@@ -18,13 +18,15 @@ import { registration } from "../processor/testing/partition-harness.ts";
 /** Starts a leader with one running step, "first", which ends when the test calls `finish`. */
 async function withRunningStep(opened: AsyncDisposableStack, { isFetch = false, drainMs = 0 } = {}) {
   const started = [];
+  const abortSignals = [];
   const { promise, resolve: finish } = Promise.withResolvers<void>();
   const images = service("images", {
     build: (ctx, name) =>
       ctx.run("build", async ({ signal }) => {
         started.push(name);
+        abortSignals.push(ctx.abortSignal);
         await promise;
-        return signal.aborted ? "aborted" : name;
+        return signal.aborted || ctx.abortSignal.aborted ? "aborted" : name;
       }),
   });
   let endpoint;
@@ -55,7 +57,7 @@ async function withRunningStep(opened: AsyncDisposableStack, { isFetch = false, 
   const { invocationId: id } = await send("first");
   await until(() => started.length > 0 && (isFetch || engine.tables.invocations.get(id).open.size > 0));
   const skip = (ms: number) => void (skippedMs += ms);
-  return { engine, id, started, finish, send, lead, skip };
+  return { engine, id, abortSignals, started, finish, send, lead, skip, images };
 }
 
 for (const drainMs of [0, 5_000])
@@ -68,6 +70,21 @@ for (const drainMs of [0, 5_000])
     const { client } = await lead();
     finish();
     assert.deepEqual([await client.handle(id).attach(), started], ["first", ["first"]]);
+  });
+
+for (const ending of ["finishes", "is killed"])
+  it(`ctx.abortSignal aborts only when a step that was handed over ${ending}`, async () => {
+    await using opened = new AsyncDisposableStack();
+    const { engine, id, abortSignals, started, finish, lead, images } = await withRunningStep(opened);
+    assert.equal(await engine.quiesce(1_000), true);
+    await engine.close();
+    const { engine: next, client } = await lead();
+    await client.send(images.build, "second");
+    await until(() => started.length === 2);
+    assert.equal(abortSignals[0].aborted, false);
+    if (ending === "finishes") finish();
+    else await next.propose({ kind: "kill", id });
+    await until(() => abortSignals[0].aborted);
   });
 
 it("the next leader gets a result that was sent while the previous one closed", async () => {
