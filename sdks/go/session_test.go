@@ -338,6 +338,22 @@ func TestUnacknowledgedResultSurvivesAHandover(t *testing.T) {
 	e.open().expectOutput("1")
 }
 
+func TestUnacknowledgedFailureSurvivesAHandover(t *testing.T) {
+	executions := 0
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_, err := Run(ctx, "a", func(context.Context) (string, error) {
+			executions++
+			return "", Terminal(errors.New("declined"))
+		})
+		return fmt.Sprint(executions, err != nil), nil
+	})
+	e.start.JournalID = wire.Some[uint64](1)
+	e.open().until(wire.TypeRun)
+	expectEqual(t, receiveFrom(t, e.out).MessageType(), wire.TypeProposeRunCompletion)
+	e.session.Abort(&transport.AbortError{Code: transport.AbortServerShutdown})
+	e.open().expectOutput("1 true")
+}
+
 func TestUnacknowledgedResultRequiresTheSameState(t *testing.T) {
 	for value, want := range map[string]string{`"old"`: "old 1", `"new"`: "new 2"} {
 		executions, address := 0, NewState[string]("address")

@@ -59,7 +59,7 @@ type step struct {
 
 	state     stepState
 	execution *execution
-	succeeded *execution // until its result is recorded
+	proposed  *execution // the source of the proposed result, until that is recorded
 	proposal  transport.StepResult
 	fault     *fault // the last error, in a stalled state
 	failedAt  time.Time
@@ -299,7 +299,7 @@ func (st *step) checkExecution(e *execution) {
 	}
 	switch {
 	case hasReturned && e.fault == nil:
-		st.execution, st.succeeded = nil, e
+		st.execution, st.proposed = nil, e
 		st.propose(wire.ValueResult(e.value))
 	case hasTimedOut && !(hasReturned && e.fault.pause != nil):
 		// Even a terminal error may only report the timeout, so it does not prove that the step had no effect.
@@ -309,7 +309,9 @@ func (st *step) checkExecution(e *execution) {
 		st.fail(describeError(fmt.Errorf("took longer than %v: %w", st.timeout, context.DeadlineExceeded)), true)
 	case hasReturned:
 		st.execution = nil
-		st.fail(e.fault, false)
+		if st.fail(e.fault, false); st.state == stepProposed {
+			st.proposed = e
+		}
 	}
 }
 
@@ -468,7 +470,7 @@ func (st *step) recorded() {
 	} else {
 		st.drop(errStepRecorded)
 	}
-	st.fn, st.succeeded = nil, nil
+	st.fn, st.proposed = nil, nil
 }
 
 // drop aborts the step's executions, including those that earlier attempts left.
@@ -526,15 +528,15 @@ func (s *session) awaitStoppedSteps() bool {
 	return !s.isOver
 }
 
-// keepProposedResults leaves the values that the server has not acknowledged to the next attempt. Without a journal
+// keepProposedResults leaves the results that the server has not acknowledged to the next attempt. Without a journal
 // ID, that attempt could belong to another journal.
 func (s *session) keepProposedResults() {
 	if !s.start.JournalID.Set {
 		return
 	}
 	for _, st := range s.openSteps() {
-		if st.state == stepProposed && st.succeeded != nil {
-			s.runner.keep(st.succeeded)
+		if st.state == stepProposed && st.proposed != nil {
+			s.runner.keep(st.proposed)
 		}
 	}
 }
