@@ -66,6 +66,13 @@ const ADDRESSED_COMMANDS: ReadonlySet<number> = new Set([
 const FAN_OUT_CALLS_MIN = 10;
 /** The estimated number of messages that a callee sends before it completes or suspends. */
 const MESSAGES_PER_CALLEE = 4;
+/**
+ * The SDKs keep 4 MiB of a step's stream items for the next attempt, and repeat a step that has written more. Half of that is left
+ * for the items that a step writes during a handover.
+ */
+const HANDOVER_OUTPUT_BYTES_MAX = 2 * 1024 * 1024;
+/** The SDKs count each item as this many additional bytes. */
+const OUTPUT_ITEM_OVERHEAD = 100;
 
 /** The messages of one record, and their size for flow control. */
 export type PendingRecord = {
@@ -131,6 +138,8 @@ export class AttemptSession {
   /** Time of the last timeout check that found pending messages. */
   #lastPendingAt = Number.NEGATIVE_INFINITY;
   #isSlotRequested = false;
+  /** The size of the stream items that the attempt's steps have written. */
+  #outputBytes = 0;
 
   constructor(row: Readonly<Invocation>, meter: HandlerMeter, timeouts: AttemptTimeouts, now: number) {
     this.id = row.id;
@@ -162,6 +171,11 @@ export class AttemptSession {
   /** See `DeploymentLink.handsOver`. */
   get handsOver(): boolean {
     return this.link?.handsOver === true;
+  }
+
+  /** True if a handover could repeat a running step although `handsOver` is set. */
+  get mayRepeatSteps(): boolean {
+    return this.link?.mayRepeatSteps === true || this.#outputBytes > HANDOVER_OUTPUT_BYTES_MAX;
   }
 
   get isOver(): boolean {
@@ -210,6 +224,8 @@ export class AttemptSession {
       this.#openSteps?.add(message.completionId);
     }
     if (message.type === MessageType.ProposeRunCompletion) this.#openSteps?.delete(message.completionId);
+    if (message.type === MessageType.StepOutput)
+      this.#outputBytes += body.length + OUTPUT_ITEM_OVERHEAD * message.items.length;
     if (isFinalAttemptMessage(message)) this.#isOver = true;
     return last === undefined;
   }

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { it } from "node:test";
 
+import { streamKey } from "@holdfast/engine";
 import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
 import { fetchHandler, serve, service, toNodeHandler } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
@@ -16,15 +17,20 @@ import { Engine } from "../engine/engine.ts";
 import { registration } from "../processor/testing/partition-harness.ts";
 
 /** Starts a leader with one running step, "first", which ends when the test calls `finish`. */
-async function withRunningStep(opened: AsyncDisposableStack, { isFetch = false, drainMs = 0 } = {}) {
+async function withRunningStep(
+  opened: AsyncDisposableStack,
+  { isFetch = false, drainMs = 0, items = 0 } = {},
+) {
   const started = [];
   const abortSignals = [];
   const { promise, resolve: finish } = Promise.withResolvers<void>();
   const images = service("images", {
     build: (ctx, name) =>
-      ctx.run("build", async ({ signal }) => {
+      ctx.run("build", async ({ signal, stream }) => {
         started.push(name);
         abortSignals.push(ctx.abortSignal);
+        const log = items > 0 ? stream("log") : undefined;
+        for (let item = 0; item < items; item++) log.write("x".repeat(100_000));
         await promise;
         return signal.aborted || ctx.abortSignal.aborted ? "aborted" : name;
       }),
@@ -95,6 +101,16 @@ it("the next leader gets a result that was sent while the previous one closed", 
   await engine.close();
   const { client } = await lead();
   assert.deepEqual([await client.handle(id).attach(), started], ["first", ["first"]]);
+});
+
+it("a step delays a handover once it has written too much to streams for the next attempt to adopt it", async () => {
+  for (const items of [1, 50]) {
+    await using opened = new AsyncDisposableStack();
+    const { engine, skip } = await withRunningStep(opened, { items });
+    await until(() => engine.tables.sequences.streams.get(streamKey({ name: "log" }))?.next >= items);
+    skip(10_000);
+    assert.equal(await engine.quiesce(1_000), items === 1);
+  }
 });
 
 it("behind fetchHandler, an engine quiesces only between steps, and starts the delayed attempts if it gives up", async () => {

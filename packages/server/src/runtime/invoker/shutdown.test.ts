@@ -50,9 +50,9 @@ it("an invocation that is left to the next leader may not start again, while oth
   assert.deepEqual([shutdown.mayStart(rowOf("slow")), shutdown.mayStart(rowOf("new"))], [false, true]);
 });
 
-it("a step that can be handed over delays a handover only if its deployment may repeat steps", async () => {
+it("a step that can be handed over delays a handover only if it may be repeated", async () => {
   for (const mayRepeatSteps of [false, true]) {
-    const { shutdown, advance } = withRunningStep({ handsOver: true, link: { mayRepeatSteps } });
+    const { shutdown, advance } = withRunningStep({ handsOver: true, mayRepeatSteps });
     const quiesced = shutdown.quiesce(100);
     await advance(100);
     assert.equal(await quiesced, !mayRepeatSteps);

@@ -95,7 +95,7 @@ export class InvokerShutdown {
     for (const deadline = clock.elapsed() + ms; clock.elapsed() < deadline;) {
       // Other transports may report a step only after it has ended, so their attempts must end or suspend.
       const busy = this.#running().filter(
-        (each) => !each.handsOver || (each.link?.mayRepeatSteps === true && watch.isExecutingStep(each)),
+        (each) => !each.handsOver || (each.mayRepeatSteps && watch.isExecutingStep(each)),
       );
       if (busy.length === 0) return true;
       for (const attempt of busy) {
