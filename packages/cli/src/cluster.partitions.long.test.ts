@@ -133,6 +133,9 @@ test("a server is rejected if its layout differs from that of the log", { skip }
   const unspecified = await start("unspecified", undefined, { "log.url": postgres.url("parts") });
   assert.equal((await connect({ adminUrl: unspecified.adminUrl }).admin.cluster()).partitions.length, 2);
   await unspecified.stop();
+  const restarted = await start("two-parts", undefined, { "log.url": postgres.url("parts") });
+  assert.equal((await connect({ adminUrl: restarted.adminUrl }).admin.cluster()).partitions.length, 2);
+  await restarted.stop();
   await (await start("one-part", "whole", { "partitions.count": 1 })).stop();
   await refuses(start("d", "whole"), /has 1 partition, but the settings specify 2/);
 });
