@@ -132,23 +132,30 @@ export class SessionOpener {
     const hasLists = journalListIds(row) !== undefined;
     if (!hasLists && journalLoadWorkUnits(length, row.journalBytes) <= JOURNAL_LOAD_BUDGET)
       return open(tables.journal(row, length));
-    const read = (index: number): readonly JournalEntry[] | undefined => {
-      const current = attempt.rowIn(this.#options.tables);
-      if (current === undefined) return undefined;
-      const { first, entries } = tables.journalPart(current, index);
-      const part = entries.slice(index - first);
-      // The items of a list are not in the journal and can be large, so a part ends with the first read of a list.
-      const end = hasLists ? part.findIndex(({ type }) => type === MessageType.ReadListCompletion) + 1 : 0;
-      return end === 0 ? part : part.slice(0, end).map((entry) => withListReadItems(tables, entry));
-    };
     const session = new JournalLoadingSession({
       length,
       isStreamed: transport.streamsJournal === true,
-      read,
+      read: (index) => this.#readJournal(attempt, index, hasLists),
       open,
     });
     this.#loading.add([attempt, session], attempt.meter);
     return session;
+  }
+
+  /** See `SessionJournalSource.read`. */
+  #readJournal(
+    attempt: AttemptSession,
+    index: number,
+    hasLists: boolean,
+  ): readonly JournalEntry[] | undefined {
+    const { tables } = this.#options;
+    const row = attempt.rowIn(tables);
+    if (row === undefined) return undefined;
+    const { first, entries } = tables.journalPart(row, index);
+    const part = entries.slice(index - first);
+    // The items of a list are not in the journal and can be large, so a part ends with the first read of a list.
+    const end = hasLists ? part.findIndex(({ type }) => type === MessageType.ReadListCompletion) + 1 : 0;
+    return end === 0 ? part : part.slice(0, end).map((entry) => withListReadItems(tables, entry));
   }
 
   #loadSlice(attempt: AttemptSession, session: JournalLoadingSession): number {
