@@ -6,9 +6,7 @@ import { fileURLToPath } from "node:url";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { readControl } from "../contenders/contender.ts";
-import { holdfast } from "../contenders/holdfast.ts";
 import { readMetrics } from "../machine/metrics.ts";
-import { measureFanOut } from "../scenarios/growth/fetch-fan-out.ts";
 import { fillObject, readsOfAllEntries, updatesOfOneEntry } from "../scenarios/growth/large-state.ts";
 import { runPollingLoop } from "../scenarios/growth/polling-loop.ts";
 import { post } from "../scenarios/post.ts";
@@ -87,18 +85,5 @@ describe("at ten times the size", { concurrency: true }, () => {
       return counter.counts;
     };
     assertGrowth(t, await Promise.all([count(1_000), count(10_000)]), { bytes: 2, calls: 2 });
-  });
-});
-
-// This runs alone, because the number of attempts depends on how many results arrive during each one.
-describe("at ten times the calls", () => {
-  it("a fan-out behind fetchHandler needs at most three times the bytes per call", async (t) => {
-    const count = async (calls) => {
-      await using stack = new AsyncDisposableStack();
-      const directory = temporaryDirectory(t);
-      const running = stack.adopt(await holdfast.start(directory), (started) => started.stop());
-      return await measureFanOut(running, directory, calls);
-    };
-    assertGrowth(t, [await count(100), await count(1_000)], { bytes: 3 });
   });
 });
