@@ -75,7 +75,7 @@ test("a server without partitions serves both APIs, and recovers the lost ones",
       cluster.stored(name).map((id) => `holdfast_partition_up{partition="${id}"} 1`),
     );
     const text = await commandsWith(() => addressesOf(server)).text("cluster", "list");
-    assert.match(text, new RegExp(`^${spare}-\\w+ +up +none$`, "m"));
+    assert.match(text, new RegExp(`^${spare}-\\w+ +\\S+ +up +none$`, "m"));
     assert.equal(text.match(/ 2\/2 /g)?.length, 2, text);
   }
 
@@ -142,7 +142,7 @@ test("a server that stays down keeps its copies, which are reported as missing",
   const { message } = await until(async () => (await problems())?.[0], "the problem", { pauseMs: 1_000 });
   assert.match(message, new RegExp(`^Partition 1: Only 1 of 2 copies.*${name}`));
   const { stdout, stderr } = await commandsWith(() => addressesOf(cluster.any)).run("cluster", "list");
-  assert.match(stdout, new RegExp(`^${name} +down +none$`, "m"));
+  assert.match(stdout, new RegExp(`^${name} +\\S+ +down +none$`, "m"));
   assert.match(stdout + stderr, new RegExp(`Partition 1 is waiting for its copy on ${name}`));
 
   await cluster.start([name[0]]);
