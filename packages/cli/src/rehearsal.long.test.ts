@@ -195,7 +195,8 @@ it(
     const url = (await LOG_BACKENDS[0].start(opened)).url("shop");
     await text("log", "copy", data, url);
     assert.deepEqual(await counts({ "log.url": url }), [2, 6]);
-    await refused(2, "config-invalid", ...rehearsal({ data, "log.url": url }));
+    assert.equal((await json(...rehearsal({ data, "log.url": url }))).partitions, 2);
+    await refused(2, "config-invalid", ...rehearsal({ data, "log.url": url, "partitions.count": 3 }));
 
     // Move the checkpoint of partition 1 to a bucket.
     const { files } = opened.adopt(await openEntries(url, 1), (each) => each.close());
