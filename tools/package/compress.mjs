@@ -3,10 +3,10 @@
 import { brotliCompressSync, constants } from "node:zlib";
 
 /**
- * The highest quality would save another 80 kB of the compiler, but add many seconds to every build.
+ * Quality 9 would exceed the size limit of the package. The highest quality saves little more, and adds many seconds to every build.
  *
  * @param {string | Uint8Array} text
  */
 export function compress(text) {
-  return brotliCompressSync(text, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } });
+  return brotliCompressSync(text, { params: { [constants.BROTLI_PARAM_QUALITY]: 10 } });
 }
