@@ -1,7 +1,9 @@
 /** Imports a services file, reports the files that it imports, and finds the services that it exports. */
 import { registerHooks } from "node:module";
 import { basename } from "node:path";
+import { isSea } from "node:sea";
 import { pathToFileURL } from "node:url";
+import { compileFunction, constants } from "node:vm";
 
 import { ENDPOINT_FACTORY_KEY, type Servable } from "@holdfast/protocol";
 import type * as Sdk from "@holdfast/sdk";
@@ -35,7 +37,7 @@ export class ImportedSdkLocator {
   async load(): Promise<typeof Sdk> {
     this.#hooks.deregister();
     // A file that has the SDK bundled into it does not import the SDK. Use the CLI's own copy in that case.
-    return this.#url === undefined ? import("@holdfast/sdk") : ((await import(this.#url)) as typeof Sdk);
+    return this.#url === undefined ? import("@holdfast/sdk") : ((await importUrl(this.#url)) as typeof Sdk);
   }
 }
 
@@ -70,8 +72,15 @@ export async function loadServices(
   );
 }
 
+/** In the executable's own script, `import()` loads only built-in modules. */
+function importUrl(url: string): Promise<unknown> {
+  if (!isSea()) return import(url);
+  const options = { importModuleDynamically: constants.USE_MAIN_CONTEXT_DEFAULT_LOADER };
+  return (compileFunction("return import(url)", ["url"], options) as (url: string) => Promise<unknown>)(url);
+}
+
 export async function importFileExports(file: string): Promise<Readonly<Record<string, unknown>>> {
-  const { load } = (await import(IMPORTER)) as {
+  const { load } = (await importUrl(IMPORTER)) as {
     load(url: string): Promise<Readonly<Record<string, unknown>>>;
   };
   return await load(pathToFileURL(file).href);
