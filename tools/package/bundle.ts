@@ -80,6 +80,13 @@ function selfContainedKafka(): Plugin {
   return {
     name: "self-contained-kafka",
     setup: ({ onLoad }) => {
+      // These files load required modules late. Without their own `require`, the bundler includes those modules.
+      onLoad({ filter: /@platformatic[\\/]kafka[\\/].*[\\/](ajv|murmur2|lazy)\.js$/ }, ({ path }) => ({
+        contents: readFileSync(path, "utf8")
+          .replaceAll(/^ *(let require|(const require =|require \?\?=) createRequire\(.*\));$/gm, "")
+          .replace("import.meta.url.endsWith('.ts')", "false")
+          .replace("require(path + extension)", 'require("./" + path.slice(2) + ".js")'),
+      }));
       onLoad({ filter: /@platformatic[\\/]kafka[\\/].*\.js$/ }, ({ path }) => ({
         contents: readFileSync(path, "utf8").replaceAll("createRequire(import.meta.url)", missing),
       }));
