@@ -64,8 +64,8 @@ const NATIVE_RESTATE_VERSION = 6;
 const REPLAY_CHECK_ENTRIES = 140;
 /** The Start field that holds the handler of a strict invocation. See `strict-cancellation.ts`. */
 const STRICT_HANDLER = 151;
-/** The Start field that holds the handler if the invocation has new seeds or fetched reads. */
-const RESEEDED_HANDLER = 152;
+/** The Start field that hides the handler from SDKs up to 0.6.0, if the invocation has new seeds or fetched reads. */
+const HIDDEN_HANDLER = 152;
 const OMITTING_HANDLER = 154;
 /** The Suspension fields that hold `SuspensionFlags`. */
 const IS_PROVISIONAL = 101;
@@ -260,7 +260,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   for (const seed of start.newSeeds ?? []) writeNewSeed(writer, 114, seed);
   if (start.takesOmittedResults === true) writer.bool(153, true);
   if (start.hasOmittedResults === true) writer.presentString(OMITTING_HANDLER, start.handler);
-  else if (handler !== start.handler) writer.presentString(RESEEDED_HANDLER, start.handler);
+  else if (handler !== start.handler) writer.presentString(HIDDEN_HANDLER, start.handler);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);
@@ -334,7 +334,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === REPLAY_CHECK_ENTRIES) checkEntries = reader.uint32();
     else if (field === STRICT_HANDLER) Object.assign(start, { isStrict: true, handler: reader.string() });
     else if (field === 114) start.newSeeds = [...(start.newSeeds ?? []), readNewSeed(reader)];
-    else if (field === RESEEDED_HANDLER) trueHandler = reader.string();
+    else if (field === HIDDEN_HANDLER) trueHandler = reader.string();
     else if (field === OMITTING_HANDLER) [start.hasOmittedResults, trueHandler] = [true, reader.string()];
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field === 142) start.lookAhead = readReplayLookAhead(reader);

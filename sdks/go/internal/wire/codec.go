@@ -179,8 +179,8 @@ func (b *startBody) finish() (Message, error) {
 	if b.strictHandler.Set {
 		m.IsStrict, m.Handler = true, b.strictHandler.Value
 	}
-	if b.reseededHandler.Set {
-		m.Handler = b.reseededHandler.Value
+	if b.hiddenHandler.Set {
+		m.Handler = b.hiddenHandler.Value
 	}
 	if m.KnownEntries == 0 {
 		m.IsReplayCheck, m.KnownEntries = true, b.checkEntries

@@ -341,16 +341,16 @@ func (m *Credit) fields(c *codec)       { c.uint32(1, &m.Bytes) }
 // to another field, so that an SDK without the feature rejects the attempt instead of running it.
 type startBody struct {
 	Start
-	strictHandler   Opt[string]
-	reseededHandler Opt[string]
-	checkEntries    uint32
+	strictHandler Opt[string]
+	hiddenHandler Opt[string]
+	checkEntries  uint32
 }
 
 // fields only encodes. [Decode] reads a startBody.
 func (m *Start) fields(c *codec) {
 	b := startBody{Start: *m}
 	if len(m.NewSeeds) > 0 {
-		b.reseededHandler = Some(m.Handler)
+		b.hiddenHandler = Some(m.Handler)
 		b.Handler += " (its random values need a newer SDK)"
 	}
 	if m.IsStrict {
@@ -420,7 +420,7 @@ func (m *startBody) fields(c *codec) {
 		c.uint32(1, &s.After)
 		c.varintIf(2, s.RandomSeed != 0, &s.RandomSeed)
 	})
-	c.optString(152, &m.reseededHandler)
+	c.optString(152, &m.hiddenHandler)
 	c.bool(153, &m.TakesOmittedResults)
 	c.optString(154, &m.OmittingHandler)
 	c.optString(121, &m.AcceptedInput)

@@ -62,8 +62,8 @@ func compareFields(t *testing.T, fields map[string]any, v reflect.Value) {
 		case isMessage && kind == reflect.Struct:
 			compareFields(t, inner, field)
 		case strings.Contains(text, "_") && kind != reflect.String: // the name of an enum value
-		case name == "handler" && fields["reseededHandler"] != nil:
-			compareFields(t, map[string]any{name: fields["reseededHandler"]}, v)
+		case name == "handler" && fields["hiddenHandler"] != nil:
+			compareFields(t, map[string]any{name: fields["hiddenHandler"]}, v)
 		case name == "handler" && fields["strictHandler"] != nil:
 			compareFields(t, map[string]any{name: fields["strictHandler"]}, v)
 		case kind == reflect.String || kind == reflect.Bool || kind == reflect.Uint32 || kind == reflect.Uint64:
