@@ -500,8 +500,9 @@ export {
   STEP_REPETITION_NOTE_SUBJECT,
   suppliedResult,
 } from "./wire/omitted-result.ts";
-export { hasFetchedReads, NO_FETCHED_READS_MESSAGE } from "./wire/fetched-reads.ts";
-export { usesStrictCancellation, NO_STRICT_CANCEL_ERROR } from "./wire/strict-cancellation.ts";
+export { NO_FETCHED_READS_MESSAGE } from "./wire/fetched-state.ts";
+export { addJournalFeatures } from "./wire/journal-features.ts";
+export { NO_STRICT_CANCEL_ERROR } from "./wire/strict-cancellation.ts";
 export {
   type DeclaredSchedule,
   declaredScheduleName,

@@ -61,3 +61,6 @@ export function readStateEntry(reader: ProtobufReader): readonly [string, Uint8A
   reader.leave(outer);
   return [key, value];
 }
+
+export const NO_FETCHED_READS_MESSAGE =
+  "The journal has a read of a large state, which this SDK cannot replay. Resume the invocation on a deployment with a current Holdfast SDK";

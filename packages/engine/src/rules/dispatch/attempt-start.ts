@@ -1,12 +1,10 @@
 /** Starts attempts, and builds their Start messages. */
 import {
-  hasFetchedReads,
+  addJournalFeatures,
   isCommandType,
   MessageType,
   pickFlowControl,
   type StartMessage,
-  omittedResultIds,
-  usesStrictCancellation,
 } from "@holdfast/protocol";
 
 import { deriveRandomSeed } from "../../hash.ts";
@@ -86,14 +84,12 @@ export function replayCheckStartMessage(
 ): StartMessage {
   const start = addStepKeysToStartMessage(tables, startMessage({ tables, at }, row), row);
   if (row.attempt > 0) addProgressToStartMessage(start, row, journal);
+  addJournalFeatures(start, journal);
   const { awaiting } = row;
   return {
     ...start,
     ...replacedCodeStartFields(tables, journal[0]?.cause ?? ""),
     ...(row.status === "suspended" && awaiting !== undefined ? { awaitedBefore: awaiting } : {}),
-    ...(usesStrictCancellation(journal) && { isStrict: true }),
-    ...(omittedResultIds(journal).length > 0 && { hasOmittedResults: true }),
-    ...(hasFetchedReads(journal) && { hasFetchedReads: true }),
     isTrial: true,
     attempt: row.attempt + 1,
   };

@@ -16,11 +16,9 @@ import {
   deployedRelease,
 } from "@holdfast/engine";
 import {
-  hasFetchedReads,
+  addJournalFeatures,
   NO_FETCHED_READS_MESSAGE,
   NO_NEW_SEEDS_MESSAGE,
-  omittedResultIds,
-  usesStrictCancellation,
   MessageType,
   isCommandType,
   type StartMessage,
@@ -100,13 +98,10 @@ export class SessionOpener {
     start.journalId = row.createdAt + row.acceptanceNumber + this.#timeline;
     const open = (journal: readonly JournalEntry[], sent = journal): SdkSession => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
-      if (usesStrictCancellation(journal)) attempt.isStrict = start.isStrict = true;
-      if (journal.length > 1 && omittedResultIds(journal).length > 0) start.hasOmittedResults = true;
-      if (journal.length > 1 && hasFetchedReads(journal)) {
-        if (attempt.usesRestateSdk)
-          return failedSession(listener, "protocol-violation", NO_FETCHED_READS_MESSAGE);
-        start.hasFetchedReads = true;
-      }
+      addJournalFeatures(start, journal);
+      attempt.isStrict = start.isStrict === true;
+      if (start.hasFetchedReads === true && attempt.usesRestateSdk)
+        return failedSession(listener, "protocol-violation", NO_FETCHED_READS_MESSAGE);
       const input = journal[0];
       if (input !== undefined) addSchemaToStartMessage(tables, start, input);
       if (attempt.attempt > 1 && manifest?.takesPassed === true)
