@@ -236,12 +236,22 @@ export function missingHandlerFinding({
   };
 }
 
+const NO_FETCHED_READS_FINDING: ReplayFinding = {
+  kind: "stops",
+  cause: "sdk",
+  reason: "the invocation has read a large state, and the SDK of the new code is too old to replay that read",
+  edit: "Upgrade the SDK that the new code uses",
+};
+
 /** Runs a replay check against in-process handlers. Their manifest must have `judges`. */
 export function runInProcessReplayCheck(
   endpoint: HandlerEndpoint,
   start: StartMessage,
   journal: readonly JournalMessage[],
 ): Promise<Verdict> {
+  // An older SDK may replay this journal, but the server would not let it run the invocation.
+  if (endpoint.fetchesState !== true && journal.some((entry) => "isFetched" in entry))
+    return Promise.resolve(NO_FETCHED_READS_FINDING);
   return new Promise((resolve) => {
     const sdk = endpoint.open(
       { ...start, isTrial: true },

@@ -32,7 +32,7 @@ const timers = {
 };
 let isHanging = false;
 
-function verdict(go, entries: readonly object[] = DONE, more = {}) {
+function verdict(go, entries: readonly object[] = DONE, more = {}, sdk = {}) {
   const journal = [{ type: MessageType.Input, headers: [], value: encodeValue(1) }, ...entries];
   const start = {
     type: MessageType.Start,
@@ -58,7 +58,7 @@ function verdict(go, entries: readonly object[] = DONE, more = {}) {
     { log: never },
     { timers, replayGraceMs: 1 },
   );
-  return runInProcessReplayCheck(endpoint, start as never, journal as never);
+  return runInProcessReplayCheck({ ...endpoint, ...sdk } as never, start as never, journal as never);
 }
 
 it("a replay check executes neither an in-flight step nor a new one, and logs nothing", async () => {
@@ -88,6 +88,8 @@ it("a replay check follows a journal with fetched reads", async () => {
   const journal = [read("a"), ...step(1, "a"), read("x"), read("y"), ...step(2, "b")];
   assert.equal((await verdict(go("b"), journal, { key: "k" })).kind, "goes-on");
   assert.equal((await verdict(go("c"), journal, { key: "k" })).kind, "stops");
+  const olderSdk = await verdict(go("b"), journal, { key: "k" }, { fetchesState: undefined });
+  assert.partialDeepStrictEqual(olderSdk, { kind: "stops", cause: "sdk" });
 });
 
 it("suggests a fix that restores compatibility for each kind of change", async () => {
