@@ -245,7 +245,8 @@ function readGetEagerState(reader: ProtobufReader): Decoded<"GetEagerState"> {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.key = reader.string();
     else if (field === 14) command.value = reader.wrappedBytes();
-    else readFetchedOrMeta(reader, field, command);
+    else if (field !== FETCHED_PROTO_FIELD) readCommandMeta(reader, field, command);
+    else if (reader.bool()) command.isFetched = true;
   }
   return command;
 }
@@ -254,18 +255,10 @@ function readGetEagerStateKeys(reader: ProtobufReader): Decoded<"GetEagerStateKe
   const command: Decoded<"GetEagerStateKeys"> = { type: MessageType.GetEagerStateKeys, keys: [] };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 14) command.keys = readProtoStateKeys(reader);
-    else readFetchedOrMeta(reader, field, command);
+    else if (field !== FETCHED_PROTO_FIELD) readCommandMeta(reader, field, command);
+    else if (reader.bool()) command.isFetched = true;
   }
   return command;
-}
-
-function readFetchedOrMeta(
-  reader: ProtobufReader,
-  field: number,
-  command: Decoded<"GetEagerState"> | Decoded<"GetEagerStateKeys">,
-): void {
-  if (field !== FETCHED_PROTO_FIELD) readCommandMeta(reader, field, command);
-  else if (reader.bool()) command.isFetched = true;
 }
 
 function readCompletePromise(reader: ProtobufReader): Decoded<"CompletePromise"> {

@@ -72,7 +72,7 @@ export class HandlerStateAccessor implements OpenState {
   /** Issues a read that is recorded with its result. Unless `isKnown`, the engine adds that result. */
   #readEagerly(read: EagerStateRead, isKnown: boolean, entry: StackCutoffFn): Promise<unknown> {
     const session = this.#session;
-    if (!isKnown || session.stateFetches?.isBatchOpen === true)
+    if (!isKnown || session.stateFetches?.openBatch !== undefined)
       (read as { isFetched?: true }).isFetched = true;
     const issued = session.issue(read, entry) as EagerStateRead | undefined;
     if (issued === undefined) return neverSettles();

@@ -36,9 +36,9 @@ export class StateFetches {
    * operations differently, so their order must be durable before a step uses its idempotency key.
    */
   isReordered = false;
+  /** The batch that reads can still join. A read of a known value must also join it, so that reads resolve in order. */
+  openBatch: Batch | undefined = undefined;
   readonly #session: FetchHost;
-  /** The batch that reads can still join. */
-  #open: Batch | undefined = undefined;
   /** The number of unresolved batches whose first read would have continued by now if its value had been known. */
   #delayedBatches = 0;
   /** The requests, oldest first. Those before `#responses` have their result. */
@@ -49,11 +49,6 @@ export class StateFetches {
     this.#session = session;
   }
 
-  /** While this is true, a read of a known value must also wait, so that reads resolve in the order of their calls. */
-  get isBatchOpen(): boolean {
-    return this.#open !== undefined;
-  }
-
   /** True if code that would have continued with the whole state is still waiting for a read. */
   get isDelaying(): boolean {
     return this.#delayedBatches > 0;
@@ -61,7 +56,7 @@ export class StateFetches {
 
   /** Call before the handler starts any operation. */
   operationStarts(): void {
-    this.isReordered ||= this.isDelaying;
+    this.isReordered ||= this.#delayedBatches > 0;
   }
 
   /** Resolves once that code has continued. No notification is delivered in the meantime. */
@@ -71,7 +66,7 @@ export class StateFetches {
 
   /** Adds an issued read to the batch. Without a `listener`, the read already has its result. */
   add(read: EagerStateRead, resolve: Fetch["resolve"], listener: FetchListener | undefined): void {
-    const batch = (this.#open ??= this.#openBatch());
+    const batch = (this.openBatch ??= this.#newBatch());
     const fetch = { read, resolve };
     batch.fetches.push(fetch);
     if (listener === undefined) return;
@@ -96,12 +91,12 @@ export class StateFetches {
     return true;
   }
 
-  #openBatch(): Batch {
+  #newBatch(): Batch {
     const batch = { fetches: [] as Fetch[], missing: 1, complete: (): void => {} };
     const completed = new Promise<void>((resolve) => (batch.complete = resolve));
     queueMicrotask(() => (this.#delayedBatches += 1));
     void this.#session.whenQuiet().then(() => {
-      this.#open = undefined;
+      this.openBatch = undefined;
       countDown(batch);
     });
     void this.#session.inTurn(completed).then(() => {
