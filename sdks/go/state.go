@@ -166,7 +166,7 @@ func (s *session) recordStateRead(read *wire.Command) {
 	defer s.mu.Unlock()
 	add := func(hash uint64) { s.stateReads = maphash.Comparable(stateReadSeed, [2]uint64{s.stateReads, hash}) }
 	add(maphash.Bytes(stateReadSeed, read.Result.Value))
-	for _, key := range read.Keys {
+	for _, key := range slices.Sorted(slices.Values(read.Keys)) {
 		add(maphash.String(stateReadSeed, key))
 	}
 }

@@ -29,6 +29,9 @@ func (c *handlerContext) readEagerly(cache *stateCache, read *wire.Command) (*wi
 		}
 		for _, entry := range response.Rest {
 			cache.known[entry.Key] = wire.ValueResult(entry.Value)
+			if read.Type == wire.TypeGetEagerStateKeys {
+				read.Keys = append(read.Keys, entry.Key)
+			}
 		}
 		cache.isComplete = response.IsComplete
 	}

@@ -49,6 +49,7 @@ export class StateSnapshot {
   readonly size: number;
   /** The length of all keys and values. */
   readonly bytes: number;
+  readonly entryCount: number;
   readonly #state: State;
   /** The original values of the entries that have changed before `#position`. */
   readonly #originals = new Map<string, Uint8Array | undefined>();
@@ -59,6 +60,7 @@ export class StateSnapshot {
     histories.set(object.state, history);
     this.size = stateSize(object);
     this.bytes = object.stateBytes;
+    this.entryCount = object.state.size;
     this.#state = object.state;
     this.#position = history.newest;
   }

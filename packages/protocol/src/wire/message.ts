@@ -415,7 +415,7 @@ export type FetchedStateMessage = {
   readonly type: typeof MessageType.FetchedState;
   /** The result of GetEagerState. Absent if the entry does not exist. */
   readonly value?: Uint8Array;
-  /** The result of GetEagerStateKeys. */
+  /** The result of GetEagerStateKeys, except for the keys in `rest`. */
   readonly keys: readonly string[];
   /** With `isComplete`, the entries that the attempt has neither fetched nor written. */
   readonly rest: StartMessage["state"];

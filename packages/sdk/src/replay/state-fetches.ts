@@ -85,7 +85,7 @@ export class StateFetches {
     fetch.read =
       read.type === MessageType.GetEagerState
         ? { type: read.type, key: read.key, value: response.value }
-        : { type: read.type, keys: response.keys };
+        : { type: read.type, keys: allKeys(response) };
     listener(response);
     countDown(batch);
     return true;
@@ -105,6 +105,12 @@ export class StateFetches {
     });
     return batch;
   }
+}
+
+function allKeys({ keys, rest }: FetchedStateMessage): string[] {
+  const all = [...keys];
+  for (const [key] of rest) all.push(key);
+  return all.toSorted();
 }
 
 function countDown(batch: Batch): void {

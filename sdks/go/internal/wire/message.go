@@ -180,7 +180,7 @@ type SuspendRequest struct {
 // FetchedState is the result of the oldest read with [Command.IsFetched] that has none yet.
 type FetchedState struct {
 	Value      Opt[[]byte]  // of GetEagerState, if the entry exists
-	Keys       []string     // of GetEagerStateKeys
+	Keys       []string     // of GetEagerStateKeys, except for those in Rest
 	Rest       []StateEntry // with IsComplete, the entries that the attempt has neither fetched nor written
 	IsComplete bool         // the SDK now knows every entry
 }

@@ -214,16 +214,41 @@ describe("a large state", () => {
   it("is sent completely only to a handler that keeps reading", async (t) => {
     const attempts: string[][] = [];
     const { world, tenant } = await open(t, observed(attempts), async (ctx, input) => {
-      if (input === "all") return readAll(ctx);
+      if (input === "one") return ctx.state.get("m100");
       if (input === "together") return Promise.all(NAMES.map((name) => ctx.state.get(name)));
-      return ctx.state.get((await ctx.state.keys())[0] ?? "");
+      const values: unknown[] = [];
+      for (const name of NAMES) values.push(await ctx.state.get(name));
+      return values;
     });
     assert.equal(await world.client.call(tenant.write, "a", "one"), valueOf("m100"));
     assert.deepEqual(await world.client.call(tenant.write, "a", "together"), NAMES.map(valueOf));
     const handle = await world.client.send(tenant.write, "a", "all");
     assert.deepEqual(await handle.attach(), NAMES.map(valueOf));
-    assert.deepEqual(attempts.slice(1), [[], [], NAMES.slice(3)]);
+    assert.deepEqual(attempts.slice(1), [[], [], NAMES.slice(4)]);
     assert.equal(fetchedReads(world, handle.invocationId), 4);
+  });
+
+  it("is sent with its keys if its entries are small, so that reading them all needs one request", async (t) => {
+    const { world, tenant } = await open(t, overSocket, async (ctx) => {
+      await ctx.state.get("m101");
+      ctx.state.set("m499", valueOf("m499"));
+      return Promise.all((await ctx.state.keys()).map((name) => ctx.state.get(name)));
+    });
+    const handle = await world.client.send(tenant.write, "a", null);
+    assert.deepEqual(await handle.attach(), NAMES.map(valueOf));
+    assert.equal(fetchedReads(world, handle.invocationId), 2);
+  });
+
+  it("is not sent with its keys if its entries are large", async (t) => {
+    const attempts: string[][] = [];
+    const { world, tenant } = await open(t, observed(attempts), async (ctx, input) => {
+      if (input === "grow") return ctx.state.set("z", "x".repeat(200_000));
+      return input === "all" ? (await readAll(ctx)).length : ctx.state.get((await ctx.state.keys())[0] ?? "");
+    });
+    await world.client.call(tenant.write, "a", "grow");
+    assert.equal(await world.client.call(tenant.write, "a", "one"), valueOf("m100"));
+    assert.equal(await world.client.call(tenant.write, "a", "all"), NAMES.length + 1);
+    assert.deepEqual(attempts.slice(2), [[], [...NAMES.slice(3), "z"]]);
   });
 
   it("is sent with the attempt to an older SDK", async (t) => {

@@ -22,6 +22,11 @@ const ROUND_TRIPS_MIN = 2;
 /** So many reads that arrive together do not count as a round trip. The rest would duplicate the reads that are still in flight. */
 const LARGE_BATCH_READS = 256;
 /**
+ * Up to this average size, the entries are sent with a list of their keys. The handler may read them all at once, and a request for
+ * each would cost more than its transfer.
+ */
+const SMALL_ENTRY_BYTES_MAX = 512;
+/**
  * A small request can add a large value to the journal, which the session's flow control does not limit. After this many added
  * bytes, further messages wait until the earlier ones are durable.
  */
@@ -100,22 +105,25 @@ export class StateServer implements SessionListener {
   }
 
   #serve(read: Mutable<EagerStateRead>, bytes: number): void {
-    const sendsRest = this.#countRoundTrip() && !this.#isComplete;
-    const value = read.type === MessageType.GetEagerState ? this.#value(read.key) : undefined;
-    const keys = read.type === MessageType.GetEagerStateKeys ? this.#keys() : NONE;
-    const rest = sendsRest ? this.#rest() : NONE;
+    const listsSmallEntries = read.type === MessageType.GetEagerStateKeys && this.#hasSmallEntries;
+    const sendsRest = (this.#countRoundTrip() || listsSmallEntries) && !this.#isComplete;
     this.#isComplete ||= sendsRest;
     const response: Mutable<FetchedStateMessage> = {
       type: MessageType.FetchedState,
-      keys,
-      rest,
+      keys: NONE,
+      rest: NONE,
       isComplete: sendsRest,
     };
-    if (value !== undefined) response.value = value;
-    this.#send(response);
     // The transport decoded the message for this call, and copying it would cost more than the read.
-    if (read.type === MessageType.GetEagerState) read.value = value;
-    else read.keys = keys;
+    if (read.type === MessageType.GetEagerState) {
+      read.value = this.#value(read.key);
+      if (read.value !== undefined) response.value = read.value;
+    } else {
+      read.keys = this.#keys();
+      response.keys = sendsRest ? this.#knownKeys() : read.keys;
+    }
+    if (sendsRest) response.rest = this.#rest();
+    this.#send(response);
     const body = encodeMessage(read);
     this.#addedBytes += body.length;
     if (this.#addedBytes > ADDED_BYTES_MAX) this.#waiting = [];
@@ -132,6 +140,10 @@ export class StateServer implements SessionListener {
     return this.#roundTripsLeft < 0;
   }
 
+  get #hasSmallEntries(): boolean {
+    return this.#snapshot.bytes <= SMALL_ENTRY_BYTES_MAX * this.#snapshot.entryCount;
+  }
+
   #value(key: string): Uint8Array | undefined {
     if (!this.#known.has(key) && !this.#isCleared) this.#known.set(key, this.#snapshot.get(key));
     return this.#known.get(key);
@@ -140,12 +152,20 @@ export class StateServer implements SessionListener {
   #keys(): string[] {
     // Listing the keys has already cost a large part of sending the rest.
     this.#roundTripsLeft = Math.min(this.#roundTripsLeft, ROUND_TRIPS_MIN);
-    const keys = this.#rest().map(([key]) => key);
-    for (const [key, value] of this.#known) if (value !== undefined) keys.push(key);
+    const keys = this.#knownKeys();
+    for (const [key] of this.#rest()) keys.push(key);
     return keys.toSorted();
   }
 
+  #knownKeys(): string[] {
+    const keys: string[] = [];
+    for (const [key, value] of this.#known) if (value !== undefined) keys.push(key);
+    return keys;
+  }
+
   #rest(): StartMessage["state"] {
-    return this.#isCleared ? [] : this.#snapshot.entries().filter(([key]) => !this.#known.has(key));
+    if (this.#isCleared) return NONE;
+    const entries = this.#snapshot.entries();
+    return this.#known.size === 0 ? entries : entries.filter(([key]) => !this.#known.has(key));
   }
 }
