@@ -1,6 +1,9 @@
 /** Tests that leaders spread over the servers while steps are running. */
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
 import { test } from "node:test";
 
 import { workflow } from "@holdfast/sdk";
@@ -11,8 +14,8 @@ import { KEYS, PartitionedCluster, POLL } from "./testing/partitioned-cluster.ts
 
 const skip = postgresPrograms() === undefined && "needs PostgreSQL";
 
-test("an added or restarted server takes over a partition, and no step is repeated", { skip }, async () => {
-  await using opened = new AsyncDisposableStack();
+/** Starts the server "a", with a running step in each partition. It reaches the handlers through a proxy. */
+async function withRunningSteps(opened: AsyncDisposableStack, settings = {}) {
   const postgres = opened.adopt(await PostgresServer.start({ settings: ["fsync=off"] }), (each) =>
     each.stop(),
   );
@@ -21,9 +24,16 @@ test("an added or restarted server takes over a partition, and no step is repeat
     ctx.run("render", ({ signal }) => gate.pass(signal).then(() => "rendered")),
   );
   const handlers = opened.use(await served([report]));
-  const cluster = opened.use(new PartitionedCluster(postgres.url("leaders")));
+  const route = { acceptsConnections: true };
+  const proxy = createServer((socket) => {
+    if (route.acceptsConnections) pipeline(socket, connect(handlers.port, "127.0.0.1"), socket, () => {});
+    else socket.destroy();
+  }).listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  opened.defer(() => void proxy.close());
+  const cluster = opened.use(new PartitionedCluster(postgres.url("leaders"), settings));
   await cluster.start(["a"]);
-  await cluster.any.register(handlers.url);
+  await cluster.any.register(`http://127.0.0.1:${proxy.address().port}`);
   const { ingressUrl } = cluster.any;
   for (const key of KEYS)
     assert.ok((await fetch(`${ingressUrl}/report/${key}/run/send`, { method: "POST" })).ok);
@@ -34,18 +44,39 @@ test("an added or restarted server takes over a partition, and no step is repeat
       (await cluster.get("/cluster"))?.partitions.map(({ servers }) => servers[0]?.name[0]).toSorted();
     return until(async () => (await leaders())?.join("") === expected, `the leaders ${expected}`, POLL);
   };
+  const finishWithoutRepeats = async () => {
+    gate.open();
+    for (const key of KEYS)
+      assert.equal(
+        await (await fetch(`${ingressUrl}/restate/workflow/report/${key}/attach`)).json(),
+        "rendered",
+      );
+    assert.equal(gate.arrivals, 2);
+  };
+  return { cluster, route, untilLeaders, finishWithoutRepeats };
+}
+
+test("an added or restarted server takes over a partition, and no step is repeated", { skip }, async () => {
+  await using opened = new AsyncDisposableStack();
+  const { cluster, untilLeaders, finishWithoutRepeats } = await withRunningSteps(opened);
   await cluster.start(["b"]);
   await untilLeaders("ab");
   await cluster.stop("b");
   await untilLeaders("aa");
   await cluster.start(["b"]);
   await untilLeaders("ab");
+  await finishWithoutRepeats();
+});
 
-  gate.open();
-  for (const key of KEYS)
-    assert.equal(
-      await (await fetch(`${ingressUrl}/restate/workflow/report/${key}/attach`)).json(),
-      "rendered",
-    );
-  assert.equal(gate.arrivals, 2);
+test("a partition stays until the added server can reach the process of its step", { skip }, async () => {
+  await using opened = new AsyncDisposableStack();
+  const { cluster, route, untilLeaders, finishWithoutRepeats } = await withRunningSteps(opened);
+  route.acceptsConnections = false;
+  await cluster.start(["b"]);
+  await until(() => /is postponed|Handing over/.test(cluster.any.output), "the first attempt to move", POLL);
+  assert.match(cluster.any.output, /has not confirmed that it reaches.*is postponed/s);
+  await untilLeaders("aa");
+  route.acceptsConnections = true;
+  await untilLeaders("ab");
+  await finishWithoutRepeats();
 });

@@ -59,6 +59,7 @@ export {
   PeerServer,
 } from "./peer-link.ts";
 export { askEpoch, pingLeader, probeLeaderAppend, serveAppendProbe } from "./leader-append-probe.ts";
+export { requestProcessProbe, serveProcessProbe } from "./process-probe-request.ts";
 export { openStoreReplica, storeReplicaLocation, requireNoOwnLog } from "./store-replica.ts";
 export { defaultCheckpointTriggers, SharedCheckpoints } from "./shared-checkpoints.ts";
 export { createStandby, type StandbyOptions } from "./standby.ts";

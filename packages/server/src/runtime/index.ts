@@ -114,6 +114,7 @@ export {
 export { LEGACY_INCOMPATIBLE_MESSAGE, type WasCodeReplaced } from "./invoker/incompatible-code.ts";
 export { checkManifest } from "./invoker/manifest-check.ts";
 export { cidrMatcher, invokerNetworkRules } from "./invoker/egress-rules.ts";
+export { type HandlerProcesses, PROCESS_PROBE_MS } from "./invoker/process-probe.ts";
 export type { ReplayChecker } from "./invoker/replay-checker.ts";
 export { RESTATE_CLUSTER_NAME } from "./invoker/restate/http-exchange.ts";
 export {

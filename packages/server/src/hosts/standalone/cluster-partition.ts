@@ -17,6 +17,7 @@ import {
   isForPartition,
   LeaderMoveDebounce,
   MISDIRECTED_STATUS,
+  parseLogWriterId,
   PARTITION_HEADER,
   type PartitionLeader,
   type PeerHandler,
@@ -24,8 +25,10 @@ import {
   FOLLOWER_REPORT_HEADER,
   recordRemoval,
   type RemovalRequest,
+  requestProcessProbe,
+  serveProcessProbe,
 } from "../../cluster/index.ts";
-import type { Engine, Rpc } from "../../runtime/index.ts";
+import type { Engine, HandlerProcesses, Rpc } from "../../runtime/index.ts";
 import type { PartitionHostHooks, SharedLogServerInfo } from "./partition-host.ts";
 import { openSharedLog } from "./shared-log-backend.ts";
 
@@ -50,6 +53,8 @@ export type ClusterPartitionDeps = {
   readonly roster: FollowerRoster;
   readonly readiness: FollowerReadiness;
   readonly isFit: () => boolean;
+  /** Runs the `ProcessProbe` of the engine that follows the log. */
+  readonly probe: (processes: HandlerProcesses) => Promise<HandlerProcesses>;
   readonly takeOverMs: number;
   readonly logUrl: string;
   readonly log: ServerLog;
@@ -137,9 +142,10 @@ export class ClusterPartitionHost implements Disposable {
         this.#parts.shared.tell({ kind: "heard", partition, ...leader });
   }
 
-  /** Exchanges the leaders with the sender of a report, serves procedure calls, and passes the rest to `others`. */
+  /** Exchanges the leaders with the sender of a report, serves procedure calls and probes, and passes the rest to `others`. */
   requests(others: PeerHandler): PeerHandler {
-    const next = this.#parts.host.peers.requests(others);
+    const { host, probe } = this.#parts;
+    const next = host.peers.requests(serveProcessProbe(this.number, probe, others));
     return (req, res) => {
       if (req.headers[LEADERS_HEADER] !== undefined && req.headers[FOLLOWER_REPORT_HEADER] !== undefined) {
         if (!isForPartition(req.headers, this.number)) return void res.writeHead(MISDIRECTED_STATUS).end();
@@ -243,6 +249,22 @@ export class ClusterPartitionHost implements Disposable {
     shared.tell({ kind: "behind", reason, isFit, whyDisconnected });
   }
 
+  /** Returns those of the processes that the follower `name` can reach. */
+  async #probeSuccessor(name: string, processes: HandlerProcesses): Promise<HandlerProcesses> {
+    const { host, roster, log } = this.#parts;
+    const follower = roster.present.find((each) => each.name === name);
+    const node = follower && parseLogWriterId(`${name} ${follower.address}`);
+    const reached = node ? await requestProcessProbe(host.peers.client, node, this.number, processes) : {};
+    const unconfirmed = Object.entries(processes)
+      .filter(([deployment, ids]) => ids.length !== reached[deployment]?.length)
+      .map(([deployment]) => deployment);
+    if (unconfirmed.length > 0 && this.#postponeMs === POSTPONE_MS_MIN) {
+      const message = `${name} has not confirmed that it reaches every handler process of ${unconfirmed.join(", ")}, so it cannot take over their running steps`;
+      log.write("info", "rebalancing", message, { to: name });
+    }
+    return reached;
+  }
+
   async #balance(): Promise<void> {
     const { member, node, log } = this.#parts;
     const isLeading =
@@ -251,6 +273,11 @@ export class ClusterPartitionHost implements Disposable {
     const engine = this.#engine;
     if (to === undefined || engine === undefined || systemClock.elapsed() < this.#moveAt) return;
     this.#moveAt = Infinity;
+    await engine.processProbe.confirm((processes) => this.#probeSuccessor(to, processes));
+    if (engine !== this.#engine || this.#successor() !== to) {
+      this.#moveAt = 0;
+      return;
+    }
     // An even spread is no reason to interrupt a step, but an operator's command is.
     const isRequested = this.#mustYield;
     if (await member.handOver(to, async () => isRequested || (await engine.quiesce(QUIESCE_MS)))) {

@@ -239,6 +239,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
       roster: this.roster,
       readiness: this.readiness,
       isFit: () => this.#eligibility.whyIneligible() === undefined,
+      probe: (processes) => this.engine.processProbe.run(processes),
       takeOverMs,
       logUrl: values["log.url"],
       log,

@@ -40,9 +40,10 @@ import { AttemptFailureLog } from "../invoker/failure-log.ts";
 import { FetchTransport } from "../invoker/fetch-transport.ts";
 import { InProcessTransport } from "../invoker/in-process-transport.ts";
 import { Invoker } from "../invoker/invoker.ts";
-import { dialOverHttp } from "../invoker/native-dial.ts";
+import { type DeploymentSigner, dialOverHttp } from "../invoker/native-dial.ts";
 import { NativeTransport } from "../invoker/native-transport.ts";
 import type { OutsideWait } from "../invoker/outside-waits.ts";
+import { ProcessProbe } from "../invoker/process-probe.ts";
 import { ReplayChecker } from "../invoker/replay-checker.ts";
 import { hostHeaderFor, RequestSigner } from "../invoker/request-signer.ts";
 import type { BufferedEndpointResponse } from "../invoker/restate/buffered-request.ts";
@@ -127,6 +128,7 @@ export class Engine implements EngineAccess {
   readonly #restateSigner: RestateRequestSigner | undefined;
   /** The transports by deployment ID, created on first use. */
   readonly #transports = new Map<string, { readonly address: string; readonly transport: DeploymentLink }>();
+  readonly processProbe: ProcessProbe;
   /** Set once the engine has started, if it is one partition of several. */
   links: PartitionLinks | undefined;
   partitions: RpcChannel | undefined;
@@ -182,6 +184,7 @@ export class Engine implements EngineAccess {
             ? options.failures
             : new AttemptFailureLog(options.failures, () => options.clock.elapsed()),
     });
+    this.processProbe = this.#createProcessProbe();
     const check = options.checkStart;
     this.#gate =
       check &&
@@ -684,14 +687,30 @@ export class Engine implements EngineAccess {
     const endpoint = row.manifest.restate;
     if (endpoint !== undefined)
       return new RestateTransport({ ...common, endpoint, signer: this.#restateSigner });
-    const identity = this.#signer === undefined ? undefined : { signer: this.#signer, deployment: id };
+    const identity = this.#identityFor(id);
     if (row.manifest.wires[0] === "request-response") {
       const { http = "1.1" } = row.manifest;
       return new FetchTransport({ ...common, http, identity });
     }
     const dial = dialOverHttp(this.#addresses, identity);
     const term = sharedLogId === undefined ? {} : { [LEADER_TERM_HEADER]: `${sharedLogId} ${log.epoch}` };
-    return new NativeTransport({ ...common, headers: { ...headers, ...term }, dial });
+    const expected = this.processProbe.expected(id);
+    return new NativeTransport({ ...common, headers: { ...headers, ...term }, dial, expected });
+  }
+
+  #identityFor(deployment: string): DeploymentSigner | undefined {
+    return this.#signer && { signer: this.#signer, deployment };
+  }
+
+  #createProcessProbe(): ProcessProbe {
+    return new ProcessProbe({
+      clock: this.#options.clock,
+      transports: this.#transports,
+      dialerFor: (id) => {
+        const row = this.isPassive ? undefined : this.tables.deployments.get(id);
+        return row && ((listener) => dialOverHttp(this.#addresses, this.#identityFor(id))(row, listener));
+      },
+    });
   }
 
   #dropStaleTransports(): void {

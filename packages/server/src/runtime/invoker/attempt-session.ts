@@ -173,7 +173,7 @@ export class AttemptSession {
     return this.link?.handsOver === true;
   }
 
-  /** True if a handover could repeat a running step although `handsOver` is set. */
+  /** True if a planned handover could repeat a running step although `handsOver` is set. */
   get mayRepeatSteps(): boolean {
     return this.link?.mayRepeatSteps === true || this.#outputBytes > HANDOVER_OUTPUT_BYTES_MAX;
   }

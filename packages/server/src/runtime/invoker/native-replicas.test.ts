@@ -222,6 +222,7 @@ describe("a process that goes away", () => {
     openMany(world, 10, 10);
     await world.settle();
     assert.deepEqual([a.served.length, b.served.length, world.lost.size], [5, 15, 0]);
+    world.wire.successorReaches = new Set(["a", "b"]);
     assert.equal(world.wire.mayRepeatSteps, true);
     a.cut();
     await world.settle();
@@ -331,10 +332,34 @@ describe("an engine that starts while handlers are executing steps", () => {
     const world = new ReplicaWorld(roundRobin([a, b]));
     world.open(idOf(0));
     await world.pass(0);
+    world.wire.successorReaches = new Set(["a", "b"]);
     assert.equal(world.wire.mayRepeatSteps, true);
     b.cut();
     await world.settle();
     assert.equal(world.wire.mayRepeatSteps, false);
+  });
+
+  it("keeps searching for an expected process, and delays only the retries that no process claims", async () => {
+    const [a, b] = [new Replica("a"), new Replica("b")];
+    [a.atWork, b.atWork] = [[idOf(0)], [idOf(1)]];
+    const world = new ReplicaWorld(() => a, { expected: { ids: ["a", "b"], until: 30_000 } });
+    openMany(world, 0, 2, 2);
+    world.open(idOf(2));
+    await world.pass(20_000);
+    assert.deepEqual(a.served.toSorted(), [idOf(0), idOf(2)]);
+    world.wire.successorReaches = new Set(["a"]);
+    assert.equal(world.wire.mayRepeatSteps, true, "the waiting retry delays the next handover");
+    world.choose = roundRobin([a, b]);
+    await world.pass(1_000);
+    assert.deepEqual(b.served, [idOf(1)]);
+  });
+
+  it("does not wait indefinitely for an expected process", async () => {
+    const a = new Replica("a");
+    const world = new ReplicaWorld(() => a, { expected: { ids: ["b"], until: 30_000 } });
+    world.open(idOf(0), 2);
+    await world.pass(31_000);
+    assert.deepEqual(a.served, [idOf(0)]);
   });
 
   it("keeps searching while no process claims a retry", async () => {

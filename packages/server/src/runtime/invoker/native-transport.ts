@@ -13,6 +13,7 @@ import type { StartMessage } from "@holdfast/protocol";
 import type { ByteSocket } from "../../base/index.ts";
 import { NativeEndpointLink } from "./native-connection.ts";
 import type { DialEndpoint, DialResponse } from "./native-dial.ts";
+import type { ExpectedProcesses } from "./process-probe.ts";
 import { ReplicaSearch, type ReplicaDialResult } from "./replica-discovery.ts";
 import type {
   RemoteTransportOptions,
@@ -33,6 +34,8 @@ const SPREAD_MS = 1_000;
 const HOME_WAIT_MS = 2_000;
 /** On a busy machine, the first search can take longer. The wait is renewed this often, if processes keep responding. */
 const HOME_WAIT_RENEWALS = 4;
+/** The pause between two searches for an expected process. */
+const EXPECTED_RETRY_MS = 250;
 /** The maximum number of connections to one deployment. Additional replicas get no work. */
 const INSTANCES_MAX = 100;
 /** The number of entries that `#homes` keeps. Older ones are dropped and their next attempts go to any process. */
@@ -53,6 +56,8 @@ export type NativeTransportOptions = RemoteTransportOptions & {
   /** See `NativeClientConnectionOptions`. */
   readonly creditBytes?: number;
   readonly dial: DialEndpoint;
+  /** The processes that may be running steps of the previous leader. Unclaimed retries wait for their reports. */
+  readonly expected?: ExpectedProcesses | undefined;
 };
 
 type PendingSession = {
@@ -69,6 +74,7 @@ export class NativeTransport implements DeploymentLink {
   readonly handsOver = true;
   readonly streamsJournal = true;
   readonly servesState = true;
+  successorReaches: ReadonlySet<string> = new Set();
   readonly #options: NativeTransportOptions;
   /** The connections by process id, with the most recently chosen last. */
   readonly #connections = new Map<string, NativeEndpointLink>();
@@ -81,6 +87,8 @@ export class NativeTransport implements DeploymentLink {
   /** Maps an invocation id to the process that may still be executing its steps. */
   readonly #homes = new Map<string, string>();
   #homesMax = HOMES_MAX;
+  /** The expected processes that have not reported yet. */
+  readonly #missing: Set<string>;
   readonly #search: ReplicaSearch;
   #extraSearches = EXTRA_SEARCHES;
   #responseCount = 0;
@@ -102,6 +110,7 @@ export class NativeTransport implements DeploymentLink {
 
   constructor(options: NativeTransportOptions) {
     this.#options = options;
+    this.#missing = new Set(options.expected?.ids);
     this.#search = new ReplicaSearch({
       clock: options.clock,
       dial: (found, failed) => this.#dial(found, failed),
@@ -130,8 +139,16 @@ export class NativeTransport implements DeploymentLink {
     return this.#connections.size === 0 ? undefined : lowest * this.#connections.size;
   }
 
+  get processesInUse(): readonly string[] {
+    const isInUse = [...this.#connections.values()].some(({ sessionCount }) => sessionCount > 0);
+    return isInUse ? [...this.#connections.keys()] : [];
+  }
+
   get mayRepeatSteps(): boolean {
-    return this.#draining.size > 0 || [...this.#connections.values()].some((each) => !each.keepsResults);
+    // The process of a pending retry may be missing. At the limit of connections, the successor may connect to other processes.
+    if (this.#draining.size > 0 || this.#pending.size > 0 || this.#connections.size >= INSTANCES_MAX)
+      return true;
+    return [...this.#connections].some(([id, each]) => !each.keepsResults || !this.successorReaches.has(id));
   }
 
   get connectionCount(): number {
@@ -260,8 +277,17 @@ export class NativeTransport implements DeploymentLink {
     this.#search.begin(true);
   }
 
-  /** Stops waiting for specific processes. Any process that is not connected by now is considered gone. */
+  /** Stops waiting for specific processes. Any process that is not connected by now is considered gone, unless it is expected. */
   #endHomeWait(): void {
+    const { clock, expected } = this.#options;
+    if (this.#missing.size > 0 && clock.elapsed() < (expected?.until ?? 0)) {
+      this.#stopHomeWait?.();
+      this.#stopHomeWait = clock.after(EXPECTED_RETRY_MS, () => {
+        this.#stopHomeWait = undefined;
+        this.#startSearch();
+      });
+      return this.#assign();
+    }
     if (this.#connections.size > 0) {
       this.#isDiscoveryDone = true;
       this.#spread();
@@ -345,7 +371,9 @@ export class NativeTransport implements DeploymentLink {
         if (!this.#isDiscoveryDone)
           this.#homesMax = Math.min(this.#homesMax + invocationIds.length, HOMES_MAX + INITIAL_HOMES_MAX);
         for (const invocationId of invocationIds) this.#remember(invocationId, instance);
-        if (!goesOn) this.#onReported(connection);
+        if (goesOn) return;
+        this.#missing.delete(instance);
+        this.#onReported(connection);
       },
       onBrokenOff: (invocationId) => this.#remember(invocationId, instance),
       onClosed: () => {

@@ -19,7 +19,7 @@ import { registration } from "../processor/testing/partition-harness.ts";
 /** Starts a leader with one running step, "first", which ends when the test calls `finish`. */
 async function withRunningStep(
   opened: AsyncDisposableStack,
-  { isFetch = false, drainMs = 0, items = 0 } = {},
+  { isFetch = false, drainMs = 0, items = 0, isConfirmed = true } = {},
 ) {
   const started = [];
   const abortSignals = [];
@@ -46,14 +46,18 @@ async function withRunningStep(
   const memory = new EntryMemory();
   let skippedMs = 0;
   const clock = { ...systemClock, elapsed: () => systemClock.elapsed() + skippedMs };
-  const lead = async () => {
+  const follow = async () => {
     const store = new MemoryEntryStore(memory);
     const log = await SharedLog.open({ store, writer: "", edition: SHARED_LOG_VERSION });
-    const parts = { clock, log, drainMs, store: await MemoryStore.open() };
+    const parts = { clock, log, drainMs, sharedLogId: "log", store: await MemoryStore.open() };
     const engine = await Engine.recover({ ...parts, onFailed: assert.fail, onWarning: assert.fail });
+    opened.defer(() => (finish(), engine.abandon()));
+    return { engine, log };
+  };
+  const lead = async () => {
+    const { engine, log } = await follow();
     assert.equal(await log.lead(), true);
     await engine.start(false);
-    opened.defer(() => (finish(), engine.abandon()));
     return { engine, client: new LocalClient(engine) };
   };
   const { engine, client } = await lead();
@@ -62,6 +66,10 @@ async function withRunningStep(
   const send = (name: string) => client.send(images.build, name);
   const { invocationId: id } = await send("first");
   await until(() => started.length > 0 && (isFetch || engine.tables.invocations.get(id).open.size > 0));
+  if (isConfirmed) {
+    const { engine: successor } = await follow();
+    await engine.processProbe.confirm((processes) => successor.processProbe.run(processes));
+  }
   const skip = (ms: number) => void (skippedMs += ms);
   return { engine, id, abortSignals, started, finish, send, lead, skip, images };
 }
@@ -101,6 +109,17 @@ it("the next leader gets a result that was sent while the previous one closed", 
   await engine.close();
   const { client } = await lead();
   assert.deepEqual([await client.handle(id).attach(), started], ["first", ["first"]]);
+});
+
+it("a step delays a handover if the successor has not confirmed its process", async () => {
+  await using opened = new AsyncDisposableStack();
+  const { engine, finish, skip } = await withRunningStep(opened, { isConfirmed: false });
+  await engine.processProbe.confirm(async () => ({}));
+  skip(10_000);
+  assert.equal(await engine.quiesce(1_000), false);
+  const quiesced = engine.quiesce(600_000);
+  finish();
+  assert.equal(await quiesced, true);
 });
 
 it("a step delays a handover once it has written too much to streams for the next attempt to adopt it", async () => {

@@ -6,14 +6,14 @@ import { InvokerShutdown } from "./shutdown.ts";
 const rowOf = (id: string, handler = "work") => ({ id, target: { service: "jobs", handler } });
 
 /** Returns a shutdown with one attempt, "slow", whose step never ends. */
-function withRunningStep(transport = { handsOver: false }) {
+function withRunningStep(transport = { handsOver: false }, isExecutingStep = () => true) {
   let elapsed = 0;
   let timers = [];
   const attempt = { ...rowOf("slow"), ...transport, silentMs: () => 0, recordActivity() {} };
   const shutdown = new InvokerShutdown({
     clock: { elapsed: () => elapsed, after: (_ms, run) => timers.push(run) },
     attempts: [attempt],
-    watch: { isExecutingStep: () => true, executingSteps: () => [1] },
+    watch: { isExecutingStep, executingSteps: () => [1] },
     invoker: { isClosed: false, isRecording: false, askToSuspend() {}, flush() {} },
     startDelayed() {},
   });
@@ -57,4 +57,16 @@ it("a step that can be handed over delays a handover only if it may be repeated"
     await advance(100);
     assert.equal(await quiesced, !mayRepeatSteps);
   }
+});
+
+it("an attempt that may repeat steps must suspend before a handover, because its next step can start at any time", async () => {
+  let requests = 0;
+  const session = { requestSuspend: () => requests++ };
+  const { shutdown, advance } = withRunningStep(
+    { handsOver: true, mayRepeatSteps: true, session },
+    () => false,
+  );
+  const quiesced = shutdown.quiesce(100);
+  await advance(100);
+  assert.deepEqual([await quiesced, requests], [false, 1]);
 });

@@ -93,19 +93,16 @@ export class InvokerShutdown {
     const { clock, watch } = this.#deps;
     const requested = new Set<AttemptSession>();
     for (const deadline = clock.elapsed() + ms; clock.elapsed() < deadline;) {
-      // Other transports may report a step only after it has ended, so their attempts must end or suspend.
-      const busy = this.#running().filter(
-        (each) => !each.handsOver || (each.mayRepeatSteps && watch.isExecutingStep(each)),
-      );
+      // A step can start at any time, and the engine learns of it later, so these attempts must end or suspend.
+      const busy = this.#running().filter((each) => !each.handsOver || each.mayRepeatSteps);
       if (busy.length === 0) return true;
+      const now = clock.elapsed();
+      if (busy.some((each) => each.silentMs(now) >= ms && watch.isExecutingStep(each))) return false;
       for (const attempt of busy) {
-        const silentMs = attempt.silentMs(clock.elapsed());
-        if (watch.isExecutingStep(attempt)) {
-          if (silentMs >= ms) return false;
-        } else if (silentMs >= IDLE_MS && !requested.has(attempt)) {
-          requested.add(attempt);
-          attempt.session?.requestSuspend();
-        }
+        if (requested.has(attempt) || watch.isExecutingStep(attempt)) continue;
+        if (!attempt.handsOver && attempt.silentMs(now) < IDLE_MS) continue;
+        requested.add(attempt);
+        attempt.session?.requestSuspend();
       }
       await this.#nextPoll();
     }

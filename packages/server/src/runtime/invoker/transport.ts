@@ -148,9 +148,13 @@ export interface DeploymentLink {
   readonly connectionCount?: number;
   /** True if step functions can keep running after this server stops, and can deliver their results to the next server. */
   readonly handsOver?: true;
+  /** The IDs of the connected processes. Empty if no session is open. */
+  readonly processesInUse?: readonly string[];
+  /** The processes that the successor in a planned handover has confirmed. See `ProcessProbe`. */
+  successorReaches?: ReadonlySet<string>;
   /**
-   * True if a handover could repeat steps despite `handsOver`. The next server cannot connect to a process that is stopping, and
-   * an older SDK drops a result that is in flight while its session closes.
+   * True if a planned handover could repeat steps despite `handsOver`. The successor must reach every process, which it cannot if
+   * one is stopping, and an older SDK drops a result that is in flight while its session closes.
    */
   readonly mayRepeatSteps?: boolean;
   close(): void;

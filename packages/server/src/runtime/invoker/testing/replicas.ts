@@ -15,7 +15,7 @@ import {
 import type { ByteSocket } from "../../../base/byte-socket.ts";
 import { VirtualClock } from "../../../base/virtual-clock.ts";
 import type { DialListener } from "../native-dial.ts";
-import { NativeTransport } from "../native-transport.ts";
+import { NativeTransport, type NativeTransportOptions } from "../native-transport.ts";
 import type { SdkSession } from "../transport.ts";
 import { START } from "./scripted-endpoint.ts";
 
@@ -129,19 +129,22 @@ export class ReplicaWorld {
    */
   readonly lost = new Map<string, boolean>();
 
-  constructor(choose: (dial: number) => DialOutcome, options: { readonly sessionNumberMax?: number } = {}) {
+  constructor(
+    choose: (dial: number) => DialOutcome,
+    options: Pick<NativeTransportOptions, "sessionNumberMax" | "expected"> = {},
+  ) {
     this.choose = choose;
     this.wire = new NativeTransport({
       clock: this.clock,
       url: "http://replicas",
       headers: {},
       messageBytesMax: 100_000,
-      dial: (_target, listener) => this.#dial(listener),
+      dial: (_target, listener) => this.dial(listener),
       ...options,
     });
   }
 
-  #dial(listener: DialListener): () => void {
+  dial(listener: DialListener): () => void {
     const way = this.choose(this.dials);
     this.dials += 1;
     if (way === "hangs") {
