@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { workflow } from "@holdfast/sdk";
 import { Gate, postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
 
-import { served } from "./testing/command-harness.ts";
+import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 import { KEYS, PartitionedCluster, POLL } from "./testing/partitioned-cluster.ts";
 
 const skip = postgresPrograms() === undefined && "needs PostgreSQL";
@@ -78,5 +78,14 @@ test("a partition stays until the added server can reach the process of its step
   await untilLeaders("aa");
   route.acceptsConnections = true;
   await untilLeaders("ab");
+  await finishWithoutRepeats();
+});
+
+test("the removal of a server lets its steps continue, even without a drain timeout", { skip }, async () => {
+  await using opened = new AsyncDisposableStack();
+  const { cluster, finishWithoutRepeats } = await withRunningSteps(opened, { "session.drainTimeout": "0s" });
+  await cluster.start(["b", "c"]);
+  const { servers } = await cluster.settled([1, 1, 2]);
+  await commandsWith(() => addressesOf(cluster.any)).text("cluster", "remove", servers[0].name);
   await finishWithoutRepeats();
 });

@@ -280,7 +280,11 @@ export class ClusterPartitionHost implements Disposable {
     }
     // An even spread is no reason to interrupt a step, but an operator's command is.
     const isRequested = this.#mustYield;
-    if (await member.handOver(to, async () => isRequested || (await engine.quiesce(QUIESCE_MS)))) {
+    const prepare = async (): Promise<boolean> => {
+      if (isRequested) engine.beginHandover();
+      return isRequested || (await engine.quiesce(QUIESCE_MS));
+    };
+    if (await member.handOver(to, prepare)) {
       this.#moveAt = 0;
       const reason = isRequested ? "at an operator's request" : "to spread the leaders evenly";
       log.write("info", "rebalancing", `Handing over to ${to}, ${reason}`, { to });

@@ -327,6 +327,10 @@ export class Engine implements EngineAccess {
     return this.#retention.sweep();
   }
 
+  beginHandover(): void {
+    this.#invoker.shutdown.beginHandover();
+  }
+
   quiesce(ms: number): Promise<boolean> {
     return this.#invoker.shutdown.quiesce(ms);
   }
@@ -730,7 +734,7 @@ export class Engine implements EngineAccess {
     for (const part of [this.#activation, this.#retention, this.#inFlightCounter, this.bodies]) part.close();
     const { onWarning } = this.#options;
     const drainMs = this.#options.drainMs ?? 0;
-    // Only a drain leaves the running steps to the next leader, so a quiesced engine needs one even without a timeout.
+    // Only a drain leaves the running steps to the next leader, so a planned handover needs one even without a timeout.
     const mayDrain = drainMs > 0 || this.#invoker.shutdown.phase === "quiescing";
     if (mayDrain && (this.#invoker.runningCount > 0 || this.#invoker.isRecording)) await this.drain(drainMs);
     if (this.links !== undefined) warnOfUnrecordedSteps(this.#invoker.idsWithUnrecordedSteps(), onWarning);

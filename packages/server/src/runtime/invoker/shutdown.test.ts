@@ -70,3 +70,20 @@ it("an attempt that may repeat steps must suspend before a handover, because its
   await advance(100);
   assert.deepEqual([await quiesced, requests], [false, 1]);
 });
+
+it("a planned handover gives a step the whole drain timeout if the successor may repeat it", async () => {
+  for (const [isPlanned, mayRepeatSteps] of [
+    [true, true],
+    [true, false],
+    [false, true],
+  ]) {
+    const { shutdown, advance } = withRunningStep({ handsOver: true, mayRepeatSteps });
+    if (isPlanned) shutdown.beginHandover();
+    let isDrained = false;
+    void shutdown.drain({ ms: 1_000, handOverMs: 100 }, () => true).then(() => (isDrained = true));
+    await advance(500);
+    assert.equal(isDrained, !(isPlanned && mayRepeatSteps));
+    await advance(500);
+    assert.equal(isDrained, true);
+  }
+});

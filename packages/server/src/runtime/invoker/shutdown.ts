@@ -76,12 +76,17 @@ export class InvokerShutdown {
     return deferred === undefined || !(deferred.ids.has(row.id) || deferred.handlers.has(handlerKey(row)));
   }
 
+  /** Delays new attempts for a planned handover that cannot be postponed. The caller must then drain and close the engine. */
+  beginHandover(): void {
+    if (this.phase === "serving") this.#state.phase = "quiescing";
+  }
+
   /**
    * Delays new attempts for up to `ms`, until every running step can be handed over. If it returns true, they stay delayed,
    * and the caller must drain and close the engine. Otherwise, work continues and no step was interrupted.
    */
   async quiesce(ms: number): Promise<boolean> {
-    if (this.phase === "serving") this.#state.phase = "quiescing";
+    this.beginHandover();
     if (await this.#waitForSteps(ms)) return true;
     if (this.phase === "quiescing") this.#state.phase = "serving";
     if (!this.#deps.invoker.isClosed) this.#deps.startDelayed();
@@ -139,6 +144,10 @@ export class InvokerShutdown {
   async drain({ ms, handOverMs }: DrainTimeouts, shouldContinue: () => boolean): Promise<void> {
     const { clock, attempts, watch, invoker } = this.#deps;
     if (invoker.isClosed) return;
+    // Only a planned handover has asked the successor which processes it reaches.
+    const atRisk = new Set(
+      this.phase === "quiescing" ? this.#running().filter((each) => each.mayRepeatSteps) : [],
+    );
     this.#state.phase = "draining";
     const began = clock.elapsed();
     for (const attempt of attempts.values()) {
@@ -149,7 +158,8 @@ export class InvokerShutdown {
     const isAwaited = (attempt: AttemptSession): boolean => {
       const now = clock.elapsed();
       const leftMs = ms - (this.#state.deferred?.usedDrainMs.get(attempt.id) ?? 0);
-      if (now - began >= Math.min(leftMs, attempt.handsOver ? handOverMs : ms)) return false;
+      const continues = attempt.handsOver && !atRisk.has(attempt);
+      if (now - began >= Math.min(leftMs, continues ? handOverMs : ms)) return false;
       return attempt.silentMs(now) < IDLE_MS || watch.isExecutingStep(attempt);
     };
     while (shouldContinue()) {
