@@ -12,7 +12,12 @@ import { decodeMembershipState, type MembershipState } from "./membership.ts";
 /** An attempt fails if a heartbeat takes its position first. */
 const [ATTEMPTS_MAX, RETRY_MS] = [50, 50];
 
-export type RemovalRequest = { readonly name: string; readonly isLeaving: boolean };
+export type RemovalRequest = {
+  readonly name: string;
+  readonly isLeaving: boolean;
+  /** Writes the audit entry. It is awaited once, before a valid change is stored, so that no crash leaves a change without one. */
+  readonly audit: () => Promise<unknown>;
+};
 
 export type ServerRemovalDeps = {
   readonly clock: Pick<Clock, "after">;
@@ -24,10 +29,12 @@ export type ServerRemovalDeps = {
 /** Checks the request against the entry that it follows, so concurrent requests cannot remove too many servers. It may be repeated. */
 export async function recordRemoval(deps: ServerRemovalDeps, request: RemovalRequest): Promise<void> {
   let store: SharedLogStore | undefined;
+  let audited: Promise<unknown> | undefined;
+  const audit = (): Promise<unknown> => (audited ??= request.audit());
   try {
     store = await deps.openMembershipLog();
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      if (await tryAppend(store, deps.own, request)) return;
+      if (await tryAppend(store, deps.own, { ...request, audit })) return;
       await new Promise<void>((resolve) => void deps.clock.after(RETRY_MS, resolve));
     }
     throw new Error("it accepted no entry");
@@ -50,6 +57,7 @@ async function tryAppend(store: SharedLogStore, own: string, request: RemovalReq
   const { leaving = [] } = state;
   if (leaving.includes(name) === isLeaving) return true;
   if (isLeaving) requireRemovable(state, name);
+  await request.audit();
   const next = {
     ...state,
     leaving: isLeaving ? [...leaving, name] : leaving.filter((each) => each !== name),

@@ -33,8 +33,12 @@ export interface ClusterAdmin {
   readonly partition?:
     | {
         info(): Promise<Pick<ClusterInfo, "partitions" | "replicas" | "members">>;
-        /** Starts or cancels the removal of a server. Call it only if `info` lists members. */
-        changeRemoval(request: { readonly name: string; readonly isLeaving: boolean }): Promise<void>;
+        /** Starts or cancels the removal of a server. Call it only if `info` lists members. See `RemovalRequest`. */
+        changeRemoval(request: {
+          readonly name: string;
+          readonly isLeaving: boolean;
+          readonly audit: () => Promise<unknown>;
+        }): Promise<void>;
       }
     | undefined;
   /** See `FormatUpgrade`. */

@@ -79,6 +79,23 @@ it("concurrent and repeated requests leave enough running servers", async (t) =>
   assert.equal(stateOf(cluster).leaving.length, 2);
 });
 
+it("a removal is audited once before it is stored, unless it is rejected or changes nothing", async (t) => {
+  const cluster = createCluster(t);
+  const { run, settle, remove } = cluster;
+  await settle("abc");
+  await assert.rejects(remove("c", true, () => Promise.reject(new Error("the leader has failed"))));
+  await run(1);
+  assert.equal(stateOf(cluster).leaving, undefined);
+  let entries = 0;
+  // The heartbeats take the position of the first append.
+  const audit = () => (entries++, run(5));
+  await remove("c", true, audit);
+  await remove("c", true, audit);
+  await assert.rejects(remove("b", true, audit), { code: "removal-blocked" });
+  await run(1);
+  assert.deepEqual([entries, stateOf(cluster).leaving], [1, ["c"]]);
+});
+
 it("a leaving server holds copies again while too few others remain", async (t) => {
   const { servers, start, run, settle, copies, remove, heldBy } = createCluster(t);
   await settle("abc");

@@ -63,11 +63,12 @@ async function changeRemoval(exchange: AdminRequest, isLeaving: boolean): Promis
       "Stop the server with SIGTERM. If it is a leader, another server takes over. The cluster then forgets it.";
     throw new HoldfastError("removal-blocked", { name, reason }, { hint });
   }
-  await cluster.partition.changeRemoval({ name, isLeaving });
   const action = isLeaving ? "remove server" : "cancel server removal";
-  await withAuditEntry(exchange, operator, (audit) =>
-    engine.propose({ kind: "keep-documents" }, audit({ action, target: name })),
-  );
+  const audit = (): Promise<unknown> =>
+    withAuditEntry(exchange, operator, (entry) =>
+      engine.propose({ kind: "keep-documents" }, entry({ action, target: name })),
+    );
+  await cluster.partition.changeRemoval({ name, isLeaving, audit });
   return { status: 202, body: await infoOf(cluster) };
 }
 

@@ -85,9 +85,9 @@ export function createCluster(t, memory = new EntryMemory()) {
   const holdersOf = (number) =>
     [...servers.keys()].filter((name) => servers.get(name).partitions[number].isHeld);
   const copies = () => Array.from({ length: PARTITIONS }, (_, number) => holdersOf(number).length).join("");
-  const remove = (name, isLeaving = true) => {
+  const remove = (name, isLeaving = true, audit = async () => {}) => {
     const openMembershipLog = async () => new MemoryEntryStore(memory);
-    return recordRemoval({ clock: systemClock, own: "a", openMembershipLog }, { name, isLeaving });
+    return recordRemoval({ clock: systemClock, own: "a", openMembershipLog }, { name, isLeaving, audit });
   };
   const heldBy = (name) => servers.get(name).partitions.filter(({ isHeld }) => isHeld).length;
   return { memory, servers, events, warnings, pathOf, start, run, settle, holdersOf, copies, remove, heldBy };
