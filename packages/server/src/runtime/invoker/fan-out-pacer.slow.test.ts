@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
+import { findCurrentFailure } from "@holdfast/engine";
 import { service, TerminalError } from "@holdfast/sdk";
 import { Gate, until } from "@holdfast/testkit";
 
@@ -188,11 +189,23 @@ test("a paused invocation does not start its delayed attempt, and continues when
   assert.equal(await run.handle.attach(), 4);
 });
 
-test("a pause of the service leaves no attempt that could start later", async () => {
-  await using run = await fanOut(30, all);
+test("a pause of the service queues a delayed attempt without a step or a failure, until the pause ends", async () => {
+  let steps = 0;
+  await using run = await fanOut(30, async (ctx, calls) => {
+    await quorum(4)(ctx, calls);
+    return ctx.run("charge", () => ++steps);
+  });
   await run.finishUntilDelayed();
   await run.world.request(rule("handler:campaign/*", { concurrency: 0 }));
-  await until(() => run.world.status(run.id) === "suspended");
+  await until(() => run.world.status(run.id) !== "running");
+  await run.advance(60_000);
+  assert.deepEqual([run.world.status(run.id), steps], ["ready", 0]);
+  assert.equal(
+    findCurrentFailure(run.world.row(run.id), () => []),
+    undefined,
+  );
+  await run.world.request(rule("handler:campaign/*", { concurrency: 1 }));
+  assert.equal(await run.handle.attach(), 1);
 });
 
 test("a move can ask a delayed attempt to suspend", async () => {

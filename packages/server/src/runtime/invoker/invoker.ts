@@ -68,6 +68,7 @@ import {
   attemptLossFromSession,
   attemptLossFromTimeout,
   type AttemptLoss,
+  WITHDRAWN_FOR_PAUSE,
 } from "./lost-attempts.ts";
 import { AbortedWaits, isWaitingOutside, mayWaitOutside, type OutsideWait } from "./outside-waits.ts";
 import { SessionOpener } from "./session-opener.ts";
@@ -359,6 +360,8 @@ export class Invoker implements EffectRunner {
       });
       return;
     }
+    // Such a transport cannot ask the handler to start no steps.
+    if (transport.endsAtWaits === true && isHeldByPause(tables, row.id)) return this.#withdraw(effect);
     const timeouts = tables.handlerSettings(effect.deployment, row.target.service, row.target.handler);
     const attempt = new AttemptSession(row, meters.of(row.target), timeouts, clock.elapsed());
     attempt.barrier = this.#options.eventBarrier?.();
@@ -388,6 +391,10 @@ export class Invoker implements EffectRunner {
     if (isHeldByPause(this.#options.tables, attempt.id)) attempt.session?.requestSuspend(true);
     this.#watch.checkWithin(timeouts.inactivityTimeoutMs);
     this.#watch.checkIfShort(attempt);
+  }
+
+  #withdraw({ id, attempt }: StartAttemptEffect): void {
+    this.#options.submit({ kind: "attempt-lost", id, attempt, ...WITHDRAWN_FOR_PAUSE }, () => {});
   }
 
   #capacitiesOf(transport: DeploymentLink): readonly AttemptCapacity[] {
@@ -503,7 +510,7 @@ export class Invoker implements EffectRunner {
     const { tables } = this.#options;
     this.#limits = tables.limits;
     if (!tables.limits.hasPauses) return;
-    // Otherwise, a delayed attempt could start a step long after the pause.
+    // The invocation of a delayed attempt counts as running until `#start` withdraws the attempt.
     this.#pacer.endAll();
     this.#watch.scan(({ id, session }) => {
       if (isHeldByPause(tables, id)) session?.requestSuspend(true);

@@ -1,5 +1,6 @@
 /** Classifies attempts that ended without a final message from their handler. */
 import {
+  ATTEMPT_WITHDRAWN,
   DEPLOYMENT_BUSY_CODE,
   DEPLOYMENT_UNAVAILABLE,
   SESSION_CLOSED,
@@ -15,6 +16,15 @@ export type AttemptLoss = {
   readonly pause: boolean;
   /** Defaults to the delay from the retry policy. */
   readonly retryDelayMs?: number;
+};
+
+/** Returns an unsent attempt to the state machine, which queues the invocation until the pause ends. */
+export const WITHDRAWN_FOR_PAUSE: Required<AttemptLoss> = {
+  code: ATTEMPT_WITHDRAWN,
+  message: "The attempt did not start, because a pause took effect",
+  counted: false,
+  pause: false,
+  retryDelayMs: 0,
 };
 
 /** The maximum number of lost sessions that are handled in one tick. A broken connection loses all of its sessions at once. */
