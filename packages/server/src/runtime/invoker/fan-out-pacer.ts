@@ -13,6 +13,7 @@ import {
   type DeliverNotificationEffect,
   type Invocation,
   isAnyWaitingForSlot,
+  isRateLimitedOrPaused,
   type JournalEntry,
   type StartAttemptEffect,
   type Tables,
@@ -159,6 +160,8 @@ export class FanOutPacer {
       clock.testClock === undefined &&
       // The state in the Start message would be older than the results that were added during the delay.
       target.kind !== "shared" &&
+      // Delayed attempts could start together and exceed the rate.
+      !isRateLimitedOrPaused(tables, target) &&
       // A running invocation keeps its slot, which its own callees may need.
       !(hasSlot && isAnyWaitingForSlot(tables))
     );
