@@ -128,8 +128,9 @@ export interface EngineAccess {
   /** Asks the handler of a running invocation to suspend as soon as it has nothing to do but wait. */
   askToSuspend(id: string): void;
   /**
-   * Suspends these invocations, or all, if they are running only because their long journal keeps them in memory. Call this
-   * before an operation that does not apply to running invocations. Waits for up to two seconds.
+   * Suspends these invocations, or all, if they are running only because their long journal keeps them in memory, or because
+   * their results are being batched. Call this before an operation that distinguishes running from suspended invocations. Waits for
+   * up to two seconds.
    */
   suspendHeldAttempts(ids?: readonly string[]): Promise<void>;
   /** Opens a dedicated transport to the code, for replay checks. The caller must close it. */

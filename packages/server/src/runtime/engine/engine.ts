@@ -543,7 +543,7 @@ export class Engine implements EngineAccess {
   }
 
   suspendHeldAttempts(ids?: readonly string[]): Promise<void> {
-    return this.#invoker.holds.suspend(ids);
+    return this.#invoker.suspendHeldAttempts(ids);
   }
 
   /** Asks every running attempt to suspend at its next wait. An attempt is asked only once. */

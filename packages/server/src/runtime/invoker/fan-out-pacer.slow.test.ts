@@ -239,3 +239,13 @@ test("an attempt that a rate limit has admitted is not delayed", async () => {
   await run.finish([3], 0);
   assert.equal(run.world.status(run.id), "completed");
 });
+
+test("an operation that needs a suspended invocation ends the delay, and waits for the attempt", async () => {
+  await using run = await fanOut(30, all);
+  await run.finishUntilDelayed();
+  let status;
+  void run.world.engine.suspendHeldAttempts([run.id]).then(() => (status = run.world.status(run.id)));
+  await until(() => run.world.status(run.id) === "suspended");
+  await run.advance(10);
+  assert.equal(status, "suspended");
+});

@@ -124,9 +124,18 @@ export class FanOutPacer {
     this.#release(collection);
   }
 
-  endAll(): void {
-    // A copy, because an attempt that starts now begins a new collection.
-    for (const id of Array.from(this.#collections.keys())) this.end(id);
+  /** Passes on the delayed attempts of these invocations, or all, and returns them. */
+  endDelays(ids?: readonly string[]): StartAttemptEffect[] {
+    const effects = (ids ?? [...this.#collections.keys()]).flatMap(
+      (id) => this.#collections.get(id)?.delayed?.effect ?? [],
+    );
+    for (const { id } of effects) this.end(id);
+    return effects;
+  }
+
+  /** Call this after the invoker has stopped starting attempts. */
+  close(): void {
+    for (const id of this.#collections.keys()) this.end(id);
   }
 
   #release(collection: Collection): void {

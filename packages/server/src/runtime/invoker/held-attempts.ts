@@ -156,8 +156,8 @@ export class HeldAttempts {
     return attempts;
   }
 
-  /** See `EngineAccess.suspendHeldAttempts`. */
-  async suspend(ids?: readonly string[]): Promise<void> {
+  /** See `EngineAccess.suspendHeldAttempts`. Within the same timeout, it also waits while `isOtherPending` returns true. */
+  async suspend(ids: readonly string[] | undefined, isOtherPending: () => boolean): Promise<void> {
     const { clock, tables } = this.#options;
     if (ids === undefined) this.#cooldownEndsAt = clock.elapsed() + COOLDOWN_MS;
     const attempts = this.releaseInvocations(ids);
@@ -169,7 +169,7 @@ export class HeldAttempts {
       );
     };
     const deadline = clock.elapsed() + SUSPEND_TIMEOUT_MS;
-    while (clock.elapsed() < deadline && attempts.some(isAboutToSuspend))
+    while (clock.elapsed() < deadline && (attempts.some(isAboutToSuspend) || isOtherPending()))
       await new Promise<void>((resolve) => void clock.after(SUSPEND_POLL_MS, resolve));
   }
 }

@@ -121,8 +121,8 @@ const MESSAGES_PER_STORE_READ = 3;
 
 export class Invoker implements EffectRunner {
   readonly shutdown: InvokerShutdown;
-  readonly holds: HeldAttempts;
   readonly #options: InvokerOptions;
+  readonly #holds: HeldAttempts;
   readonly #attempts = new HighChurnMap<string, AttemptSession>();
   /** Attempts with messages or a loss to propose, grouped by the meter of their handler. */
   readonly #dirty: FairTickQueue<AttemptSession>;
@@ -164,7 +164,7 @@ export class Invoker implements EffectRunner {
     };
     this.#losses = new FairTickQueue(LOST_SESSIONS_PER_TICK, handleLoss, requestTick);
     this.#opener = new SessionOpener(options);
-    this.holds = new HeldAttempts({
+    this.#holds = new HeldAttempts({
       clock: options.clock,
       tables: options.tables,
       // A test server advances its clock only between attempts.
@@ -173,7 +173,7 @@ export class Invoker implements EffectRunner {
     });
     this.#watch = new AttemptWatchdog(this.#attempts, {
       ...options,
-      holds: this.holds,
+      holds: this.#holds,
       onTimeout: (attempt) => this.#abortOverdue(attempt),
     });
     this.#capacity = new AttemptCapacity(() => options.attemptsMax);
@@ -256,6 +256,17 @@ export class Invoker implements EffectRunner {
     this.#attempts.get(id)?.session?.requestSuspend(drains);
   }
 
+  /** See `EngineAccess.suspendHeldAttempts`. */
+  suspendHeldAttempts(ids?: readonly string[]): Promise<void> {
+    const { invocations } = this.#options.tables;
+    const started = this.#pacer.endDelays(ids);
+    const isRunning = ({ id, attempt }: StartAttemptEffect): boolean => {
+      const row = invocations.get(id);
+      return row?.status === "running" && row.attempt === attempt;
+    };
+    return this.#holds.suspend(ids, () => started.some(isRunning));
+  }
+
   runningIds(): string[] {
     return Array.from(this.#attempts.values(), ({ id }) => id);
   }
@@ -310,7 +321,7 @@ export class Invoker implements EffectRunner {
         return;
       case "deployments-changed":
         this.#options.onDeploymentsChanged();
-        this.holds.releaseInvocations();
+        this.#holds.releaseInvocations();
         return;
       default:
     }
@@ -382,7 +393,7 @@ export class Invoker implements EffectRunner {
     if (attempt.isMetered) effect.start.isMetered = true;
     // A first attempt has replayed nothing, and most never wait.
     if (row.attempt > 1 && transport.streamsJournal === true && reportsWaits(tables, row.id))
-      this.holds.tryHold(attempt, row, effect);
+      this.#holds.tryHold(attempt, row, effect);
     attempt.listener = new InputHashingListener(this.#options, this.#listener(attempt, transport));
     attempt.session = this.#opener.open(attempt, transport, row, effect, attempt.listener);
     if (transport.endsAtWaits === true) this.#pacer.started(row, effect.start.knownEntries);
@@ -511,7 +522,7 @@ export class Invoker implements EffectRunner {
     this.#limits = tables.limits;
     if (!tables.limits.hasPauses) return;
     // The invocation of a delayed attempt counts as running until `#start` withdraws the attempt.
-    this.#pacer.endAll();
+    this.#pacer.endDelays();
     this.#watch.scan(({ id, session }) => {
       if (isHeldByPause(tables, id)) session?.requestSuspend(true);
     });
@@ -643,7 +654,7 @@ export class Invoker implements EffectRunner {
   #remove(attempt: AttemptSession): void {
     this.#awaited.resolve(attempt, undefined);
     this.#budget.release(attempt);
-    this.holds.remove(attempt);
+    this.#holds.remove(attempt);
     if (this.#attempts.get(attempt.id) === attempt) {
       this.#attempts.delete(attempt.id);
       for (const capacity of attempt.capacities) capacity.used -= 1;
@@ -697,13 +708,13 @@ export class Invoker implements EffectRunner {
     const reason = isDeposed ? ABORT_REASON_CONNECTION_LOST : "The engine is shutting down";
     this.#closed = true;
     this.#cooldowns.close();
-    this.#pacer.endAll();
+    this.#pacer.close();
     this.#budget.close();
     this.#waitingForBudget.clear();
     this.#watch.close();
     for (const attempt of this.#attempts.values()) {
       attempt.end();
-      this.holds.remove(attempt);
+      this.#holds.remove(attempt);
       attempt.span?.failed("The engine is shutting down");
       attempt.session?.abort(
         this.shutdown.phase === "draining" && attempt.handsOver ? ABORT_REASON_SHUTDOWN : reason,
