@@ -93,11 +93,14 @@ export async function runCompatCheck(
       if (services.has(each.subject.service) || each.current === code.id) await check.add(each);
       else check.tally.addOther(each.subject);
     }
-    for await (const row of eachOpenInvocation(engine, filter)) {
+    const isReplayed = (row: Readonly<Invocation>): boolean =>
+      services.has(row.target.service) || row.deployment === code.id;
+    const needsWaits = (row: Readonly<Invocation>): boolean => isReplayed(row) && isLeftOut?.(row) !== true;
+    for await (const row of eachOpenInvocation(engine, filter, needsWaits)) {
       if (isStopped?.() === true) break;
       if (isLeftOut?.(row) === true || batches.has(row.id)) continue;
       const { id, journalLength, target } = row;
-      if (services.has(target.service) || row.deployment === code.id)
+      if (isReplayed(row))
         await check.add(toReplayCase(engine, row, options.isReplayOnly !== true), (verdict) =>
           onVerdict?.({ id, journalLength, verdict }),
         );
@@ -193,14 +196,27 @@ class Check {
   }
 }
 
-/** Yields the current row of each matching in-flight invocation, pausing for other engine work in between. */
+/**
+ * Yields the current row of each matching in-flight invocation, pausing for other engine work in between. Only a suspension
+ * records what a handler waits for, so a held attempt is suspended first if `needsWaits` returns true.
+ */
 export async function* eachOpenInvocation(
   engine: EngineAccess,
   filter: ParsedFilter,
+  needsWaits?: (row: Readonly<Invocation>) => boolean,
 ): AsyncGenerator<Readonly<Invocation>, void, void> {
+  const mayNeedSuspension = (id: string): boolean => {
+    // The row of a running invocation is always in memory.
+    const row = engine.tables.invocations.peek(id);
+    return row?.status === "running" && needsWaits?.(row) === true;
+  };
   for await (const matches of matchingCalls(engine, { status: OPEN_STATUSES, ...filter })) {
+    const running = matches.flatMap(({ id, columns }) => (columns.status === "running" ? [id] : []));
+    await engine.suspendHeldAttempts(running.filter(mayNeedSuspension));
     for (const { id } of matches) {
       await engine.pause();
+      // A new attempt may have started during the earlier checks.
+      if (mayNeedSuspension(id)) await engine.suspendHeldAttempts([id]);
       const row = engine.tables.invocations.get(id);
       if (row !== undefined && row.status !== "completed") yield row;
     }

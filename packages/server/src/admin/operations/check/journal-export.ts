@@ -80,7 +80,7 @@ async function* casesOf(
     batches.add(each.invocation.id);
     yield each;
   }
-  for await (const row of eachOpenInvocation(engine, filter))
+  for await (const row of eachOpenInvocation(engine, filter, () => true))
     if (!batches.has(row.id)) yield toReplayCase(engine, row, lookAhead);
   if (lookAhead) yield* replayCasesOfSchedules(engine, filter);
 }

@@ -12,7 +12,7 @@ const sleeps = async (ctx) => {
 };
 
 /** Runs `body` while the invocation is held. With `hasNewer`, it is pinned to the earlier of two deployments. */
-function whileHeld(body, { partitions = 1, options = {}, hasNewer = false } = {}) {
+function whileHeld(body, { partitions = 1, options = {}, hasNewer = false, wait = sleeps } = {}) {
   const server = new VirtualServer({ partitions, random: Math.random, log: () => {} });
   const send = async (method, url, json) => {
     const headers = { "content-type": "application/json" };
@@ -25,7 +25,7 @@ function whileHeld(body, { partitions = 1, options = {}, hasNewer = false } = {}
   const advance = (ms) => new Promise((resolve) => server.clock.after(ms, resolve));
   const watch = workflow("watch", options, async (ctx, _input: string) => {
     await ctx.sleep("10s");
-    await sleeps(ctx);
+    await wait(ctx);
   });
   const register = async (name) =>
     (await admin("POST", "/deployments", { url: server.serve(name, [watch]) })).deployment.id;
@@ -118,3 +118,16 @@ test("a move that immediately follows a registration applies to a held invocatio
     await admin("POST", `/invocations/${id}/move`, {});
     assert.equal((await describe()).deployment, newer);
   }));
+
+test("a check knows the signal that a held invocation waits for", () =>
+  whileHeld(
+    async ({ admin, advance }) => {
+      await advance(2 * MINUTE);
+      // The current code cannot be the baseline, because the checked code may have replaced it.
+      const { url } = (await admin("GET", "/deployments")).items[0];
+      const whileHolding = await admin("POST", "/check", { url });
+      await advance(16 * MINUTE);
+      assert.deepEqual(whileHolding, await admin("POST", "/check", { url }));
+    },
+    { wait: (ctx) => ctx.signal("approve") },
+  ));
