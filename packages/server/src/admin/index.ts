@@ -49,6 +49,7 @@ export {
   rowIfMatching,
   parseCallFilter,
   filterWithWaitInfo,
+  suspendHeldForFilter,
 } from "./operations/invocations/invocation-search.ts";
 export { invocationSummary } from "./operations/invocations/invocation-view.ts";
 export { readJournalSteps } from "./operations/journal/journal-outcomes.ts";

@@ -38,6 +38,7 @@ import {
   parseCallAction,
   parseCallFilter,
   filterWithWaitInfo,
+  suspendHeldForFilter,
   ScheduleOperations,
   versionMarkerUsage,
 } from "../../admin/index.ts";
@@ -181,7 +182,13 @@ export const OPERATIONS: { readonly [Name in OperationName]: Operation<Name> } =
   emit: { recovery: "replay", run: (context, event) => sendEvent(requestEngine(context), event) },
   emitAll: { recovery: "replay", run: (context, events) => proposeEvents(requestEngine(context), events) },
   catchUp: { recovery: "repeat", run: () => {} },
-  addWaitInfo: { recovery: "repeat", run: ({ engine }, filter) => filterWithWaitInfo(engine, filter) },
+  addWaitInfo: {
+    recovery: "repeat",
+    async run({ engine }, filter) {
+      await suspendHeldForFilter(engine, filter);
+      return filterWithWaitInfo(engine, filter);
+    },
+  },
   streamToken: {
     recovery: "repeat",
     run: async ({ engine }, stream, options) => (await issueStreamToken(engine, stream, options)).token,

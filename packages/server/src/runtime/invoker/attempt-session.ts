@@ -43,7 +43,7 @@ export type AttemptHold = {
   readonly stateBytes: number;
   /** The attempt's share of the budget. */
   bytes: number;
-  isReleased: boolean;
+  releasedAt: number | undefined;
 };
 
 /** The messages that report a retryable failure of the handler or of one of its steps. */

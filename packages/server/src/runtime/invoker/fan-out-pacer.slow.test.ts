@@ -234,7 +234,9 @@ test("a caller does not keep a slot that another invocation waits for", async ()
 
 test("an attempt that a rate limit has admitted is not delayed", async () => {
   await using run = await fanOut(30, quorum(4));
-  await run.world.request(rule("handler:campaign/*", { rate: { limit: 1_000, periodMs: 1_000, burst: 1_000 } }));
+  await run.world.request(
+    rule("handler:campaign/*", { rate: { limit: 1_000, periodMs: 1_000, burst: 1_000 } }),
+  );
   await run.finish(range(3));
   await run.finish([3], 0);
   assert.equal(run.world.status(run.id), "completed");

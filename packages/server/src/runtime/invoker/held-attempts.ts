@@ -34,7 +34,7 @@ const LONG_JOURNAL_BYTES = 128 * 1024;
 const BYTES_PER_ENTRY = 100;
 /** An SDK suspends for five seconds or more by default. The server sees a wait later than the SDK, so it appears shorter. */
 const LONG_WAIT_MS = 4_500;
-/** The time without new holds after all were suspended, in ms. A bulk action finds its invocations in that time. */
+/** The time without new holds after all were suspended, in ms. A search finds its invocations in that time. */
 const COOLDOWN_MS = 60_000;
 /** How long `suspend` waits for the handlers, and how often it checks them, in ms. */
 const SUSPEND_TIMEOUT_MS = 2_000;
@@ -76,7 +76,7 @@ export class HeldAttempts {
       snapshot?.bytes ?? start.state.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
     const bytes = journalSize(row) + stateBytes;
     if (waitMsMax <= LONG_WAIT_MS || this.#mustRelease(attempt, row, bytes)) return;
-    attempt.hold = { waitMsMax, stateBytes, bytes, isReleased: false };
+    attempt.hold = { waitMsMax, stateBytes, bytes, releasedAt: undefined };
     this.#attempts.set(attempt.id, attempt);
     this.#bytes += bytes;
     start.suspendSleepMs = waitMsMax;
@@ -101,8 +101,8 @@ export class HeldAttempts {
   }
 
   #release({ hold }: AttemptSession): void {
-    if (hold === undefined || hold.isReleased) return;
-    hold.isReleased = true;
+    if (hold === undefined || hold.releasedAt !== undefined) return;
+    hold.releasedAt = this.#options.clock.elapsed();
     this.#bytes -= hold.bytes;
   }
 
@@ -110,14 +110,14 @@ export class HeldAttempts {
   check(attempt: AttemptSession, hold: AttemptHold, now: number): boolean {
     const row = attempt.rowIn(this.#options.tables);
     if (row === undefined) return false;
-    if (!hold.isReleased) {
+    if (hold.releasedAt === undefined) {
       const addedBytes = journalSize(row) + hold.stateBytes - hold.bytes;
       hold.bytes += addedBytes;
       this.#bytes += addedBytes;
       if (this.#mustRelease(attempt, row, 0)) this.#release(attempt);
     }
     if (attempt.hasPending || hasOpenStep(row)) return false;
-    const isHeld = !hold.isReleased;
+    const isHeld = hold.releasedAt === undefined;
     if (isHeld && attempt.silentMs(now) < hold.waitMsMax) {
       if (this.#isWaitingForOperation(attempt, now)) attempt.heldAt = now;
       return false;
@@ -164,6 +164,9 @@ export class HeldAttempts {
     const isAboutToSuspend = (attempt: AttemptSession): boolean => {
       const [row, now] = [attempt.rowIn(tables), clock.elapsed()];
       if (row === undefined || hasOpenStep(row)) return false;
+      // A handler that has ignored an earlier request must not delay every search.
+      const ignoredMs = Math.min(attempt.silentMs(now), now - (attempt.hold?.releasedAt ?? now));
+      if (ignoredMs >= SUSPEND_TIMEOUT_MS) return false;
       return (
         this.#hasLongWait(attempt, row, now) || attempt.silentMs(now) >= attempt.timeouts.inactivityTimeoutMs
       );

@@ -24,7 +24,12 @@ import { noopMoveTargetId, moveAlsoResumes } from "../actions/move-to-deployment
 import { addMoveVerdicts } from "../actions/move-verdicts.ts";
 import { auditLinkDocument, readInvocationAuditLink } from "../audit/invocation-audit-links.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
-import { matchingCalls, type InvocationMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
+import {
+  matchingCalls,
+  suspendHeldForFilter,
+  type InvocationMatch,
+  type ParsedFilter,
+} from "../invocations/invocation-search.ts";
 import { filterRestartChoices, stepsNamedInRestart } from "../restart/operator-choices.ts";
 import { checkRestart, performRestart, type RestartOptions } from "../restart/perform-restart.ts";
 import { RestartReplays } from "../restart/restart-replays.ts";
@@ -52,7 +57,7 @@ export async function findBulkMatches(
   { filter, limit }: MatchQuery,
   progress: { matched: number; readonly stopped?: string } = { matched: 0 },
 ): Promise<readonly BulkCallMatch[]> {
-  if (selectsWaitingOnly(filter)) await engine.suspendHeldAttempts();
+  await suspendHeldForFilter(engine, filter);
   const found: InvocationMatch[] = [];
   for await (const matches of matchingCalls(engine, filter)) {
     for (const match of matches) found.push(match);
@@ -61,11 +66,6 @@ export async function findBulkMatches(
   }
   const newest = found.toSorted((a, b) => compareByListOrder("newest", a, b)).slice(0, limit);
   return newest.map(({ id, columns: { status, createdAt } }) => ({ id, status, createdAt }));
-}
-
-/** Returns true if the filter would match a waiting invocation only after its attempt has ended. */
-function selectsWaitingOnly({ status = [] }: ParsedFilter): boolean {
-  return !status.includes("running") && status.includes("suspended");
 }
 
 export type BulkItemResult = {

@@ -14,7 +14,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { DeployedCode, EngineAccess, PartitionJob, ReplayChecker } from "../../../runtime/index.ts";
-import { matchingCalls, type ParsedFilter } from "../invocations/invocation-search.ts";
+import { matchingCalls, type ParsedFilter, suspendHeldForFilter } from "../invocations/invocation-search.ts";
 import { ReplayBaselines } from "./replay-baselines.ts";
 import {
   openBatchReplayCases,
@@ -210,6 +210,7 @@ export async function* eachOpenInvocation(
     const row = engine.tables.invocations.peek(id);
     return row?.status === "running" && needsWaits?.(row) === true;
   };
+  await suspendHeldForFilter(engine, filter);
   for await (const matches of matchingCalls(engine, { status: OPEN_STATUSES, ...filter })) {
     const running = matches.flatMap(({ id, columns }) => (columns.status === "running" ? [id] : []));
     await engine.suspendHeldAttempts(running.filter(mayNeedSuspension));

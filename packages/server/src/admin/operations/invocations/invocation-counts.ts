@@ -30,6 +30,7 @@ import {
   type ParsedFilter,
   type SearchFilter,
   filterWithWaitInfo,
+  suspendHeldForFilter,
 } from "./invocation-search.ts";
 
 type CountedBy = (typeof COUNT_GROUP_BY_FIELDS)[number];
@@ -79,6 +80,7 @@ export const COUNT_GROUPS_RPC: Rpc<
   name: "admin.groups",
   async run(engine, { filter, by }) {
     const groups = new Map<string, Group>();
+    await suspendHeldForFilter(engine, filter);
     const searchFilter = await filterWithWaitInfo(
       engine,
       filter,
@@ -147,6 +149,7 @@ export async function countCallsByTag(
   name: string,
   options: { readonly valuesMax?: number } = {},
 ): Promise<TagCounts> {
+  await suspendHeldForFilter(engine, filter);
   const { tags = {}, ...rest } = filter;
   const conditions = filter.reason === undefined ? countedConditions(rest) : undefined;
   if (conditions !== undefined && (await awaitFreshStore(engine)))

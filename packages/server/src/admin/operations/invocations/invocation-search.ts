@@ -178,6 +178,17 @@ export async function filterWithWaitInfo(
     : filter;
 }
 
+/**
+ * Call this before a search with a user's filter. If the filter distinguishes running from suspended invocations, its matches must
+ * not depend on whether a waiting attempt is held.
+ */
+export async function suspendHeldForFilter(
+  engine: EngineAccess,
+  { status = [], ids }: ParsedFilter,
+): Promise<void> {
+  if (status.includes("running") !== status.includes("suspended")) await engine.suspendHeldAttempts(ids);
+}
+
 /** Merges the results of `findLocalInvocationPage` in all partitions. */
 export function mergeInvocationPage<Item>(
   runs: ReadonlyArray<PartitionPage<InvocationCursor, Item>>,
@@ -208,6 +219,7 @@ export async function findLocalInvocationPage<Item>(
   toItems: (context: WaitContext, row: Readonly<Invocation>) => readonly Item[],
 ): Promise<PartitionPage<InvocationCursor, Item>> {
   const { limit, cursor, order = "newest" } = request;
+  await suspendHeldForFilter(engine, request.filter);
   const isByReason = request.filter.reason !== undefined || order.startsWith("reason ");
   const filter = await filterWithWaitInfo(engine, request.filter, isByReason);
   const after = cursor === undefined ? undefined : decodeCursor(cursor, order);

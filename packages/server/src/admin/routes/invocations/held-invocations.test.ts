@@ -131,3 +131,42 @@ test("a check knows the signal that a held invocation waits for", () =>
     },
     { wait: (ctx) => ctx.signal("approve") },
   ));
+
+for (const [status, count] of Object.entries({ suspended: 1, running: 0 })) {
+  const counts = {
+    list: async (admin) => (await admin("GET", `/invocations?status=${status}`)).items.length,
+    count: async (admin) => (await admin("GET", `/invocations/count?by=service&status=${status}`)).total,
+    "count by tag": async (admin) =>
+      (await admin("GET", `/invocations/count?by=tag:tenant&status=${status}`)).total,
+  };
+  for (const [name, countOf] of Object.entries(counts))
+    test(`a ${name} of ${status} invocations treats a held invocation as suspended`, () =>
+      whileHeld(async ({ admin }) => assert.equal(await countOf(admin), count)));
+}
+
+test("a bulk action on running invocations leaves a held invocation alone", () =>
+  whileHeld(async ({ admin, advance, describe }) => {
+    await admin("POST", "/invocations/bulk", { action: "kill", filter: { status: ["running"] } });
+    await advance(5_000);
+    assert.equal((await describe()).status, "suspended");
+  }));
+
+test("a search that matches both statuses ends no hold", () =>
+  whileHeld(async ({ admin, advance, describe }) => {
+    await admin("GET", "/invocations");
+    await admin("GET", "/invocations?status=running,suspended");
+    await advance(5_000);
+    assert.equal((await describe()).status, "running");
+  }));
+
+test("only the first search waits for a held handler that cannot suspend", () =>
+  whileHeld(
+    async ({ server, admin, advance }) => {
+      await advance(2 * MINUTE);
+      await admin("GET", "/invocations?status=running");
+      const began = server.clock.now();
+      assert.equal((await admin("GET", "/invocations?status=running")).items.length, 1);
+      assert.ok(server.clock.now() - began < 1_000);
+    },
+    { wait: () => new Promise(() => {}) },
+  ));
