@@ -291,7 +291,11 @@ export class LocalClient {
    * @example engine.describe(invocationId)?.status; // "backing-off"
    */
   describe(invocationId: string): InvocationSummary | undefined {
-    return describeInvocation(this.#backend.readable, invocationId);
+    const engine = this.#backend.readable;
+    const summary = describeInvocation(engine, invocationId);
+    // The caller may be waiting for the status "suspended".
+    if (summary?.status === "running") void engine.suspendHeldAttempts([invocationId]);
+    return summary;
   }
 
   /**

@@ -57,6 +57,13 @@ describe("an attempt with a long journal", () => {
     });
   }
 
+  it("suspends for a caller that polls its status", async () => {
+    await using world = await resumed(sleeps("10m"));
+    assert.equal(world.engine.describe(world.id).status, "running");
+    await world.engine.advance("2s");
+    assert.equal(world.engine.describe(world.id).status, "suspended");
+  });
+
   it("is held if its entries are many but small", async () => {
     const body = async (ctx) => {
       await Promise.all(Array.from({ length: 700 }, () => ctx.run("step", () => 1)));

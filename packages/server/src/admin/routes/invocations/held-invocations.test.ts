@@ -39,7 +39,8 @@ function whileHeld(body, { partitions = 1, options = {}, hasNewer = false, wait 
     await advance(1_000);
     const newer = hasNewer ? await register("second") : undefined;
     await advance(10_000);
-    const describe = () => admin("GET", `/invocations/${id}`);
+    // A list without a filter ends no hold.
+    const describe = async () => (await admin("GET", "/invocations")).items.find((each) => each.id === id);
     assert.equal((await describe()).status, "running");
     await body({ server, id, newer, admin, advance, register, describe });
   }, 600 * MINUTE);
@@ -143,6 +144,11 @@ for (const [status, count] of Object.entries({ suspended: 1, running: 0 })) {
     test(`a ${name} of ${status} invocations treats a held invocation as suspended`, () =>
       whileHeld(async ({ admin }) => assert.equal(await countOf(admin), count)));
 }
+
+test("the description of a held invocation shows it as suspended", () =>
+  whileHeld(async ({ id, admin }) =>
+    assert.equal((await admin("GET", `/invocations/${id}`)).status, "suspended"),
+  ));
 
 test("a bulk action on running invocations leaves a held invocation alone", () =>
   whileHeld(async ({ admin, advance, describe }) => {

@@ -128,7 +128,9 @@ function orderOf(by: Exclude<InvocationSort, "start">, input: string | undefined
 export async function getInvocationRoute(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
   readQuery(exchange);
-  const { id } = requireInvocation(engine, pathParam(exchange, "id"));
+  const { id, status } = requireInvocation(engine, pathParam(exchange, "id"));
+  // A script may be waiting for the status "suspended".
+  if (status === "running") await engine.suspendHeldAttempts([id]);
   const blocked = await findBlockingChain(engine, requireInvocation(engine, id));
   const holders = await limitSlotHolders(engine, requireInvocation(engine, id));
   const context = await loadWaitContext(engine, [requireInvocation(engine, id)]);
