@@ -3,10 +3,11 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
 import { findCurrentFailure } from "@holdfast/engine";
-import { service, TerminalError } from "@holdfast/sdk";
+import { object, service, TerminalError } from "@holdfast/sdk";
 import { Gate, until } from "@holdfast/testkit";
 
 import { TestClock } from "../../base/virtual-clock.ts";
+import { JOURNAL_LOAD_BUDGET } from "./journal-loading-session.ts";
 import { overRequests, SessionWorld } from "./testing/session-harness.ts";
 
 const range = (count) => [...Array(count).keys()];
@@ -16,6 +17,14 @@ const quorum = (needed) => (ctx, calls) => {
   return new Promise((resolve) => {
     for (const call of calls) void call.then(() => ++count === needed && resolve(count));
   });
+};
+/** Calls `report` after each result, with the number of results so far. */
+const reporting = (report) => (ctx, calls) => {
+  let count = 0;
+  return all(
+    ctx,
+    calls.map((call) => call.then(() => report(ctx, ++count))),
+  );
 };
 const rule = (pattern, content) => ({
   kind: "change-limit-rules",
@@ -32,7 +41,7 @@ async function fanOut(count, collect, failing = []) {
       return index;
     },
   });
-  const campaign = service("campaign", {
+  const campaign = object("campaign", {
     run: (ctx) =>
       collect(
         ctx,
@@ -41,7 +50,7 @@ async function fanOut(count, collect, failing = []) {
   });
   const clock = new TestClock(Date.now());
   const world = await SessionWorld.open(await overRequests("2")([mail, campaign]), { clock });
-  const handle = await world.client.send(campaign.run);
+  const handle = await world.client.send(campaign.run, "spring");
   const id = handle.invocationId;
   const isInRequest = () => world.engine.runningIds().includes(id);
   // Only a request takes real time. The log is in memory, so the next request follows within a few ticks.
@@ -98,6 +107,11 @@ const COLLECTORS = {
     for (const call of calls) await call;
     return calls.length;
   },
+  "a handler that counts them in its state": reporting(async (ctx) =>
+    ctx.state.set("done", ((await ctx.state.get("done")) ?? 0) + 1),
+  ),
+  "a handler that appends them to a list": reporting((ctx, count) => ctx.state.list("done").append(count)),
+  "a handler that writes them to a stream": reporting((ctx, count) => ctx.stream("progress").write(count)),
 };
 
 for (const [name, collect] of Object.entries(COLLECTORS))
@@ -108,6 +122,27 @@ for (const [name, collect] of Object.entries(COLLECTORS))
     assert.equal(await run.handle.attach(), 120);
     assert.ok(run.world.row(run.id).attempt <= 36, `${run.world.row(run.id).attempt} attempts`);
   });
+
+test("batches with more writes than the pacer examines do not restart the batching", async () => {
+  const report = (ctx, count) => {
+    for (const key of range(JOURNAL_LOAD_BUDGET / 5)) ctx.state.set(`${key}`, count);
+  };
+  await using run = await fanOut(120, reporting(report));
+  await run.finish(range(120));
+  assert.equal(await run.handle.attach(), 120);
+  assert.ok(run.world.row(run.id).attempt <= 45, `${run.world.row(run.id).attempt} attempts`);
+});
+
+test("results that each lead to a step are not delayed", async () => {
+  let steps = 0;
+  await using run = await fanOut(
+    30,
+    reporting((ctx) => ctx.run("report", () => ++steps)),
+  );
+  await run.finish(range(3));
+  await run.finish([3, 4, 5], 0);
+  assert.equal(steps, 6);
+});
 
 test("a race sees its first result, and the steps after it are not delayed by the losers", async () => {
   const steps = range(6).map(() => new Gate());
@@ -226,7 +261,7 @@ test("a caller does not keep a slot that another invocation waits for", async ()
   await using run = await fanOut(30, all);
   await run.world.request(rule("handler:campaign/*", { concurrency: 1 }));
   await run.finishUntilDelayed();
-  const other = await run.world.client.send(run.campaign.run);
+  const other = await run.world.client.send(run.campaign.run, "autumn");
   assert.equal(run.world.status(other.invocationId), "ready");
   await run.finish([4], 0);
   await until(() => run.world.status(other.invocationId) !== "ready");

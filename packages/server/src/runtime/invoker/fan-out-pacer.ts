@@ -2,9 +2,9 @@
  * Delays the attempts of a caller that only collects the results of many calls, on a transport that needs a new attempt for
  * each wait. Otherwise, every result would send the whole journal again.
  *
- * An invocation is *collecting* while its journal gains nothing but results of calls. The first result after a command, or after a
- * wait for new operations, starts an attempt immediately, so a race is not delayed. Later attempts are spaced by a share of the
- * time spent collecting, so their number grows with the logarithm of that time. Any other entry ends the delay.
+ * An invocation is *collecting* while its journal gains nothing but `COLLECTING_TYPES`. The first result after any other entry, or
+ * after a wait for new operations, starts an attempt immediately, so a race is not delayed. Later attempts are spaced by a share
+ * of the time spent collecting, so their number grows with the logarithm of that time. Any other entry ends the delay.
  *
  * The state machine considers a delayed attempt to be running. If the process dies, the next one starts a new attempt.
  */
@@ -18,7 +18,7 @@ import {
   type StartAttemptEffect,
   type Tables,
 } from "@holdfast/engine";
-import { decodeMessage, MessageType } from "@holdfast/protocol";
+import { decodeMessage, isNotificationType, MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import { JOURNAL_LOAD_BUDGET } from "./journal-loading-session.ts";
@@ -30,6 +30,20 @@ const INTERVAL_SHARE = 1 / 4;
 /** Limits of that interval, in ms. A short journal is cheap to send, so it does not justify a long delay. */
 const INTERVAL_MS_PER_ENTRY = 5;
 const INTERVAL_MS_MAX = 30_000;
+
+/** Results of calls, and the commands on state and streams that have no completion, so that the handler cannot wait for them. */
+const COLLECTING_TYPES: ReadonlySet<number> = new Set([
+  MessageType.CallCompletion,
+  MessageType.CallInvocationIdCompletion,
+  MessageType.AttachInvocationCompletion,
+  MessageType.GetEagerState,
+  MessageType.GetEagerStateKeys,
+  MessageType.SetState,
+  MessageType.ClearState,
+  MessageType.ClearAllState,
+  MessageType.AppendList,
+  MessageType.WriteStream,
+]);
 
 type Collection = {
   /** The elapsed times at which the first and the latest attempt started, in ms. */
@@ -152,7 +166,9 @@ export class FanOutPacer {
     collection: Collection,
     entries: readonly JournalEntry[] | undefined,
   ): boolean {
-    if (entries === undefined || !this.#mayDelay(row) || !entries.every(isCallResult)) {
+    // The writes for one large batch can be too many. Ending the collection would return to the shortest interval each time.
+    if (entries === undefined) return false;
+    if (!this.#mayDelay(row) || !entries.every(({ type }) => COLLECTING_TYPES.has(type))) {
       this.end(row.id);
       return false;
     }
@@ -205,15 +221,8 @@ function entriesBetween(
   return found;
 }
 
-function isCallResult({ type }: JournalEntry): boolean {
-  return (
-    type === MessageType.CallCompletion ||
-    type === MessageType.CallInvocationIdCompletion ||
-    type === MessageType.AttachInvocationCompletion
-  );
-}
-
 function isFailure({ type, body }: JournalEntry): boolean {
+  if (!isNotificationType(type)) return false;
   const message = decodeMessage(type, body);
   return "result" in message && message.result.kind === "failure";
 }
