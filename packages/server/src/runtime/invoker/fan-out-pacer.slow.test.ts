@@ -197,6 +197,13 @@ test("the first failure is not delayed", async () => {
   await assert.rejects(run.handle.attach(), /mail 4 failed/);
 });
 
+test("the first success is not delayed by earlier failures", async () => {
+  await using run = await fanOut(30, (ctx, calls) => Promise.any(calls), range(4));
+  await run.finish([await run.finishUntilDelayed()], 0);
+  assert.equal(run.world.status(run.id), "completed");
+  assert.equal(await run.handle.attach(), 4);
+});
+
 test("a signal ends the delay", async () => {
   await using run = await fanOut(30, (ctx, calls) => Promise.race([Promise.all(calls), ctx.signal("stop")]));
   await run.finishUntilDelayed();

@@ -45,6 +45,8 @@ const COLLECTING_TYPES: ReadonlySet<number> = new Set([
   MessageType.WriteStream,
 ]);
 
+type Outcome = "success" | "failure";
+
 type Collection = {
   /** The elapsed times at which the first and the latest attempt started, in ms. */
   readonly firstAt: number;
@@ -53,7 +55,8 @@ type Collection = {
   readonly knownEntries: number;
   /** The completion IDs in the latest suspension. */
   awaited: ReadonlySet<number> | undefined;
-  hasFailure: boolean;
+  /** The outcomes that the collected results have had. */
+  readonly outcomes: Set<Outcome>;
   delayed: { readonly effect: StartAttemptEffect; readonly stopTimer: () => void } | undefined;
   /** Cancels the timer that removes the collection if no further attempt starts. */
   readonly stopExpiry: () => void;
@@ -85,7 +88,7 @@ export class FanOutPacer {
       latestAt: now,
       knownEntries,
       awaited: earlier?.awaited,
-      hasFailure: earlier?.hasFailure ?? false,
+      outcomes: earlier?.outcomes ?? new Set(),
       delayed: undefined,
       stopExpiry: clock.after(2 * intervalMsMax(knownEntries), () => this.end(row.id)),
     });
@@ -172,10 +175,11 @@ export class FanOutPacer {
       this.end(row.id);
       return false;
     }
-    // The first failure can end a `Promise.all`.
-    if (collection.hasFailure || !entries.some(isFailure)) return true;
-    collection.hasFailure = true;
-    return false;
+    // The first failure can end a `Promise.all`, and the first success a `Promise.any`.
+    const { outcomes } = collection;
+    const { size } = outcomes;
+    for (const outcome of entries.flatMap(outcomesOf)) outcomes.add(outcome);
+    return outcomes.size === size;
   }
 
   #mayDelay({ open, target, hasSlot }: Readonly<Invocation>): boolean {
@@ -221,8 +225,10 @@ function entriesBetween(
   return found;
 }
 
-function isFailure({ type, body }: JournalEntry): boolean {
-  if (!isNotificationType(type)) return false;
+/** Empty if the entry is not a result. */
+function outcomesOf({ type, body }: JournalEntry): Outcome[] {
+  if (!isNotificationType(type)) return [];
   const message = decodeMessage(type, body);
-  return "result" in message && message.result.kind === "failure";
+  if (!("result" in message)) return [];
+  return [message.result.kind === "failure" ? "failure" : "success"];
 }
