@@ -692,3 +692,4 @@ export {
   watchNondeterminismStrictly,
   wrapBuiltinExports,
 } from "./nondeterministic-reads.ts";
+export { FIELDS_MAX } from "./protobuf-reader.ts";

@@ -18,7 +18,7 @@ const RECENT_TEXTS = 1024;
  * The maximum number of fields in a message, including its sub-messages. It bounds memory use, because two bytes of input
  * can decode to a hundred bytes.
  */
-const FIELDS_MAX = 1 << 20;
+export const FIELDS_MAX: number = 1 << 20;
 
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** A scratch buffer for building bigints, which is much faster than using arithmetic. */

@@ -4,6 +4,7 @@ import type { JournalEntry, StateSnapshot } from "@holdfast/engine";
 import {
   decodeMessage,
   encodeMessage,
+  type FetchedStateMessage,
   MessageType,
   NO_NEW_SEEDS_MESSAGE,
   NO_FETCHED_READS_MESSAGE,
@@ -16,7 +17,8 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { StateServer, withWholeState } from "./state-server.ts";
+import { withWholeState } from "./state-delivery.ts";
+import { StateServer } from "./state-server.ts";
 import {
   failedSession,
   type RestateAttemptInfo,
@@ -59,10 +61,17 @@ export class InProcessTransport implements DeploymentLink {
     if (start.hasFetchedReads === true && this.#endpoint.fetchesState !== true)
       return failedSession(listener, "protocol-violation", NO_FETCHED_READS_MESSAGE);
     let isOver = false;
+    const failTooLarge = (reason: string): void => {
+      if (isOver) return;
+      isOver = true;
+      sdk.abort("message too large");
+      receiver.onLost("message-too-large", reason, true);
+    };
     // The response is deferred, because the SDK is the caller and must not be reentered.
+    const send = (message: FetchedStateMessage): void => queueMicrotask(() => sdk.receive(message));
     const stateServer =
       snapshot !== undefined && this.#endpoint.fetchesState === true
-        ? new StateServer(snapshot, listener, (message) => queueMicrotask(() => sdk.receive(message)))
+        ? new StateServer(snapshot, listener, { messageBytesMax: this.#messageBytesMax, send, failTooLarge })
         : undefined;
     const receiver = stateServer ?? listener;
     const sent: StartMessage =
@@ -72,11 +81,8 @@ export class InProcessTransport implements DeploymentLink {
         if (isOver) return;
         const body = encodeMessage(message);
         if (body.length > this.#messageBytesMax) {
-          isOver = true;
-          sdk.abort("message too large");
           const reason = `A message of ${body.length} bytes exceeds the limit session.messageBytesMax (${this.#messageBytesMax})`;
-          receiver.onLost("message-too-large", reason, true);
-          return;
+          return failTooLarge(reason);
         }
         // Decode the encoded message instead of passing on the original object, which may differ from its encoding. The
         // state machine must see exactly what a replay will read from the log.

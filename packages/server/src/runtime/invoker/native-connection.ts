@@ -14,6 +14,7 @@ import {
   type FetchedStateMessage,
   errorMessage,
   FRAME_BODY_BYTES_MAX,
+  ProtocolError,
   FrameDecoder,
   FrameType,
   FrameWriter,
@@ -28,7 +29,8 @@ import {
 } from "@holdfast/protocol";
 
 import type { ByteSocket, Clock } from "../../base/index.ts";
-import { StateServer, withWholeState } from "./state-server.ts";
+import { withWholeState } from "./state-delivery.ts";
+import { StateServer } from "./state-server.ts";
 import {
   boundedStartMessage,
   stateFitsInMessage,
@@ -161,12 +163,14 @@ export class NativeEndpointLink {
     snapshot?: StateSnapshot,
   ): SdkSession {
     const { messageBytesMax } = this.#options;
-    // A state that exceeds the limit is read lazily by every SDK, so that all attempts use the same completion IDs.
-    const state =
-      snapshot !== undefined && stateFitsInMessage(snapshot.bytes, messageBytesMax) ? snapshot : undefined;
     const stateServer =
-      state !== undefined && this.#fetchesState
-        ? new StateServer(state, listener, (message) => this.#sendMessage(session, message))
+      snapshot !== undefined && this.#fetchesState
+        ? new StateServer(snapshot, listener, {
+            messageBytesMax,
+            send: (message) => this.#sendMessage(session, message),
+            failTooLarge: (reason) =>
+              this.#failUnsendable(session, new ProtocolError("frame-too-large", reason)),
+          })
         : undefined;
     const number = this.#nextSession;
     this.#nextSession += 1;
@@ -185,7 +189,9 @@ export class NativeEndpointLink {
     };
     this.#sessions.set(number, session);
     if (stateServer !== undefined) this.#begin(session, { ...start, servesState: true });
-    else this.#begin(session, boundedStartMessage(withWholeState(start, state), messageBytesMax));
+    else if (snapshot !== undefined && !stateFitsInMessage(snapshot.bytes, messageBytesMax))
+      this.#begin(session, { ...start, state: [] });
+    else this.#begin(session, boundedStartMessage(withWholeState(start, snapshot), messageBytesMax));
     for (const entry of journal) this.#send(session, entry.type, entry.body);
     this.#scheduleWrite();
     return {

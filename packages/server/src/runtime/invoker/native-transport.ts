@@ -155,6 +155,10 @@ export class NativeTransport implements DeploymentLink {
     return this.#connections.size + this.#draining.size;
   }
 
+  get messageBytesMax(): number {
+    return this.#options.messageBytesMax;
+  }
+
   send(): void {
     for (const connection of this.#connections.values()) connection.send();
   }

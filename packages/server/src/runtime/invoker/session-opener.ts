@@ -35,7 +35,7 @@ import {
   journalLoadWorkUnits,
   JournalLoadingSession,
 } from "./journal-loading-session.ts";
-import { withWholeState } from "./state-server.ts";
+import { planStateDelivery } from "./state-delivery.ts";
 import { FairTickQueue } from "./tick-queue.ts";
 import {
   failedSession,
@@ -118,10 +118,8 @@ export class SessionOpener {
         version: row.restateVersion,
         trace: () => span?.headers() ?? this.#traces.of(row, input),
       };
-      // A lost attempt may have started steps that it did not record. Waiting for a read could give them other keys.
-      return transport.servesState === true && (start.lostEntries ?? 0) === 0
-        ? transport.open(start, sent, listener, restate, snapshot)
-        : transport.open(withWholeState(start, snapshot), sent, listener, restate);
+      const [planned, served] = planStateDelivery(transport, start, journal, snapshot);
+      return transport.open(planned, sent, listener, restate, served);
     };
     const length = start.knownEntries;
     const hasLists = journalListIds(row) !== undefined;

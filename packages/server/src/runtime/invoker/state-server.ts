@@ -15,6 +15,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
+import { entriesFitInMessage, FIELDS_PER_ENTRY, STATE_FIELDS_MAX } from "./state-delivery.ts";
 import type { LostAttemptRetry, SessionListener, SessionLoss } from "./transport.ts";
 
 /** The number of round trips that every attempt may make before it receives the rest of the state. */
@@ -32,24 +33,33 @@ const SMALL_ENTRY_BYTES_MAX = 512;
  */
 const ADDED_BYTES_MAX = 4 * 1024 * 1024;
 
+/** An upper bound for the tag and the length that precede a field. */
+const FIELD_HEADER_BYTES = 5;
+
 const NONE: readonly never[] = [];
 
 type Mutable<Message> = { -readonly [Field in keyof Message]: Message[Field] };
 type Received = readonly [message: SdkMessage, body: Uint8Array, bytes: number];
 
-export function withWholeState(start: StartMessage, snapshot: StateSnapshot | undefined): StartMessage {
-  return snapshot === undefined ? start : { ...start, state: snapshot.entries(), partialState: false };
-}
+export type StateServerOptions = {
+  readonly messageBytesMax: number;
+  readonly send: (message: FetchedStateMessage) => void;
+  /** Ends the session because a response is too large. */
+  readonly failTooLarge: (reason: string) => void;
+};
 
 export class StateServer implements SessionListener {
   readonly #snapshot: StateSnapshot;
   readonly #next: SessionListener;
-  readonly #send: (message: FetchedStateMessage) => void;
+  readonly #options: StateServerOptions;
   /** The entries that the handler has fetched or written. `undefined` marks an entry that does not exist. */
   readonly #known = new Map<string, Uint8Array | undefined>();
   #isCleared = false;
   /** True once the SDK knows every entry. */
   #isComplete = false;
+  /** False if the rest is too large for one message. Every read is then a request. */
+  #canSendRest: boolean;
+  #hasFailed = false;
   /** The rest is sent once the round trips have cost about as much as sending it would. */
   #roundTripsLeft: number;
   #readsInRoundTrip = 0;
@@ -59,14 +69,16 @@ export class StateServer implements SessionListener {
   /** Undefined unless `ADDED_BYTES_MAX` is exceeded. */
   #waiting: Received[] | undefined;
 
-  constructor(snapshot: StateSnapshot, next: SessionListener, send: (message: FetchedStateMessage) => void) {
+  constructor(snapshot: StateSnapshot, next: SessionListener, options: StateServerOptions) {
     this.#snapshot = snapshot;
     this.#next = next;
-    this.#send = send;
+    this.#options = options;
+    this.#canSendRest = entriesFitInMessage(snapshot, options.messageBytesMax);
     this.#roundTripsLeft = ROUND_TRIPS_MIN + Math.floor(snapshot.size / LARGE_STATE_SIZE);
   }
 
   onMessage(message: SdkMessage, body: Uint8Array, bytes = body.length): void {
+    if (this.#hasFailed) return;
     if (this.#waiting !== undefined) {
       this.#waiting.push([message, body, bytes]);
       return;
@@ -106,28 +118,54 @@ export class StateServer implements SessionListener {
 
   #serve(read: Mutable<EagerStateRead>, bytes: number): void {
     const listsSmallEntries = read.type === MessageType.GetEagerStateKeys && this.#hasSmallEntries;
-    const sendsRest = (this.#countRoundTrip() || listsSmallEntries) && !this.#isComplete;
-    this.#isComplete ||= sendsRest;
+    const wantsRest = (this.#countRoundTrip() || listsSmallEntries) && !this.#isComplete;
     const response: Mutable<FetchedStateMessage> = {
       type: MessageType.FetchedState,
       keys: NONE,
       rest: NONE,
-      isComplete: sendsRest,
+      isComplete: false,
     };
     // The transport decoded the message for this call, and copying it would cost more than the read.
     if (read.type === MessageType.GetEagerState) {
       read.value = this.#value(read.key);
       if (read.value !== undefined) response.value = read.value;
     } else {
-      read.keys = this.#keys();
-      response.keys = sendsRest ? this.#knownKeys() : read.keys;
+      response.keys = read.keys = this.#keys();
+      // The read must not be recorded, because no replay could receive it.
+      if (!this.#fits(response)) return this.#failListing(read.keys.length);
     }
-    if (sendsRest) response.rest = this.#rest();
-    this.#send(response);
+    this.#options.send(wantsRest && this.#canSendRest ? this.#withRest(read, response) : response);
     const body = encodeMessage(read);
     this.#addedBytes += body.length;
     if (this.#addedBytes > ADDED_BYTES_MAX) this.#waiting = [];
     this.#next.onMessage(read, body, bytes);
+  }
+
+  /** Returns `response` unchanged if the rest does not fit. */
+  #withRest(read: EagerStateRead, response: FetchedStateMessage): FetchedStateMessage {
+    const keys = read.type === MessageType.GetEagerState ? NONE : this.#knownKeys();
+    const complete = { ...response, keys, rest: this.#rest(), isComplete: true };
+    this.#isComplete = this.#canSendRest = this.#fits(complete);
+    return this.#isComplete ? complete : response;
+  }
+
+  /** The snapshot's size is not sufficient, because it counts characters and excludes the handler's writes. */
+  #fits({ value, keys, rest }: FetchedStateMessage): boolean {
+    const fields = keys.length + FIELDS_PER_ENTRY * rest.length;
+    if (fields > STATE_FIELDS_MAX) return false;
+    // The two other fields are `value` and `isComplete`.
+    let bytes = FIELD_HEADER_BYTES * (fields + 2) + (value?.length ?? 0);
+    for (const key of keys) bytes += Buffer.byteLength(key);
+    for (const [key, stored] of rest) bytes += Buffer.byteLength(key) + stored.length;
+    return bytes <= this.#options.messageBytesMax;
+  }
+
+  #failListing(count: number): void {
+    this.#hasFailed = true;
+    const { messageBytesMax, failTooLarge } = this.#options;
+    failTooLarge(
+      `The names of ${count} state entries do not fit in one message, which is limited to ${STATE_FIELDS_MAX} names and to session.messageBytesMax (${messageBytesMax}). Read the entries by name instead of listing them`,
+    );
   }
 
   /** Returns true if the handler has used up its round trips. Reads that arrive together count as one. */

@@ -126,8 +126,10 @@ export interface DeploymentLink {
     restate: RestateAttemptInfo,
     snapshot?: StateSnapshot,
   ): SdkSession;
-  /** True if `open` accepts a snapshot. An SDK that cannot fetch from it receives the whole state. */
+  /** True if `open` accepts a snapshot. An SDK that cannot fetch from it receives the whole state, if that fits. */
   readonly servesState?: true;
+  /** The size limit of a Start message, if the link has `servesState` and encodes its messages. */
+  readonly messageBytesMax?: number | undefined;
   /** True if `open` also accepts a prefix of the journal. The remaining entries must then follow through `deliver`. */
   readonly streamsJournal?: true;
   /** True if an attempt ends at each wait, and the next one receives the whole journal again. */
@@ -167,8 +169,8 @@ export type TransportDown = {
 };
 
 /**
- * Returns the Start message, without the state if the state exceeds half of the message size limit. The handler then fetches
- * state on demand.
+ * Returns the Start message, without the state if the state exceeds half of the message size limit. The handler then reads
+ * state lazily.
  */
 export function boundedStartMessage(start: StartMessage, messageBytesMax: number): StartMessage {
   let bytes = 0;
