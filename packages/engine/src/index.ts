@@ -234,7 +234,8 @@ export { rejectIfRepliesPending } from "./rules/journal/late-partition-replies.t
 export { SDK_REPORTED_CODES } from "./rules/dispatch/interrupted-attempts.ts";
 export { failureCountFromCause } from "./rules/journal/journal.ts";
 export { hasWorkflowStarted, promiseExpiryTime } from "./rules/journal/unclaimed-promises.ts";
-export { ATTEMPT_WITHDRAWN, ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/lifecycle/attempt-end.ts";
+export { ATTEMPT_WITHDRAWN } from "./rules/dispatch/undelivered-attempts.ts";
+export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/lifecycle/attempt-end.ts";
 export {
   deadlockFailure,
   isSlotDeadlocked,

@@ -162,6 +162,8 @@ const BEHAVIORS = {
   omittedResults: 10,
   /** A journal can have fetched reads, which older SDKs replay in a different order. See `state-snapshots.ts`. */
   fetchedReads: 10,
+  /** An unsent attempt can return to the queue without a failure. See `ATTEMPT_WITHDRAWN`. */
+  withdrawnAttempts: 10,
 } as const;
 export type GatedBehavior = keyof typeof BEHAVIORS;
 

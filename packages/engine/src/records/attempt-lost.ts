@@ -12,7 +12,9 @@ import {
   SESSION_CLOSED,
 } from "../rules/deployments/circuit-breaker.ts";
 import { keepInterruptionHistory } from "../rules/dispatch/interrupted-attempts.ts";
+import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import {
+  ATTEMPT_WITHDRAWN,
   countUndeliveredAttempt,
   neverReachedHandler,
   INCOMPATIBLE_UNSENT_CODE,
@@ -30,13 +32,18 @@ export function applyAttemptLost(context: ApplyContext, record: AttemptLostRecor
   const code = isBusy ? DEPLOYMENT_UNAVAILABLE : record.code;
   const isRejected = code === DEPLOYMENT_UNAVAILABLE && context.tables.hasBehavior("backlog");
   const isThrottled = isRejected && recordBreakerRejection(context, row, record.message, isBusy);
-  if ((isRejected && record.code !== SESSION_CLOSED) || code === INCOMPATIBLE_UNSENT_CODE) {
+  const isWithdrawn = code === ATTEMPT_WITHDRAWN && context.tables.hasBehavior("withdrawnAttempts");
+  if ((isRejected && record.code !== SESSION_CLOSED) || code === INCOMPATIBLE_UNSENT_CODE || isWithdrawn) {
     countUndeliveredAttempt(context, row);
     keepInterruptionHistory(context, row);
   }
   if (neverReachedHandler(row) && row.cancelledInAttempt > 0) {
     // The cancellation arrived while the attempt was connecting.
     cancelCallTree(context, row.id, "");
+    return { ok: true };
+  }
+  if (isWithdrawn) {
+    startAttempt(context, row);
     return { ok: true };
   }
   failAttempt(context, row, {

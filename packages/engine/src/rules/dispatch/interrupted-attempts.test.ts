@@ -11,6 +11,7 @@ import {
 } from "../deployments/circuit-breaker.ts";
 import { replayCheckStartMessage } from "./attempt-start.ts";
 import { withLostAttempts } from "./interrupted-attempts.ts";
+import { ATTEMPT_WITHDRAWN, neverReachedHandler } from "./undelivered-attempts.ts";
 
 function factsOf(w: World, id: string): unknown {
   const row = w.tables.invocations.get(id);
@@ -59,4 +60,21 @@ test("an attempt that did not reach the handler interrupts no step, and hides no
   assert.deepEqual(factsAfter(DEPLOYMENT_BUSY_CODE), [undefined, 0]);
   assert.deepEqual(factsAfter(SESSION_CLOSED), [3, 3]);
   assert.deepEqual(factsAfter(DEPLOYMENT_UNAVAILABLE), [3, 3]);
+});
+
+test("a withdrawn attempt interrupts no step, and leaves a new invocation unstarted", () => {
+  const w = new World({ services: [service("mail", ["send"])] });
+  const id = w.invoke("mail/send");
+  const withdraw = () => {
+    const { attempt } = w.tables.invocations.get(id);
+    const loss = { code: ATTEMPT_WITHDRAWN, message: "", counted: false, pause: false, retryDelayMs: 0 };
+    w.must({ kind: "attempt-lost", id, attempt, ...loss });
+  };
+  withdraw();
+  assert.deepEqual(factsOf(w, id), [undefined, 0]);
+  assert.ok(neverReachedHandler({ ...w.tables.invocations.get(id), attempt: 1 }));
+  w.attempt(id).suspend([w.attempt(id).sleep(10)]);
+  w.advance(10);
+  withdraw();
+  assert.deepEqual(factsOf(w, id), [undefined, 0]);
 });

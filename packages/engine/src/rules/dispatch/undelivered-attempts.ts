@@ -11,6 +11,8 @@ import { pinInvocation } from "./attempt-start.ts";
 
 /** The code of an attempt that the server did not send, because the call is incompatible with the deployment. */
 export const INCOMPATIBLE_UNSENT_CODE = "incompatible-code";
+/** The code of an attempt that the server did not send, because a pause rule took effect while it was delayed. It is not a failure. */
+export const ATTEMPT_WITHDRAWN = "attempt-withdrawn";
 
 /** Returns true if no attempt can have reached a handler. That includes an invocation without attempts. */
 export function neverReachedHandler({ attempt, extras }: Readonly<Invocation>): boolean {

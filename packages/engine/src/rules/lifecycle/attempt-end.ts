@@ -24,8 +24,6 @@ import { failAfterCallees } from "./wait-for-callees-on-failure.ts";
 /** The error codes of attempts that were interrupted by an engine crash or by a planned restart. */
 export const ENGINE_CRASHED = "engine-crashed";
 export const ENGINE_RESTARTED = "engine-restarted";
-/** The error code of an attempt that was not sent, because a pause rule took effect while it was delayed. */
-export const ATTEMPT_WITHDRAWN = "attempt-withdrawn";
 
 /**
  * The maximum retry delay when the handler is unreachable, in milliseconds. It is short because the engine is not notified

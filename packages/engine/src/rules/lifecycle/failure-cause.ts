@@ -20,7 +20,7 @@ import type { Invocation, CallHistoryEvent, InvocationStatus, JournalEntry } fro
 import type { InvocationSearchRow } from "../../tables/packed-writes.ts";
 import { wasTerminated, hasTimedOut } from "../core/endings.ts";
 import { hasUnreportedCleanupFailure } from "../restarts/unhandled-failures.ts";
-import { ATTEMPT_WITHDRAWN, ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
+import { ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
 
 export type CurrentFailure = {
   /** The redacted message. Failure groups and incidents are shown to every role. */
@@ -78,10 +78,7 @@ export function hasUnstoredResult({ status, events, open, lastFailure }: Readonl
 function persistentFailure(row: Readonly<Invocation>): CallHistoryEvent | undefined {
   const isRunning = row.status === "running";
   const isOver = ({ code }: CallHistoryEvent): boolean =>
-    code === ENGINE_RESTARTED ||
-    code === ENGINE_CRASHED ||
-    code === ATTEMPT_WITHDRAWN ||
-    (isRunning && code === "deployment-unavailable");
+    code === ENGINE_RESTARTED || code === ENGINE_CRASHED || (isRunning && code === "deployment-unavailable");
   const counted = Math.max(row.retryCount, row.failuresSinceCommand);
   let failure = lastAttemptFailure(row);
   // Interruptions do not increase the failure counters, so a nonzero counter means that another failure preceded the

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { findCurrentFailure } from "@holdfast/engine";
 import { object, service, TerminalError } from "@holdfast/sdk";
 import { Gate, until } from "@holdfast/testkit";
 
@@ -32,7 +31,7 @@ const rule = (pattern, content) => ({
 });
 
 /** Starts `count` calls that end when the test says so, and passes them to `collect`. The server's clock moves only in `finish`. */
-async function fanOut(count, collect, failing = []) {
+async function fanOut(count, collect, failing = [], settings = {}) {
   const gates = range(count).map(() => new Gate());
   const mail = service("mail", {
     send: async (ctx, index) => {
@@ -49,7 +48,7 @@ async function fanOut(count, collect, failing = []) {
       ),
   });
   const clock = new TestClock(Date.now());
-  const world = await SessionWorld.open(await overRequests("2")([mail, campaign]), { clock });
+  const world = await SessionWorld.open(await overRequests("2")([mail, campaign]), { clock, settings });
   const handle = await world.client.send(campaign.run, "spring");
   const id = handle.invocationId;
   const isInRequest = () => world.engine.runningIds().includes(id);
@@ -242,12 +241,18 @@ test("a pause of the service queues a delayed attempt without a step or a failur
   await until(() => run.world.status(run.id) !== "running");
   await run.advance(60_000);
   assert.deepEqual([run.world.status(run.id), steps], ["ready", 0]);
-  assert.equal(
-    findCurrentFailure(run.world.row(run.id), () => []),
-    undefined,
-  );
+  const { lastFailure, events } = run.world.row(run.id);
   await run.world.request(rule("handler:campaign/*", { concurrency: 1 }));
   assert.equal(await run.handle.attach(), 1);
+  assert.deepEqual([lastFailure, events.filter(({ kind }) => kind === "attempt-failed")], [undefined, []]);
+});
+
+test("a pause does not withdraw a delayed attempt until a cluster's upgrade is finished", async () => {
+  await using run = await fanOut(30, all, [], { edition: 9 });
+  await run.finishUntilDelayed();
+  await run.world.request(rule("handler:campaign/*", { concurrency: 0 }));
+  await until(() => run.world.status(run.id) !== "running");
+  assert.deepEqual([run.world.status(run.id), run.world.row(run.id).lastFailure], ["suspended", undefined]);
 });
 
 test("a move can ask a delayed attempt to suspend", async () => {

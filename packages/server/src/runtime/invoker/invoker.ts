@@ -371,8 +371,7 @@ export class Invoker implements EffectRunner {
       });
       return;
     }
-    // Such a transport cannot ask the handler to start no steps.
-    if (transport.endsAtWaits === true && isHeldByPause(tables, row.id)) return this.#withdraw(effect);
+    if (mustWithdraw(tables, transport, row.id)) return this.#withdraw(effect);
     const timeouts = tables.handlerSettings(effect.deployment, row.target.service, row.target.handler);
     const attempt = new AttemptSession(row, meters.of(row.target), timeouts, clock.elapsed());
     attempt.barrier = this.#options.eventBarrier?.();
@@ -739,6 +738,14 @@ function reportsWaits(tables: Tables, id: string): boolean {
   const row = tables.invocations.get(id);
   const deployment = tables.deployments.get(row?.deployment ?? "");
   return row !== undefined && (usesRestateSdk(row) || deployment?.manifest.tellsAwaited === true);
+}
+
+/**
+ * A request cannot ask the handler to start no steps. Until a cluster's upgrade is finished, it is sent anyway, because release 0.6.0
+ * would record a lost attempt, which may have executed a step.
+ */
+function mustWithdraw(tables: Tables, { endsAtWaits }: DeploymentLink, id: string): boolean {
+  return endsAtWaits === true && isHeldByPause(tables, id) && tables.hasBehavior("withdrawnAttempts");
 }
 
 function isHeldByPause(tables: Tables, id: string): boolean {
