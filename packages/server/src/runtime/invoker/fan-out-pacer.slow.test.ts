@@ -298,3 +298,12 @@ test("an operation that needs a suspended invocation ends the delay, and waits f
   await run.advance(10);
   assert.equal(status, "suspended");
 });
+
+test("batching continues after an operation has ended a delay", async () => {
+  await using run = await fanOut(30, all);
+  await run.finishUntilDelayed();
+  void run.world.engine.suspendHeldAttempts([run.id]);
+  await until(() => run.world.status(run.id) === "suspended");
+  await run.finish([4], 0);
+  assert.ok(run.isDelayed());
+});

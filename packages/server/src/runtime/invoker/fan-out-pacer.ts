@@ -141,12 +141,16 @@ export class FanOutPacer {
     this.#release(collection);
   }
 
-  /** Passes on the delayed attempts of these invocations, or all, and returns them. */
+  /**
+   * Passes on the delayed attempts of these invocations, or all, and returns them. Their collections continue, so a client that
+   * polls adds at most one attempt for each request.
+   */
   endDelays(ids?: readonly string[]): StartAttemptEffect[] {
-    const effects = (ids ?? [...this.#collections.keys()]).flatMap(
-      (id) => this.#collections.get(id)?.delayed?.effect ?? [],
+    const collections = (ids ?? [...this.#collections.keys()]).flatMap(
+      (id) => this.#collections.get(id) ?? [],
     );
-    for (const { id } of effects) this.end(id);
+    const effects = collections.flatMap(({ delayed }) => delayed?.effect ?? []);
+    for (const collection of collections) this.#release(collection);
     return effects;
   }
 
