@@ -161,9 +161,12 @@ export class HeldAttempts {
     const { clock, tables } = this.#options;
     if (ids === undefined) this.#cooldownEndsAt = clock.elapsed() + COOLDOWN_MS;
     const attempts = this.releaseInvocations(ids);
+    const journalLengths = new Map(attempts.map((each) => [each, each.rowIn(tables)?.journalLength]));
     const isAboutToSuspend = (attempt: AttemptSession): boolean => {
       const [row, now] = [attempt.rowIn(tables), clock.elapsed()];
-      if (row === undefined || hasOpenStep(row)) return false;
+      // A handler that makes progress would also be running without its hold.
+      if (row === undefined || hasOpenStep(row) || row.journalLength !== journalLengths.get(attempt))
+        return false;
       // A handler that has ignored an earlier request must not delay every search.
       const ignoredMs = Math.min(attempt.silentMs(now), now - (attempt.hold?.releasedAt ?? now));
       if (ignoredMs >= SUSPEND_TIMEOUT_MS) return false;

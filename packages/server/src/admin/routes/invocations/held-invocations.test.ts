@@ -176,3 +176,20 @@ test("only the first search waits for a held handler that cannot suspend", () =>
     },
     { wait: () => new Promise(() => {}) },
   ));
+
+test("a description or search does not wait for a held handler that keeps working before a long timeout", () =>
+  whileHeld(
+    async ({ server, id, admin }) => {
+      for (const path of [`/invocations/${id}`, "/invocations?status=running"]) {
+        const began = server.clock.now();
+        await admin("GET", path);
+        assert.ok(server.clock.now() - began < 1_000, `${path} took ${server.clock.now() - began} ms`);
+      }
+    },
+    {
+      async wait(ctx) {
+        void ctx.sleep("1h");
+        for (;;) await ctx.sleep("50ms");
+      },
+    },
+  ));
