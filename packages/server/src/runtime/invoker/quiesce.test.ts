@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { streamKey } from "@holdfast/engine";
 import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
@@ -25,6 +26,9 @@ async function withRunningStep(
   const abortSignals = [];
   const { promise, resolve: finish } = Promise.withResolvers<void>();
   const images = service("images", {
+    async scan(ctx) {
+      for (;;) await ctx.run("scan", () => sleep(20));
+    },
     build: (ctx, name) =>
       ctx.run("build", async ({ signal, stream }) => {
         started.push(name);
@@ -71,7 +75,7 @@ async function withRunningStep(
     await engine.processProbe.confirm((processes) => successor.processProbe.run(processes));
   }
   const skip = (ms: number) => void (skippedMs += ms);
-  return { engine, id, abortSignals, started, finish, send, lead, skip, images };
+  return { engine, client, id, abortSignals, started, finish, send, lead, skip, images };
 }
 
 for (const drainMs of [0, 5_000])
@@ -120,6 +124,15 @@ it("a step delays a handover if the successor has not confirmed its process", as
   const quiesced = engine.quiesce(600_000);
   finish();
   assert.equal(await quiesced, true);
+});
+
+it("a handler that never waits suspends between two steps if the successor has not confirmed its process", async () => {
+  await using opened = new AsyncDisposableStack();
+  const { engine, client, finish, images } = await withRunningStep(opened, { isConfirmed: false });
+  finish();
+  const { invocationId: id } = await client.send(images.scan);
+  await until(() => engine.tables.invocations.get(id).journalLength > 4);
+  assert.equal(await engine.quiesce(10_000), true);
 });
 
 it("a step delays a handover once it has written too much to streams for the next attempt to adopt it", async () => {

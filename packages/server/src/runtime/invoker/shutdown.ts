@@ -107,7 +107,8 @@ export class InvokerShutdown {
         if (requested.has(attempt) || watch.isExecutingStep(attempt)) continue;
         if (!attempt.handsOver && attempt.silentMs(now) < IDLE_MS) continue;
         requested.add(attempt);
-        attempt.session?.requestSuspend();
+        // A handler that runs one step after another never waits, so it must start no further step.
+        attempt.session?.requestSuspend(attempt.handsOver);
       }
       await this.#nextPoll();
     }
