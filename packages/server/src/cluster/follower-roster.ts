@@ -151,9 +151,14 @@ export class FollowerRoster {
     return this.#available().flatMap(({ follower, isCandidate }) => (isCandidate ? [follower.name] : []));
   }
 
+  /** Like `candidates`, but includes the followers that decline a planned move. */
+  get available(): readonly string[] {
+    return this.#available().map(({ follower }) => follower.name);
+  }
+
   /** Returns the embedded replicas that have reported their definitions in this epoch. */
   ranked(epoch: number): readonly RankedFollower[] {
-    const available = new Set(this.#available().map(({ follower }) => follower.name));
+    const available = new Set(this.available);
     return this.#fresh().flatMap(({ follower: { name, unfit }, definitions }) =>
       definitions?.epoch === epoch
         ? [{ ...definitions, name, isFit: unfit === undefined, isAvailable: available.has(name) }]

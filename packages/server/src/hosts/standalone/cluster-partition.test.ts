@@ -39,13 +39,13 @@ test("an operator's handover prefers an assigned holder, and otherwise accepts a
         shared: {
           onRest: (listener) => (rest = listener),
           tell() {},
-          assignment: () => ({ leaders: [preferred] }),
+          assignment: () => ({ leaders: [preferred], holders: [preferred], members: [] }),
         },
       },
       {
         node,
         member: { handOver: (to) => (successor = to) },
-        roster: { hasSuccessor: true, candidates: ["a", "z"] },
+        roster: { hasSuccessor: true, candidates: ["a", "z"], available: ["a", "z"] },
         isFit: () => true,
       },
     );
@@ -69,4 +69,79 @@ test("the cluster's state omits a follower that is down, although its last repor
     partitions: { serve() {}, callAll: async () => [{ status: "fulfilled", value: { servers } }] },
   });
   assert.deepEqual((await partition.info()).partitions[0].servers, [servers[0], servers[2]]);
+});
+
+/** The server "own" leads the only partition. `moves` receives the successor of each handover. */
+function leaderWith(t, { leaving, holders, leaders, candidates, available, isReplicated = true }) {
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  const node = { name: "own" };
+  const members = ["own", "a", "z"].map((name) => ({ name, status: "up", isLeaving: name === leaving }));
+  const assignment = { members, holders: [holders], leaders: [leaders], replicated: [isReplicated] };
+  const state = { moves: [], hasLongStep: false, rest: undefined, info: undefined };
+  const handOver = async (to, prepare) => (await prepare?.()) !== false && state.moves.push(to) > 0;
+  const partition = ClusterPartitionHost.of(
+    {
+      peers: { placement: { partition: 0, count: 1 }, watchOf: () => ({ lead: { node } }) },
+      shared: { onRest: (listener) => (state.rest = listener), tell() {}, assignment: () => assignment },
+    },
+    {
+      node,
+      member: { handOver, state: { role: "leading" }, whyBehind() {} },
+      roster: { hasSuccessor: true, candidates, available },
+      readiness: { whyDisconnected() {} },
+      isFit: () => true,
+      takeOverMs: 0,
+      log: { write() {} },
+    },
+  );
+  t.after(() => partition[Symbol.dispose]());
+  const engine = {
+    processProbe: { async confirm() {} },
+    beginHandover() {},
+    quiesce: async () => !state.hasLongStep,
+    partitions: { serve: (_, info) => (state.info = info) },
+  };
+  partition.serve(engine, () => ({}));
+  const balance = async () => {
+    t.mock.timers.tick(250);
+    await new Promise(setImmediate);
+  };
+  return Object.assign(state, { partition, assignment, balance });
+}
+
+for (const [expected, title, holders, leaders, candidates, available] of [
+  ["z", "a resting server to a removed one", ["own", "z"], ["own"], [], ["a", "z"]],
+  ["z", "a staying holder to a leaving one", ["own", "a", "z"], ["own", "a", "z"], ["a", "z"], ["a", "z"]],
+  ["a", "a leaving server to none", ["own", "a"], ["own", "a"], ["a"], ["a"]],
+])
+  test(`an operator's handover prefers ${title}`, async (t) => {
+    const { rest, moves } = leaderWith(t, { leaving: "a", holders, leaders, candidates, available });
+    rest();
+    await new Promise(setImmediate);
+    assert.deepEqual(moves, [expected]);
+  });
+
+const RESTING_HOLDERS = { holders: ["a", "z"], leaders: [], candidates: [], available: ["a", "z"] };
+
+test("a leaving leader hands over to a resting holder once that ends its removal", async (t) => {
+  const leader = leaderWith(t, { ...RESTING_HOLDERS, leaving: "own", isReplicated: false });
+  await leader.balance();
+  assert.deepEqual(leader.moves, []);
+  leader.assignment.replicated = [true];
+  await leader.balance();
+  assert.deepEqual(leader.moves, ["a"]);
+});
+
+test("a resting leader does not rebalance to another resting server", async (t) => {
+  const leader = leaderWith(t, { ...RESTING_HOLDERS, leaving: undefined });
+  leader.rest();
+  await leader.balance();
+  assert.deepEqual(leader.moves, ["a"]);
+});
+
+test("only a leaving server delays its takeover", (t) => {
+  const { partition, assignment } = leaderWith(t, { ...RESTING_HOLDERS, leaving: "own" });
+  assert.ok(partition.electionDelayMs > 0);
+  assignment.members[0].isLeaving = false;
+  assert.equal(partition.electionDelayMs, 0);
 });

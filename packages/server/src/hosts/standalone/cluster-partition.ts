@@ -42,6 +42,8 @@ const QUIESCE_MS = 1_000;
 const [POSTPONE_MS_MIN, POSTPONE_MS_MAX] = [2_000, MINUTE];
 /** How long a request waits for the supervisor to read its entry in the membership log, and the interval between checks. */
 const [MEMBERSHIP_MS, MEMBERSHIP_POLL_MS] = [5_000, 20];
+/** The head start that a leaving server gives the others in an election. It is shorter than that of an unfit server. */
+const LEAVING_DELAY_MS = 1_000;
 const INFO_MS = 2_000;
 const INFO: Rpc<undefined, ClusterInfo> = { name: "cluster-info" };
 
@@ -99,7 +101,13 @@ export class ClusterPartitionHost implements Disposable {
    */
   get isCandidate(): boolean {
     const { member } = this.#parts;
-    return !this.#mustYield && member.isStandingBy && member.log?.followsOlderEdition !== true;
+    const mustYield = this.#isCoolingDown || this.#isUnassignedByRemoval;
+    return !mustYield && member.isStandingBy && member.log?.followsOlderEdition !== true;
+  }
+
+  /** See `StandbyEngine.electionDelayMs`. It decides after a stop or a crash, when no successor is named. */
+  get electionDelayMs(): number {
+    return this.#isLeaving(this.#parts.node.name) ? LEAVING_DELAY_MS : 0;
   }
 
   /** Undefined if the server holds every partition. */
@@ -111,13 +119,10 @@ export class ClusterPartitionHost implements Disposable {
     return systemClock.elapsed() < this.#cooldownUntil;
   }
 
-  /** True if an operator wants this server to give up the partition. A leaving server can remain a holder while others are missing. */
-  get #mustYield(): boolean {
+  /** A leaving server can remain a holder while others are missing. */
+  get #isUnassignedByRemoval(): boolean {
     const { name } = this.#parts.node;
-    return (
-      this.#isCoolingDown ||
-      (this.#isLeaving(name) && this.assignment?.holders[this.number]?.includes(name) === false)
-    );
+    return this.#isLeaving(name) && this.assignment?.holders[this.number]?.includes(name) === false;
   }
 
   #isLeaving(name: string): boolean {
@@ -209,8 +214,7 @@ export class ClusterPartitionHost implements Disposable {
   #startCooldown(): void {
     this.#cooldownUntil = systemClock.elapsed() + HANDOVER_COOLDOWN_MS;
     const { member, roster } = this.#parts;
-    // If all other servers are resting too, any of them takes over.
-    if (roster.hasSuccessor) void member.handOver(this.#successor());
+    if (roster.hasSuccessor) void member.handOver(this.#successor(true));
   }
 
   #leaderTerms() {
@@ -218,11 +222,26 @@ export class ClusterPartitionHost implements Disposable {
     return Array.from({ length: peers.placement.count }, (_, partition) => peers.watchOf(partition).lead);
   }
 
-  #successor(): string | undefined {
+  /** Returns the best group of servers that is not empty. Servers in a cooldown count only if `includesResting` is true. */
+  #candidates(includesResting: boolean): readonly string[] {
     const { node, roster, isFit } = this.#parts;
-    const candidates = [...roster.candidates, ...(isFit() && !this.#isCoolingDown ? [node.name] : [])];
+    const willing = [...roster.candidates, ...(isFit() && !this.#isCoolingDown ? [node.name] : [])];
+    const staying = [willing, includesResting ? roster.available : []]
+      .map((names) => names.filter((name) => !this.#isLeaving(name)))
+      .find((names) => names.length > 0);
+    return staying ?? willing;
+  }
+
+  /** `isCommanded` is true only for the first move of an operator's handover, or two resting servers would swap endlessly. */
+  #successor(isCommanded = false): string | undefined {
+    const { node } = this.#parts;
+    const endsRemoval = this.#isUnassignedByRemoval && this.assignment?.replicated[this.number] === true;
+    const candidates = this.#candidates(isCommanded || endsRemoval);
     const preferred = this.assignment?.leaders[this.number];
-    const to = preferred?.find((name) => candidates.includes(name));
+    const holders = this.assignment?.holders[this.number] ?? [];
+    // `preferred` omits the holders that are down or resting.
+    const assigned = [...(preferred ?? []), ...(isCommanded || endsRemoval ? holders : [])];
+    const to = assigned.find((name) => candidates.includes(name));
     if (to !== undefined) return to === node.name ? undefined : to;
     // Only an operator's handover moves a partition to a server to which it is not assigned.
     if (preferred !== undefined && !this.#isCoolingDown) return undefined;
@@ -279,7 +298,7 @@ export class ClusterPartitionHost implements Disposable {
       return;
     }
     // An even spread is no reason to interrupt a step, but an operator's command is.
-    const isRequested = this.#mustYield;
+    const isRequested = this.#isCoolingDown || this.#isUnassignedByRemoval;
     const prepare = async (): Promise<boolean> => {
       if (isRequested) engine.beginHandover();
       return isRequested || (await engine.quiesce(QUIESCE_MS));

@@ -443,6 +443,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
     let stopUpgrading: (() => void) | undefined;
     let hasStopped = false;
     return createStandby({
+      electionDelayMs: () => this.partition?.electionDelayMs ?? 0,
       ...hooks,
       engine,
       failed,
