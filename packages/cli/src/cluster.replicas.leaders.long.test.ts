@@ -89,3 +89,24 @@ test("the removal of a server lets its steps continue, even without a drain time
   await commandsWith(() => addressesOf(cluster.any)).text("cluster", "remove", servers[0].name);
   await finishWithoutRepeats();
 });
+
+test("a removal waits for a step that cannot be handed over", { skip }, async () => {
+  await using opened = new AsyncDisposableStack();
+  const { cluster, route, finishWithoutRepeats } = await withRunningSteps(opened, {
+    "session.drainTimeout": "0s",
+  });
+  route.acceptsConnections = false;
+  await cluster.start(["b", "c"]);
+  const { servers } = await cluster.get("/cluster");
+  const removal = commandsWith(() => addressesOf(cluster.any)).text("cluster", "remove", servers[0].name);
+  const isWaiting = ({ holders, isReplicated, isWaitingForSteps }) =>
+    !holders.includes(servers[0].name) && isReplicated && isWaitingForSteps;
+  await until(
+    async () => (await cluster.get("/cluster"))?.partitions.every(isWaiting),
+    "both moves to wait",
+    POLL,
+  );
+  route.acceptsConnections = true;
+  assert.match(await removal, /can be stopped now/);
+  await finishWithoutRepeats();
+});

@@ -60,3 +60,11 @@ test("the command names a leader of an older version as the reason", async () =>
   assert.equal(code, 4);
   assert.match(stderr, /runs an older version/);
 });
+
+test("the command names the partitions that wait for steps, and suggests a stop once the copies have moved", async () => {
+  const waiting = [false, true].map((isReplicated) => stateWith({ servers: "cab", isReplicated }));
+  for (const { partitions } of waiting) partitions[0].isWaitingForSteps = true;
+  const { code, stderr } = await removeWith([stateWith({}), ...waiting, stateWith({})]);
+  assert.equal(code, 0);
+  assert.match(stderr, /running steps in partition 0\n.*running steps in partition 0\. To force it, stop c /);
+});

@@ -68,10 +68,28 @@ async function waitForRemoval(
     }
     const partitions = partitionsDelayingRemoval(info, name);
     if (partitions.length === 0) return info;
-    const text = `Waiting for ${partitions.length === 1 ? "partition" : "partitions"} ${partitions.join(", ")}${blockerText(info)}`;
+    const text = `Waiting for ${partitionsText(partitions)}${blockerText(info)}${stepsText(info, name)}`;
     if (text !== printed) out.note(escapeLine(text));
     printed = text;
   }
+}
+
+function partitionsText(ids: readonly number[]): string {
+  return `${ids.length === 1 ? "partition" : "partitions"} ${ids.join(", ")}`;
+}
+
+/** Names the partitions that wait for steps, as a suffix. It suggests a stop only if that leaves all copies in place. */
+function stepsText({ partitions = [] }: ClusterInfo, name: string): string {
+  const ids = partitions
+    .filter(({ servers, isWaitingForSteps }) => isWaitingForSteps === true && servers[0]?.name === name)
+    .map(({ id }) => id);
+  if (ids.length === 0) return "";
+  const reason = `. A move would interrupt running steps in ${partitionsText(ids)}`;
+  return partitions.every(
+    ({ isReplicated, holders = [] }) => isReplicated === true && !holders.includes(name),
+  )
+    ? `${reason}. To force it, stop ${name} with SIGTERM. Steps that outlast session.drainTimeout then run again`
+    : reason;
 }
 
 /** Returns the reason why a removal needs more than time, as a suffix. */

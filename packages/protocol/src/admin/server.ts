@@ -151,6 +151,8 @@ export type ClusterPartitionInfo = {
   readonly holders?: readonly string[];
   /** True if the partition has `replicas` holders, all of which run a healthy and current copy. Release 0.6.0 omits it. */
   readonly isReplicated?: boolean;
+  /** True if the leader has postponed a move to another server, because it would interrupt running steps. */
+  readonly isWaitingForSteps?: boolean;
   readonly epoch?: number;
   readonly position?: number;
   readonly checkpointPosition?: number;

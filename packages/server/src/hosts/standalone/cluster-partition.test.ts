@@ -145,3 +145,20 @@ test("only a leaving server delays its takeover", (t) => {
   assignment.members[0].isLeaving = false;
   assert.equal(partition.electionDelayMs, 0);
 });
+
+test("a leaving leader reports that it waits for a long step, until an operator forces the handover", async (t) => {
+  const all = ["a", "z"];
+  const leader = leaderWith(t, {
+    leaving: "own",
+    holders: all,
+    leaders: all,
+    candidates: all,
+    available: all,
+  });
+  leader.hasLongStep = true;
+  await leader.balance();
+  assert.deepEqual([leader.moves, leader.info()], [[], { isWaitingForSteps: true }]);
+  leader.rest();
+  await new Promise(setImmediate);
+  assert.deepEqual(leader.moves, ["a"]);
+});

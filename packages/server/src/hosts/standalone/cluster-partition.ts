@@ -45,7 +45,8 @@ const [MEMBERSHIP_MS, MEMBERSHIP_POLL_MS] = [5_000, 20];
 /** The head start that a leaving server gives the others in an election. It is shorter than that of an unfit server. */
 const LEAVING_DELAY_MS = 1_000;
 const INFO_MS = 2_000;
-const INFO: Rpc<undefined, ClusterInfo> = { name: "cluster-info" };
+type PartitionInfo = ClusterInfo & Pick<ClusterPartitionInfo, "isWaitingForSteps">;
+const INFO: Rpc<undefined, PartitionInfo> = { name: "cluster-info" };
 
 export type ClusterPartitionDeps = {
   readonly host: PartitionHostHooks;
@@ -71,6 +72,7 @@ export class ClusterPartitionHost implements Disposable {
   #engine: Engine | undefined;
   #moveAt = 0;
   #postponeMs = POSTPONE_MS_MIN;
+  #isWaitingForSteps = false;
   #whyBehind: string | undefined;
   #whyDisconnected: string | undefined;
   #isFit = true;
@@ -165,7 +167,11 @@ export class ClusterPartitionHost implements Disposable {
   serve(engine: Engine, info: () => ClusterInfo): void {
     this.#engine = engine;
     this.#postponeMs = POSTPONE_MS_MIN;
-    engine.partitions?.serve(INFO, info);
+    this.#isWaitingForSteps = false;
+    engine.partitions?.serve(INFO, () => ({
+      ...info(),
+      ...(this.#isWaitingForSteps && { isWaitingForSteps: true }),
+    }));
   }
 
   async info(): Promise<Pick<ClusterInfo, "partitions" | "replicas" | "members">> {
@@ -175,7 +181,7 @@ export class ClusterPartitionHost implements Disposable {
       assignment?.members.filter(({ status }) => status === "down").map(({ name }) => name),
     );
     // A leader lists a stopped follower until its last report expires.
-    const withoutStopped = (info: ClusterInfo): ClusterInfo => ({
+    const withoutStopped = (info: PartitionInfo): PartitionInfo => ({
       ...info,
       servers: info.servers.filter(({ name }, index) => index === 0 || !down.has(name)),
     });
@@ -290,6 +296,7 @@ export class ClusterPartitionHost implements Disposable {
       member.state.role === "leading" && this.#leaderTerms()[this.number]?.node.name === node.name;
     const to = this.#move.due(isLeading ? this.#successor() : undefined);
     const engine = this.#engine;
+    if (to === undefined) this.#isWaitingForSteps = false;
     if (to === undefined || engine === undefined || systemClock.elapsed() < this.#moveAt) return;
     this.#moveAt = Infinity;
     await engine.processProbe.confirm((processes) => this.#probeSuccessor(to, processes));
@@ -297,15 +304,19 @@ export class ClusterPartitionHost implements Disposable {
       this.#moveAt = 0;
       return;
     }
-    // An even spread is no reason to interrupt a step, but an operator's command is.
-    const isRequested = this.#isCoolingDown || this.#isUnassignedByRemoval;
+    // Neither an even spread nor a removal has a deadline, so only an operator's handover may interrupt a step.
+    const isRequested = this.#isCoolingDown;
     const prepare = async (): Promise<boolean> => {
       if (isRequested) engine.beginHandover();
-      return isRequested || (await engine.quiesce(QUIESCE_MS));
+      this.#isWaitingForSteps = !isRequested && !(await engine.quiesce(QUIESCE_MS));
+      return !this.#isWaitingForSteps;
     };
     if (await member.handOver(to, prepare)) {
       this.#moveAt = 0;
-      const reason = isRequested ? "at an operator's request" : "to spread the leaders evenly";
+      const reason =
+        isRequested || this.#isLeaving(node.name)
+          ? "at an operator's request"
+          : "to spread the leaders evenly";
       log.write("info", "rebalancing", `Handing over to ${to}, ${reason}`, { to });
       return;
     }
