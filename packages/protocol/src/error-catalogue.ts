@@ -676,7 +676,7 @@ export const errorCatalogue = {
     status: 409,
     source: "admin",
     message: "The server {name} cannot be removed: {reason}",
-    hint: "Start another server first, or lower cluster.replicas. To run a single server on purpose, stop the others.",
+    hint: "Start another server first. To run a single server on purpose, stop the others.",
   },
   "membership-unavailable": {
     status: 503,

@@ -11,6 +11,8 @@ import { decodeMembershipState, type MembershipState } from "./membership.ts";
 
 /** An attempt fails if a heartbeat takes its position first. */
 const [ATTEMPTS_MAX, RETRY_MS] = [50, 50];
+/** The lowest number of copies that `cluster.replicas` allows. */
+const REPLICAS_MIN = 2;
 
 export type RemovalRequest = {
   readonly name: string;
@@ -78,6 +80,7 @@ function requireRemovable({ members, replicas, leaving = [] }: MembershipState, 
   if (remaining < replicas) {
     const others = leaving.length === 0 ? "" : ` after the removal of ${leaving.join(", ")}`;
     const reason = `each partition needs ${replicas} copies, but only ${remaining} of the other servers would be running${others}`;
-    throw new HoldfastError("removal-blocked", { name, reason });
+    const hint = `Start another server first, or lower cluster.replicas to ${remaining}.`;
+    throw new HoldfastError("removal-blocked", { name, reason }, remaining >= REPLICAS_MIN ? { hint } : {});
   }
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
+import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { systemClock } from "../../base/clock.ts";
 import { toClusterAssignment } from "../../cluster/copy-rules.ts";
 import { recordRemoval } from "../../cluster/server-removal.ts";
@@ -137,4 +137,31 @@ it("a request fails if the membership log is unreachable", async () => {
     code: "membership-unavailable",
     message: /no route/,
   });
+});
+
+it("the hint suggests fewer copies only if an allowed number would permit the removal", async () => {
+  for (const [names, replicas, hint] of [
+    ["ab", 2, /^Start another server first\. /],
+    ["ab", 3, /^Start another server first\. /],
+    ["abc", 3, /lower cluster\.replicas to 2/],
+  ]) {
+    const members = names.split("").map((name) => ({
+      name,
+      run: name,
+      beat: 1,
+      replicas,
+      copies: {},
+      version: "0.7.0",
+      isDown: false,
+      isCoolingDown: false,
+    }));
+    const bytes = Buffer.from(JSON.stringify({ cluster: "c", replicas, members, holders: [] }));
+    const store = new MemoryEntryStore(new EntryMemory());
+    await store.put(1, bytes);
+    const deps = { clock: systemClock, own: "a", openMembershipLog: async () => store };
+    await assert.rejects(recordRemoval(deps, { name: "b", isLeaving: true }), {
+      code: "removal-blocked",
+      hint,
+    });
+  }
 });
