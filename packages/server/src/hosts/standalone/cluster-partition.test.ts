@@ -106,7 +106,7 @@ function leaderWith(t, { leaving, holders, leaders, candidates, available, isRep
     t.mock.timers.tick(250);
     await new Promise(setImmediate);
   };
-  return Object.assign(state, { partition, assignment, balance });
+  return Object.assign(state, { partition, engine, assignment, balance });
 }
 
 for (const [expected, title, holders, leaders, candidates, available] of [
@@ -161,4 +161,13 @@ test("a leaving leader reports that it waits for a long step, until an operator 
   leader.rest();
   await new Promise(setImmediate);
   assert.deepEqual(leader.moves, ["a"]);
+});
+
+test("a handover in an earlier term does not let a removal interrupt a step", async (t) => {
+  const leader = leaderWith(t, { ...RESTING_HOLDERS, leaving: "own" });
+  leader.rest();
+  leader.partition.serve(leader.engine, () => ({}));
+  leader.hasLongStep = true;
+  await leader.balance();
+  assert.deepEqual([leader.moves, leader.info()], [["a"], { isWaitingForSteps: true }]);
 });

@@ -73,6 +73,8 @@ export class ClusterPartitionHost implements Disposable {
   #moveAt = 0;
   #postponeMs = POSTPONE_MS_MIN;
   #isWaitingForSteps = false;
+  /** True from an operator's handover until the next term. A cooldown can outlast several terms. */
+  #isHandoverRequested = false;
   #whyBehind: string | undefined;
   #whyDisconnected: string | undefined;
   #isFit = true;
@@ -168,6 +170,7 @@ export class ClusterPartitionHost implements Disposable {
     this.#engine = engine;
     this.#postponeMs = POSTPONE_MS_MIN;
     this.#isWaitingForSteps = false;
+    this.#isHandoverRequested = false;
     engine.partitions?.serve(INFO, () => ({
       ...info(),
       ...(this.#isWaitingForSteps && { isWaitingForSteps: true }),
@@ -219,6 +222,7 @@ export class ClusterPartitionHost implements Disposable {
 
   #startCooldown(): void {
     this.#cooldownUntil = systemClock.elapsed() + HANDOVER_COOLDOWN_MS;
+    this.#isHandoverRequested = true;
     const { member, roster } = this.#parts;
     if (roster.hasSuccessor) void member.handOver(this.#successor(true));
   }
@@ -305,7 +309,7 @@ export class ClusterPartitionHost implements Disposable {
       return;
     }
     // Neither an even spread nor a removal has a deadline, so only an operator's handover may interrupt a step.
-    const isRequested = this.#isCoolingDown;
+    const isRequested = this.#isHandoverRequested && this.#isCoolingDown;
     const prepare = async (): Promise<boolean> => {
       if (isRequested) engine.beginHandover();
       this.#isWaitingForSteps = !isRequested && !(await engine.quiesce(QUIESCE_MS));
