@@ -97,6 +97,8 @@ import { TimeSlicer } from "./time-slicer.ts";
  * ms. Callers on all servers are blocked during that time.
  */
 const SHARED_HAND_OVER_MS = 500;
+/** The interval between the heartbeats of a draining leader, in ms. It is half the minimum of `cluster.takeOverAfter`. */
+const DRAIN_BEAT_MS = 500;
 
 export class Engine implements EngineAccess {
   readonly store: CheckpointStore;
@@ -752,9 +754,14 @@ export class Engine implements EngineAccess {
   drain(ms: number): Promise<void> {
     const isShared = this.#options.log.isShared === true;
     const handOverMs = isShared ? Math.min(ms, SHARED_HAND_OVER_MS) : ms;
+    const { clock } = this.#processor;
+    let beatAt = clock.elapsed();
     return this.#invoker.shutdown.drain({ ms, handOverMs }, () => {
       // Keep the heartbeat going, or another server would take over before the results are recorded.
-      if (isShared) this.beat();
+      if (isShared && clock.elapsed() >= beatAt) {
+        beatAt = clock.elapsed() + DRAIN_BEAT_MS;
+        this.beat();
+      }
       return this.#processor.failure === undefined && !this.#processor.stallsAttempts;
     });
   }

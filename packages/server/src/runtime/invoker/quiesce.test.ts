@@ -75,7 +75,8 @@ async function withRunningStep(
     await engine.processProbe.confirm((processes) => successor.processProbe.run(processes));
   }
   const skip = (ms: number) => void (skippedMs += ms);
-  return { engine, client, id, abortSignals, started, finish, send, lead, skip, images };
+  const entryCount = async () => (await new MemoryEntryStore(memory).range()).last;
+  return { engine, client, id, abortSignals, started, finish, send, lead, skip, images, entryCount };
 }
 
 for (const drainMs of [0, 5_000])
@@ -158,4 +159,13 @@ it("behind fetchHandler, an engine quiesces only between steps, and starts the d
   await send("third");
   finish();
   assert.deepEqual([await quiesced, started], [true, ["first", "second"]]);
+});
+
+it("a draining leader appends heartbeats, but not one for each check of its attempts", async () => {
+  await using opened = new AsyncDisposableStack();
+  const { engine, entryCount } = await withRunningStep(opened, { isFetch: true });
+  const before = await entryCount();
+  await engine.drain(1_200);
+  const added = (await entryCount()) - before;
+  assert.ok(added >= 1 && added <= 5, `${added} entries`);
 });
