@@ -99,6 +99,8 @@ import { TimeSlicer } from "./time-slicer.ts";
 const SHARED_HAND_OVER_MS = 500;
 /** The interval between the heartbeats of a draining leader, in ms. It is half the minimum of `cluster.takeOverAfter`. */
 const DRAIN_BEAT_MS = 500;
+/** How long a closing engine waits for an unresponsive handler process to read the handover, in ms. It appends no heartbeat then. */
+const HAND_OVER_READ_MS = 500;
 
 export class Engine implements EngineAccess {
   readonly store: CheckpointStore;
@@ -741,8 +743,17 @@ export class Engine implements EngineAccess {
     if (mayDrain && (this.#invoker.runningCount > 0 || this.#invoker.isRecording)) await this.drain(drainMs);
     if (this.links !== undefined) warnOfUnrecordedSteps(this.#invoker.idsWithUnrecordedSteps(), onWarning);
     this.links?.close();
+    const handedOver = this.#handOverAttempts();
     this.#endAttempts();
-    await this.#processor.close();
+    await Promise.all([handedOver, this.#processor.close()]);
+  }
+
+  /** Leaves the attempts that have outlasted a drain to the next leader. Resolves when that leader may connect to their processes. */
+  async #handOverAttempts(): Promise<void> {
+    if (this.#invoker.shutdown.phase !== "draining" || this.#invoker.runningCount === 0) return;
+    this.#invoker.close();
+    const links = Array.from(this.#transports.values(), ({ transport }) => transport);
+    await Promise.all(links.flatMap((link) => link.closeAndWait?.(HAND_OVER_READ_MS) ?? []));
   }
 
   /** See `waitForSlowSteps`. The caller must then call `close`, which gives each step the rest of its drain timeout. */

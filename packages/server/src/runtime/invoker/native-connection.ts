@@ -490,12 +490,13 @@ export class NativeEndpointLink {
     this.#stopPinging = this.#options.clock.after(PING_INTERVAL_MS, () => this.#ping());
   }
 
-  #lost(reason: string): void {
+  #lost(reason: string, keepsReading = false): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#stopPinging();
     // Allow data that has already been written to be flushed.
-    this.#options.socket.destroySoon();
+    if (keepsReading) this.#options.socket.end();
+    else this.#options.socket.destroySoon();
     const sessions = [...this.#sessions.values()];
     this.#sessions.clear();
     for (const { invocationId } of sessions) this.#options.onBrokenOff(invocationId);
@@ -506,11 +507,25 @@ export class NativeEndpointLink {
     }
   }
 
-  close(reason: string): void {
+  close(reason: string, keepsReading = false): void {
     if (this.#isClosed) return;
     this.#writer.appendGoAway(reason);
     this.#writeOut();
-    this.#lost(reason);
+    this.#lost(reason, keepsReading);
+  }
+
+  /** See `DeploymentLink.closeAndWait`. A process closes its side once it has read everything. */
+  closeAndWait(reason: string, ms: number): Promise<void> {
+    if (this.#isClosed) return Promise.resolve();
+    const { socket, clock } = this.#options;
+    return new Promise((resolve) => {
+      const stopTimer = clock.after(ms, () => socket.destroy());
+      socket.on("close", () => {
+        stopTimer();
+        resolve();
+      });
+      this.close(reason, true);
+    });
   }
 }
 

@@ -49,6 +49,7 @@ const HOMES_EVICTED = 1_000;
 const PLACED_PER_TICK = 500;
 /** The id used for a process whose SDK sends none. */
 const UNNAMED = "";
+const CLOSE_REASON = "The engine is shutting down";
 
 export type NativeTransportOptions = RemoteTransportOptions & {
   /** The number of sessions after which a connection is replaced. */
@@ -433,9 +434,19 @@ export class NativeTransport implements DeploymentLink {
     this.#cancelRescan();
     this.#stopSpreading();
     this.#stopHomeWait?.();
-    const reason = "The engine is shutting down";
-    for (const connection of [...this.#connections.values(), ...this.#draining]) connection.close(reason);
-    queueMicrotask(() => this.#rejectPending(reason));
+    for (const connection of this.#allConnections()) connection.close(CLOSE_REASON);
+    queueMicrotask(() => this.#rejectPending(CLOSE_REASON));
+  }
+
+  async closeAndWait(ms: number): Promise<void> {
+    this.#isClosed = true;
+    const closed = this.#allConnections().map((each) => each.closeAndWait(CLOSE_REASON, ms));
+    this.close();
+    await Promise.all(closed);
+  }
+
+  #allConnections(): readonly NativeEndpointLink[] {
+    return [...this.#connections.values(), ...this.#draining];
   }
 }
 

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { connect, createServer as createTcpServer } from "node:net";
 import { it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 
 import { streamKey } from "@holdfast/engine";
 import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
@@ -17,12 +18,35 @@ import { LocalClient } from "../../hosts/embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
 import { registration } from "../processor/testing/partition-harness.ts";
 
+/** Starts a proxy whose `delay` holds back what engines send on the open connections, and returns a function that releases it. */
+async function slowProxy(opened: AsyncDisposableStack, port: number) {
+  const routes = [];
+  const proxy = createTcpServer({ allowHalfOpen: true }, (engine) => {
+    const handler = connect(port, "127.0.0.1");
+    const route = { engine, handler };
+    routes.push(route);
+    engine.pipe(handler).pipe(engine);
+    for (const socket of [engine, handler]) socket.on("error", () => (engine.destroy(), handler.destroy()));
+  }).listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  opened.defer(
+    () => (proxy.close(), routes.forEach(({ engine, handler }) => (engine.destroy(), handler.destroy()))),
+  );
+  const delay = () => {
+    const held = [...routes];
+    for (const { engine, handler } of held) engine.unpipe(handler);
+    return () => held.forEach(({ engine, handler }) => engine.pipe(handler));
+  };
+  return { url: `http://127.0.0.1:${proxy.address().port}`, delay };
+}
+
 /** Starts a leader with one running step, "first", which ends when the test calls `finish`. */
 async function withRunningStep(
   opened: AsyncDisposableStack,
-  { isFetch = false, drainMs = 0, items = 0, isConfirmed = true } = {},
+  { isFetch = false, drainMs = 0, items = 0, isConfirmed = true, hasProxy = false } = {},
 ) {
   const started = [];
+  const logs = [];
   const abortSignals = [];
   const { promise, resolve: finish } = Promise.withResolvers<void>();
   const images = service("images", {
@@ -34,6 +58,7 @@ async function withRunningStep(
         started.push(name);
         abortSignals.push(ctx.abortSignal);
         const log = items > 0 ? stream("log") : undefined;
+        logs.push(log);
         for (let item = 0; item < items; item++) log.write("x".repeat(100_000));
         await promise;
         return signal.aborted || ctx.abortSignal.aborted ? "aborted" : name;
@@ -47,9 +72,15 @@ async function withRunningStep(
     opened.defer(() => server.close().closeAllConnections());
     endpoint = { url: `http://127.0.0.1:${server.address().port}` };
   } else endpoint = opened.adopt(await serve({ services: [images], port: 0 }), (served) => served.close());
+  if (hasProxy) endpoint = await slowProxy(opened, endpoint.port);
   const memory = new EntryMemory();
   let skippedMs = 0;
-  const clock = { ...systemClock, elapsed: () => systemClock.elapsed() + skippedMs };
+  const timers = { areStopped: false };
+  const clock = {
+    ...systemClock,
+    elapsed: () => systemClock.elapsed() + skippedMs,
+    after: (ms, callback) => systemClock.after(timers.areStopped && ms >= 100 ? 600_000 : ms, callback),
+  };
   const follow = async () => {
     const store = new MemoryEntryStore(memory);
     const log = await SharedLog.open({ store, writer: "", edition: SHARED_LOG_VERSION });
@@ -76,7 +107,8 @@ async function withRunningStep(
   }
   const skip = (ms: number) => void (skippedMs += ms);
   const entryCount = async () => (await new MemoryEntryStore(memory).range()).last;
-  return { engine, client, id, abortSignals, started, finish, send, lead, skip, images, entryCount };
+  const handlers = { endpoint, abortSignals, started, logs, finish, images };
+  return { ...handlers, engine, client, id, send, lead, skip, timers, entryCount };
 }
 
 for (const drainMs of [0, 5_000])
@@ -113,6 +145,55 @@ it("the next leader gets a result that was sent while the previous one closed", 
   finish();
   await engine.close();
   const { client } = await lead();
+  assert.deepEqual([await client.handle(id).attach(), started], ["first", ["first"]]);
+});
+
+for (const isWriting of [false, true])
+  it(`a ${isWriting ? "writing" : "silent"} step continues if its process learns of the handover late`, async () => {
+    await using opened = new AsyncDisposableStack();
+    const { engine, endpoint, id, started, logs, finish, lead, timers } = await withRunningStep(opened, {
+      hasProxy: true,
+      items: 1,
+    });
+    assert.equal(await engine.quiesce(1_000), true);
+    const release = endpoint.delay();
+    timers.areStopped = true;
+    const closed = engine.close();
+    const next = isWriting ? undefined : closed.then(lead);
+    // Without the wait, these writes would reset the connection, or the next leader would replace it.
+    for (let round = 0; round < 10; round++) {
+      if (isWriting) logs[0].write("progress");
+      await sleep(20);
+    }
+    timers.areStopped = false;
+    release();
+    const { client } = await (next ?? closed.then(lead));
+    finish();
+    assert.deepEqual([await client.handle(id).attach(), started], ["first", ["first"]]);
+  });
+
+it("a process that never reads the handover does not block it", async () => {
+  await using opened = new AsyncDisposableStack();
+  const { engine, endpoint } = await withRunningStep(opened, { hasProxy: true });
+  assert.equal(await engine.quiesce(1_000), true);
+  endpoint.delay();
+  await engine.close();
+});
+
+it("a step continues if a second handover directly follows the first", async () => {
+  await using opened = new AsyncDisposableStack();
+  const { engine, id, started, finish, lead } = await withRunningStep(opened);
+  assert.equal(await engine.quiesce(1_000), true);
+  await engine.close();
+  // Each leader closes at a later point between its start and the adoption of the step.
+  for (let ticks = 0; ticks < 30; ticks++) {
+    const { engine: next } = await lead();
+    for (let tick = 0; tick < ticks; tick++) await setImmediate();
+    next.beginHandover();
+    await next.close();
+  }
+  const { client } = await lead();
+  finish();
   assert.deepEqual([await client.handle(id).attach(), started], ["first", ["first"]]);
 });
 

@@ -160,6 +160,11 @@ export interface DeploymentLink {
    */
   readonly mayRepeatSteps?: boolean;
   close(): void;
+  /**
+   * Like `close`, but waits for up to `ms` until each process has read that its attempts are handed over. A process aborts its steps
+   * if its connection ends before that. A write to a closed socket would end it, and so would a connection of the next leader.
+   */
+  closeAndWait?(ms: number): Promise<void>;
 }
 
 export type TransportDown = {
