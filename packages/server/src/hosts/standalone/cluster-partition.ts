@@ -34,8 +34,8 @@ import { openSharedLog } from "./shared-log-backend.ts";
 
 const LEADERS_HEADER = "x-holdfast-leaders";
 const BALANCE_MS = 250;
-/** A move must stay in the plan for this multiple of `cluster.takeOverAfter`. */
-const STEADY_TAKE_OVERS = 2;
+/** A move must stay in the plan for this multiple of `cluster.takeOverAfter`, or until a dead follower's report has expired. */
+const [STEADY_TAKE_OVERS, STEADY_MS_MAX] = [2, 6_000];
 /** How long a move delays new attempts while it waits for steps that cannot be handed over. */
 const QUIESCE_MS = 1_000;
 /** The delay after a postponed move doubles from the first value to the second. */
@@ -90,7 +90,8 @@ export class ClusterPartitionHost implements Disposable {
   private constructor(parts: ClusterPartitionDeps) {
     this.#parts = parts;
     this.number = parts.host.peers.placement.partition;
-    this.#move = new LeaderMoveDebounce(systemClock, STEADY_TAKE_OVERS * parts.takeOverMs);
+    const steadyMs = Math.min(STEADY_TAKE_OVERS * parts.takeOverMs, STEADY_MS_MAX);
+    this.#move = new LeaderMoveDebounce(systemClock, steadyMs);
     this.#timer = setInterval(() => {
       this.reportProgress();
       void this.#balance();
