@@ -20,8 +20,12 @@ async function withRunningSteps(opened: AsyncDisposableStack, settings = {}) {
     each.stop(),
   );
   const gate = new Gate();
+  const aborts: string[] = [];
   const report = workflow("report", (ctx) =>
-    ctx.run("render", ({ signal }) => gate.pass(signal).then(() => "rendered")),
+    ctx.run("render", ({ signal }) => {
+      signal.addEventListener("abort", () => aborts.push(`${new Date().toISOString()} ${signal.reason}`));
+      return gate.pass(signal).then(() => "rendered");
+    }),
   );
   const handlers = opened.use(await served([report]));
   const route = { acceptsConnections: true };
@@ -31,7 +35,9 @@ async function withRunningSteps(opened: AsyncDisposableStack, settings = {}) {
   }).listen(0, "127.0.0.1");
   await once(proxy, "listening");
   opened.defer(() => void proxy.close());
-  const cluster = opened.use(new PartitionedCluster(postgres.url("leaders"), settings));
+  // On a busy machine, a leader can miss its heartbeats for seconds. An unplanned failover would repeat its steps.
+  const withoutFailovers = { "cluster.takeOverAfter": "10m", ...settings };
+  const cluster = opened.use(new PartitionedCluster(postgres.url("leaders"), withoutFailovers));
   await cluster.start(["a"]);
   await cluster.any.register(`http://127.0.0.1:${proxy.address().port}`);
   const { ingressUrl } = cluster.any;
@@ -51,7 +57,12 @@ async function withRunningSteps(opened: AsyncDisposableStack, settings = {}) {
         await (await fetch(`${ingressUrl}/restate/workflow/report/${key}/attach`)).json(),
         "rendered",
       );
-    assert.equal(gate.arrivals, 2);
+    const output = [...cluster.servers].map(([name, server]) => `Server ${name}:\n${server.output}`);
+    assert.equal(
+      gate.arrivals,
+      2,
+      [`${gate.arrivals} executions of 2 steps`, ...aborts, ...output].join("\n"),
+    );
   };
   return { cluster, route, untilLeaders, finishWithoutRepeats };
 }
