@@ -110,4 +110,8 @@ export class ObservedTransport implements DeploymentLink {
   close(): void {
     this.#transport.close();
   }
+
+  async closeAndWait(ms: number): Promise<void> {
+    await this.#transport.closeAndWait?.(ms);
+  }
 }
