@@ -27,9 +27,14 @@ export class RollbackKeys {
     const { host, environmentId } = await views.place(project);
     const preview = await environments.previewRollback(environmentId);
     const rollBack = async (guard: Omit<EnvironmentRollbackRequest, "actor">): Promise<void> => {
-      const { outcome, from, to } = await environments.rollBack(environmentId, { ...guard, actor: "local" });
+      const { outcome, from, to, automaticDeployments } = await environments.rollBack(environmentId, {
+        ...guard,
+        actor: "local",
+      });
       if (outcome !== "switch") return this.#print(`${to} stays live.`);
       this.#print(`Rolled back ${host} from ${from} to ${to}.`);
+      if (automaticDeployments === "active")
+        this.#print(`The next commit will replace ${to}. To prevent that, use "git pause".`);
       const names = preview.outdatedVariables?.join(", ");
       if (names !== undefined)
         this.#print(`${to} has outdated variables: ${names}. To update them, use "env apply".`);

@@ -43,7 +43,8 @@ export async function correctCommitStatus(
   await saveGitHead(change, { ...head, requested: { ...head.requested, deployment } });
   const target = head.pullRequest === undefined ? "production" : "preview";
   // A later commit that changed no watched path shares the result.
-  const skipped = head.problem === undefined ? head.handled?.commit : undefined;
+  const isBlocked = head.problem !== undefined || head.handled?.blockedBy !== undefined;
+  const skipped = isBlocked ? undefined : head.handled?.commit;
   for (const commit of new Set([source.commit, skipped ?? source.commit]))
     await requestCommitStatus(
       change,

@@ -1,5 +1,7 @@
 /** The connection between a repository at a Git host and the projects that deploy from it. Times are in epoch milliseconds. */
 
+import type { BranchLag } from "./branch-lag.ts";
+import type { GitPause } from "./git-pause.ts";
 import type { GitHostAddress, GitHostError } from "./interfaces/git-host.ts";
 import type { ProjectScope } from "./token-scope.ts";
 
@@ -68,6 +70,9 @@ export interface GitConnectionView
   readonly webhookUrl: string;
   /** True if the server runs with `--pause-automation`. */
   readonly isPaused: boolean;
+  /** Set while a user has paused this project's automatic deployments. */
+  readonly pause?: GitPause;
+  readonly behind?: BranchLag;
   readonly problems: readonly GitProblemView[];
 }
 
@@ -94,7 +99,7 @@ export interface GitConnectResult {
   readonly git: GitConnectionView;
   /** The head of the production branch. */
   readonly commit: string;
-  /** True if `commit` deploys now. False if it was already requested, or if that depends on the watched paths. */
+  /** True if `commit` deploys now. False if it was already requested, if deployments are paused, or if that depends on the watched paths. */
   readonly isNewSource: boolean;
   /** True if `commit` does not deploy, because it is newer than a restored backup. */
   readonly isHeld: boolean;

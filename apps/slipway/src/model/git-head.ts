@@ -22,6 +22,8 @@ interface HandledCommit {
   readonly conditions: string;
   /** The expired deployment that the decision replaced. Each one causes only one decision. */
   readonly lostDeployment?: string | undefined;
+  /** Why the commit got no deployment although it needs one. Release 0.6.0 did not record a rejection here. */
+  readonly blockedBy?: "pause" | "rejection" | undefined;
 }
 
 interface HeadRetry {
@@ -43,7 +45,7 @@ export interface GitHead {
   readonly pullRequest?: PullRequestView | undefined;
   /** For a pull request, the preview to which it was deployed. No other preview may be updated or deleted. */
   readonly environmentId?: string | undefined;
-  /** The last commit that was deployed, skipped or rejected, and a fingerprint of the conditions behind that decision. */
+  /** The last commit that was deployed, skipped, held or rejected, and a fingerprint of the conditions behind that decision. */
   readonly handled?: HandledCommit | undefined;
   readonly requested?: RequestedCommit | undefined;
   /** A problem of the handled commit. */

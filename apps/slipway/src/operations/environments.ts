@@ -21,6 +21,7 @@ import {
   plannedLiveVersion,
   type WithEnvironmentPlan,
 } from "../model/environment-plan.ts";
+import type { AutomaticDeploymentState } from "../model/git-pause.ts";
 import {
   RefusedError,
   unknownDeploymentError,
@@ -30,6 +31,7 @@ import {
 } from "./dependencies.ts";
 import { readDeployActionInfo, findEnvironmentRollbackTarget } from "./deployment-history.ts";
 import { startEnvironmentRequestWorkflow, wakeLiveDeployment } from "./environment-request-submission.ts";
+import { pauseAutomaticDeployments, readAutomaticDeployments, requirePauseSupport } from "./git/pauses.ts";
 import { acceptOnce, readOnce } from "./idempotent-request.ts";
 import { reconcileAbandonedDeploys } from "./maintenance-loop.ts";
 import { readOutdatedVariablesOf } from "./outdated-variables.ts";
@@ -54,9 +56,15 @@ export interface EnvironmentRollbackRequest extends EnvironmentActionRequest {
   /** The version to leave. If it is neither live nor in flight, the rollback has no effect. */
   readonly from?: string;
   readonly to?: string;
+  /** Pauses automatic deployments in the transaction that accepts the rollback. */
+  readonly pauseDeployments?: boolean;
 }
 
-export type RollbackResult = ActivationResult & RollbackNotes;
+export type RollbackResult = ActivationResult &
+  RollbackNotes & {
+    /** Set for the production environment of a connected project. */
+    readonly automaticDeployments?: AutomaticDeploymentState;
+  };
 
 /** Switches environments' traffic between deployments, and stops and restarts environments. */
 export class EnvironmentOperations {
@@ -111,6 +119,12 @@ export class EnvironmentOperations {
    * same request is sent several times, only one takes effect. The others return the current live deployment.
    */
   async rollBack(environmentId: string, intent: EnvironmentRollbackRequest): Promise<RollbackResult> {
+    if (intent.pauseDeployments === true) await requirePauseSupport(this.#deps);
+    const result = await this.#rollBack(environmentId, intent);
+    return { ...result, ...(await readAutomaticDeployments(this.#deps.database.read, environmentId)) };
+  }
+
+  async #rollBack(environmentId: string, intent: EnvironmentRollbackRequest): Promise<RollbackResult> {
     const { database } = this.#deps;
     const state = await readEnvironmentState(database.read, environmentId);
     const { live } = state;
@@ -124,16 +138,10 @@ export class EnvironmentOperations {
     await this.#requireRollbackVersions(environmentId, intent);
     const made = await this.#execute(environmentId, intent, async (change, id, at) => {
       await lockEnvironment(change, environmentId);
-      const command = {
-        id,
-        actor,
-        reason,
-        seen,
-        seenCanary,
-        from,
-        to,
-        previous: await findEnvironmentRollbackTarget(change, environmentId),
-      };
+      if (intent.pauseDeployments === true)
+        await pauseAutomaticDeployments(change, environmentId, intent, at);
+      const previous = await findEnvironmentRollbackTarget(change, environmentId);
+      const command = { id, actor, reason, seen, seenCanary, from, to, previous };
       const before = await readEnvironmentPlan(change, environmentId);
       const accepted = await dispatchEnvironmentEvent(change, environmentId, "rollback", command, at);
       if (accepted.target === undefined)

@@ -10,6 +10,7 @@ import { CustomDomainOperations } from "./domains.ts";
 import { EnvironmentOperations } from "./environments.ts";
 import { ProjectEventReader } from "./events.ts";
 import { GitConnectionOperations } from "./git/connections.ts";
+import { GitPauseOperations } from "./git/pauses.ts";
 import { runIdempotently, type KeyedRequest } from "./idempotent-request.ts";
 import { DeploymentLogReader, type DeploymentLogs } from "./logs.ts";
 import { OneOffCommands } from "./one-off-commands.ts";
@@ -34,6 +35,7 @@ export class SlipwayOperations {
   readonly variables: EnvVarOperations;
   readonly domains: CustomDomainOperations;
   readonly git: GitConnectionOperations;
+  readonly gitPauses: GitPauseOperations;
   readonly logs: DeploymentLogReader;
   readonly tokens: AccessTokenOperations;
   readonly secrets: SecretCipher;
@@ -63,6 +65,7 @@ export class SlipwayOperations {
     this.variables = new EnvVarOperations(deps);
     this.domains = new CustomDomainOperations(deps);
     this.git = new GitConnectionOperations(deps);
+    this.gitPauses = new GitPauseOperations(deps);
     const regions = deps.regions.map(({ name }) => name);
     this.logs = new DeploymentLogReader(logs, regions, deps.clock);
     this.tokens = new AccessTokenOperations(deps);

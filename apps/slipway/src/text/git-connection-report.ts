@@ -6,6 +6,7 @@ import type { GitConnectionView, GitConnectResult, GitDisconnectResult } from ".
 import type { ProjectView } from "../operations/views.ts";
 import { formatCliCommand, type CliInvocationPrefix } from "./cli-messages.ts";
 import { formatRelative } from "./format-time.ts";
+import { gitProgressLines, gitResumeHint } from "./git-pause-report.ts";
 
 const SHORT_COMMIT_LENGTH = 7;
 const PAUSED = "The connection is paused. To deploy from it, restart Slipway without --pause-automation.";
@@ -27,10 +28,11 @@ export function gitConnectedText(
     : otherwise;
   const held = `${head} is newer than the restored backup, and does not deploy. The next commit deploys.`;
   const next = isHeld ? held : effect;
+  const paused = `Automatic deployments to production are paused. ${gitResumeHint(project, words)}`;
   const isLocal = ["localhost", "127.0.0.1", "[::1]"].includes(new URL(webhook.url).hostname);
   return joinLines([
     `Connected ${project} to ${sourceText(git)}.`,
-    git.isPaused ? PAUSED : next,
+    git.isPaused ? PAUSED : git.pause === undefined ? next : paused,
     ...git.watch
       .filter((path) => path.includes(","))
       .map(
@@ -98,6 +100,7 @@ export function gitStatusText(
     const connect = formatCliCommand(words, `git connect ${shellQuote(git.url)} --project ${name}`);
     const details = [
       ...(git.isPaused ? [PAUSED] : []),
+      ...gitProgressLines(name, git, words, now),
       ...git.problems.flatMap(({ message, action, since, retryAt }) => {
         const retry =
           retryAt === undefined || retryAt <= now ? "" : `, next attempt ${formatRelative(retryAt, now)}`;

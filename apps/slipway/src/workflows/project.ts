@@ -7,6 +7,7 @@ import { dispatchEnvironmentEvent } from "../database/environment-state.ts";
 import { addProjectEvent } from "../database/event-log.ts";
 import { deleteGitLink } from "../database/git-connections.ts";
 import { deleteGitHeads } from "../database/git-heads.ts";
+import { deleteGitPause } from "../database/git-pauses.ts";
 import { deleteCacheUsers } from "../database/preview-cache-users.ts";
 import { deletePushFolder } from "../database/push-folders.ts";
 import { deploymentsWithEnvironment, updateRow, insertRow } from "../database/queries.ts";
@@ -256,6 +257,7 @@ async function deleteRows(change: DbTransaction, projectId: string, deletion: st
   await change.deleteFrom("event").where("projectId", "=", projectId).execute();
   await deleteCacheUsers(change, projectId);
   await deleteGitHeads(change, projectId);
+  await deleteGitPause(change, projectId);
   await deletePushFolder(change, projectId);
   await change.deleteFrom("project").where("id", "=", projectId).execute();
   await updateRow(change, "deletion", deletion, { state: "done" });

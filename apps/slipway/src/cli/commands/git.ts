@@ -1,9 +1,11 @@
+import { escapeLine } from "@holdfast/ui/text";
 import { Option, type Command } from "commander";
 
 import type { GitConnectRequest } from "../../model/git-connection.ts";
 import { GIT_PROVIDERS } from "../../model/interfaces/git-host.ts";
 import { UsageError } from "../../platform/config.ts";
 import { gitConnectedText, gitDisconnectedText } from "../../text/git-connection-report.ts";
+import { gitPausedLines, gitResumedText } from "../../text/git-pause-report.ts";
 import type { CliActionWrapper } from "../command-context.ts";
 import { promptForSecret } from "../prompts.ts";
 
@@ -72,6 +74,37 @@ export function addGitCommands(program: Command, run: CliActionWrapper): void {
       run(async (context, { project }: { readonly project: string }) => {
         const result = await context.client.disconnectGit(project);
         context.result(result, () => gitDisconnectedText(project, result, context.words));
+      }),
+    );
+  addPauseCommands(git, run);
+}
+
+function addPauseCommands(git: Command, run: CliActionWrapper): void {
+  git
+    .command("pause")
+    .requiredOption("--project <name>", "project name (required)")
+    .option("--reason <text>", "reason to show in the status")
+    .summary("pause automatic deployments to production")
+    .description(
+      "Pause automatic deployments to production. Deployments in flight, previews and manual deployments continue.",
+    )
+    .action(
+      run(async (context, { project, ...body }: { readonly project: string; readonly reason?: string }) => {
+        const result = await context.client.pauseGit(project, body);
+        context.result(result, () =>
+          gitPausedLines(project, result, context.words, Date.now()).map(escapeLine).join("\n"),
+        );
+      }),
+    );
+  git
+    .command("resume")
+    .requiredOption("--project <name>", "project name (required)")
+    .summary("resume automatic deployments")
+    .description("Resume automatic deployments. If the pause held commits, the newest one deploys.")
+    .action(
+      run(async (context, { project }: { readonly project: string }) => {
+        const result = await context.client.resumeGit(project);
+        context.result(result, () => gitResumedText(project, result));
       }),
     );
 }

@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import type { EnvironmentRollbackRequest } from "../../operations/environments.ts";
 import type { RollbackPreview } from "../../operations/rollback-preview.ts";
 import { formatEnvironmentFlag } from "../../text/deployment-report.ts";
+import { rollbackAutomationText } from "../../text/git-pause-report.ts";
 import { SlipwayError, type EnvironmentTarget } from "../../web/api/client.ts";
 import { CliExitCode, type CliActionWrapper, type SlipwayCli } from "../command-context.ts";
 import { printSwitch } from "../print-switch.ts";
@@ -14,6 +15,7 @@ interface RollbackOptions {
   readonly from?: string;
   readonly to?: string;
   readonly reason?: string;
+  readonly pause?: boolean;
 }
 
 export function addRollbackCommand(program: Command, run: CliActionWrapper): void {
@@ -28,6 +30,7 @@ export function addRollbackCommand(program: Command, run: CliActionWrapper): voi
     .option("--from <deployment>", "leave this deployment; do nothing if it is neither live nor in flight")
     .option("--to <deployment>", "roll back to this deployment instead")
     .option("--reason <text>", "reason to record in the history")
+    .option("--pause", "also pause automatic deployments from the connected repository")
     .action(run(rollBack));
 }
 
@@ -50,6 +53,7 @@ async function rollBack(
     ...(from === undefined ? seen : { from }),
     ...(to !== undefined && { to }),
     ...(reason !== undefined && { reason }),
+    ...(options.pause === true && { pauseDeployments: true }),
     ...confirmed,
   });
   const code = await printSwitch(context, made);
@@ -68,6 +72,8 @@ async function rollBack(
       `Both versions run the same artifact, so the code has not changed. To go further back: ${context.command(command)}`,
     );
   }
+  if (made.automaticDeployments !== undefined)
+    printError(rollbackAutomationText(place.project, made.automaticDeployments, context.words));
   return code;
 }
 

@@ -6,6 +6,7 @@ import type { Command } from "commander";
 import { renderTerminalLine } from "../../builders/build-log.ts";
 import { alertReceiverText } from "../../model/alert-status.ts";
 import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
+import { PRODUCTION } from "../../model/environment-names.ts";
 import { formatInstanceFailure } from "../../model/instance-failure.ts";
 import { passiveText } from "../../model/passive-status.ts";
 import { resolveListedEnvironmentName } from "../../model/preview-name.ts";
@@ -226,7 +227,7 @@ function emptyOverviewText(context: SlipwayCli, env = ""): string {
     : `No project has the environment "${env}".`;
 }
 
-function formatState({ deletion }: ProjectView, environment: EnvironmentView, now: number): string {
+function formatState({ deletion, git }: ProjectView, environment: EnvironmentView, now: number): string {
   const { live, isStopped, awaited, instances, held, missingRegions, unavailableWorkers } = environment;
   if (deletion !== undefined) return `deletion due ${formatRelative(deletion.dueAt, now)}`;
   if (live === undefined) return "not live";
@@ -238,7 +239,8 @@ function formatState({ deletion }: ProjectView, environment: EnvironmentView, no
   // Having no instances is normal for an idle preview, unless a missing region prevents it from starting.
   if (instances.healthy === 0 && (instances.all > 0 || missingRegions !== undefined)) return "not responding";
   if (unavailableWorkers !== undefined) return "live, workers unavailable";
-  return held === undefined ? "live" : "live, rolled back";
+  const state = held === undefined ? "live" : "live, rolled back";
+  return environment.name === PRODUCTION && git?.behind !== undefined ? `${state}, behind its branch` : state;
 }
 
 async function showOne(context: SlipwayCli, arg: string, env: string | undefined): Promise<CliExitCode> {

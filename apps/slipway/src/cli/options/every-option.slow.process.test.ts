@@ -51,6 +51,8 @@ const REMOTE: Readonly<Record<string, string>> = {
   "domain remove": "shop.example",
   "git connect": "https://git.example/acme/shop --project=shop",
   "git disconnect": "--project=shop",
+  "git pause": "--project=shop",
+  "git resume": "--project=shop",
   "tokens create": "ci",
   "tokens list": "",
   "tokens remove": "token",

@@ -18,6 +18,8 @@ export interface LinkedProject {
   readonly repositoryId: string;
   readonly link: GitLink;
   readonly builds: BuildLocation;
+  /** True while automatic deployments to production are paused. */
+  readonly isPaused: boolean;
   readonly heads: readonly GitHead[];
   readonly lostDeployments: ReadonlySet<string>;
   readonly environments: readonly {
@@ -119,6 +121,7 @@ function planHead(
   const isHandled =
     handled?.commit === commit &&
     handled.conditions === conditions &&
+    (handled.blockedBy !== "pause" || project.isPaused) &&
     (!isLost || handled.lostDeployment === lostDeployment);
   if (isHandled) {
     const next = isHeldAfterRestore(head, commit) ? head : { ...head, restore: undefined };

@@ -3,6 +3,7 @@
 import type { DbReader } from "../../database/database.ts";
 import { listGitLinks, readGitConnection, readGitLink } from "../../database/git-connections.ts";
 import { listGitHeads, readGitHead, saveGitHead } from "../../database/git-heads.ts";
+import { readGitPause } from "../../database/git-pauses.ts";
 import { findDbRow } from "../../database/queries.ts";
 import type { GitLink } from "../../model/git-connection.ts";
 import type { GitHead } from "../../model/git-head.ts";
@@ -52,6 +53,7 @@ export async function readLinkedProjects(
       repositoryId,
       link,
       builds: buildLocation(deps, link),
+      isPaused: (await readGitPause(read, link.projectId)) !== undefined,
       environments,
       heads,
       lostDeployments: await listLostDeployments(read, heads),

@@ -12,6 +12,7 @@ import type { DbReader, DbTransaction } from "../../database/database.ts";
 import { addProjectEvent } from "../../database/event-log.ts";
 import { readGitConnection } from "../../database/git-connections.ts";
 import { saveGitHead } from "../../database/git-heads.ts";
+import { readGitPause } from "../../database/git-pauses.ts";
 import { findDbRow, updateRow } from "../../database/queries.ts";
 import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import {
@@ -34,9 +35,15 @@ const SHORT_COMMIT_LENGTH = 7;
 interface Decision extends Pick<GitHead, "environmentId" | "requested" | "problem" | "restore"> {
   /** If absent, the commit keeps its status. */
   readonly outcome?: CommitStatusRequest["outcome"];
-  /** True if `problem` is the reason why the commit gets no deployment. */
-  readonly isRejected?: true;
+  /** With "rejection", `problem` is the reason why the commit gets no deployment. */
+  readonly blockedBy?: "pause" | "rejection";
 }
+
+/** The status is final, so a commit that a newer one replaces during the pause does not stay pending. */
+const PAUSED: Decision = {
+  blockedBy: "pause",
+  outcome: { rejected: "Not deployed: automatic deployments are paused." },
+};
 
 export async function updateHead(
   deps: SyncDeps,
@@ -66,6 +73,7 @@ export async function updateHead(
       )
         return decide(deps, task, { problem, outcome });
       if (held !== undefined) return decide(deps, task, held);
+      if (await isPaused(read, task)) return decide(deps, task, { ...PAUSED, problem });
       if (await fetched.hasDirectory(link.folder ?? ".")) return deploy(deps, task, fetched, pathIds);
       const message = `The folder "${link.folder}" is not a directory in this commit.`;
       return decide(deps, task, rejection({ kind: "path_missing", message }));
@@ -109,6 +117,7 @@ async function deploy(
     precondition: async (change) => {
       if (!(await isCurrent(change, task)) || !(await isEnvironmentAvailable(change, head)))
         throw new OutdatedTaskError();
+      if (await isPaused(change, task)) throw new OutdatedTaskError();
     },
     onInserted: async (change, { id: deployment, environmentId }) => {
       // No branch or tag can have this name, so a push of "pr-7" to Slipway gets a separate preview.
@@ -125,6 +134,10 @@ async function deploy(
     },
   });
   await deployments.bringSource(started.id);
+}
+
+async function isPaused(read: DbReader, { link, pull }: UpdateTask): Promise<boolean> {
+  return pull === undefined && (await readGitPause(read, link.projectId)) !== undefined;
 }
 
 /** Repeats the plan's check of the preview's name, which a user may have taken during the download. */
@@ -166,15 +179,16 @@ function hold({ commit, branch }: UpdateTask): Decision {
   };
 }
 
-/** Withdraws the rejection of a deployed commit after a mistyped folder has been corrected. */
+/** Withdraws the rejection or hold of a deployed commit after a mistyped folder has been corrected. */
 async function restoredStatus(read: DbReader, { head }: UpdateTask): Promise<Decision> {
-  if (head.problem === undefined || head.requested === undefined) return {};
+  const wasBlocked = head.problem !== undefined || head.handled?.blockedBy !== undefined;
+  if (!wasBlocked || head.requested === undefined) return {};
   const row = await findDbRow(read, "deployment", head.requested.deployment, ["id"]);
   return row === undefined ? {} : { outcome: { deployment: row.id } };
 }
 
 function rejection(problem: GitHeadProblem): Decision {
-  return { problem, outcome: { rejected: problem.message }, isRejected: true };
+  return { problem, outcome: { rejected: problem.message }, blockedBy: "rejection" };
 }
 
 function decide({ database, clock }: SyncDeps, task: UpdateTask, decision: Decision): Promise<void> {
@@ -186,7 +200,7 @@ function decide({ database, clock }: SyncDeps, task: UpdateTask, decision: Decis
 async function record(
   change: DbTransaction,
   task: UpdateTask,
-  { outcome, problem, isRejected, restore, ...changed }: Decision,
+  { outcome, problem, blockedBy, restore, ...changed }: Decision,
   at: number,
 ): Promise<void> {
   const { link, head, branch, commit, conditions, pull } = task;
@@ -196,7 +210,7 @@ async function record(
     ...changed,
     problem,
     restore,
-    handled: { commit, conditions, lostDeployment: task.lostDeployment },
+    handled: { commit, conditions, lostDeployment: task.lostDeployment, blockedBy },
   });
   const target = pull === undefined ? "production" : "preview";
   const connection = await readGitConnection(change, link.connection);
@@ -204,8 +218,10 @@ async function record(
     await requestCommitStatus(change, connection, { projectId, commit, branch, target, outcome }, at);
   // A changed setting causes a new decision about the same commit, which must not repeat the alert.
   const isRepeated = head.handled?.commit === commit && head.problem?.message === problem?.message;
-  if (isRejected === true && target === "production" && !isRepeated) {
+  if (blockedBy === "rejection" && target === "production" && !isRepeated) {
     const detail = { state: "rejected", commit, branch, reason: problem?.message };
     await addProjectEvent(change, { at, projectId, kind: "git", detail });
   }
+  if (blockedBy === "pause")
+    await addProjectEvent(change, { at, projectId, kind: "git", detail: { state: "held", commit, branch } });
 }

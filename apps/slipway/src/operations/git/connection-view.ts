@@ -8,6 +8,7 @@ import {
   readGitProblem,
 } from "../../database/git-connections.ts";
 import { listGitHeads } from "../../database/git-heads.ts";
+import { readGitPause } from "../../database/git-pauses.ts";
 import type {
   GitConnection,
   GitConnectionView,
@@ -19,6 +20,7 @@ import type {
 import { REJECTION_VISIBLE_MS } from "../../notifications/delivery-policy.ts";
 import { GIT_INSTALL_ACTION } from "../../sources/git-version.ts";
 import type { OperationDeps } from "../dependencies.ts";
+import { readBranchLag } from "./branch-lag.ts";
 
 /** Both the CLI and the dashboard show these texts. */
 const ACTIONS: Readonly<Record<GitProblem["kind"], string>> = {
@@ -86,6 +88,12 @@ export async function readGitConnectionView(
     if (!problems.some(({ kind }) => kind === problem.kind))
       problems.push({ ...problem, action: ACTIONS[problem.kind] });
   }
+  const pause = await readGitPause(read, projectId);
+  const behind = await readBranchLag(
+    read,
+    { projectId, ...(folder !== undefined && { folder }) },
+    pause !== undefined,
+  );
   const { provider, url, apiUrl } = connection;
   return {
     provider,
@@ -97,6 +105,8 @@ export async function readGitConnectionView(
     previews,
     webhookUrl: gitWebhookUrl(connection),
     isPaused: isAutomationPaused === true,
+    ...(pause && { pause }),
+    ...(behind && { behind }),
     problems,
   };
 }

@@ -166,7 +166,7 @@ export class GitConnectionOperations {
       last.folder !== link.folder ||
       (last.commit !== command.commit && link.watch.length === 0);
     const git = await readGitConnectionView(change, this.#deps, connection, link);
-    return { id, isNewSource: isChanged && !isHeld, isHeld, git };
+    return { id, isNewSource: isChanged && !isHeld && git.pause === undefined, isHeld, git };
   }
 
   /** Repeats the checks of the stored connection, because another project may have changed it meanwhile. */

@@ -5,6 +5,7 @@ import type { ReleaseCommandChoice } from "../../model/deployment-source.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
 import type { WithEnvironmentPlan } from "../../model/environment-plan.ts";
 import type { GitConnectRequest, GitConnectResult, GitDisconnectResult } from "../../model/git-connection.ts";
+import type { GitPauseResult, GitResumeResult } from "../../model/git-pause.ts";
 import type { ExternalImage } from "../../model/interfaces/images.ts";
 import type { LogSource } from "../../model/log-sources.ts";
 import type { DataFormatStatus } from "../../model/replica-status.ts";
@@ -208,6 +209,14 @@ export class SlipwayClient {
 
   disconnectGit(project: string): Promise<GitDisconnectResult> {
     return this.#call("DELETE", path`/v1/projects/${project}/git`);
+  }
+
+  pauseGit(project: string, body: { readonly reason?: string } = {}): Promise<GitPauseResult> {
+    return this.#call("POST", path`/v1/projects/${project}/git/pause`, { body });
+  }
+
+  resumeGit(project: string): Promise<GitResumeResult> {
+    return this.#call("POST", path`/v1/projects/${project}/git/resume`);
   }
 
   /** Lists deployments, newest first. */

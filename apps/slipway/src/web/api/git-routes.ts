@@ -1,10 +1,18 @@
 import { z } from "zod";
 
+import { PRODUCTION } from "../../model/environment-names.ts";
 import { GIT_PREVIEW_MODES } from "../../model/git-connection.ts";
 import { GIT_PROVIDERS } from "../../model/interfaces/git-host.ts";
 import { ApiError } from "./problem-details.ts";
 import { readRouteBytes } from "./read-input.ts";
-import { apiRoute, nameSchema, type ApiBackend, type ApiRoute } from "./route.ts";
+import {
+  apiRoute,
+  nameSchema,
+  reasonSchema,
+  resolveEnvironmentId,
+  type ApiBackend,
+  type ApiRoute,
+} from "./route.ts";
 import { requireSourceBuilds } from "./token-scope-checks.ts";
 
 const TEXT_CHARACTERS_MAX = 2_000;
@@ -48,7 +56,32 @@ const connectRequest = z.strictObject({
     .describe("Slipway's address in the webhook URL and in links. Default: this request's address."),
 });
 
-export function gitConnectionRoutes({ git }: ApiBackend): readonly ApiRoute[] {
+function gitPauseRoutes({ views, gitPauses }: ApiBackend): readonly ApiRoute[] {
+  return [
+    apiRoute("POST", "/v1/projects/{project}/git/pause", {
+      summary: "Pauses automatic deployments to production. Previews and manual deployments continue.",
+      role: "deploy",
+      scope: "project",
+      body: z.strictObject({ reason: reasonSchema }),
+      handle: async ({ params, body, actor, scope }) => {
+        const production = await resolveEnvironmentId(views, { ...params, environment: PRODUCTION }, scope);
+        return gitPauses.pause(production, { ...body, actor });
+      },
+    }),
+    apiRoute("POST", "/v1/projects/{project}/git/resume", {
+      summary: "Resumes automatic deployments. If the pause held commits, the newest one deploys.",
+      role: "deploy",
+      scope: "project",
+      handle: async ({ params, actor, scope }) => {
+        const production = await resolveEnvironmentId(views, { ...params, environment: PRODUCTION }, scope);
+        return gitPauses.resume(production, actor);
+      },
+    }),
+  ];
+}
+
+export function gitConnectionRoutes(product: ApiBackend): readonly ApiRoute[] {
+  const { git } = product;
   return [
     apiRoute("PUT", "/v1/projects/{project}/git", {
       summary:
@@ -73,6 +106,7 @@ export function gitConnectionRoutes({ git }: ApiBackend): readonly ApiRoute[] {
       scope: "project",
       handle: ({ params, actor }) => git.disconnect(params.project, actor),
     }),
+    ...gitPauseRoutes(product),
     apiRoute("POST", "/v1/hooks/{connection}", {
       summary:
         "Receives a Git host's webhook, which the connection's secret authenticates, and checks the repository for changes.",

@@ -35,6 +35,10 @@ const rollBackBody = z.strictObject({
   to: nameSchema
     .exactOptional()
     .describe("Default: the live deployment during a canary, and the previous one otherwise."),
+  pauseDeployments: z
+    .boolean()
+    .exactOptional()
+    .describe("Also pauses the project's automatic deployments, so that no new commit replaces the version."),
   reason: reasonSchema,
 });
 

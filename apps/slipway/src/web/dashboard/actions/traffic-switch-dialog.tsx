@@ -3,13 +3,21 @@ import { errorText, formatTime } from "@holdfast/ui";
 import type { JSX, TargetedKeyboardEvent } from "preact";
 import { useState } from "preact/hooks";
 
+import { PRODUCTION } from "../../../model/environment-names.ts";
+import type { NonLiveAttempt } from "../../../model/newest-attempt.ts";
 import type { RevisionPrecondition } from "../../../operations/dependencies.ts";
 import type { RollbackPreview } from "../../../operations/rollback-preview.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import { HostList } from "../components/hosts.tsx";
 import { OutdatedVariablesText } from "../components/outdated-variables.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
-import { useDialogQuery, useEnvironmentAction, type EnvironmentViewProps } from "../session/session.ts";
+import { RollbackPauseChoice } from "../repository/automatic-deployments.tsx";
+import {
+  useDialogQuery,
+  useEnvironmentAction,
+  useProject,
+  type EnvironmentViewProps,
+} from "../session/session.ts";
 import { performUiTrafficSwitch } from "./actions.ts";
 import { EnvironmentActionConfirmDialog } from "./confirm-action-dialog.tsx";
 
@@ -58,6 +66,8 @@ function Switch(props: SwitchProps): JSX.Element {
   const ref = { project, environment: environment.name };
   const [from] = useState(preview?.from ?? environment.plan.canary ?? environment.live);
   const attempt = preview?.newestAttempt;
+  const git = useProject(project)?.git;
+  const [pauses, setPauses] = useState(false);
 
   const submit = (guard: RevisionPrecondition, reason: string | undefined): void => {
     if (target === undefined) return;
@@ -67,7 +77,12 @@ function Switch(props: SwitchProps): JSX.Element {
       target: target.id,
       send: (api) =>
         isRollback
-          ? api.rollBack(ref, { ...body, ...(from !== undefined && { from }), to: target.id })
+          ? api.rollBack(ref, {
+              ...body,
+              ...(from !== undefined && { from }),
+              to: target.id,
+              ...(pauses && { pauseDeployments: true }),
+            })
           : api.promote(target.id, body),
       // During a canary, the target is already live, so only the end of the rollout shows that the rollback took effect.
       ...(isRollback && target.isLive && { isDone: ({ plan }) => plan.canary === undefined }),
@@ -88,16 +103,25 @@ function Switch(props: SwitchProps): JSX.Element {
       onEnd={onEnd}
     >
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
-      {attempt && (
-        <p class="notice retry" role="alert">
-          The newest attempt, #{attempt.number} ({attempt.deployment}), {ATTEMPT_OUTCOMES[attempt.outcome]}.
-          This rollback goes further back, and replaces the live version #{environment.liveNumber}.
-        </p>
-      )}
+      {attempt && <AttemptWarning attempt={attempt} liveNumber={environment.liveNumber} />}
       {targets.length > 1 && <VersionChoice versions={targets} chosen={target} onChoice={setChosen} />}
       {target && <TargetNotes target={target} preview={preview} />}
+      {isRollback && git && environment.name === PRODUCTION && (
+        <RollbackPauseChoice git={git} isChecked={pauses} onChange={setPauses} />
+      )}
       <Effects environment={environment} target={target} />
     </EnvironmentActionConfirmDialog>
+  );
+}
+
+type AttemptWarningProps = { readonly attempt: NonLiveAttempt; readonly liveNumber: number | undefined };
+
+function AttemptWarning({ attempt, liveNumber }: AttemptWarningProps): JSX.Element {
+  return (
+    <p class="notice retry" role="alert">
+      The newest attempt, #{attempt.number} ({attempt.deployment}), {ATTEMPT_OUTCOMES[attempt.outcome]}. This
+      rollback goes further back, and replaces the live version #{liveNumber}.
+    </p>
   );
 }
 

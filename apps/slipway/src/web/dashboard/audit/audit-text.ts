@@ -27,6 +27,8 @@ const VERBS: Readonly<Record<string, string>> = {
   "domain remove": "removed a domain from",
   "git connect": "saved the repository connection of",
   "git disconnect": "disconnected the repository of",
+  "git pause": "paused the automatic deployments of",
+  "git resume": "resumed the automatic deployments of",
   "token create": "created a token for",
   "token remove": "revoked the token for",
 };

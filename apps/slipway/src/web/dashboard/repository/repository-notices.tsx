@@ -5,6 +5,7 @@ import type { JSX } from "preact";
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { ProjectView } from "../../../operations/views.ts";
 import { DateTimeLabel } from "../components/time-labels.tsx";
+import { AutomaticDeploymentNotice } from "./automatic-deployments.tsx";
 
 type RepositoryNoticesProps = { readonly project: ProjectView };
 
@@ -18,6 +19,7 @@ export function RepositoryNotices({ project: { name, git } }: RepositoryNoticesP
           <code>--pause-automation</code>.
         </p>
       )}
+      <AutomaticDeploymentNotice project={name} git={git} />
       {git.problems.map(({ kind, message, action, since, retryAt }) => (
         <div key={`${kind} ${since} ${message}`} class="notice retry repository-problem" role="note">
           <p>

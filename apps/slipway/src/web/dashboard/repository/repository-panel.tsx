@@ -7,6 +7,7 @@ import type { GitConnectionView, GitDisconnectResult } from "../../../model/git-
 import type { ProjectView } from "../../../operations/views.ts";
 import { ActionStatusLine } from "../components/action-status.tsx";
 import { RequireRole, useUiAction } from "../session/session.ts";
+import { PauseButton } from "./automatic-deployments.tsx";
 import { ConnectionDialog, type ConnectionTask } from "./connection-dialog.tsx";
 import { GIT_PROVIDER_LABELS, PREVIEW_MODE_LABELS } from "./connection-fields.tsx";
 import { GitHostLink } from "./git-host-link.tsx";
@@ -38,8 +39,8 @@ export function RepositoryPanel({ project }: { readonly project: ProjectView }):
       <p class="lead">
         {git === undefined
           ? "Connect a repository on GitHub, GitLab or Gitea to deploy its pushes and preview its pull requests."
-          : "Pushes to the production branch deploy automatically."}{" "}
-        Changes require the admin role.
+          : `Pushes to the production branch deploy automatically${git.pause ? " once you resume" : ""}.`}{" "}
+        Changes to the connection require the admin role.
       </p>
       {git && <DetailList class="versions" rows={listDetails(git)} />}
       {git === undefined && disconnected && <DisconnectedNotice result={disconnected} />}
@@ -58,6 +59,7 @@ export function RepositoryPanel({ project }: { readonly project: ProjectView }):
           )}
         </div>
       </RequireRole>
+      {git && git.pause === undefined && <PauseButton project={name} git={git} />}
       <ActionStatusLine tracked={task === undefined ? tracked : undefined} />
       {task && <ConnectionDialog task={task} project={project} onEnd={() => setTask(undefined)} />}
       {dialog}

@@ -223,7 +223,7 @@ describe("a connected repository in the dashboard", IN_BROWSER, () => {
     await press(page, "Sign in");
     await heading(page, "shop #1");
     await navigate(SETTINGS);
-    await untilShown("Changes require the admin role.");
+    await untilShown("Changes to the connection require the admin role.");
     await untilShown("grace");
     assert.equal(await page.getByRole("region", { name: "Repository" }).getByRole("button").count(), 0);
   });
