@@ -92,6 +92,8 @@ export interface GitConnectRequest extends Partial<
   readonly apiUrl?: string;
   readonly token?: string;
   readonly slipwayUrl?: string;
+  /** The contents of a `.env` file, whose variables become secrets of production. */
+  readonly variables?: string;
 }
 
 export interface GitConnectResult {
@@ -107,6 +109,8 @@ export interface GitConnectResult {
   readonly isWebhookReplaced: boolean;
   /** False if pull requests would build on Slipway's machine. */
   readonly hasBuildJobs: boolean;
+  /** Describes the import of `variables`, if the request had them. */
+  readonly variablesNote?: string;
   readonly webhook: { readonly url: string; readonly secret: string };
 }
 

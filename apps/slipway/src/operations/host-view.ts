@@ -25,6 +25,8 @@ export interface SlipwayHostView {
   }>;
   /** The total instances of all running or starting deployments, and the maximum allowed. */
   readonly instances: { readonly wanted: number; readonly max: number };
+  /** Present if builds run in isolated Jobs. */
+  readonly hasBuildJobs?: true;
   /** The free and total space of the data directory's disk, in bytes. */
   readonly disk: { readonly free: number; readonly size: number };
   /** The state of scheduled backups. Absent without a schedule, and for tokens that are limited to projects. */

@@ -108,17 +108,18 @@ export class EnvVarOperations {
 
   /**
    * Sets variables atomically. Creates the project and the environment if needed, so that their first deployment gets the
-   * variables.
+   * variables. With `within`, it joins that transaction.
    */
   async set(
     owner: EnvVarOwner,
     requested: readonly NewEnvVar[],
     actor: string,
     guard: EnvVarPrecondition = {},
+    within?: DbTransaction,
   ): Promise<EnvVarChangeResult> {
     for (const variable of requested) check(variable);
     const { database, clock } = this.#deps;
-    return acceptOnce(database, async (change) => {
+    const accept = async (change: DbTransaction): Promise<EnvVarChangeResult> => {
       const { project } = owner;
       const { table, environment } = chooseTable(owner);
       const target = await ensureDeployEnvironment(
@@ -137,7 +138,8 @@ export class EnvVarOperations {
         ...(await noteIfUnused(change, location)),
         ...(await noteIfPullRequestBranch(change, target, environment)),
       ]);
-    });
+    };
+    return within === undefined ? acceptOnce(database, accept) : accept(within);
   }
 
   /**
@@ -152,13 +154,14 @@ export class EnvVarOperations {
       actor,
       ...guard
     }: EnvVarPrecondition & { readonly isSecret: boolean; readonly actor: string },
+    within?: DbTransaction,
   ): Promise<EnvVarChangeResult> {
     const all = [...readFile(file)].map(([name, value]) => ({ name, value, isSecret }));
     if (all.length === 0) throw new RefusedError("invalid", "The file contains no NAME=value lines.");
     const requested = all.filter(({ name }) => !RESERVED_VARIABLES.includes(name));
     const own = all.filter(({ name }) => RESERVED_VARIABLES.includes(name));
     const referring = requested.filter(({ value }) => /\$\{\w+[^}]*\}/.test(value));
-    return withNotes(await this.set(owner, requested, actor, guard), [
+    return withNotes(await this.set(owner, requested, actor, guard, within), [
       ...formatNote(own, "Skipped, because Slipway sets them for each instance"),
       ...formatNote(referring, "Imported literally, without expanding ${…}"),
     ]);

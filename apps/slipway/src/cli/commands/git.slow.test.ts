@@ -66,6 +66,21 @@ it("git connect explains disabled pull requests, a list in --watch, a new webhoo
   assert.match((await connect(cli, other)).output, /newer than the restored backup, and does not deploy/);
 });
 
+it("a connection and its variables are saved together or not at all", async () => {
+  await using host = await startMockGitHub();
+  await using cli = await CommandHarness.open({ hasBuildJobs: true });
+  const { client } = cli.api;
+  assert.equal((await client.machine()).hasBuildJobs, true);
+  const request = { url: host.address.url, provider: "github", token: host.token, variables: "KEY=s3cret" };
+  await assert.rejects(client.connectGit("shop", { ...request, token: "mistyped" }), /Nothing was changed/);
+  await assert.rejects(client.connectGit("shop", { ...request, variables: "s3cret" }), /Nothing was set/);
+  assert.deepEqual(await client.projects(), []);
+  await client.connectGit("shop", request);
+  const { output } = await cli.run("env", "list", "--project=shop");
+  assert.match(output, /KEY/);
+  assert.doesNotMatch(output + (await cli.run("audit")).output, /s3cret/);
+});
+
 it("git disconnect in a paused copy does not advise revoking the original's token", async (t) => {
   await using host = await startMockGitHub();
   await using cli = await CommandHarness.open();

@@ -32,6 +32,7 @@ import { isHeldAfterRestore } from "../../model/git-head.ts";
 import { RefusedError, type OperationDeps } from "../dependencies.ts";
 import { ensureDeployEnvironment, newId } from "../deploy-destinations.ts";
 import { acceptOnce, readOnce } from "../idempotent-request.ts";
+import { EnvVarOperations } from "../variables.ts";
 import {
   checkGitConnect,
   requireConnectionAccess,
@@ -67,9 +68,12 @@ export class GitConnectionOperations {
     const { database, secrets } = this.#deps;
     const project = toDnsLabel(name);
     const checked = await readOnce("git", () => checkGitConnect(this.#deps, project, request, caller));
-    const { id, git, isNewSource, isHeld } = await acceptOnce(database, (change) =>
-      this.#saveLink(change, { ...checked, project, request, caller }),
-    );
+    const command = { ...checked, project, request, caller };
+    // One transaction, so that the first deployment has the variables, and a rejected request creates no project.
+    const { id, git, isNewSource, isHeld, ...imported } = await acceptOnce(database, async (change) => ({
+      ...(await this.#saveLink(change, command)),
+      ...(await this.#importVariables(change, command)),
+    }));
     await this.#deps.gitPolling?.refresh(id);
     // The secret is read separately, so that the stored result of the request does not contain it.
     const connection = await readGitConnection(database.read, id);
@@ -85,6 +89,7 @@ export class GitConnectionOperations {
       isHeld,
       isWebhookReplaced: checked.earlier !== undefined && checked.earlier.connection !== id,
       hasBuildJobs: caller.hasBuildJobs === true,
+      ...imported,
       webhook,
     };
   }
@@ -126,6 +131,21 @@ export class GitConnectionOperations {
       (each) => repositoryKey(each) === repositoryKey(left),
     );
     await dropCommitStatuses(change, left, isShared ? project : undefined);
+  }
+
+  async #importVariables(
+    change: DbTransaction,
+    { project, request: { variables }, caller: { actor } }: ConnectCommand,
+  ): Promise<Pick<GitConnectResult, "variablesNote">> {
+    if (variables === undefined) return {};
+    const owner = { project, environment: PRODUCTION };
+    const { changed, note } = await new EnvVarOperations(this.#deps).import(
+      owner,
+      variables,
+      { isSecret: true, actor },
+      change,
+    );
+    return { variablesNote: changed.length === 0 ? note : `Set ${changed.join(", ")}. ${note}` };
   }
 
   async #saveLink(

@@ -54,6 +54,12 @@ const connectRequest = z.strictObject({
   slipwayUrl: baseUrl
     .exactOptional()
     .describe("Slipway's address in the webhook URL and in links. Default: this request's address."),
+  variables: z
+    .string()
+    .exactOptional()
+    .describe(
+      "The contents of a `.env` file. Its variables become secrets of production before a commit deploys.",
+    ),
 });
 
 function gitPauseRoutes({ views, gitPauses }: ApiBackend): readonly ApiRoute[] {

@@ -36,7 +36,10 @@ export function slipwayServerRoutes(product: ApiBackend): readonly ApiRoute[] {
         "Returns the server's public address, the instances in each region, the remaining capacity and the state of scheduled backups.",
       role: "read",
       scope: "list",
-      handle: ({ scope, headers }) => product.machine(scope, receivingRole(headers)),
+      handle: async ({ scope, headers, hasBuildJobs }) => ({
+        ...(await product.machine(scope, receivingRole(headers))),
+        ...(hasBuildJobs === true && { hasBuildJobs }),
+      }),
     }),
     apiRoute("POST", "/v1/backups", {
       summary: "Creates a backup and returns it as a tar archive. The archive contains all secrets.",

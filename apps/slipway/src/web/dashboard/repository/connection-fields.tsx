@@ -1,5 +1,5 @@
 /** The form fields of a repository's connection, and the request that they describe. */
-import { formValue, TextInput } from "@holdfast/ui";
+import { formValue, TextInput, VERBATIM_TEXTAREA_PROPS } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
@@ -10,6 +10,7 @@ import {
   type GitLink,
 } from "../../../model/git-connection.ts";
 import { GIT_PROVIDERS, type GitProvider } from "../../../model/interfaces/git-host.ts";
+import { useQuery } from "../session/session.ts";
 
 export const GIT_PROVIDER_LABELS: Readonly<Record<GitProvider, string>> = {
   github: "GitHub",
@@ -25,7 +26,7 @@ export const PREVIEW_MODE_LABELS: Readonly<Record<GitLink["previews"], string>> 
 
 const PREVIEW_MODE_HINTS: Readonly<Record<GitLink["previews"], string>> = {
   off: "Only the production branch deploys.",
-  isolated: "If this server has no build Jobs, pull requests get no previews.",
+  isolated: "A pull request's build cannot read Slipway's files and secrets.",
   unisolated:
     "Without build Jobs, a pull request builds on Slipway's machine. Anyone who can push a branch can then run code there, and read every project's secrets and the access token.",
 };
@@ -55,7 +56,8 @@ export function ConnectionFields({ current }: ConnectionFieldsProps): JSX.Elemen
         placeholder={current === undefined ? "The default branch" : ""}
         hint="The newest commit of a newly selected branch deploys to production immediately."
       />
-      <PreviewChoice initial={current?.previews ?? "isolated"} />
+      {current === undefined && <VariablesField />}
+      <PreviewChoice current={current?.previews} />
       <details open={current?.folder !== undefined || (current?.watch.length ?? 0) > 0}>
         <summary>Monorepo and addresses</summary>
         <ConnectionField
@@ -96,7 +98,7 @@ export function readConnectionFields(
   const value = (name: string): string => formValue(event, name);
   const url = value("url");
   const provider = GIT_PROVIDERS.find((each) => each === value("provider"));
-  const previews = GIT_PREVIEW_MODES.find((each) => each === value("previews")) ?? "off";
+  const previews = GIT_PREVIEW_MODES.find((each) => each === value("previews"));
   const watch = value("watch")
     .split("\n")
     .map((line) => line.trim())
@@ -110,8 +112,8 @@ export function readConnectionFields(
     ...(value("branch") !== (current?.branch ?? "") && { branch: value("branch") }),
     ...(value("folder") !== (current?.folder ?? "") && { folder: value("folder") }),
     ...(watch.join("\n") !== (current?.watch.join("\n") ?? "") && { watch }),
-    // For a first connection, the server's default is "isolated" if it has build Jobs, and otherwise "off".
-    ...(previews !== (current?.previews ?? "isolated") && { previews }),
+    ...(previews !== undefined && previews !== current?.previews && { previews }),
+    ...(value("variables") !== "" && { variables: value("variables") }),
   };
 }
 
@@ -160,15 +162,57 @@ function ProviderField(): JSX.Element {
   );
 }
 
-function PreviewChoice({ initial }: { readonly initial: GitLink["previews"] }): JSX.Element {
+function VariablesField(): JSX.Element {
+  const hintId = useId();
+  return (
+    <>
+      <label class="field">
+        Variables
+        <textarea
+          name="variables"
+          rows={2}
+          placeholder="NAME=value"
+          autocomplete="off"
+          autocapitalize="off"
+          spellcheck={false}
+          dir="ltr"
+          aria-describedby={hintId}
+          {...VERBATIM_TEXTAREA_PROPS}
+        />
+      </label>
+      <small id={hintId}>
+        Optional. Paste a .env file. Its variables become secrets of production before the first commit
+        deploys, and replace those with the same names.
+      </small>
+    </>
+  );
+}
+
+/** Appears once the server's builds are known. Until then, a request leaves the choice to the server. */
+function PreviewChoice({
+  current,
+}: {
+  readonly current: GitLink["previews"] | undefined;
+}): JSX.Element | null {
+  const { value: machine } = useQuery("machine", (api) => api.machine());
+  if (machine === undefined) return null;
+  const initial = current ?? (machine.hasBuildJobs ? "isolated" : "off");
+  const isUnavailable = (mode: GitLink["previews"]): boolean => mode === "isolated" && !machine.hasBuildJobs;
   return (
     <fieldset>
       <legend>Previews of pull requests (never from forks)</legend>
       {GIT_PREVIEW_MODES.map((mode) => (
         <label key={mode}>
-          <input type="radio" name="previews" value={mode} defaultChecked={mode === initial} />
+          <input
+            type="radio"
+            name="previews"
+            value={mode}
+            defaultChecked={mode === initial}
+            disabled={isUnavailable(mode)}
+          />
           <span>
-            {PREVIEW_MODE_LABELS[mode]} <small>{PREVIEW_MODE_HINTS[mode]}</small>
+            {PREVIEW_MODE_LABELS[mode]}{" "}
+            <small>{isUnavailable(mode) ? "This server has no build Jobs." : PREVIEW_MODE_HINTS[mode]}</small>
           </span>
         </label>
       ))}

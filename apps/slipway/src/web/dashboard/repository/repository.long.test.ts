@@ -105,11 +105,15 @@ describe("a connected repository in the dashboard", IN_BROWSER, () => {
     await page.getByLabel("Provider").selectOption("GitHub");
     await field("Production branch").fill("main");
     await field("Access token").fill("mistyped");
+    await field("Variables").fill("DATABASE_URL=postgres://shop\nPORT=1");
+    assert.ok(await page.getByLabel("No previews").isChecked());
+    assert.ok(await page.getByLabel("Only in isolated build Jobs").isDisabled());
     await press(page, "Connect");
     await untilShown("Connecting the repository failed");
     await field("Access token").fill(host.token);
     await press(page, "Connect");
     await untilShown("Pull requests get no previews. This server has no build Jobs");
+    await untilShown(/Set DATABASE_URL\..*Skipped.*PORT/);
     await page.locator(".projects").waitFor();
     webhook = { url: await copyable("Webhook URL"), secret: await copyable("Webhook secret") };
     await page.keyboard.press("Enter");

@@ -11,7 +11,7 @@ const LOCAL_HOSTS = new Set(["localhost", "127.0.0.1", "[::1]"]);
 type WebhookDialogProps = { readonly result: GitConnectResult; readonly onEnd: () => void };
 
 export function WebhookDialog({ result, onEnd }: WebhookDialogProps): JSX.Element {
-  const { project, git, webhook, hasBuildJobs, isWebhookReplaced } = result;
+  const { project, git, webhook, hasBuildJobs, isWebhookReplaced, variablesNote } = result;
   return (
     <Dialog class="connection" aria-label="Repository connected" onClose={onEnd}>
       <h2>Repository connected</h2>
@@ -25,6 +25,11 @@ export function WebhookDialog({ result, onEnd }: WebhookDialogProps): JSX.Elemen
         </code>{" "}
         of <GitHostLink url={git.url} />.
       </p>
+      {variablesNote !== undefined && (
+        <p>
+          <SafeText>{variablesNote}</SafeText>
+        </p>
+      )}
       <p>
         Slipway polls the repository. To deploy without that delay, use this webhook in{" "}
         {GIT_PROVIDER_LABELS[git.provider]} for{" "}
