@@ -67,6 +67,8 @@ export interface GitProblemView extends GitProblem {
 
 export interface GitConnectionView
   extends GitHostAddress, Pick<GitLink, "branch" | "folder" | "watch" | "previews"> {
+  /** The ID that the sources of its deployments name. */
+  readonly connection: string;
   readonly webhookUrl: string;
   /** True if the server runs with `--pause-automation`. */
   readonly isPaused: boolean;

@@ -5,6 +5,7 @@ import type { Command } from "commander";
 
 import { renderTerminalLine } from "../../builders/build-log.ts";
 import { alertReceiverText } from "../../model/alert-status.ts";
+import { deploymentAuthor } from "../../model/deployment-author.ts";
 import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
 import { formatInstanceFailure } from "../../model/instance-failure.ts";
@@ -283,7 +284,7 @@ function deploymentTable({ caller }: SlipwayCli, deployments: readonly Deploymen
     each.environment,
     formatLiveDeploymentState(each) ?? each.status + waitingStatusSuffix(each),
     formatRelative(each.createdAt, now),
-    each.actor,
+    deploymentAuthor(each),
     deploySourceText(each.source),
   ]);
   return terminalTable(["DEPLOYMENT", "ENVIRONMENT", "STATUS", "BEGUN", "BY", "FROM"], rows, caller.terminal);

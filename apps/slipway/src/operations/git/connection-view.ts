@@ -103,6 +103,7 @@ export async function readGitConnectionView(
     ...(folder !== undefined && { folder }),
     watch,
     previews,
+    connection: connection.id,
     webhookUrl: gitWebhookUrl(connection),
     isPaused: isAutomationPaused === true,
     ...(pause && { pause }),

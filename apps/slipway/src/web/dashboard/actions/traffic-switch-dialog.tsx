@@ -1,5 +1,6 @@
 /** The confirmation dialog for a traffic switch. It shows the affected host names, and the old and new versions. */
 import { errorText, formatTime } from "@holdfast/ui";
+import { escapeLine } from "@holdfast/ui/text";
 import type { JSX, TargetedKeyboardEvent } from "preact";
 import { useState } from "preact/hooks";
 
@@ -8,6 +9,7 @@ import type { NonLiveAttempt } from "../../../model/newest-attempt.ts";
 import type { RevisionPrecondition } from "../../../operations/dependencies.ts";
 import type { RollbackPreview } from "../../../operations/rollback-preview.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
+import { deployedGitCommit } from "../components/deploy-source-label.tsx";
 import { HostList } from "../components/hosts.tsx";
 import { OutdatedVariablesText } from "../components/outdated-variables.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
@@ -185,14 +187,19 @@ function VersionChoice({ versions, chosen, onChoice }: VersionChoiceProps): JSX.
         value={chosen?.id}
         onChange={({ currentTarget }) => onChoice(currentTarget.value)}
       >
-        {versions.map(({ id, number, liveAt }) => (
+        {versions.map(({ id, number, liveAt, source }) => (
           <option key={id} value={id}>
-            #{number} {id} (went live {formatTime(liveAt ?? 0, Date.now())})
+            #{number} {commitTitle(source) ?? id} (went live {formatTime(liveAt ?? 0, Date.now())})
           </option>
         ))}
       </select>
     </label>
   );
+}
+
+function commitTitle(source: DeploymentView["source"]): string | undefined {
+  const title = deployedGitCommit(source)?.message?.split("\n", 1)[0];
+  return title ? escapeLine(title) : undefined;
 }
 
 /** Browsers submit a form on Enter in a text field, but not in a list. */

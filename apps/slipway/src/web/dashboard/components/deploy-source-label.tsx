@@ -3,8 +3,8 @@ import { Icon, hrefTo, LabelLink, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentSource } from "../../../model/deployment-source.ts";
+import { CommitLink } from "../repository/commit-link.tsx";
 
-const COMMIT_CHARACTERS = 7;
 const DIGEST_PREFIX = /(@sha256:.{12}).*/;
 
 export function DeploySourceLabel({ source }: { readonly source: DeploymentSource }): JSX.Element {
@@ -34,8 +34,7 @@ function SourceName({ source }: { readonly source: DeploymentSource }): JSX.Elem
         <>
           {source.message !== undefined && <SafeText>{source.message.split("\n", 1)[0] ?? ""}</SafeText>}{" "}
           <span class="commit">
-            <Icon name="branch" /> <SafeText>{source.branch}</SafeText>{" "}
-            <code>{source.commit.slice(0, COMMIT_CHARACTERS)}</code>
+            <Icon name="branch" /> <SafeText>{source.branch}</SafeText> <CommitLink source={source} />
           </span>
         </>
       );

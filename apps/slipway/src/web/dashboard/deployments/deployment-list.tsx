@@ -2,6 +2,7 @@
 import { Badge, hrefTo, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { deploymentAuthor } from "../../../model/deployment-author.ts";
 import type { DeploymentView } from "../../../operations/views.ts";
 import { DeploySourceLabel } from "../components/deploy-source-label.tsx";
 import {
@@ -28,7 +29,7 @@ export function DeploymentList({
   return (
     <ul class="lines deployments">
       {deployments.map((deployment) => {
-        const { id, number, actor, createdAt, endedAt, source, status, failure } = deployment;
+        const { id, number, createdAt, endedAt, source, status, failure } = deployment;
         return (
           <li key={id}>
             <a class="name" href={hrefTo(["deployments", id])}>
@@ -47,7 +48,7 @@ export function DeploymentList({
               )}
             </span>
             <span class="who">
-              <DateTimeLabel time={createdAt} /> by <SafeText>{actor}</SafeText>
+              <DateTimeLabel time={createdAt} /> by <SafeText>{deploymentAuthor(deployment)}</SafeText>
             </span>
             {actionOf?.(deployment)}
           </li>

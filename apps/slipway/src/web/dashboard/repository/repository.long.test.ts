@@ -78,6 +78,17 @@ describe("a connected repository in the dashboard", IN_BROWSER, () => {
       await harness.world.advance("1s");
       return (await page.getByText(text).count()) > 0;
     }, text);
+  const push = async (version: string) => {
+    const commit = await host.commit("main", { version });
+    await polling.start();
+    return commit;
+  };
+  const untilLive = (commit: string) =>
+    until(async () => {
+      await harness.world.advance("1s");
+      const [newest] = await api.deployments({ environment: "production" });
+      return newest.isLive && newest.source.commit === commit;
+    }, commit);
 
   before(async () => {
     directory = new TemporaryDirectory();
@@ -162,6 +173,43 @@ describe("a connected repository in the dashboard", IN_BROWSER, () => {
     assert.equal(await link.getAttribute("href"), `${host.address.url}/pull/1`);
   });
 
+  test("lists name the author and link the commit, and a rollback can pause deployments", async () => {
+    await navigate("/projects/shop/production/deployments");
+    await untilLive(await push("2"));
+    const third = await push("3");
+    await untilLive(third);
+    await untilShown("Redeploy #3");
+    const [{ source }, second] = await api.deployments({ environment: "production" });
+    const row = page.locator(".deployments > li").first();
+    assert.ok((await row.locator(".who").innerText()).endsWith(`by ${source.author}`));
+    const link = row.getByRole("link", { name: third.slice(0, 7) });
+    assert.equal(await link.getAttribute("href"), `${host.address.url}/commit/${third}`);
+
+    await press(page, "Roll back…");
+    await untilShown("The next commit to main will replace this version");
+    assert.ok((await page.getByRole("option").first().innerText()).includes(second.source.message));
+    await page.getByLabel("Pause automatic deployments").check();
+    await page.getByRole("dialog").getByRole("button", { name: "Roll back" }).click();
+    await advanceUntil(`Production is behind main: commit ${third.slice(0, 7)} was rolled back.`);
+    await untilShown("Automatic deployments were paused by");
+  });
+
+  test("a held commit is shown, and deploys when the user resumes", async () => {
+    const commit = await push("4");
+    await advanceUntil(`commit ${commit.slice(0, 7)} is held`);
+    assert.deepEqual(await harness.usabilityIssues(["/", "/projects/shop/production/deployments"]), []);
+    await navigate(SETTINGS);
+    await press(page, "Resume automatic deployments…");
+    await untilShown("The branch's newest commit deploys now");
+    await press(page, "Resume");
+    await page.locator(".automatic-deployments").waitFor({ state: "detached" });
+    await polling.start();
+    await untilLive(commit);
+    await press(page, "Pause automatic deployments…");
+    await press(page, "Pause");
+    await untilShown("Automatic deployments were paused by");
+  });
+
   test("problems appear with their next actions, and the token can be replaced", async () => {
     await navigate("/");
     await host.revokeToken();
@@ -216,16 +264,32 @@ describe("a connected repository in the dashboard", IN_BROWSER, () => {
     await untilShown("disconnected the repository of shop");
   });
 
+  test("the dialog closes onto a further new project, however it is dismissed", async () => {
+    const dismissals = { blog: () => press(page, "Done"), wiki: () => page.keyboard.press("Escape") };
+    for (const [name, dismiss] of Object.entries(dismissals)) {
+      await navigate("/");
+      await press(page, "Connect repository…");
+      await page.keyboard.type(name);
+      await field("Repository URL").fill(host.address.url);
+      await page.getByLabel("Provider").selectOption("GitHub");
+      await field("Access token").fill(await host.createToken());
+      await press(page, "Connect");
+      await untilShown("Repository connected");
+      await dismiss();
+      await page.waitForURL(`**/#/projects/${name}`);
+    }
+  });
+
   test("a deployment's link survives signing in, and the deploy role cannot connect", async () => {
     const { token } = await api.createToken({ name: "grace", role: "deploy" });
-    const { live } = await harness.world.production();
+    const [{ id: live }] = await api.deployments({ project: "shop", environment: "production" });
     await page.close();
     await harness.closeServer();
     await harness.openServer({ host: "127.0.0.1" });
     page = await harness.open(`/deployments/${live}`);
     await field("Token").fill(token);
     await press(page, "Sign in");
-    await heading(page, "shop #1");
+    await heading(page, "shop #4");
     await navigate(SETTINGS);
     await untilShown("Changes to the connection require the admin role.");
     await untilShown("grace");
