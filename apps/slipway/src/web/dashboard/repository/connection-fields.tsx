@@ -171,7 +171,6 @@ function VariablesField(): JSX.Element {
         <textarea
           name="variables"
           rows={2}
-          placeholder="NAME=value"
           autocomplete="off"
           autocapitalize="off"
           spellcheck={false}
