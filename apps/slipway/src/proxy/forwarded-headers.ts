@@ -1,5 +1,7 @@
 import type { IncomingMessage } from "node:http";
 
+import type { HostPort } from "../model/interfaces/region.ts";
+import { correctLocation } from "./instance-location.ts";
 import type { RequestOrigin } from "./request-origin.ts";
 
 type Head = Pick<IncomingMessage, "headers"> & { readonly rawHeaders: readonly string[] };
@@ -119,8 +121,21 @@ export function headersByName(raw: readonly string[]): Fields {
   return fields;
 }
 
-export function proxiedHeaders(response: Head, additions: Readonly<Record<string, string>>): string[] {
-  return [...forwarded(response, () => false), ...Object.entries(additions).flat()];
+/** Returns the headers for the client as a flat list of names and values. `instance` is the response's sender. */
+export function proxiedHeaders(
+  response: Head,
+  {
+    additions,
+    origin,
+  }: { readonly additions: Readonly<Record<string, string>>; readonly origin: RequestOrigin },
+  instance: HostPort,
+): string[] {
+  const headers = forwarded(response, () => false);
+  if (response.headers.location !== undefined)
+    for (let index = 0; index < headers.length; index += 2)
+      if (headers[index]?.toLowerCase() === "location")
+        headers[index + 1] = correctLocation(headers[index + 1] ?? "", instance, origin);
+  return [...headers, ...Object.entries(additions).flat()];
 }
 
 /** Returns a message's headers without the hop-by-hop headers. */

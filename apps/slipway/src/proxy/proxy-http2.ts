@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { constants, Http2ServerResponse, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
 
+import type { HostPort } from "../model/interfaces/region.ts";
 import { headersByName, upstreamHttp2Headers, proxiedHeaders } from "./forwarded-headers.ts";
 import { RAW_FRAMING, relayStream, type RelayCloser, type RelayFraming } from "./frame-aware-relay.ts";
 import * as grpc from "./grpc.ts";
@@ -66,7 +67,8 @@ async function attempt(
     if (response.destroyed) return OVER;
     const timeout = grpc.isGrpcCall(request) ? grpc.parseGrpcTimeout(request) : undefined;
     const deadline = arrived + (timeout ?? Infinity);
-    if (performance.now() < deadline) return await new Http2Exchange(exchange, slot, deadline).outcome;
+    if (performance.now() < deadline)
+      return await new Http2Exchange(exchange, address, slot, deadline).outcome;
     sendDeadlineError(exchange);
     return OVER;
   } catch (error) {
@@ -93,6 +95,7 @@ class Http2Exchange {
   readonly #result = Promise.withResolvers<ProxyOutcome>();
   readonly outcome = this.#result.promise;
   readonly #exchange: ProxyExchange;
+  readonly #address: HostPort;
   readonly #outgoing: ClientHttp2Stream;
   /**
    * Aborting this controller resets the stream. `close` is not used because it would end the request body first, and the
@@ -108,9 +111,15 @@ class Http2Exchange {
   #reason: string | undefined;
   #streamTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(exchange: ProxyExchange, { session, onReset }: Http2StreamSlot, deadline: number) {
+  constructor(
+    exchange: ProxyExchange,
+    address: HostPort,
+    { session, onReset }: Http2StreamSlot,
+    deadline: number,
+  ) {
     const { request, response, origin, tracked } = exchange;
     this.#exchange = exchange;
+    this.#address = address;
     this.#deadline = deadline;
     const headers = upstreamHttp2Headers(request, origin);
     if (deadline < Infinity)
@@ -174,13 +183,13 @@ class Http2Exchange {
 
   #onHead(headers: IncomingHttpHeaders, flags: number, rawHeaders: readonly string[]): void {
     if (this.#state !== "asking") return;
-    const { request, response, additions, onHead, onStatus } = this.#exchange;
+    const { request, response, onHead, onStatus } = this.#exchange;
     const status = Number(headers[":status"]);
     const isAll = (flags & NGHTTP2_FLAG_END_STREAM) !== 0;
     this.#outgoing.setTimeout(0);
     if (this.#exchange.declines(status, headers["content-type"])) return this.#giveUp({ kind: "declined" });
     try {
-      const fields = headersByName(proxiedHeaders({ headers, rawHeaders }, additions));
+      const fields = headersByName(proxiedHeaders({ headers, rawHeaders }, this.#exchange, this.#address));
       for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
       response.statusCode = status;
       onHead();

@@ -92,7 +92,7 @@ export function proxyRequest(
   { address }: Upstream,
   agent: Agent,
 ): Promise<ProxyOutcome> {
-  const { request, response, origin, additions, tracked, onHead, onStatus } = exchange;
+  const { request, response, origin, tracked, onHead, onStatus } = exchange;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -141,7 +141,7 @@ export function proxyRequest(
       onHead();
       try {
         // Omit the instance's reason phrase. It carries no meaning, and Node may reject it.
-        response.writeHead(statusCode, proxiedHeaders(incoming, additions));
+        response.writeHead(statusCode, proxiedHeaders(incoming, exchange, address));
       } catch (error) {
         return fail(String(error)); // Node can parse some headers that it refuses to write.
       }

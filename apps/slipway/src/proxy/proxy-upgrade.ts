@@ -42,7 +42,7 @@ export interface UpgradeExchange extends Pick<ProxyExchange, "request" | "origin
  * instance has responded or the attempt has failed.
  */
 export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): Promise<ProxyOutcome> {
-  const { request, client, head, origin, additions, tracked, onStatus, onStream } = upgrade;
+  const { request, client, head, origin, tracked, onStatus, onStream } = upgrade;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -67,7 +67,7 @@ export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): P
       instance.setTimeout(0);
       client.off("close", onClientGone);
       const protocol = ["Connection", "Upgrade", "Upgrade", response.headers.upgrade ?? ""];
-      client.write(responseHead(response, [...proxiedHeaders(response, additions), ...protocol]));
+      client.write(responseHead(response, [...proxiedHeaders(response, upgrade, address), ...protocol]));
       instance.unshift(instanceHead);
       client.unshift(head);
       instance.on("error", () => undefined); // "close" follows.
@@ -79,7 +79,9 @@ export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): P
       // The instance rejected the upgrade. Closing the connection marks the end of its response.
       outgoing.setTimeout(0);
       onStatus(response.statusCode ?? 0);
-      client.write(responseHead(response, [...proxiedHeaders(response, additions), "Connection", "close"]));
+      client.write(
+        responseHead(response, [...proxiedHeaders(response, upgrade, address), "Connection", "close"]),
+      );
       response.pipe(client);
       response.on("error", () => client.destroy());
       closeAfterEnd(client);

@@ -219,6 +219,10 @@ export interface HostPort {
   readonly protocol?: "h2c";
   readonly host: string;
   readonly port: number;
+  /** The port inside a pod or container, if the application chose it. Otherwise, Slipway has assigned `port`. */
+  readonly ownPort?: number;
+  /** The name by which a pod knows itself. */
+  readonly ownHost?: string;
 }
 
 /** A one-off command that a user runs alongside a deployment's instances. */

@@ -321,7 +321,16 @@ function newInstance(
 export function podAddress({ program: { role, spec }, pod }: PodInstance): HostPort | undefined {
   const host = pod.status?.podIP;
   if (role !== "web" || host === undefined) return undefined;
-  return { host, port: appPort(spec), ...(spec.protocol && { protocol: spec.protocol }) };
+  const patched = pod.spec?.["hostname"];
+  const ownHost = typeof patched === "string" ? patched : pod.metadata.name;
+  const ownPort = spec.port ?? spec.cluster?.port;
+  return {
+    host,
+    port: appPort(spec),
+    ownHost,
+    ...(ownPort !== undefined && { ownPort }),
+    ...(spec.protocol && { protocol: spec.protocol }),
+  };
 }
 
 export function podHealth({ isAnswering, reason, isListening, silentSince }: PodInstance): PodHealth {

@@ -105,7 +105,9 @@ async function untilHealthy(
     if (result.kind === "healthy") {
       if (program.healthcheck !== undefined)
         await untilPassed(program.healthcheck, listener, { ended, sleep });
-      if (!ended.aborted) onHealthy(result.address);
+      const { port, ownPort } = program;
+      if (!ended.aborted)
+        onHealthy(result.address && { ...result.address, ...(ownPort !== port && { ownPort }) });
       return;
     }
     // The engine's port proxy accepts every connection, and drops it if nothing is listening in the container.

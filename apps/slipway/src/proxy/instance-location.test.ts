@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer } from "node:http2";
+import { describe, it } from "node:test";
+
+import { podAddress } from "../runtimes/kubernetes/pod-instances.ts";
+import { correctLocation } from "./instance-location.ts";
+import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
+
+const PROCESS = { host: "127.0.0.1", port: 41000 };
+const CONTAINER = { ...PROCESS, ownPort: 3000 };
+const addressOfPod = (spec) =>
+  podAddress({
+    program: { role: "web", spec: { deployment: "shop-1", ...spec } },
+    pod: { metadata: { name: "shop-5d9-x2" }, status: { podIP: "fd00::7" } },
+  });
+const POD = addressOfPod({ port: 3000 });
+const [HTTP, HTTPS] = [{ protocol: "http" }, { protocol: "https" }];
+
+describe("a Location header", () => {
+  it("becomes a path if it names the instance", () => {
+    for (const [instance, url] of [
+      [PROCESS, "http://localhost:41000"],
+      [PROCESS, "HTTPS://LOCALHOST:41000"],
+      [PROCESS, "//127.0.0.1:41000"],
+      [PROCESS, "http://[::1]:41000"],
+      [CONTAINER, "http://0.0.0.0:3000"],
+      [CONTAINER, "https://localhost:3000"],
+      [{ ...PROCESS, ownPort: 80 }, "http://[::]"],
+      [POD, "http://[fd00::7]:3000"],
+      [POD, "http://shop-5d9-x2:3000"],
+      [POD, "https://localhost:3000"],
+    ])
+      for (const origin of [HTTP, HTTPS])
+        assert.equal(correctLocation(`${url}/a/../é?b=%2f#c`, instance, origin), "/a/../é?b=%2f#c", url);
+    assert.equal(correctLocation("http://localhost:3000?a", POD, HTTP), "/?a");
+    const assigned = addressOfPod({});
+    assert.equal(correctLocation(`http://localhost:${assigned.port}/a`, assigned, HTTPS), "/a");
+  });
+
+  it("is unchanged if it names anything else", () => {
+    for (const [instance, location] of [
+      [PROCESS, "http://localhost:41001/callback"],
+      [PROCESS, "http://localhost/"],
+      [PROCESS, "https://shop.example:41000/"],
+      [PROCESS, "http://localhost:41000@shop.example/"],
+      [PROCESS, "/login?next=http://localhost:41000/"],
+      [PROCESS, "app://localhost:41000/"],
+      [PROCESS, "http://[/"],
+      [CONTAINER, "http://localhost:3000/callback"],
+      [POD, "http://127.0.0.1:3000/callback"],
+      [POD, "http://[fd00::8]:3000/"],
+    ])
+      assert.equal(correctLocation(location, instance, HTTPS), location);
+  });
+
+  it("never turns a path into a host", () => {
+    for (const path of ["//other.example", "/\\other.example", "\\other.example", "/\t/other.example"]) {
+      const location = correctLocation(`http://localhost:41000${path}`, PROCESS, HTTP);
+      assert.equal(new URL(location, "https://shop.example").host, "shop.example", path);
+    }
+  });
+
+  for (const protocol of [undefined, "h2c"])
+    it(`is corrected for all clients of an ${protocol ?? "HTTP/1.1"} instance`, async (t) => {
+      await using harness = await EdgeHarness.open();
+      const redirect = ({ socket }, response) =>
+        response.writeHead(307, { Location: `http://localhost:${socket.localPort}/login` }).end();
+      const server = createServer(redirect);
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      t.after(() => void server.close());
+      const port = protocol === undefined ? await harness.serve(redirect) : server.address().port;
+      const address = { host: "127.0.0.1", port, protocol };
+      harness.fra.add({ deployment: "shop-1", status: "healthy", address });
+      harness.route("shop-1", 1);
+      for (const connection of ["close", ...(protocol ? [] : ["Upgrade\r\nUpgrade: websocket"])]) {
+        const request = `GET / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: ${connection}\r\n\r\n`;
+        assert.match(await harness.sendRaw(request), /^location: \/login\r$/im);
+      }
+      const client = connect(`http://127.0.0.1:${harness.port}`);
+      const [headers] = await once(client.request({ ":authority": HOST }), "response").finally(() =>
+        client.destroy(),
+      );
+      assert.equal(headers.location, "/login");
+    });
+});
