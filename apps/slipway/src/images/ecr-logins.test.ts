@@ -82,6 +82,13 @@ describe("the login to ECR", () => {
         "111122223333.dkr.ecr-fips.us-gov-west-1.amazonaws.com",
         "https://ecr-fips.us-gov-west-1.amazonaws.com",
       ],
+      ["111122223333.dkr.ecr.eusc-de-east-1.amazonaws.eu", "https://api.ecr.eusc-de-east-1.amazonaws.eu"],
+      [
+        "111122223333.dkr-ecr.cn-north-1.on.amazonwebservices.com.cn",
+        "https://ecr.cn-north-1.api.amazonwebservices.com.cn",
+      ],
+      ["111122223333.dkr.ecr.eusc-de-east-1.amazonaws.eu.example"],
+      ["111122223333.dkr-ecr.cn-north-1.on.amazonwebservices.com"],
       [`${HOST}.example`],
       ["111122223333.dkr.ecr.s3-us-west-2.amazonaws.com"],
       [`${HOST}:8443`],

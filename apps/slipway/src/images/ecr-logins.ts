@@ -17,8 +17,10 @@ const REQUEST_MS = 10_000;
 /** The delay after a failed renewal, while the previous login is still valid. */
 const RETRY_MS = 5 * 60_000;
 /** A login is valid for every registry that the role can access, so these patterns must match only AWS's own hosts. */
-const IPV4_HOST = /^\d{12}\.dkr\.(ecr|ecr-fips)\.([a-z]{2}(?:-[a-z]+)+-\d+)\.(amazonaws\.com(?:\.cn)?)$/;
-const DUAL_STACK_HOST = /^\d{12}\.dkr-(ecr|ecr-fips)\.([a-z]{2}(?:-[a-z]+)+-\d+)\.on\.aws$/;
+const IPV4_HOST =
+  /^\d{12}\.dkr\.(ecr|ecr-fips)\.((?:[a-z]{2}|eusc)(?:-[a-z]+)+-\d+)\.(amazonaws\.(?:com|com\.cn|eu))$/;
+const DUAL_STACK_HOST =
+  /^\d{12}\.dkr-(ecr|ecr-fips)\.([a-z]{2}(?:-[a-z]+)+-\d+)\.on\.(aws|amazonwebservices\.com\.cn)$/;
 const HEADERS = {
   "content-type": "application/x-amz-json-1.1",
   "x-amz-target": "AmazonEC2ContainerRegistry_V20150921.GetAuthorizationToken",
@@ -46,10 +48,11 @@ interface EcrLogin {
 /** Returns the API that issues logins for a registry, or undefined if the registry is not a private ECR registry. */
 export function findEcrApi(registry: string): EcrApi | undefined {
   const host = registry.toLowerCase().replace(/:443$/, "");
-  const [, service, region, domain] = IPV4_HOST.exec(host) ?? DUAL_STACK_HOST.exec(host) ?? [];
+  const dualStack = DUAL_STACK_HOST.exec(host);
+  const [, service, region, domain] = dualStack ?? IPV4_HOST.exec(host) ?? [];
   if (region === undefined) return undefined;
-  const name = service === "ecr" && domain !== undefined ? "api.ecr" : service;
-  return { region, endpoint: `https://${name}.${region}.${domain ?? "api.aws"}` };
+  if (dualStack !== null) return { region, endpoint: `https://${service}.${region}.api.${domain}` };
+  return { region, endpoint: `https://${service === "ecr" ? "api.ecr" : service}.${region}.${domain}` };
 }
 
 export class EcrLogins {
