@@ -105,7 +105,7 @@ async function post(
     const reason = timeout.signal.aborted
       ? `The receiver did not respond within ${formatDuration(timeoutMs)}. Check the receiver, and the network between it and this server`
       : networkError(error);
-    return { outcome: "failed", error: reason };
+    return { outcome: "failed", error: reason + unusedProxyAdvice(url) };
   } finally {
     clearTimeout(timer);
   }
@@ -177,6 +177,16 @@ function networkError(error: unknown): string {
   if (/CERT|TLS|SSL|SIGNATURE/.test(code))
     return `The TLS handshake failed (${code}). Check the URL and the receiver's certificate. To trust a private CA, set NODE_EXTRA_CA_CERTS`;
   return `The connection to the receiver failed (${code}). Check the configured URL, the receiver, and the network between it and this server`;
+}
+
+/** `fetch` ignores the proxy variables unless Node was started with an option. The advice omits their values. */
+function unusedProxyAdvice({ protocol }: URL): string {
+  const { env, execArgv } = process;
+  const name = protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
+  const options = [...execArgv, ...(env["NODE_OPTIONS"] ?? "").split(" ")];
+  const isEnabled = env["NODE_USE_ENV_PROXY"] === "1" || options.includes("--use-env-proxy");
+  if (isEnabled || !(env[name] || env[name.toLowerCase()])) return "";
+  return `. Alerts use ${name} only if the server starts with NODE_USE_ENV_PROXY=1`;
 }
 
 /** Parses `Retry-After`, which contains either seconds or a date. Discord also sends `retry_after` in the body, in seconds. */
