@@ -55,7 +55,7 @@ export function findAppWorkers(
 export function requireWebProcess(workers: readonly AppWorker[], web: string | undefined): void {
   const plain = (command: string): string => command.replace(/^python3 /, "python ").replace(" ./", " ");
   const isWeb = ({ start }: AppWorker): boolean =>
-    web === undefined || plain(start) === plain(web) || /^(npm|pnpm|yarn)( run)? start$/.test(start);
+    web === undefined || plain(start) === plain(web) || /^(npm|pnpm|yarn|bun)( run)? start$/.test(start);
   const worker = workers.find((each) => each.count > 0 && isWeb(each));
   if (worker === undefined) return;
   throw appConfigError(

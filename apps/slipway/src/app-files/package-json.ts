@@ -14,6 +14,8 @@ export interface AppPackageJson {
   readonly scripts: Readonly<Record<string, string>>;
   /** The names of all dependencies, including development dependencies. */
   readonly dependencies: readonly string[];
+  /** The version ranges of those dependencies, such as "^1.0.0" or "workspace:*". */
+  readonly dependencyRanges: readonly string[];
   readonly packageManager: string | undefined;
   /** Glob patterns for the directories of the workspace's packages. */
   readonly workspaces: readonly string[];
@@ -39,6 +41,7 @@ export function readAppPackageJson(folder: string): AppPackageJson | undefined {
     main: asString(main),
     scripts: asStringMap(scripts),
     dependencies: DEPENDENCIES.flatMap((key) => Object.keys(asRecord(manifest[key]))),
+    dependencyRanges: DEPENDENCIES.flatMap((key) => Object.values(asStringMap(manifest[key]))),
     packageManager: asString(packageManager),
     workspaces: Array.isArray(patterns) ? patterns.filter((pattern) => typeof pattern === "string") : [],
     engines: asStringMap(engines),

@@ -225,6 +225,19 @@ export function findDockerfile(
   );
 }
 
+/** Returns a warning if a server without a container engine builds the application without its Dockerfile. */
+export function ignoredDockerfileWarnings(
+  directory: string,
+  { dockerfile }: BuildSettings,
+): readonly string[] {
+  if (dockerfile === false) return [];
+  const name = dockerfile ?? DOCKERFILE_NAMES.find((each) => isFile(join(directory, each)));
+  if (name === undefined) return [];
+  return [
+    `${name} is ignored, because this server has no container engine. To use the file, start Slipway with --containers docker or --containers podman. To hide this warning, set "dockerfile": false in slipway.json.`,
+  ];
+}
+
 /** Like `findDockerfile`, for a server whose builds run as Kubernetes Jobs. */
 export function requireDockerfile(directory: string, settings: BuildSettings): string {
   const dockerfile = findDockerfile(directory, settings);

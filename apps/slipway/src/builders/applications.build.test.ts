@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
 
@@ -44,7 +44,11 @@ describe("applications of many kinds build and serve requests", () => {
   after(() => data[Symbol.dispose]());
 
   /** Builds and starts an application, and returns its response. */
-  async function responseOf(t: TestContext, files: Files, { folder = "", path = "/" } = {}): Promise<string> {
+  async function responseOf(
+    t: TestContext,
+    files: Files,
+    { folder = "", path = "/", headers = {}, environment = {}, deletesCache = false } = {},
+  ): Promise<string> {
     const name = t.name.replaceAll(/\W+/g, "-").toLowerCase();
     const root = data.file(`source-${name}`);
     for (const [file, content] of Object.entries(files)) {
@@ -58,11 +62,13 @@ describe("applications of many kinds build and serve requests", () => {
       source.folder === undefined ? request : { ...request, folder: source.folder },
       AbortSignal.timeout(900_000),
     );
+    // An artifact must not depend on the build cache.
+    if (deletesCache) rmSync(data.file("cache"), { recursive: true });
     const home = data.file(`run-${name}`);
     await store.unpack(built.artifact.digest, home);
     const port = await freePort();
     const target = { owner: data.path, root: home, directory: join(home, built.folder ?? "") };
-    const variables = { PORT: String(port), HOST: "127.0.0.1", NODE_ENV: "production" };
+    const variables = { PORT: String(port), HOST: "127.0.0.1", NODE_ENV: "production", ...environment };
     const program = WatchdogGuardedProcess.start({
       commandLine: built.start,
       directory: target.directory,
@@ -72,7 +78,7 @@ describe("applications of many kinds build and serve requests", () => {
     t.after(() => program.stop());
     let body = "";
     await until(async () => {
-      const response = await fetch(`http://127.0.0.1:${port}${path}`).catch(() => undefined);
+      const response = await fetch(`http://127.0.0.1:${port}${path}`, { headers }).catch(() => undefined);
       body = (await response?.text()) ?? "";
       return response?.ok === true;
     });
@@ -128,6 +134,51 @@ describe("applications of many kinds build and serve requests", () => {
       },
     };
     assert.equal(await responseOf(t, files, { folder: "apps/web" }), "Bakery");
+  });
+
+  it("Next.js with a rewrite in its middleware, behind HTTPS, where localhost is ::1 first", async (t) => {
+    const files = {
+      "package.json": {
+        scripts: { build: "next build", start: "next start" },
+        dependencies: { next: "^16", ...REACT },
+      },
+      "app/layout.jsx":
+        "export default function Layout({ children }) { return <html><body>{children}</body></html>; }",
+      "app/new/page.jsx": "export default function Page() { return <p>rewritten</p>; }",
+      "middleware.js": `import { NextResponse } from "next/server";
+        export const config = { matcher: "/old" };
+        export function middleware(request) { return NextResponse.rewrite(new URL("/new", request.url)); }`,
+      "dual-stack.cjs": `const dns = require("node:dns"), { lookup } = dns;
+        dns.lookup = (host, ...rest) =>
+          lookup(host === "localhost" && dns.getDefaultResultOrder() !== "ipv4first" ? "::1" : host, ...rest);`,
+    };
+    const response = await responseOf(t, files, {
+      path: "/old",
+      headers: { "x-forwarded-proto": "https" },
+      environment: { NODE_OPTIONS: "--require ./dual-stack.cjs" },
+    });
+    assert.match(response, /rewritten/);
+  });
+
+  it("an application in a Bun workspace, which runs on Bun", async (t) => {
+    const files = {
+      "package.json": { private: true, workspaces: ["apps/*", "packages/*"] },
+      "bun.lock": { lockfileVersion: 1, workspaces: { "": {} }, packages: {} },
+      "apps/web/package.json": {
+        name: "web",
+        scripts: { prestart: "bunx --version", start: "bun server.ts" },
+        dependencies: { config: "workspace:*", ms: "2.1.3" },
+      },
+      "apps/web/server.ts": `import { shop } from "config"; import ms from "ms";
+        Bun.serve({ hostname: process.env.HOST, fetch: () => new Response(shop + " " + ms(60000)) });`,
+      "packages/config/package.json": {
+        name: "config",
+        main: "out.js",
+        scripts: { build: "bun build index.ts --outfile out.js" },
+      },
+      "packages/config/index.ts": 'export const shop: string = "Bakery";',
+    };
+    assert.equal(await responseOf(t, files, { folder: "apps/web", deletesCache: true }), "Bakery 1m");
   });
 
   it("an application with Yarn 4", async (t) => {

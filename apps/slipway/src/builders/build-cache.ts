@@ -8,7 +8,7 @@ import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { cacheDirName } from "./build-environment.ts";
 
 /** The cache version. Increment it whenever a change to Slipway alters the build output for the same source. */
-const CACHE_VERSION = 3;
+const CACHE_VERSION = 4;
 
 export interface CachedBuild {
   readonly built: BuildResult;

@@ -77,6 +77,7 @@ export function buildCacheEnvVars(
     YARN_GLOBAL_FOLDER: cache("yarn-global"),
     YARN_ENABLE_GLOBAL_CACHE: "1",
     YARN_NODE_LINKER: "node-modules",
+    BUN_INSTALL_CACHE_DIR: cache("bun"),
     PIP_CACHE_DIR: cache("pip"),
     UV_CACHE_DIR: cache("uv"),
     UV_PYTHON_INSTALL_DIR: join(cacheDirectory, "python", cacheDirName(owner)),

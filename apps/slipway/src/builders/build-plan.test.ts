@@ -59,6 +59,49 @@ describe("the build plan", () => {
     );
   });
 
+  it("installs with Bun if the application declares or requires it, and otherwise keeps npm", (t) => {
+    const commands = (fields: object, ...locks: readonly string[]): string => {
+      const manifest = { dependencies: { a: "1" }, scripts: { build: "tsc", start: "node ." }, ...fields };
+      const files = Object.fromEntries(locks.map((name) => [name, ""]));
+      const { tools, steps } = plan(t, { "package.json": manifest, ...files });
+      return [...tools, ...steps].join(", ");
+    };
+    const declared = { packageManager: "bun@1.2.20+sha512.ab" };
+    for (const locks of [[], ["bun.lock"], ["bun.lockb", "yarn.lock"]])
+      assert.equal(commands(declared, ...locks), "bun@1.2.20, bun install, bun run build");
+    for (const a of ["workspace:*", "catalog:"])
+      for (const locks of [["bun.lock"], ["bun.lockb", "package-lock.json"]])
+        assert.equal(commands({ dependencies: { a } }, ...locks), "bun@1, bun install, bun run build");
+    assert.equal(commands({}, "bun.lock"), "npm install, npm run build");
+    assert.equal(commands({}, "bun.lockb", "package-lock.json"), "npm ci, npm run build");
+    assert.equal(commands(declared, "package-lock.json"), "npm ci, npm run build");
+    assert.match(commands(declared, "pnpm-lock.yaml"), /^pnpm@10, pnpm install/);
+  });
+
+  it("warns if npm ignores the only lock file", (t) => {
+    const warnings = (files: Files): string => {
+      const root = temporaryDirectory(t);
+      write(root, { "package.json": { dependencies: { a: "1" }, scripts: { start: "node ." } }, ...files });
+      return planBuild({ root, folder: "", settings: {} }).warnings.join();
+    };
+    assert.match(warnings({ "bun.lockb": "" }), /ignores the versions in bun\.lockb.*"packageManager"/);
+    assert.equal(warnings({ "bun.lockb": "", "package-lock.json": {} }), "");
+  });
+
+  it("provides Bun only if a build step can call it", (t) => {
+    const tools = (scripts: object, dependencies: object = { a: "1" }): string =>
+      plan(t, { "package.json": { dependencies, scripts: { start: "node .", ...scripts } } }).tools.join();
+    for (const scripts of [
+      { build: "tsc && bun build ." },
+      { build: "tsc", prebuild: "bunx prisma generate" },
+      { build: "npm run build:css", "build:css": "A=b bun css.ts" },
+      { postinstall: "bun setup.ts" },
+    ])
+      assert.equal(tools(scripts), "bun@1", JSON.stringify(scripts));
+    assert.equal(tools({ build: "npm run build && bundle ./bun", test: "bun test" }), "");
+    assert.equal(tools({ build: "bun build ." }, { bun: "1.2.0" }), "");
+  });
+
   it("skips a development server regardless of wrappers and options", (t) => {
     const startOf = (start: string): string =>
       plan(
@@ -74,6 +117,8 @@ describe("the build plan", () => {
       "dotenv -e .env -- vite --host",
       "npm run dev",
       "webpack --mode development serve",
+      "bun run dev",
+      "bunx --bun vite",
       "next -p 4000",
       "ng s",
     ])

@@ -8,6 +8,7 @@ import { appConfigError } from "../app-files/package-json.ts";
 import { type Procfile, readProcfile } from "../app-files/procfile.ts";
 import { CONTEXT_SETTING_ADVICE } from "../model/app-settings.ts";
 import type { AppWorker } from "../model/workers.ts";
+import { findBunTool } from "./bun.ts";
 import { goMainPackages, planGoBuild } from "./go-plan.ts";
 import type { LanguagePlan, AppSourceLocation, AppStartPlan, BuildStep } from "./language-plan.ts";
 import { callsIgnoredStartScript, planNodeBuild } from "./node-plan.ts";
@@ -74,16 +75,18 @@ export function planBuild(location: AppSourceLocation): BuildPlan {
     if (command === undefined) return undefined;
     return command === "" ? [] : [{ command, folder, isInstall }];
   };
+  const steps = [
+    ...languages.flatMap(({ setup = [] }) => setup),
+    ...(own(settings.install, true) ?? languages.flatMap(({ install }) => install)),
+    ...(own(settings.build, false) ?? languages.flatMap(({ build }) => build)),
+  ];
+  const bun = findBunTool(location, steps);
   return {
-    tools: languages.flatMap(({ tools = [] }) => tools),
+    tools: [...languages.flatMap(({ tools = [] }) => tools), ...(bun === undefined ? [] : [bun])],
     path: languages.flatMap(({ path = [] }) => path),
     environment: mergePlans(languages.map(({ environment }) => environment)),
     files: mergePlans(languages.map(({ files }) => files)),
-    steps: [
-      ...languages.flatMap(({ setup = [] }) => setup),
-      ...(own(settings.install, true) ?? languages.flatMap(({ install }) => install)),
-      ...(own(settings.build, false) ?? languages.flatMap(({ build }) => build)),
-    ],
+    steps,
     workers,
     warnings,
     findStart: () => {

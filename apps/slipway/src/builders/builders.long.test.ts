@@ -37,6 +37,20 @@ describe("the builder, for processes", { skip: notLinux }, () => {
       assert.equal((await own.builder.build(buildRequest(source), signal)).image, undefined);
     }
   });
+
+  it("warns about an ignored Dockerfile, unless slipway.json disables it", async () => {
+    const own = await open({}, {}, false);
+    const warningOf = async (files, settings = {}) => {
+      const source = await own.put({ ...files, "slipway.json": { start: "x", ...settings } });
+      const { warnings = [] } = await own.builder.build(buildRequest(source), signal);
+      return warnings.join();
+    };
+    assert.match(await warningOf({ Dockerfile: "" }), /^Dockerfile is ignored, .* --containers docker/);
+    assert.match(await warningOf({ Containerfile: "" }), /^Containerfile is ignored/);
+    assert.match(await warningOf({ "ci/web": "" }, { dockerfile: "ci/web" }), /^ci\/web is ignored/);
+    assert.equal(await warningOf({ Dockerfile: "" }, { dockerfile: false }), "");
+    assert.equal(await warningOf({}), "");
+  });
 });
 
 describe("the builder, for images", { skip: notLinux ?? noBuildah }, () => {

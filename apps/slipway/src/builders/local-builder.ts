@@ -16,18 +16,19 @@ import type {
 } from "../model/interfaces/builder.ts";
 import type { FileTreeStore } from "../model/interfaces/file-tree-store.ts";
 import { diskFullError, isDiskFull, requireFreeSpace } from "../storage/free-space.ts";
-import { appDirectory, findDockerfile } from "./app-source.ts";
+import { appDirectory, findDockerfile, ignoredDockerfileWarnings } from "./app-source.ts";
 import { BuildCacheIndex, type CachedBuild } from "./build-cache.ts";
 import { buildEnvironment, cacheDirName } from "./build-environment.ts";
 import { BUILD_LIMITS, type BuildLimits, BuildLimitMonitor, sizeOnDisk } from "./build-limits.ts";
 import { BuildLog } from "./build-log.ts";
 import { type BuildPlan, planBuild } from "./build-plan.ts";
 import { BuildQueue } from "./build-queue.ts";
+import { addBunToApp, findBunTool } from "./bun.ts";
 import { throwWithContextAdvice } from "./context-advice.ts";
 import type { DiskBuildCaches } from "./disk-build-caches.ts";
 import type { LocalImageBuilder } from "./dockerfile/local-image-builder.ts";
 import { IgnoreRules } from "./ignore-rules.ts";
-import type { BuildStep } from "./language-plan.ts";
+import type { AppSourceLocation, BuildStep } from "./language-plan.ts";
 import { type BuildState, runBuildStep } from "./run-step.ts";
 import { writeAppStartFiles } from "./start-environment.ts";
 import { installTools } from "./tool-installer.ts";
@@ -155,10 +156,12 @@ export class LocalBuilder implements AppBuilder {
     const settings = parseSlipwayJson(text);
     const dockerfile = images && findDockerfile(directory, settings.build);
     if (images !== undefined && dockerfile !== undefined) return this.#buildImage(build, dockerfile, images);
-    const plan = planBuild({ root, folder, settings: settings.build });
+    const location = { root, folder, settings: settings.build };
+    const plan = planBuild(location);
     const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
     const warnings = [
       ...duplicateKeyWarnings(text),
+      ...(images === undefined ? ignoredDockerfileWarnings(directory, settings.build) : []),
       ...plan.warnings,
       ...(unset === undefined ? [] : [unset]),
     ];
@@ -169,6 +172,12 @@ export class LocalBuilder implements AppBuilder {
 
     const { command, release, files = {}, isSite = false } = plan.findStart();
     rejectIgnoredStartFiles(root, folder, command);
+    await this.#addBun(build, location, [
+      command,
+      release ?? "",
+      ...plan.workers.map((worker) => worker.start),
+      ...(settings.app.schedules ?? []).map((schedule) => schedule.command),
+    ]);
     const before = writeAppStartFiles(directory, plan, files);
     const workers = plan.workers.map((worker) => ({ ...worker, start: before + worker.start }));
     const isLeftOut =
@@ -205,15 +214,30 @@ export class LocalBuilder implements AppBuilder {
     return this.#imageBuilds.build(build, dockerfile);
   }
 
-  async #runSteps(build: BuildState, plan: BuildPlan): Promise<void> {
+  /** Adds Bun to the artifact if one of the commands that run after the build calls it. */
+  async #addBun(build: BuildState, location: AppSourceLocation, commands: readonly string[]): Promise<void> {
+    const { root, folder } = location;
+    const tool = findBunTool(
+      location,
+      commands.map((command) => ({ command, folder })),
+    );
+    const [programs] = await this.#installTools(build, tool === undefined ? [] : [tool]);
+    if (programs !== undefined) await addBunToApp(programs, join(root, folder));
+  }
+
+  #installTools(build: BuildState, tools: readonly string[]): Promise<readonly string[]> {
     const { environment, caches, workDirectory } = this.#options;
     // Use a project-specific tool directory, because the project's variables can select a different package registry for the
     // installation.
-    const tools = await installTools(plan.tools, environment["PATH"] ?? "", {
+    return installTools(tools, environment["PATH"] ?? "", {
       directory: join(caches.directory, cacheDirName(build.request), "tools"),
       workDirectory,
       run: (command, directory) => this.#run(build, { command, folder: "", isInstall: true }, [], directory),
     });
+  }
+
+  async #runSteps(build: BuildState, plan: BuildPlan): Promise<void> {
+    const tools = await this.#installTools(build, plan.tools);
     const { folder = "" } = build.request;
     const programs = plan.path.map((path) => join(build.root, folder, path));
     for (const step of plan.steps) await this.#run(build, step, [...programs, ...tools]);

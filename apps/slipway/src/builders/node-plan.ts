@@ -3,6 +3,7 @@ import { join, relative, resolve } from "node:path";
 
 import { type AppPackageJson, readAppPackageJson } from "../app-files/package-json.ts";
 import { readAppTextFile, readTextLossy } from "../app-files/text-files.ts";
+import { declaresBun, findBunLockFile, requiresBunInstall } from "./bun.ts";
 import type { LanguagePlan, AppSourceLocation, AppStartPlan, BuildStep } from "./language-plan.ts";
 import { chainCommands, isWindowsShell, quoteArgument } from "./shell-quoting.ts";
 import { findStaticSite } from "./static-site.ts";
@@ -27,9 +28,15 @@ const DEVELOPMENT_SERVER =
   /^((react-scripts|craco|rescripts|react-app-rewired|docusaurus|nest) start|(ng|ember) (s|server?)|(vue-cli-service|webpack(-cli)?|rspack)( \S+)* serve|gatsby develop|(astro|next|nux[ti]|ng|quasar|rsbuild|snowpack|umi) dev|next(?= \d|$)|preact watch|vite|parcel|webpack-dev-server)(?![\w-])/;
 /** Matches command prefixes: variable assignments, and wrappers that set variables or locate the program. */
 const WRAPPERS =
-  /^(\w+=("[^"]*"|'[^']*'|\S*)\s+|(cross-env|env|npx|exec|(pnpm|npm|yarn) exec)\s+(-\S+\s+)*|(dotenv|env-cmd)\s+(-[ef]\s+\S+\s+)*(--\s+)?|(\.\/)?node_modules\/\.bin\/)+/;
-/** Next.js reads PORT from the environment but not HOST. Without `--hostname` it would listen on all interfaces. */
-const NEXT = isWindowsShell ? "next start --hostname %HOST%" : 'next start --hostname "${HOST:-127.0.0.1}"';
+  /^(\w+=("[^"]*"|'[^']*'|\S*)\s+|(cross-env|env|npx|bunx|bun x|exec|(pnpm|npm|yarn) exec)\s+(-\S+\s+)*|(dotenv|env-cmd)\s+(-[ef]\s+\S+\s+)*(--\s+)?|(\.\/)?node_modules\/\.bin\/)+/;
+/**
+ * Without `--hostname`, Next.js listens on all interfaces. With 127.0.0.1, it renames the host to "localhost" in middleware
+ * and then treats its own URLs as external. Slipway connects to 127.0.0.1, so "localhost" must not resolve to ::1 first.
+ * cmd.exe does not expand an unset variable, and Node ignores that text only after the options.
+ */
+const NEXT = isWindowsShell
+  ? 'set "NODE_OPTIONS=--dns-result-order=ipv4first %NODE_OPTIONS%" && next start --hostname localhost'
+  : 'NODE_OPTIONS="$NODE_OPTIONS --dns-result-order=ipv4first" next start --hostname localhost';
 /** The name of the npm script that builds a package. */
 const BUILD = "build";
 
@@ -67,7 +74,10 @@ export function planNodeBuild(location: AppSourceLocation): LanguagePlan | undef
     tools: installer.tool === undefined ? [] : [installer.tool],
     install: hasDependencies ? [{ command: installer.install, folder: inSource(""), isInstall: true }] : [],
     build: builds,
-    warnings,
+    warnings:
+      installer.warning !== undefined && hasDependencies && location.settings.install === undefined
+        ? [...warnings, installer.warning]
+        : warnings,
     environment: start === undefined ? {} : scriptVariables(manifest, start),
     isServer: start !== undefined || findEntryPoint(directory, manifest) !== undefined,
     findStart,
@@ -84,7 +94,9 @@ function startScript({ scripts, dependencies }: AppPackageJson): string | undefi
 
 /** Returns whether `line` only calls a start script that Slipway ignores in favor of the build output. */
 export function callsIgnoredStartScript(directory: string, line: string): boolean {
-  const manifest = /^(npm|pnpm|yarn)( run)? start$/.test(line) ? readAppPackageJson(directory) : undefined;
+  const manifest = /^(npm|pnpm|yarn|bun)( run)? start$/.test(line)
+    ? readAppPackageJson(directory)
+    : undefined;
   if (manifest?.scripts["start"] === undefined || manifest.scripts[BUILD] === undefined) return false;
   return startScript(manifest) === undefined;
 }
@@ -98,14 +110,14 @@ function isForDevelopment(line: string, scripts: AppPackageJson["scripts"]): boo
   const last = (commands.at(-1) ?? "").trim().replace(WRAPPERS, "");
   // These programs can also start a production server. If other commands come first, keep the script, because those commands
   // might include a required migration.
-  if (commands.length > 1 && /^(nest|next|nux[ti]|astro|npm|pnpm|yarn) /.test(last)) return false;
+  if (commands.length > 1 && /^(nest|next|nux[ti]|astro|npm|pnpm|yarn|bun) /.test(last)) return false;
   if (/[&|]/.test(line.replaceAll("&&", ""))) return false;
-  const [, name = ""] = /^(?:npm|pnpm|yarn)(?: run)? ([\w:-]+)/.exec(last) ?? [];
+  const [, name = ""] = /^(?:npm|pnpm|yarn|bun(?: --bun)?)(?: run)?(?: --bun)? ([\w:-]+)/.exec(last) ?? [];
   // Remove the called script before recursing, because scripts may call each other.
   const { [name]: called, ...others } = scripts;
   if (typeof called === "string") return isForDevelopment(called, others);
   const words = last.split(/\s+/).filter((word) => !word.startsWith("-"));
-  const command = words.join(" ").replace(/^(?:npm|pnpm|yarn) /, "");
+  const command = words.join(" ").replace(/^(?:npm|pnpm|yarn|bun(?: run)?) /, "");
   return DEVELOPMENT_SERVER.test(command) || /^(@11ty\/)?eleventy\b.* --serve\b/.test(last);
 }
 
@@ -164,20 +176,28 @@ function scriptVariables(manifest: AppPackageJson, start: string): Readonly<Reco
 }
 
 export interface PackageManagerCommands {
-  /** The npm package that provides the package manager, such as "pnpm@10.0.0". Undefined for npm itself. */
+  /** The npm package that provides the package manager, such as "pnpm@10.0.0". Undefined for npm and for Bun (see `findBunTool`). */
   readonly tool: string | undefined;
   readonly install: string;
   /** Returns the command that runs a package script along with its hooks, such as `prebuild`. */
   readonly run: (script: string) => string;
+  readonly warning?: string;
 }
 
 const PNPM = "pnpm";
 const YARN = "yarn";
 const YARN_BERRY = "@yarnpkg/cli-dist";
+/** Like pnpm, Bun may update an outdated lock file. */
+const BUN: PackageManagerCommands = {
+  tool: undefined,
+  install: "bun install",
+  run: (script) => `bun run ${script}`,
+};
 
 /** Detects the package manager of a package or workspace root, from `packageManager` or from the lock file. */
 function detectInstaller(root: string, manifest: AppPackageJson | undefined): PackageManagerCommands {
   const has = (name: string): boolean => existsSync(join(root, name));
+  if (declaresBun(root, manifest)) return BUN;
   const [, name, version] = /^(npm|pnpm|yarn)@(\d[^+]*)/.exec(manifest?.packageManager ?? "") ?? [];
   if (name === PNPM || (name === undefined && (has("pnpm-lock.yaml") || has("pnpm-workspace.yaml")))) {
     // Let pnpm update an outdated lock file, as it would on a developer's machine.
@@ -190,7 +210,13 @@ function detectInstaller(root: string, manifest: AppPackageJson | undefined): Pa
   }
   if (name === YARN || (name === undefined && has("yarn.lock"))) return yarn(root, version);
   const isLocked = has("package-lock.json") || has("npm-shrinkwrap.json");
+  const bunLock = findBunLockFile(root);
+  if (name === undefined && requiresBunInstall(root, manifest)) return BUN;
+  const isLockIgnored = bunLock !== undefined && name === undefined && !isLocked;
   return {
+    ...(isLockIgnored && {
+      warning: `Slipway installs with npm, which ignores the versions in ${bunLock}. To install with Bun, add "packageManager": "bun@VERSION" to package.json.`,
+    }),
     tool: undefined,
     install: isLocked ? "npm ci" : "npm install",
     run: (script) => `npm run ${script}`,

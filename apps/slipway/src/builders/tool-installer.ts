@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { accessSync, constants, existsSync, renameSync } from "node:fs";
-import { mkdir, rm } from "node:fs/promises";
+import { mkdir, rm, writeFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 
 import { appConfigError } from "../app-files/package-json.ts";
+import { DEFAULT_BUN_TOOL } from "./bun.ts";
 import { UV_TOOL_NAME } from "./python-plan.ts";
 import { quoteArgument } from "./shell-quoting.ts";
 
@@ -31,6 +32,7 @@ export async function installTools(
         "Slipway cannot build Python applications on Windows. Run Slipway in WSL instead.",
       );
     if (tool === UV_TOOL_NAME && isOnPath(UV_TOOL_NAME, path)) continue;
+    if (tool === DEFAULT_BUN_TOOL && ["bun", "bun.exe"].some((name) => isOnPath(name, path))) continue;
     folders.push(await install(tool, options));
   }
   return folders;
@@ -49,6 +51,9 @@ async function install(tool: string, { directory, workDirectory, run }: InstallO
       tool === UV_TOOL_NAME
         ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV_TOOL_NAME}`
         : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quoteArgument(tool)}`;
+    // Bun's install script puts its binary in place, and newer npm versions run only the scripts that are allowed.
+    if (tool.startsWith("bun@"))
+      await writeFile(join(aside, "package.json"), '{ "allowScripts": { "bun": true } }');
     await run(command, aside);
     // Another build might have installed the tool in the meantime. Builds install tools independently, so that one hung
     // installation cannot block other builds.

@@ -1,4 +1,4 @@
-/** Supports npm, pnpm and Yarn workspaces, in which several packages in one tree are installed together. */
+/** Supports npm, pnpm, Yarn and Bun workspaces, in which several packages in one tree are installed together. */
 
 import { globSync } from "node:fs";
 import { dirname, join, matchesGlob, relative } from "node:path";
