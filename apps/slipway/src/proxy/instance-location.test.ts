@@ -30,7 +30,7 @@ describe("a Location header", () => {
       [POD, "http://[fd00::7]:3000"],
       [POD, "http://shop-5d9-x2:3000"],
       [POD, "https://localhost:3000"],
-    ])
+    ] as const)
       for (const origin of [HTTP, HTTPS])
         assert.equal(correctLocation(`${url}/a/../é?b=%2f#c`, instance, origin), "/a/../é?b=%2f#c", url);
     assert.equal(correctLocation("http://localhost:3000?a", POD, HTTP), "/?a");
