@@ -41,6 +41,8 @@ type SourceLocation =
       readonly commitFolder?: string;
       /** The application's directory in the build context. It is recorded when the commit is checked out. */
       readonly folder?: string;
+      /** Describes the submodules and Git LFS files that were not fetched. It is recorded when the commit is checked out. */
+      readonly warnings?: readonly string[];
     }
   | {
       readonly kind: "image";
@@ -62,6 +64,12 @@ type SourceLocation =
       readonly original?: DeploymentSource;
       readonly folder?: string;
     };
+
+/** Returns the warnings about files that the source lacks. They also apply to each deployment that reuses the source. */
+export function sourceWarnings(source: DeploymentSource): readonly string[] {
+  const original = source.kind === "deployment" ? source.original : source;
+  return original?.kind === "git" ? (original.warnings ?? []) : [];
+}
 
 /** Returns true if the files came from a pull request, directly or through earlier deployments. */
 export function isPullRequestSource(source: DeploymentSource): boolean {

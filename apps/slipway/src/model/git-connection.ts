@@ -32,6 +32,8 @@ export interface GitLink {
   /** Normalized paths from the repository's root. If the list is empty, every commit deploys. */
   readonly watch: readonly string[];
   readonly previews: (typeof GIT_PREVIEW_MODES)[number];
+  /** The other repositories that may provide submodules and Git LFS files, as URLs without `.git` or a trailing slash. */
+  readonly allowedRepositories?: readonly string[];
   /** The scope of the token that connected the project. It limits the images that its deployments may use. */
   readonly scope?: ProjectScope;
 }
@@ -66,7 +68,7 @@ export interface GitProblemView extends GitProblem {
 }
 
 export interface GitConnectionView
-  extends GitHostAddress, Pick<GitLink, "branch" | "folder" | "watch" | "previews"> {
+  extends GitHostAddress, Pick<GitLink, "branch" | "folder" | "watch" | "previews" | "allowedRepositories"> {
   /** The ID that the sources of its deployments name. */
   readonly connection: string;
   readonly webhookUrl: string;
@@ -87,7 +89,7 @@ export interface PullRequestView {
 
 /** A repeated request changes only the fields that it has. An empty `folder` selects the repository's root. */
 export interface GitConnectRequest extends Partial<
-  Pick<GitLink, "branch" | "folder" | "watch" | "previews">
+  Pick<GitLink, "branch" | "folder" | "watch" | "previews" | "allowedRepositories">
 > {
   readonly url: string;
   readonly provider?: GitHostAddress["provider"];

@@ -6,6 +6,7 @@
 import type { CommitStatusRecord } from "../database/commit-statuses.ts";
 import type { DbReader } from "../database/database.ts";
 import { deploymentQuery } from "../database/queries.ts";
+import { sourceWarnings, type DeploymentSource } from "../model/deployment-source.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import { DEPLOY_FAILURES, isDeployFailureCode } from "../model/failure-codes.ts";
 import type { CommitStatus } from "../model/interfaces/git-host.ts";
@@ -25,6 +26,8 @@ const ENDINGS: Readonly<Partial<Record<DeploymentStatus, string>>> = {
   stopped: "Not deployed: held by a rollback, promotion or stop.",
 };
 
+const MISSING_FILES = " Warning: Submodules or Git LFS files are missing.";
+
 export async function readCommitState(read: DbReader, record: CommitStatusRecord): Promise<CommitState> {
   const { outcome } = record;
   if ("skipped" in outcome) return { state: "success", description: outcome.skipped };
@@ -32,17 +35,18 @@ export async function readCommitState(read: DbReader, record: CommitStatusRecord
   if ("abandoned" in outcome) return { state: "failure", description: outcome.abandoned };
   const { deployment } = outcome;
   const row = await deploymentQuery(read, deployment)
-    .select(["deployment.status", "deployment.liveAt", "deployment.failureCode"])
+    .select(["deployment.status", "deployment.liveAt", "deployment.failureCode", "deployment.source"])
     .select(["environment.id", "environment.label"])
     .executeTakeFirst();
   if (row === undefined)
     return { state: "failure", description: "The deployment was deleted before its result was reported." };
-  const { status, liveAt, failureCode, ...environment } = row;
-  if (liveAt !== null) return { state: "success", description: "Deployed.", environment };
+  const { status, liveAt, failureCode, source, ...environment } = row;
+  const warning = sourceWarnings(JSON.parse(source) as DeploymentSource).length > 0 ? MISSING_FILES : "";
+  if (liveAt !== null) return { state: "success", description: `Deployed.${warning}`, environment };
   const ending =
     status === "failed" && isDeployFailureCode(failureCode)
       ? DEPLOY_FAILURES[failureCode].meaning
       : ENDINGS[status];
-  if (ending !== undefined) return { state: "failure", description: ending, deployment };
+  if (ending !== undefined) return { state: "failure", description: ending + warning, deployment };
   return { state: "pending", description: "The deployment is in progress.", deployment };
 }

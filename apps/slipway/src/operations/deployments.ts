@@ -8,7 +8,7 @@ import { nextCreatedAt } from "../database/release-order.ts";
 import { recordDoneStep } from "../database/step-recorder.ts";
 import { readCurrentVariables } from "../database/variables.ts";
 import { newDeploymentId } from "../model/deployment-id.ts";
-import type { DeploymentSource } from "../model/deployment-source.ts";
+import { sourceWarnings, type DeploymentSource } from "../model/deployment-source.ts";
 import { isFinalDeployStatus } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { type EnvironmentPlan, environmentPlanAfterCommand } from "../model/environment-plan.ts";
@@ -117,6 +117,7 @@ export class DeploymentOperations {
       if (known !== undefined) return { begun: known, replaced: [] };
       await requireSameRevision(change, target.environmentId, requested);
       const warnings = [...nameWarnings, ...((await requested.check?.(change, target)) ?? [])];
+      warnings.push(...sourceWarnings(source));
       const before = await readEnvironmentPlan(change, target.environmentId);
       const made = await this.#insert(change, target, requested, at);
       await recordDestination(change, made, warnings, at);

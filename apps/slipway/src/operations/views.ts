@@ -8,7 +8,7 @@ import { projectUrlVariable, projectUrlVariables } from "../database/variables.t
 import { canRollBackTo, allowedDeploymentActions, type DeploymentAction } from "../model/allowed-actions.ts";
 import { diffDeployments, type DeploymentDifference, type VersionToDiff } from "../model/deployment-diff.ts";
 import { isProjectDeployment } from "../model/deployment-id.ts";
-import type { DeploymentSource } from "../model/deployment-source.ts";
+import { sourceWarnings, type DeploymentSource } from "../model/deployment-source.ts";
 import { DEPLOYING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import { plannedLiveVersion } from "../model/environment-plan.ts";
 import type { DeploymentFailure, RollbackHold } from "../model/environment-state.ts";
@@ -85,6 +85,8 @@ export interface EnvironmentView extends EnvironmentPendingWork, OutdatedVariabl
   readonly notes?: readonly string[];
   /** Set while the environment has files that were set aside. Says where they are. */
   readonly filesWarning?: string;
+  /** Describes the submodules and Git LFS files that the live deployment lacks. */
+  readonly sourceWarnings?: readonly string[];
   /** The newest deployment, regardless of its outcome. */
   readonly latest?: DeploymentView;
   readonly isStopped: boolean;
@@ -328,6 +330,7 @@ export class SlipwayViewReader {
         ...optional("isPassive", this.#deps.isPassive),
         instances: this.#instanceSummary(live?.id),
         ...(live && this.#regionReport(live, requests)),
+        ...(live && sourceWarningsView(live)),
         ...optional("live", row.liveId),
         ...optional("awaited", row.replacingId),
         ...optional("liveNumber", live?.number),
@@ -613,4 +616,9 @@ function optional<Name extends string, Value>(
   value: Value | null | undefined,
 ): Partial<Readonly<Record<Name, Value>>> {
   return value === null || value === undefined ? {} : ({ [name]: value } as Readonly<Record<Name, Value>>);
+}
+
+function sourceWarningsView({ source }: DeploymentRow): Pick<EnvironmentView, "sourceWarnings"> {
+  const warnings = sourceWarnings(JSON.parse(source) as DeploymentSource);
+  return warnings.length === 0 ? {} : { sourceWarnings: warnings };
 }

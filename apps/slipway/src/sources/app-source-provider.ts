@@ -1,17 +1,20 @@
 import { randomBytes } from "node:crypto";
 import { mkdir, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { join, relative, sep } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk/v1";
 
 import { type AppUploadSelection, inspectApp } from "../builders/app-source.ts";
 import type { SlipwayDb } from "../database/database.ts";
-import { findDbRow, updateRow } from "../database/queries.ts";
-import type { DeploymentSource } from "../model/deployment-source.ts";
+import { readGitLink } from "../database/git-connections.ts";
+import { deploymentQuery, findDbRow, updateRow } from "../database/queries.ts";
+import { sourceWarnings, type DeploymentSource } from "../model/deployment-source.ts";
 import { errorSummary } from "../model/error-messages.ts";
+import { withWarningLines } from "../model/image-warnings.ts";
 import type { BlobInfo } from "../model/interfaces/blobs.ts";
 import {
   type DirTreeRef,
+  type ExcludeFilter,
   formatFileCount,
   type FileTreeStore,
   type SourceUploadLookup,
@@ -23,6 +26,7 @@ import { readFileData } from "../storage/folder-blob-store.ts";
 import { diskFullError, isDiskFull } from "../storage/free-space.ts";
 import { SourceSizeLimiter } from "../storage/source-size-limits.ts";
 import type { GitRepositories } from "./git-repositories.ts";
+import { pushWarnings } from "./missing-files.ts";
 import type { RemoteCommits } from "./remote-commits.ts";
 import { GitFetchError } from "./remote-git.ts";
 import { findStoredSource } from "./stored-source.ts";
@@ -31,11 +35,6 @@ const BYTES_PER_KB = 1024;
 const SUFFIX_BYTES = 4;
 
 type GitSource = Extract<DeploymentSource, { readonly kind: "git" }>;
-
-interface CheckedOutCommit {
-  readonly source: GitSource;
-  readonly notes: readonly string[];
-}
 
 export interface AppSourceProviderDeps {
   readonly database: SlipwayDb;
@@ -78,7 +77,7 @@ export class AppSourceProvider implements SourceUploadLookup {
     if (row === undefined) return null;
     const source = JSON.parse(row.source) as DeploymentSource;
     if (source.kind === "image" || source.kind === "deployment") return null;
-    const stored = await findStoredSource(this.#parts, deployment);
+    const stored = await findStoredSource(this.#parts, deployment, sourceWarnings(source));
     if (stored !== undefined) return stored;
     switch (source.kind) {
       case "directory":
@@ -123,13 +122,15 @@ export class AppSourceProvider implements SourceUploadLookup {
 
   /** Returns null while a connected repository is unreachable. The workflow then asks again. */
   async #checkOut(deployment: string, source: GitSource): Promise<DirTreeRef | null> {
-    const { repositories, commits, recorder, workDirectory } = this.#parts;
+    const { recorder, workDirectory } = this.#parts;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
     try {
-      const notes = await (source.connection === undefined || commits === undefined
-        ? repositories.checkOut(source.repository, source.commit, folder)
-        : commits.use(source.connection, source.commit, (fetched) => fetched.checkOut(folder)));
-      return await this.pack(deployment, folder, { source, notes });
+      const warnings = await this.#writeCommit(deployment, source, folder);
+      const { warnings: earlier, ...requested } = source;
+      const checkedOut = { ...requested, ...(warnings.length > 0 && { warnings }) };
+      // The row changes before the source is stored, so it describes the attempt that stores it.
+      if (warnings.length > 0 || earlier !== undefined) await this.#saveSource(deployment, checkedOut);
+      return await this.pack(deployment, folder, checkedOut);
     } catch (error) {
       if (!(error instanceof GitFetchError)) throw error;
       // The failed attempt shows users why the deployment waits.
@@ -140,22 +141,50 @@ export class AppSourceProvider implements SourceUploadLookup {
     }
   }
 
+  /** Returns warnings about the submodules and Git LFS files that are missing. */
+  async #writeCommit(deployment: string, source: GitSource, folder: string): Promise<readonly string[]> {
+    const { database, repositories, commits } = this.#parts;
+    const { connection, repository, commit } = source;
+    // The application may be recognizable only with its missing files. Until then, every file counts.
+    const select = (): Promise<ExcludeFilter> =>
+      this.#selectFiles(folder, source).then(
+        (selection) => toCheckoutFilter(folder, selection),
+        () => () => false,
+      );
+    if (connection === undefined || commits === undefined)
+      return pushWarnings(await repositories.checkOut(repository, commit, folder), select);
+    const owner = await deploymentQuery(database.read, deployment)
+      .select("environment.projectId")
+      .executeTakeFirst();
+    const link = owner && (await readGitLink(database.read, owner.projectId));
+    // A list applies only to the token with which it was given.
+    const allowedRepositories =
+      (link?.connection === connection ? link.allowedRepositories : undefined) ?? [];
+    return commits.use(connection, commit, (fetched) =>
+      fetched.checkOut(folder, { allowedRepositories, select }),
+    );
+  }
+
   /** Archives and stores a directory as a deployment's source. Repeated calls return the first result. */
-  async pack(deployment: string, directory: string, commit?: CheckedOutCommit): Promise<DirTreeRef> {
+  async pack(deployment: string, directory: string, commit?: GitSource): Promise<DirTreeRef> {
     const { store, recorder, dataDirectory, buildsImages, needsDockerfile } = this.#parts;
-    const notes = [...(commit?.notes ?? [])];
+    const notes: string[] = [];
     return recorder.record(
       { deployment, name: "upload", key: `upload:${deployment}` },
       async () => {
         const source =
           commit === undefined
             ? inspectApp(directory, dataDirectory, { buildsImages, needsDockerfile })
-            : await this.#inspectCommit(deployment, directory, commit.source);
+            : await this.#inspectCommit(deployment, directory, commit);
         const tree = await store.put(source.root, deployment, source.leaveOut);
         notes.push(...source.notices);
         return tree;
       },
-      (tree) => (notes.length === 0 ? formatSize(tree) : `${formatSize(tree)}. ${notes.join(" ")}`),
+      (tree) => {
+        const text = notes.length === 0 ? formatSize(tree) : `${formatSize(tree)}. ${notes.join(" ")}`;
+        const warnings = commit?.warnings ?? [];
+        return withWarningLines(warnings.length === 0 ? text : text.replace(/\.$/, ""), warnings);
+      },
     );
   }
 
@@ -164,16 +193,23 @@ export class AppSourceProvider implements SourceUploadLookup {
    * source is stored, so every build sees it. A repetition after a crash writes the same value.
    */
   async #inspectCommit(deployment: string, checkout: string, source: GitSource): Promise<AppUploadSelection> {
-    const { database, store, dataDirectory, buildsImages, needsDockerfile } = this.#parts;
+    const selection = await this.#selectFiles(checkout, source);
+    if (selection.folder !== undefined)
+      await this.#saveSource(deployment, { ...source, folder: selection.folder });
+    return selection;
+  }
+
+  async #selectFiles(checkout: string, source: GitSource): Promise<AppUploadSelection> {
+    const { store, dataDirectory, buildsImages, needsDockerfile } = this.#parts;
     // This rejects links that leave the commit. `inspectApp` would follow them, and quote Slipway's own files in errors.
     if (needsDockerfile === true) await store.digestOf(checkout, () => false);
     const directory = join(checkout, source.commitFolder ?? "");
-    const selection = inspectApp(directory, dataDirectory, { checkout, buildsImages, needsDockerfile });
-    if (selection.folder !== undefined) {
-      const located = JSON.stringify({ ...source, folder: selection.folder });
-      await database.change((change) => updateRow(change, "deployment", deployment, { source: located }));
-    }
-    return selection;
+    return inspectApp(directory, dataDirectory, { checkout, buildsImages, needsDockerfile });
+  }
+
+  #saveSource(deployment: string, source: GitSource): Promise<void> {
+    const row = { source: JSON.stringify(source) };
+    return this.#parts.database.change((change) => updateRow(change, "deployment", deployment, row));
   }
 
   digestOf(directory: string): Promise<string> {
@@ -181,6 +217,16 @@ export class AppSourceProvider implements SourceUploadLookup {
     const { root, leaveOut } = inspectApp(directory, dataDirectory, { buildsImages });
     return store.digestOf(root, leaveOut);
   }
+}
+
+/** Converts a selection's filter, which expects a traversal of the build context, to one for any path of the checkout. */
+function toCheckoutFilter(checkout: string, { root, leaveOut }: AppUploadSelection): ExcludeFilter {
+  return (path, isFolder) => {
+    const names = relative(root, join(checkout, path)).split(sep);
+    const isOmitted = (_: string, index: number): boolean =>
+      leaveOut(names.slice(0, index + 1).join("/"), isFolder || index < names.length - 1);
+    return names[0] === ".." || names.some(isOmitted);
+  };
 }
 
 function requireSame(arrived: BlobInfo, announced: BlobInfo): void {

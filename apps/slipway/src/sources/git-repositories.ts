@@ -1,17 +1,17 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk/v1";
 
-import { readTextLossy } from "../app-files/text-files.ts";
 import { errorSummary } from "../model/error-messages.ts";
 import type { PathIds } from "../model/git-head.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { SourceSizeLimiter } from "../storage/source-size-limits.ts";
 import { FILE_CHUNK_BYTES } from "../storage/tar-writer.ts";
+import { findExternalFiles, type ExternalFiles } from "./external-files.ts";
 import { forEachGitOutputLine, runGit, type GitOptions } from "./run-git.ts";
 
 /** The ref prefix for commits that were received with their full history. The commit id follows it. */
@@ -28,8 +28,6 @@ const HIDDEN = /^refs\/(?:received|heads|pushed)(?:\/|$)/;
 const PUSH_MB_MAX = 512;
 const REPOSITORY_KB_MAX = 2 * 1024 * 1024;
 const SUBJECT_BYTES_MAX = 4096;
-const LISTED_SUBMODULES_MAX = 100;
-const LFS = /^[^#].*\bfilter=lfs\b/m;
 
 /** Git's null object id. */
 export const GIT_NULL_OBJECT_ID = "0".repeat(40);
@@ -189,8 +187,13 @@ export class GitRepositories {
     return runGit(args, { ...options, environment: { GIT_DIR: this.pathOf(project) } });
   }
 
-  /** Writes a commit's files to a new directory. Returns user-facing notices about anything unexpected. */
-  async checkOut(project: string, commit: string, folder: string): Promise<readonly string[]> {
+  /** Writes a commit's files to a new or empty directory. Returns the submodules and Git LFS files, which it does not fetch. */
+  async checkOut(
+    project: string,
+    commit: string,
+    folder: string,
+    limiter = new SourceSizeLimiter(folder),
+  ): Promise<ExternalFiles> {
     const path = this.pathOf(project);
     const findCommit = ["rev-list", "--no-walk", "--ignore-missing", commit, "--"];
     if (!existsSync(path) || (await this.#git(project, findCommit)).trim() === "")
@@ -199,19 +202,13 @@ export class GitRepositories {
         status: 410,
       });
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    const environment = { GIT_INDEX_FILE: `${folder}.index`, GIT_DIR: path, GIT_WORK_TREE: folder };
+    // The directory of a submodule is inside the source, so the index cannot be next to it. `keepOnly` deletes leftovers.
+    const index = resolve(this.#directory, `index-${randomUUID()}`);
+    const environment = { GIT_INDEX_FILE: index, GIT_DIR: resolve(path), GIT_WORK_TREE: resolve(folder) };
     try {
-      const submodules = await measure(path, commit, new SourceSizeLimiter(folder));
+      await measure(path, commit, limiter);
       await runGit(["read-tree", "-m", "-u", commit], { environment });
-      const attributes = readTextLossy(join(folder, ".gitattributes"));
-      return [
-        ...(submodules.length === 0
-          ? []
-          : [`Submodules are not pushed, so these directories are empty: ${submodules.join(", ")}.`]),
-        ...(LFS.test(attributes)
-          ? ["Git LFS files are not pushed, so the source contains only their pointer files."]
-          : []),
-      ];
+      return await findExternalFiles(folder, commit, environment);
     } finally {
       await rm(environment.GIT_INDEX_FILE, { force: true });
     }
@@ -227,26 +224,19 @@ export class GitRepositories {
 }
 
 /**
- * Checks the files of a commit against the budget without writing them, and returns the paths of its submodules. A push of a few
- * hundred bytes can describe billions of files, because trees can share subtrees.
+ * Checks the files of a commit against the budget without writing them. A push of a few hundred bytes can describe billions of
+ * files, because trees can share subtrees.
  */
-async function measure(
-  repository: string,
-  commit: string,
-  budget: SourceSizeLimiter,
-): Promise<readonly string[]> {
-  const submodules: string[] = [];
+async function measure(repository: string, commit: string, budget: SourceSizeLimiter): Promise<void> {
   await forEachGitOutputLine(
     ["ls-tree", "-r", "-t", "--long", commit],
     { environment: { GIT_DIR: repository } },
     (line) => {
-      const [, type, size, path = ""] = /^\d+ (\w+) \w+ +(\S+)\t(.*)/.exec(line) ?? [];
+      const [, size, path = ""] = /^\d+ \w+ \w+ +(\S+)\t(.*)/.exec(line) ?? [];
       budget.count(1, (Number(size) || 0) + path.length);
-      if (type === "commit" && submodules.length < LISTED_SUBMODULES_MAX) submodules.push(path);
     },
   );
   await budget.requireSpace();
-  return submodules;
 }
 
 /**

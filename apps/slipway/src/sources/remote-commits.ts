@@ -13,13 +13,17 @@ import type { PathIds } from "../model/git-head.ts";
 import type { GitHost } from "../model/interfaces/git-host.ts";
 import type { ProxyEnv } from "../network/proxy-choice.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
+import { SourceSizeLimiter } from "../storage/source-size-limits.ts";
+import { AllowedRemotes } from "./allowed-remotes.ts";
+import { completeCheckout } from "./complete-checkout.ts";
 import { GitRepositories } from "./git-repositories.ts";
 import { findGitVersionProblem, UnsupportedGitError } from "./git-version.ts";
-import { GitFetchError, runRemoteGit } from "./remote-git.ts";
+import type { SelectSource } from "./missing-files.ts";
+import { GitFetchError, runRemoteGit, type GitRemote } from "./remote-git.ts";
 import { runGit } from "./run-git.ts";
 
 const BYTES_PER_MB = 1024 * 1024;
-const LIMITS = { downloadMb: 512, fetchMs: 300_000, listMs: 30_000, stallSeconds: 60 };
+const LIMITS = { downloadMb: 512, fetchMs: 300_000, externalMs: 600_000, listMs: 30_000, stallSeconds: 60 };
 const SIZE_CHECK_MS = 250;
 /** Enough for the projects of a monorepo to share one download of a head and of its merge base. */
 const IDLE_COMMITS_MAX = 2;
@@ -34,12 +38,18 @@ interface RemoteCommitsOptions {
   readonly limits?: Partial<typeof LIMITS>;
 }
 
+interface CheckOutOptions {
+  /** See `GitLink`. */
+  readonly allowedRepositories: readonly string[];
+  readonly select: SelectSource;
+}
+
 export interface FetchedCommit {
   readonly summary: { readonly message: string; readonly author?: string };
   hasDirectory(path: string): Promise<boolean>;
   pathIds(paths: readonly string[]): Promise<PathIds>;
-  /** See `GitRepositories.checkOut`. */
-  checkOut(folder: string): Promise<readonly string[]>;
+  /** Writes the commit to a new directory, with its submodules and Git LFS files. Returns warnings about those that are missing. */
+  checkOut(folder: string, options: CheckOutOptions): Promise<readonly string[]>;
 }
 
 interface Download {
@@ -142,26 +152,78 @@ export class RemoteCommits {
       throw new GitFetchError("The provider returned an invalid commit ID.");
     const repositories = this.#repositories;
     const remote = await this.#remote(connection);
-    const directory = repositories.pathOf(name);
-    const format = commit.length === SHA1_LENGTH ? "sha1" : "sha256";
-    await mkdir(directory, { recursive: true, mode: 0o700 });
-    await runGit(["init", "--quiet", "--bare", "--template=", `--object-format=${format}`, directory]);
-    await this.#fetch(remote, commit, directory);
-    const summary = await repositories.admit(name, commit, true);
-    if (summary === undefined) throw new GitFetchError(`The download of ${commit} is incomplete.`);
+    const summary = await this.#createRepository(name, remote, commit, this.#closing.signal);
     return {
       summary,
       hasDirectory: (path) => repositories.hasDirectory(name, commit, path),
       pathIds: (paths) => repositories.pathIds(name, commit, paths),
-      checkOut: (folder) => repositories.checkOut(name, commit, folder),
+      checkOut: (folder, options) => this.#checkOut({ connection, name, commit }, folder, options),
     };
   }
 
+  async #createRepository(
+    name: string,
+    remote: GitRemote,
+    commit: string,
+    signal: AbortSignal,
+  ): Promise<FetchedCommit["summary"]> {
+    const directory = this.#repositories.pathOf(name);
+    const format = commit.length === SHA1_LENGTH ? "sha1" : "sha256";
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await runGit(["init", "--quiet", "--bare", "--template=", `--object-format=${format}`, directory]);
+    await this.#fetch(remote, commit, directory, signal);
+    const summary = await this.#repositories.admit(name, commit, true);
+    if (summary === undefined) throw new GitFetchError(`The download of ${commit} is incomplete.`);
+    return summary;
+  }
+
+  async #checkOut(
+    {
+      connection,
+      name,
+      commit,
+    }: { readonly connection: string; readonly name: string; readonly commit: string },
+    folder: string,
+    { allowedRepositories, select }: CheckOutOptions,
+  ): Promise<readonly string[]> {
+    const repositories = this.#repositories;
+    const limiter = new SourceSizeLimiter(folder);
+    const files = await repositories.checkOut(name, commit, folder, limiter);
+    if (files.submodules.length + files.lfsFiles.length === 0) return [];
+    const { externalMs, stallSeconds } = this.#limits;
+    const timeout = AbortSignal.timeout(externalMs);
+    const signal = AbortSignal.any([this.#closing.signal, timeout]);
+    return completeCheckout(files, {
+      folder,
+      limiter,
+      select,
+      signal,
+      stallSeconds,
+      environment: this.#options.environment,
+      // The token may have been replaced since the commit was downloaded.
+      remotes: new AllowedRemotes(await this.#remote(connection), allowedRepositories),
+      checkOut: async (remote, id, directory) => {
+        const submodule = randomUUID();
+        try {
+          await this.#createRepository(submodule, remote, id, signal);
+          return await repositories.checkOut(submodule, id, directory, limiter);
+        } finally {
+          await rm(repositories.pathOf(submodule), { recursive: true, force: true });
+        }
+      },
+    }).catch((error: unknown) => {
+      if (error !== timeout.reason) throw error;
+      throw new GitFetchError(
+        `Fetching submodules and Git LFS files timed out after ${externalMs / 1_000} seconds.`,
+      );
+    });
+  }
+
   /** `git fetch` has no size limit, so this method monitors the download. */
-  async #fetch(remote: GitHost["remote"], commit: string, directory: string): Promise<void> {
+  async #fetch(remote: GitRemote, commit: string, directory: string, outer: AbortSignal): Promise<void> {
     const { downloadMb, fetchMs: timeoutMs, stallSeconds } = this.#limits;
     const exceeded = new AbortController();
-    const signal = AbortSignal.any([this.#closing.signal, exceeded.signal]);
+    const signal = AbortSignal.any([outer, exceeded.signal]);
     const timer = setInterval(() => {
       requireSizeLimit(directory, downloadMb).catch((error: unknown) => exceeded.abort(error));
     }, SIZE_CHECK_MS);

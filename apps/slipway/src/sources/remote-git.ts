@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { getCACertificates } from "node:tls";
 
 import { errorSummary } from "../model/error-messages.ts";
-import type { GitHost } from "../model/interfaces/git-host.ts";
 import { selectProxy, type ProxyEnv } from "../network/proxy-choice.ts";
 import { PROCESS_OWNER_ENV_VAR } from "../processes/orphans.ts";
 import { runGit } from "./run-git.ts";
@@ -17,8 +16,14 @@ export class GitFetchError extends Error {
   override readonly name = "GitFetchError";
 }
 
+export interface GitRemote {
+  readonly url: string;
+  /** The value of the Authorization header. Absent for a server that must not receive the connection's token. */
+  readonly authorization?: string;
+}
+
 interface RemoteGitOptions {
-  readonly remote: GitHost["remote"];
+  readonly remote: GitRemote;
   /** A private directory, which Git uses as its repository. */
   readonly directory: string;
   readonly dataDirectory: string;
@@ -51,7 +56,7 @@ export async function runRemoteGit(args: readonly string[], options: RemoteGitOp
     signal.throwIfAborted();
     if (timeout.aborted)
       throw new GitFetchError(`git ${args[0]} timed out after ${timeoutMs / 1_000} seconds.`);
-    throw new GitFetchError(redact(errorSummary(error), remote.authorization).slice(0, MESSAGE_LENGTH_MAX));
+    throw new GitFetchError(redactCredentials(errorSummary(error), remote).slice(0, MESSAGE_LENGTH_MAX));
   }
 }
 
@@ -64,7 +69,9 @@ async function remoteSettings({
   const url = new URL(remote.url);
   const proxy = selectProxy(url, environment);
   const settings = {
-    "http.extraHeader": `Authorization: ${remote.authorization}`,
+    ...(remote.authorization !== undefined && {
+      "http.extraHeader": `Authorization: ${remote.authorization}`,
+    }),
     "http.followRedirects": "false",
     "http.proxy": proxy?.href ?? "",
     "http.lowSpeedLimit": "1", // Bytes per second.
@@ -80,7 +87,8 @@ async function remoteSettings({
 }
 
 /** Git prints the body of an error response, which can quote the credentials. */
-function redact(message: string, authorization: string): string {
+export function redactCredentials(message: string, { authorization }: GitRemote): string {
+  if (authorization === undefined) return message;
   const [scheme, credentials = ""] = authorization.split(" ");
   const decoded = scheme === "Basic" ? Buffer.from(credentials, "base64").toString() : credentials;
   const token = decoded.slice(decoded.indexOf(":") + 1);

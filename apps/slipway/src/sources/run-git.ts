@@ -25,6 +25,8 @@ export interface GitOptions {
   /** Output beyond this size is discarded. */
   readonly outputBytesMax?: number;
   readonly environment?: Readonly<Record<string, string>>;
+  /** The working directory. */
+  readonly directory?: string;
   readonly input?: AsyncIterable<Uint8Array> | undefined;
   /** Kills Git and its helper processes. */
   readonly signal?: AbortSignal;
@@ -42,6 +44,7 @@ export class NoGitError extends Error {
 function startGit(args: readonly string[], options: GitOptions): ChildProcessWithoutNullStreams {
   const settings = SETTINGS.flatMap((setting) => ["-c", setting]);
   return spawn("git", [...settings, ...args], {
+    cwd: options.directory,
     detached: options.signal !== undefined && process.platform !== "win32",
     env: {
       PATH: process.env["PATH"],

@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import type { SlipwayDb } from "../database/database.ts";
 import { findFinishedStep } from "../database/step-recorder.ts";
+import { withWarningLines } from "../model/image-warnings.ts";
 import { formatFileCount, type DirTreeRef, type FileTreeStore } from "../model/interfaces/file-tree-store.ts";
 import type { DeployStepStore } from "../model/interfaces/step-recorder.ts";
 
@@ -23,6 +24,7 @@ interface StoredSourceDeps {
 export async function findStoredSource(
   { database, store, recorder, workDirectory }: StoredSourceDeps,
   deployment: string,
+  warnings: readonly string[] = [],
 ): Promise<DirTreeRef | undefined> {
   const step = { deployment, name: "upload", key: `upload:${deployment}` };
   const result = (await findFinishedStep(database.read, step))?.result;
@@ -45,7 +47,7 @@ export async function findStoredSource(
       return store.put(folder, deployment, () => false);
     };
     try {
-      return await recorder.record(step, repack, formatFileCount);
+      return await recorder.record(step, repack, (tree) => withWarningLines(formatFileCount(tree), warnings));
     } finally {
       await rm(folder, { recursive: true, force: true });
     }

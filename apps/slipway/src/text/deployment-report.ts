@@ -1,6 +1,7 @@
 import { shellQuote, escapeLine } from "@holdfast/ui/text";
 
 import type { DeploymentAction } from "../model/allowed-actions.ts";
+import { sourceWarnings } from "../model/deployment-source.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import type { EnvironmentPlan } from "../model/environment-plan.ts";
 import { formatInstanceFailure } from "../model/instance-failure.ts";
@@ -75,6 +76,7 @@ export function formatDeployDetail(
     ["address", detail.isLive ? url : undefined],
     ["workers", detail.workers === undefined ? undefined : workerSummaryText(detail)],
     ["source", deploySourceText(detail.source)],
+    ...sourceWarnings(detail.source).map((warning) => ["warning", warning] as const),
     ["image", detail.image],
     ["created", `${formatRelative(createdAt, now)} by ${actor} (${trigger})`],
   ];

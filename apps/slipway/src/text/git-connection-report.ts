@@ -119,12 +119,13 @@ export function gitStatusText(
   return lines.length === 0 ? undefined : joinLines(["", "Repositories", ...lines]);
 }
 
-function sourceText({ url, branch, folder, watch }: GitConnectionView): string {
+function sourceText({ url, branch, folder, watch, allowedRepositories }: GitConnectionView): string {
   return [
     url,
     `branch ${branch}`,
     ...(folder === undefined ? [] : [`folder ${folder}`]),
     ...(watch.length === 0 ? [] : [`watching ${watch.map(shellQuote).join(" ")}`]),
+    ...(allowedRepositories === undefined ? [] : [`also fetching from ${allowedRepositories.join(" ")}`]),
   ].join(", ");
 }
 

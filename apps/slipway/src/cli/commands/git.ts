@@ -13,6 +13,7 @@ interface ConnectOptions extends Omit<GitConnectRequest, "url" | "token" | "prev
   readonly project: string;
   readonly previews?: boolean;
   readonly allowUnisolatedPreviews?: boolean;
+  readonly allowRepository?: readonly string[];
 }
 
 export function addGitCommands(program: Command, run: CliActionWrapper): void {
@@ -40,6 +41,11 @@ export function addGitCommands(program: Command, run: CliActionWrapper): void {
       "build previews without Jobs; anyone who can push a branch can then read Slipway's files and secrets",
     )
     .option(
+      "--allow-repository <url>",
+      'also fetch submodules and Git LFS files from this repository (repeatable); replaces the list, and "none" clears it',
+      (url: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), url],
+    )
+    .option(
       "--slipway-url <address>",
       "Slipway's address in the webhook URL and in links; default: the address that this command uses",
     )
@@ -49,7 +55,7 @@ export function addGitCommands(program: Command, run: CliActionWrapper): void {
     )
     .action(
       run(async (context, url: string, options: ConnectOptions) => {
-        const { project, previews, allowUnisolatedPreviews, ...settings } = options;
+        const { project, previews, allowUnisolatedPreviews, allowRepository, ...settings } = options;
         if (previews === false && allowUnisolatedPreviews === true)
           throw new UsageError("--no-previews and --allow-unisolated-previews cannot be used together.");
         const { client, caller } = context;
@@ -59,6 +65,7 @@ export function addGitCommands(program: Command, run: CliActionWrapper): void {
         const result = await client.connectGit(project, {
           ...settings,
           url,
+          ...(allowRepository && { allowedRepositories: allowRepository.filter((each) => each !== "none") }),
           ...(token !== "" && { token }),
           ...(previews !== undefined && { previews: previews ? "isolated" : "off" }),
           ...(allowUnisolatedPreviews === true && { previews: "unisolated" }),

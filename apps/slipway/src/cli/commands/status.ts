@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 
-import { shellQuote } from "@holdfast/ui/text";
+import { escapeLine, shellQuote } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import { renderTerminalLine } from "../../builders/build-log.ts";
@@ -111,6 +111,7 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
   const files = projects.flatMap(({ environments }) =>
     environments.flatMap((each) => each.filesWarning ?? []),
   );
+  const sourceWarnings = sourceWarningLines(projects);
   // Piped output is JSON, for backward compatibility.
   if (options.json === true || !caller.terminal.screen.isTerminal) {
     const regionNotes = notes.size === 0 ? undefined : [...notes];
@@ -129,6 +130,7 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
           replica,
           regionNotes,
           filesWarnings,
+          sourceWarnings: sourceWarnings.length === 0 ? undefined : sourceWarnings,
           repositories,
         },
         null,
@@ -158,6 +160,7 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
     context.print(`\nRegions\n${[...notes].map((note) => `  ${renderTerminalLine(note)}`).join("\n")}`);
   if (files.length > 0)
     context.print(`\nFiles\n${files.map((text) => `  ${renderTerminalLine(text)}`).join("\n")}`);
+  if (sourceWarnings.length > 0) context.print(`\nSources\n  ${sourceWarnings.map(escapeLine).join("\n  ")}`);
   printSchedules(context, projects);
   printOutdatedEnvironments(context, projects);
   const open = await client.deployments({ status: DEPLOYING_STATUSES });
@@ -181,6 +184,14 @@ function overviewRows(
       status.apps.find(({ app, environment: name }) => app === project.name && name === environment.name)
         ?.url ?? "",
     ]),
+  );
+}
+
+function sourceWarningLines(projects: readonly ProjectView[]): readonly string[] {
+  return projects.flatMap(({ name: project, environments }) =>
+    environments.flatMap(({ name, sourceWarnings = [] }) =>
+      sourceWarnings.map((text) => `${project} (${name}): ${text}`),
+    ),
   );
 }
 

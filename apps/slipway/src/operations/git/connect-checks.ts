@@ -18,6 +18,7 @@ import { normalizeRelativePath, parentSegmentCount } from "../../model/relative-
 import type { ProjectScope } from "../../model/token-scope.ts";
 import { findGitVersionProblem, GIT_INSTALL_ACTION } from "../../sources/git-version.ts";
 import { RefusedError, type OperationDeps } from "../dependencies.ts";
+import { checkAllowedRepositories } from "./allowed-repositories.ts";
 
 /** The time limit of all requests to the provider. */
 const CHECK_MS = 60_000;
@@ -46,7 +47,7 @@ export interface CheckedGitConnect {
   readonly address: GitHostAddress;
   /** The link from which the omitted settings were taken. */
   readonly earlier: GitLink | undefined;
-  readonly settings: Pick<GitLink, "branch" | "folder" | "watch" | "previews">;
+  readonly settings: Pick<GitLink, "branch" | "folder" | "watch" | "previews" | "allowedRepositories">;
   readonly repositoryId: string;
   readonly commit: string;
 }
@@ -77,6 +78,7 @@ export async function checkGitConnect(
   const address = resolveAddress(request, connections);
   const stored = connections.find(({ url }) => url === address.url);
   await requireConnectionAccess(read, stored, earlier, request, scope);
+  const allowed = checkAllowedRepositories(request, earlier?.connection === stored?.id ? earlier : undefined);
   const host = openGitHost(address, request.token ?? storedGitToken(secrets, stored, address));
   const { branch, ...found } = await readHead(host, request.branch ?? earlier?.branch, previews !== "off");
   const watch = paths.includes(".") ? [] : [...new Set(paths)].toSorted();
@@ -84,7 +86,7 @@ export async function checkGitConnect(
     address,
     earlier,
     ...found,
-    settings: { branch, ...(folder !== "." && { folder }), watch, previews },
+    settings: { branch, ...(folder !== "." && { folder }), watch, previews, ...allowed },
   };
 }
 

@@ -75,7 +75,7 @@ export async function readGitConnectionView(
   read: DbReader,
   { clock, isAutomationPaused }: OperationDeps,
   connection: GitConnection,
-  { projectId, branch, folder, watch, previews }: GitLink,
+  { projectId, branch, folder, watch, previews, allowedRepositories }: GitLink,
 ): Promise<GitConnectionView> {
   const problems: GitProblemView[] = [];
   for (const origin of gitProblemOrigins(projectId)) {
@@ -104,6 +104,7 @@ export async function readGitConnectionView(
     watch,
     previews,
     connection: connection.id,
+    ...(allowedRepositories && { allowedRepositories }),
     webhookUrl: gitWebhookUrl(connection),
     isPaused: isAutomationPaused === true,
     ...(pause && { pause }),

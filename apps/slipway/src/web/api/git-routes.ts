@@ -17,6 +17,7 @@ import { requireSourceBuilds } from "./token-scope-checks.ts";
 
 const TEXT_CHARACTERS_MAX = 2_000;
 const WATCHED_PATHS_MAX = 100;
+const ALLOWED_REPOSITORIES_MAX = 100;
 
 const text = z.string().max(TEXT_CHARACTERS_MAX);
 
@@ -51,6 +52,13 @@ const connectRequest = z.strictObject({
     .enum(GIT_PREVIEW_MODES)
     .exactOptional()
     .describe('Default: "isolated" with build Jobs, and otherwise "off".'),
+  allowedRepositories: z
+    .array(text)
+    .max(ALLOWED_REPOSITORIES_MAX)
+    .exactOptional()
+    .describe(
+      "The URLs of other repositories that may provide submodules and Git LFS files. Adding one requires `token`.",
+    ),
   slipwayUrl: baseUrl
     .exactOptional()
     .describe("Slipway's address in the webhook URL and in links. Default: this request's address."),

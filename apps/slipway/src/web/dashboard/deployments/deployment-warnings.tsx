@@ -2,6 +2,7 @@
 import { SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { sourceWarnings } from "../../../model/deployment-source.ts";
 import type { DeploymentDetail } from "../../../operations/views.ts";
 import { OutdatedVariablesNotice } from "../artifacts/apply-variables.tsx";
 import { isDeploying } from "../components/deployment-badge.ts";
@@ -27,7 +28,7 @@ export function DeploymentWarnings({ deployment }: Props): JSX.Element {
           <SafeText>{note}</SafeText>
         </p>
       ))}
-      {[...new Set(warnings)].map((warning) => (
+      {[...new Set([...warnings, ...sourceWarnings(deployment.source)])].map((warning) => (
         <p key={warning} class="notice retry" role="note">
           <SafeText>{warning}</SafeText>
         </p>
