@@ -30,6 +30,8 @@ export function gitConnectedText(
   const next = isHeld ? held : effect;
   const paused = `Automatic deployments to production are paused. ${gitResumeHint(project, words)}`;
   const isLocal = ["localhost", "127.0.0.1", "[::1]"].includes(new URL(webhook.url).hostname);
+  const isGitLab = git.provider === "gitlab";
+  const events = isGitLab ? "pushes, merge requests and pipelines" : "pushes and pull requests";
   return joinLines([
     `Connected ${project} to ${sourceText(git)}.`,
     git.isPaused ? PAUSED : git.pause === undefined ? next : paused,
@@ -43,9 +45,12 @@ export function gitConnectedText(
     ...(isWebhookReplaced
       ? [`The webhook's URL and secret have changed. The earlier webhook no longer deploys ${project}.`]
       : []),
-    "Slipway polls the repository. To deploy sooner, add this webhook for pushes and pull requests at the provider:",
+    `Slipway polls the repository. To deploy sooner, add this webhook for ${events} at the provider:`,
     `  URL     ${webhook.url}`,
     `  Secret  ${webhook.secret}`,
+    ...(isGitLab
+      ? ['Enter the secret as the "Secret token". Slipway does not check the "Signing token".']
+      : []),
     ...(isLocal
       ? ["Other machines cannot reach this URL. If Slipway has a public address, set it with --slipway-url."]
       : []),

@@ -34,7 +34,7 @@ export function WebhookDialog({ result, onEnd }: WebhookDialogProps): JSX.Elemen
         Slipway polls the repository. To deploy without that delay, use this webhook in{" "}
         {GIT_PROVIDER_LABELS[git.provider]} for{" "}
         {git.provider === "gitlab"
-          ? "push and merge request events"
+          ? "push, merge request and pipeline events"
           : "push and pull request events, with the content type application/json"}
         .
       </p>
@@ -50,6 +50,11 @@ export function WebhookDialog({ result, onEnd }: WebhookDialogProps): JSX.Elemen
         </small>
       )}
       <CopyableValue label="Webhook secret" value={webhook.secret} />
+      {git.provider === "gitlab" && (
+        <small>
+          Enter it as the <b>Secret token</b>. Slipway does not check the <b>Signing token</b>.
+        </small>
+      )}
       {git.previews === "off" && !hasBuildJobs && (
         <p class="notice retry">
           Pull requests get no previews. This server has no build Jobs, so previews require{" "}
