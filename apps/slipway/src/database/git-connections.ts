@@ -93,8 +93,9 @@ export async function setGitProblem(
   const name = problemName(connection, origin);
   if (problem === undefined) await deleteRecord(change, name);
   else {
-    const { kind, message, retryAt } = problem;
-    await putRecord(change, name, { kind, message, retryAt, since: isSameKind ? before?.since : at });
+    const { kind, message, retryAt, defaultBranch } = problem;
+    const since = isSameKind ? before?.since : at;
+    await putRecord(change, name, { kind, message, retryAt, defaultBranch, since });
   }
   if (isSameKind) return;
   for (const { projectId } of affected)

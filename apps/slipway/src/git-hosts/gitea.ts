@@ -19,7 +19,11 @@ export function giteaApi(client: ApiClient, repositoryPath: string): ProviderApi
     pullRequestWebPath: "pulls",
     branchHead: (branch, signal) =>
       client.find(
-        { path: `${root}/branches/${encodePath(branch)}`, parse: (json) => commitField(json, "commit.id") },
+        {
+          path: `${root}/branches/${encodePath(branch)}`,
+          // A redirect from a branch's former name must not hide that the branch is gone.
+          parse: (json) => (textField(json, "name") === branch ? commitField(json, "commit.id") : undefined),
+        },
         [404],
         signal,
       ),

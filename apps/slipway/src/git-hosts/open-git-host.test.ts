@@ -246,6 +246,12 @@ test("an empty GitHub repository has no head", async (t) => {
   assert.equal(await host.branchHead("main", signal), undefined);
 });
 
+test("a Gitea branch is missing if its name leads to another branch", async (t) => {
+  const renamed = reply(200, { name: "trunk", commit: { id: COMMIT } });
+  const { host } = await scriptedHost(t, "gitea", renamed, reply(200, REPOSITORY));
+  assert.equal(await host.branchHead("main", signal), undefined);
+});
+
 test("a GitLab merge request is open while it is locked", async (t) => {
   const { host, requests } = await scriptedHost(t, "gitlab", reply(200, { state: "locked" }));
   assert.equal(await host.pullRequestState(3, signal), "open");

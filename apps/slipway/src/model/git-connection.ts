@@ -57,6 +57,8 @@ export interface GitProblem {
   readonly message: string;
   readonly since: number;
   readonly retryAt?: number;
+  /** For "branch_missing", the repository's default branch, if it has one. */
+  readonly defaultBranch?: string;
 }
 
 /** The activity that found a problem. Each origin has at most one problem, and clears only its own. */

@@ -26,6 +26,9 @@ const ACCESS_LOSSES = new Map<unknown, string>([
   ["repository_replaced", "The URL now belongs to another repository."],
 ]);
 
+/** Branch names that need no quotes in a shell, and that the escaping for chat products leaves unchanged. */
+const PLAIN_BRANCH = /^[a-z\d]+(?:[-_/][a-z\d]+|\.\d+)*$/i;
+
 type EventRow = Awaited<ReturnType<typeof readEventsForAlerts>>[number];
 
 export function readEventsForAlerts(read: DbReader, after: number, limit: number) {
@@ -49,7 +52,7 @@ export function alertOfEvent(event: EventRow, dashboardUrl: string): AlertMessag
   const id = `slipway-${at}-${seq}`;
   const common = { id, incident: id, service: project, since: new Date(at).toISOString() };
   if (kind === "git") {
-    const alert = rejectionAlert(event) ?? accessAlert(event);
+    const alert = rejectionAlert(event) ?? accessAlert(event) ?? missingBranchAlert(event);
     return alert && { ...common, ...alert, url: `${dashboardUrl}/#/projects/${project}` };
   }
   if (environment === null) return undefined;
@@ -102,6 +105,24 @@ function accessAlert(event: EventRow): Pick<AlertMessage, "kind" | "severity" | 
       `Slipway has lost access to the repository ${new URL(String(url)).pathname.slice(1)} of ${event.project}`,
       reason,
       "This affects all projects of the repository. The dashboard shows the next action.",
+    ],
+  };
+}
+
+/** The command omits the repository's URL, into which the escaping for chat products would insert an invisible character. */
+function missingBranchAlert(event: EventRow): Pick<AlertMessage, "kind" | "severity" | "lines"> | undefined {
+  const { state, branch, defaultBranch } = asRecord(JSON.parse(event.detail));
+  if (state !== "branch_missing") return undefined;
+  const connect = `slipway git connect --project ${event.project} --branch`;
+  const isPlain = typeof defaultBranch === "string" && PLAIN_BRANCH.test(defaultBranch);
+  return {
+    kind: "branch-missing",
+    severity: "ticket",
+    lines: [
+      `Commits no longer deploy to ${event.project}, because its branch ${String(branch)} was renamed or deleted`,
+      isPlain
+        ? `To deploy the default branch, ${defaultBranch}, run: ${connect} ${defaultBranch}`
+        : `To deploy another branch, run: ${connect} BRANCH`,
     ],
   };
 }

@@ -122,6 +122,44 @@ it("alerts once when a repository's access is lost, but not on an outage", async
   assert.deepEqual(await listRecords(database.read, "git-access-lost/"), []);
 });
 
+it("alerts once when the production branch is missing, and does not deploy the default branch", async (t) => {
+  const site = await SyncHarness.open();
+  const { chat, headlines } = await openFixture(t, site.world);
+  const { provider } = site;
+  provider.push("stable");
+  await site.connect({ branch: "stable" });
+  await site.poll();
+  provider.branches.delete("stable");
+  for (const isDown of [false, true, false]) {
+    provider.onRequest = () => isDown && Promise.reject(new GitHostError("unreachable", "Down."));
+    await site.poll();
+  }
+  assert.deepEqual(await headlines(), [
+    "Commits no longer deploy to shop, because its branch stable was renamed or deleted",
+  ]);
+  assert.match(chat.accepted[0].body.text, /run: slipway git connect --project shop --branch trunk\n/);
+  assert.equal(await site.live(), "c1");
+  provider.branches.set("stable", "c1");
+  await site.poll();
+  assert.equal(await site.problem(), undefined);
+});
+
+for (const [reason, defaultBranch, exists] of [
+  ["does not exist", "next", false],
+  ["is not safe to paste", "a`id`", true],
+] as const)
+  it(`the alert's command omits a default branch that ${reason}`, async (t) => {
+    const site = await SyncHarness.open();
+    const { chat, headlines } = await openFixture(t, site.world);
+    const { provider } = site;
+    provider.repository = () => Promise.resolve({ id: provider.id, defaultBranch });
+    if (exists) provider.push(defaultBranch);
+    provider.branches.delete("trunk");
+    await site.poll();
+    assert.equal((await headlines()).length, 1);
+    assert.match(chat.accepted[0].body.text, /--project shop --branch BRANCH\n/);
+  });
+
 it("sends one alert for a canary's rollback, which is more urgent than a failure", async (t) => {
   const { world, chat, configure, fail, headlines } = await openFixture(t);
   const pager = await MockReceiver.start(t);

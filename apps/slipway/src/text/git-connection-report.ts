@@ -102,7 +102,10 @@ export function gitStatusText(
 ): string | undefined {
   const lines = projects.flatMap(({ name, git, environments }) => {
     if (git === undefined) return [];
-    const connect = formatCliCommand(words, `git connect ${shellQuote(git.url)} --project ${name}`);
+    const connect = formatCliCommand(
+      words,
+      `git connect ${shellQuote(git.url)} --project ${name}${branchOption(git)}`,
+    );
     const details = [
       ...(git.isPaused ? [PAUSED] : []),
       ...gitProgressLines(name, git, words, now),
@@ -122,6 +125,12 @@ export function gitStatusText(
     ];
   });
   return lines.length === 0 ? undefined : joinLines(["", "Repositories", ...lines]);
+}
+
+/** Connecting again keeps the branch, and therefore fails if the branch is missing. */
+function branchOption({ problems }: GitConnectionView): string {
+  const missing = problems.find(({ kind }) => kind === "branch_missing");
+  return missing === undefined ? "" : ` --branch ${shellQuote(missing.defaultBranch ?? "BRANCH")}`;
 }
 
 function sourceText({ url, branch, folder, watch, allowedRepositories }: GitConnectionView): string {

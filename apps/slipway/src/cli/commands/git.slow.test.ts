@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { listGitConnections, setGitProblem } from "../../database/git-connections.ts";
+import { listGitConnections, listGitLinks, setGitProblem } from "../../database/git-connections.ts";
 import { markGitHeadsRestored, saveGitHead } from "../../database/git-heads.ts";
 import { startMockGitHub } from "../../git-hosts/testing/mock-github.ts";
+import { startMockGitLab } from "../../git-hosts/testing/mock-gitlab.ts";
 import { json } from "../../git-hosts/testing/mock-http.ts";
 import type { TestGitHost } from "../../git-hosts/testing/test-git-host.ts";
 import { GitConnectionOperations } from "../../operations/git/connections.ts";
@@ -123,6 +124,35 @@ it("status shows each problem with its action, even if nothing is live", async (
   }
   await connect(cli, host);
   assert.doesNotMatch((await cli.run("status")).output, /Problem/);
+});
+
+it("the commands for a missing branch work, with and without the repository's URL", async () => {
+  await using host = await startMockGitHub();
+  await using cli = await CommandHarness.open();
+  const unconnected = await cli.runWith("", "git", "connect", "--project=shop");
+  assert.match(unconnected.errors, /No project named shop is connected.*Add the repository's URL/);
+  await connect(cli, host);
+  await host.commit("trunk", { file: "1" });
+  await host.deleteBranch("main");
+  const { database } = cli.api.world.deps;
+  const [{ connection, projectId }] = await listGitLinks(database.read);
+  const problem = { kind: "branch_missing", message: "Missing.", defaultBranch: "trunk" } as const;
+  await database.change((change) => setGitProblem(change, connection, `project/${projectId}`, problem, 0));
+  cli.isTerminal = true;
+  const [, suggested] = /To connect again: slipway (.*)/.exec((await cli.run("status")).output);
+  for (const command of ["git connect --project shop --branch trunk", suggested])
+    assert.match((await cli.runWith("", ...command.split(" "))).output, /^Connected shop to .*branch trunk/);
+  assert.match(suggested, /--branch trunk$/);
+});
+
+it("git connect names GitLab's field for the secret", async () => {
+  await using host = await startMockGitLab();
+  await using cli = await CommandHarness.open();
+  cli.isTerminal = true;
+  assert.match(
+    (await connect(cli, host, "--provider=gitlab")).output,
+    /and pipelines[^]*as the "Secret token"/,
+  );
 });
 
 it("a pull request's title stays on its line, and git disconnect lists the previews that remain", async () => {

@@ -1,12 +1,13 @@
 import { escapeLine } from "@holdfast/ui/text";
 import { Option, type Command } from "commander";
 
+import { toDnsLabel } from "../../model/dns-label.ts";
 import type { GitConnectRequest } from "../../model/git-connection.ts";
 import { GIT_PROVIDERS } from "../../model/interfaces/git-host.ts";
 import { UsageError } from "../../platform/config.ts";
 import { gitConnectedText, gitDisconnectedText } from "../../text/git-connection-report.ts";
 import { gitPausedLines, gitResumedText } from "../../text/git-pause-report.ts";
-import type { CliActionWrapper } from "../command-context.ts";
+import type { CliActionWrapper, SlipwayCli } from "../command-context.ts";
 import { promptForSecret } from "../prompts.ts";
 
 interface ConnectOptions extends Omit<GitConnectRequest, "url" | "token" | "previews"> {
@@ -20,7 +21,10 @@ export function addGitCommands(program: Command, run: CliActionWrapper): void {
   const git = program.command("git").description("Deploy from GitHub, GitLab or Gitea.");
   git
     .command("connect")
-    .argument("<repository>", "URL such as https://github.com/acme/shop")
+    .argument(
+      "[repository]",
+      "URL such as https://github.com/acme/shop; default: the project's connected repository",
+    )
     .requiredOption("--project <name>", "project name (required); a missing project is created")
     .addOption(new Option("--provider <name>", "required for a self-hosted server").choices(GIT_PROVIDERS))
     .option(
@@ -54,11 +58,12 @@ export function addGitCommands(program: Command, run: CliActionWrapper): void {
       "Connect a repository and deploy its branch. Enter the provider's access token at the prompt, or pipe it in. Repeat the command to replace the token, change the given settings, or see the webhook's secret.",
     )
     .action(
-      run(async (context, url: string, options: ConnectOptions) => {
+      run(async (context, repository: string | undefined, options: ConnectOptions) => {
         const { project, previews, allowUnisolatedPreviews, allowRepository, ...settings } = options;
         if (previews === false && allowUnisolatedPreviews === true)
           throw new UsageError("--no-previews and --allow-unisolated-previews cannot be used together.");
         const { client, caller } = context;
+        const url = repository ?? (await connectedUrl(context, project));
         const token = (
           await promptForSecret(caller, "the provider's access token, or nothing if Slipway has it")
         ).trim();
@@ -114,4 +119,12 @@ function addPauseCommands(git: Command, run: CliActionWrapper): void {
         context.result(result, () => gitResumedText(project, result));
       }),
     );
+}
+
+async function connectedUrl({ client }: SlipwayCli, project: string): Promise<string> {
+  const url = (await client.projects()).find(({ name }) => name === toDnsLabel(project))?.git?.url;
+  if (url !== undefined) return url;
+  throw new UsageError(
+    `No project named ${project} is connected to a repository. Add the repository's URL to the command.`,
+  );
 }

@@ -1,8 +1,9 @@
 /** Turns the failures of a sync into the problems that users see. */
 
-import { readGitProblem, setGitProblem } from "../../database/git-connections.ts";
+import { addProjectEvent } from "../../database/event-log.ts";
+import { readGitLink, readGitProblem, setGitProblem } from "../../database/git-connections.ts";
 import { errorSummary } from "../../model/error-messages.ts";
-import type { GitProblemOrigin } from "../../model/git-connection.ts";
+import type { GitLink, GitProblemOrigin } from "../../model/git-connection.ts";
 import type { GitHead, GitHeadProblem } from "../../model/git-head.ts";
 import { GitHostError } from "../../model/interfaces/git-host.ts";
 import { UnsupportedGitError } from "../../sources/git-version.ts";
@@ -18,7 +19,10 @@ const MINUTE_MS = 60_000;
 export interface ReadProblems {
   /** The reason why the provider's heads could not be read. */
   readonly problem?: GitHeadProblem | undefined;
+  /** Absent if the provider was not asked. */
   readonly missingBranches?: readonly string[];
+  /** Read only if a branch is missing. */
+  readonly defaultBranch?: string | undefined;
 }
 
 /** A problem that a sync finds in a successful response of the provider. */
@@ -58,19 +62,49 @@ export async function reportProblems(
     await database.change((change) => setGitProblem(change, connection, origin, problem, clock.now()));
   };
   await report("sync", production.problem ?? previews.problem);
-  for (const project of await readLinkedProjects(deps, connection))
-    await report(`project/${project.link.projectId}`, projectProblem(project, production, clock.now()));
+  const isComplete = production.problem === undefined && production.missingBranches !== undefined;
+  for (const project of await readLinkedProjects(deps, connection)) {
+    const { link } = project;
+    const origin = `project/${link.projectId}` as const;
+    if (production.missingBranches?.includes(link.branch) === true)
+      await reportMissingBranch(deps, link, production.defaultBranch);
+    // An outage does not show that the branch is back. Clearing the problem would repeat its alert afterward.
+    else if (
+      isComplete ||
+      (await readGitProblem(database.read, connection, origin))?.kind !== "branch_missing"
+    )
+      await report(origin, projectProblem(project, clock.now()));
+  }
+}
+
+/** The event causes an alert. It is repeated only if the default branch changes, because the alert's command names that branch. */
+async function reportMissingBranch(
+  { database, clock }: SyncDeps,
+  { connection, projectId, branch }: GitLink,
+  defaultBranch: string | undefined,
+): Promise<void> {
+  const origin = `project/${projectId}` as const;
+  const suggestion = defaultBranch === undefined ? "" : ` Its default branch is "${defaultBranch}".`;
+  const message = `The repository has no branch "${branch}".${suggestion}`;
+  if ((await readGitProblem(database.read, connection, origin))?.message === message) return;
+  await database.change(async (change) => {
+    const link = await readGitLink(change, projectId);
+    if (link?.connection !== connection || link.branch !== branch) return;
+    const at = clock.now();
+    const problem = {
+      kind: "branch_missing",
+      message,
+      ...(defaultBranch !== undefined && { defaultBranch }),
+    } as const;
+    await setGitProblem(change, connection, origin, problem, at);
+    const detail = { state: "branch_missing", branch, defaultBranch };
+    await addProjectEvent(change, { at, projectId, kind: "git", detail });
+  });
 }
 
 /** Returns production's problem, or else that of the first pull request that has one. */
-function projectProblem(
-  project: LinkedProject,
-  { missingBranches = [] }: ReadProblems,
-  now: number,
-): GitHeadProblem | undefined {
-  const { link, heads } = project;
-  if (missingBranches.includes(link.branch))
-    return { kind: "branch_missing", message: `The repository has no branch "${link.branch}".` };
+function projectProblem(project: LinkedProject, now: number): GitHeadProblem | undefined {
+  const { heads } = project;
   for (const head of heads.toSorted((a, b) => (a.pullRequest?.number ?? 0) - (b.pullRequest?.number ?? 0))) {
     const problem = headProblem(project, head, now);
     if (problem !== undefined) return { ...problem, message: `${head.environment}: ${problem.message}` };

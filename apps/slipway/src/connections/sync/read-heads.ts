@@ -24,18 +24,32 @@ export function readBranches(deps: SyncDeps, connection: string, signal: AbortSi
     const tasks: SyncTask[] = [];
     const missingBranches: string[] = [];
     let problem: Batch["problem"];
+    let defaultBranch: string | undefined;
     for (const [branch, followers] of Map.groupBy(projects, ({ link }) => link.branch)) {
       try {
         const commit = await host.branchHead(branch, signal);
-        if (commit === undefined) missingBranches.push(branch);
-        else tasks.push(...followers.flatMap((project) => planProduction(project, commit)));
+        if (commit === undefined) {
+          defaultBranch ??= await readDefaultBranch(deps, connection, host, signal);
+          missingBranches.push(branch);
+        } else tasks.push(...followers.flatMap((project) => planProduction(project, commit)));
       } catch (error) {
         signal.throwIfAborted();
         problem ??= toProblem(error);
       }
     }
-    return { tasks, missingBranches, problem };
+    return { tasks, missingBranches, defaultBranch, problem };
   });
+}
+
+/** The result is only suggested to the user, because a renamed branch cannot be told from a deleted one. */
+async function readDefaultBranch(
+  deps: SyncDeps,
+  connection: string,
+  host: GitHost,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { defaultBranch } = await requireSameRepository(deps, connection, host, signal);
+  return (await host.branchHead(defaultBranch, signal)) === undefined ? undefined : defaultBranch;
 }
 
 export function readPullRequests(deps: SyncDeps, connection: string, signal: AbortSignal): Promise<Batch> {
@@ -84,16 +98,18 @@ async function readBatch(
 }
 
 /** After a repository has been renamed or deleted, another owner can take its URL. */
-async function requireSameRepository(
+export async function requireSameRepository(
   { database }: SyncDeps,
   connection: string,
   host: GitHost,
   signal: AbortSignal,
-): Promise<void> {
+): ReturnType<GitHost["repository"]> {
   const expected = (await readGitConnection(database.read, connection))?.repositoryId;
-  if (expected !== undefined && expected !== (await host.repository(signal)).id)
+  const repository = await host.repository(signal);
+  if (expected !== undefined && expected !== repository.id)
     throw new SyncProblemError(
       "repository_replaced",
       "The URL now belongs to another repository than the one that was connected.",
     );
+  return repository;
 }
