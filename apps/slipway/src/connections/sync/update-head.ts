@@ -28,7 +28,7 @@ import type { FetchedCommit } from "../../sources/remote-commits.ts";
 import type { SyncDeps } from "./dependencies.ts";
 import type { UpdateTask } from "./plan.ts";
 import { hasEnvironment, isCurrent, OutdatedTaskError } from "./records.ts";
-import { hasWatchedChanges, missingPathProblem, watchedPaths } from "./watched-paths.ts";
+import { hasWatchedChanges, missingPathProblem, readWatchedPaths } from "./watched-paths.ts";
 
 const SHORT_COMMIT_LENGTH = 7;
 
@@ -61,7 +61,7 @@ export async function updateHead(
   if (obstacle !== undefined) return decide(deps, task, isRequested ? {} : (held ?? rejection(obstacle)));
   try {
     await deps.commits.use(link.connection, commit, async (fetched) => {
-      const pathIds = await fetched.pathIds(watchedPaths(link));
+      const pathIds = await readWatchedPaths(fetched, link);
       const problem = missingPathProblem(task, pathIds);
       if (isRequested) return decide(deps, task, { problem, ...(await restoredStatus(read, task)) });
       // After a user has deleted the preview, a new commit is treated like a new pull request.
