@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 
 import type { GitConnection } from "../model/git-connection.ts";
+import type { CommitStatus } from "../model/interfaces/git-host.ts";
 import type { DbReader, DbTransaction } from "./database.ts";
 import { deleteRecord, deleteRecords, getRecord, listRecords, putRecord } from "./named-records.ts";
 import { requireRowById } from "./queries.ts";
@@ -31,6 +32,8 @@ export interface CommitStatusRequest {
     | { readonly skipped: string }
     | { readonly rejected: string }
     | { readonly abandoned: string };
+  /** Set if a skipped or rejected outcome repeats a result that the provider already shows elsewhere. */
+  readonly copied?: Pick<CommitStatus, "url" | "isCancelled">;
 }
 
 export interface CommitStatusRecord extends CommitStatusRequest {
@@ -71,6 +74,10 @@ export function repositoryKey({ apiUrl, repositoryId }: GitConnection): string {
   return createHash("sha256").update(`${apiUrl} ${repositoryId}`).digest("hex");
 }
 
+export function commitStatusContext(project: string, target: CommitStatusRequest["target"]): string {
+  return `slipway/${project}/${target}`;
+}
+
 /** Replaces an earlier request for the same repository, commit and context, so that the newer result is posted last. */
 export async function requestCommitStatus(
   change: DbTransaction,
@@ -79,11 +86,11 @@ export async function requestCommitStatus(
   at: number,
 ): Promise<void> {
   const { name } = await requireRowById(change, "project", request.projectId, ["name"]);
-  const context = `slipway/${name}/${request.target}`;
+  const context = commitStatusContext(name, request.target);
   const repository = repositoryKey(connection);
   const earlier = await readCommitStatus(change, repository, { commit: request.commit, context });
   const branches = earlier === undefined ? [] : [...(earlier.earlierBranches ?? []), earlier.branch];
-  const earlierBranches = branches.filter((branch) => branch !== request.branch);
+  const earlierBranches = [...new Set(branches)].filter((branch) => branch !== request.branch);
   if (earlier !== undefined) await deleteCommitStatus(change, earlier);
   const expiresAt = at + RETENTION_MS;
   await saveCommitStatus(change, {

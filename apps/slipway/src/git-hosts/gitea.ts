@@ -1,7 +1,7 @@
 // The REST API of Gitea, which has GitHub's format for repositories and statuses.
 
 import type { ApiClient, ApiQuery } from "./api-client.ts";
-import { gitHubApi, parseGitHubPullRequest } from "./github.ts";
+import { gitHubApi, parseGitHubPullRequest, parseGitHubStatus } from "./github.ts";
 import { commitField, field, listItems, optionalCommitField, textField } from "./json-fields.ts";
 import { encodePath, PAGE_SIZE, type ListedPullRequest, type ProviderApi } from "./provider-api.ts";
 
@@ -36,11 +36,10 @@ export function giteaApi(client: ApiClient, repositoryPath: string): ProviderApi
       path: `${root}/commits/${commit}/status?limit=${PAGE_SIZE}&page=${page}`,
       // An empty page has null in place of the list.
       parse: (json) =>
-        listItems(field(json, "statuses") ?? []).map((each) => ({
-          context: textField(each, "context"),
-          isPending: field(each, "status") === "pending",
-        })),
+        listItems(field(json, "statuses") ?? []).map((each) => parseGitHubStatus(each, "status")),
     }),
+    // Gitea reads the statuses of the pull request's head.
+    mergeChecks: () => Promise.resolve([]),
     mergeBase: async (pull, signal) =>
       (await client.find(pullRequest(pull.number), [404], signal))?.mergeBase,
   };

@@ -1,12 +1,15 @@
 // The REST API of GitHub and GitHub Enterprise.
 
+import type { ReportedStatus } from "../model/interfaces/git-host.ts";
 import type { ApiClient } from "./api-client.ts";
+import { readMergeQueues } from "./github-merge-queues.ts";
 import {
   commitField,
   field,
   idField,
   listItems,
   optionalCommitField,
+  optionalTextField,
   shorten,
   textField,
 } from "./json-fields.ts";
@@ -58,13 +61,10 @@ export function gitHubApi(client: ApiClient, repositoryPath: string): ProviderAp
         signal,
       );
     },
+    mergeChecks: (readPulls, signal) => readMergeQueues(client, root, readPulls, signal),
     statusPage: (commit, page) => ({
       path: `${root}/commits/${commit}/status?per_page=${PAGE_SIZE}&page=${page}`,
-      parse: (json) =>
-        listItems(field(json, "statuses")).map((each) => ({
-          context: textField(each, "context"),
-          isPending: field(each, "state") === "pending",
-        })),
+      parse: (json) => listItems(field(json, "statuses")).map((each) => parseGitHubStatus(each, "state")),
     }),
     postStatus({ commit, context, state, description, url }, signal) {
       // GitHub rejects characters that take four bytes in UTF-8, such as most emoji.
@@ -78,6 +78,16 @@ export function gitHubApi(client: ApiClient, repositoryPath: string): ProviderAp
         signal,
       );
     },
+  };
+}
+
+export function parseGitHubStatus(json: unknown, stateField: string): ReportedStatus {
+  const state = field(json, stateField);
+  return {
+    context: textField(json, "context"),
+    state: state === "pending" || state === "success" ? state : "failure",
+    description: optionalTextField(json, "description") ?? "",
+    url: optionalTextField(json, "target_url"),
   };
 }
 

@@ -1,13 +1,15 @@
 // The REST API of GitLab.com and self-managed GitLab.
 
-import type { CommitStatus } from "../model/interfaces/git-host.ts";
+import { GitHostError, type CommitStatus, type ReportedStatus } from "../model/interfaces/git-host.ts";
 import type { ApiClient } from "./api-client.ts";
+import { GitLabMergeRequests } from "./gitlab-merge-requests.ts";
 import {
   commitField,
   field,
   idField,
   listItems,
   optionalCommitField,
+  optionalTextField,
   shorten,
   textField,
 } from "./json-fields.ts";
@@ -37,6 +39,7 @@ export function gitLabApi(client: ApiClient, repositoryPath: string): ProviderAp
       [404],
       signal,
     );
+  const mergeRequests = new GitLabMergeRequests(client, root);
   return {
     gitUser: "oauth2",
     pullRequestWebPath: "-/merge_requests",
@@ -46,25 +49,17 @@ export function gitLabApi(client: ApiClient, repositoryPath: string): ProviderAp
       path: `${root}/merge_requests?state=opened&order_by=created_at&sort=asc&per_page=${PAGE_SIZE}&page=${page}`,
       parse: (json) => listItems(json).map(parseMergeRequest),
     }),
-    pullRequest: (number) => ({
-      path: `${root}/merge_requests/${number}`,
-      // The state is "locked" during a merge, and returns to "opened" if the merge fails.
-      parse: (json) => ({ isClosed: ["closed", "merged"].includes(textField(json, "state")) }),
-    }),
+    pullRequest: (number) => mergeRequests.query(number),
     async mergeBase(pull, signal) {
       // Compare commit IDs, because a tag can have the name of the base branch.
       const base = await branchHead(pull.baseBranch, signal);
-      if (base === undefined) return undefined;
-      const path = `${root}/repository/merge_base?refs[]=${base}&refs[]=${pull.commit}`;
-      return client.find({ path, parse: (json) => commitField(json, "id") }, [400, 404], signal);
+      return base && mergeRequests.mergeBase(base, pull.commit, signal);
     },
+    mergeChecks: async (readPulls, signal) => mergeRequests.headPipelines(await readPulls(), signal),
     statusPage: (commit, page) => ({
-      path: `${root}/repository/commits/${commit}/statuses?per_page=${PAGE_SIZE}&page=${page}`,
-      parse: (json) =>
-        listItems(json).map((job) => ({
-          context: textField(job, "name"),
-          isPending: field(job, "status") === "pending",
-        })),
+      // The other stages hold the jobs of GitLab CI.
+      path: `${root}/repository/commits/${commit}/statuses?stage=external&per_page=${PAGE_SIZE}&page=${page}`,
+      parse: (json) => listItems(json).map(parseJob),
     }),
     async postStatus(status, signal) {
       // GitLab redirects only GET requests after a rename, so a POST needs the project's ID.
@@ -87,9 +82,23 @@ function parseMergeRequest(json: unknown): ListedPullRequest | undefined {
   };
 }
 
+function parseJob(json: unknown): ReportedStatus {
+  const state = field(json, "status");
+  const pipeline = field(json, "pipeline_id");
+  return {
+    context: textField(json, "name"),
+    state: state === "pending" || state === "success" ? state : "failure",
+    ...(state === "canceled" && { isCancelled: true }),
+    description: optionalTextField(json, "description") ?? "",
+    url: optionalTextField(json, "target_url"),
+    branch: optionalTextField(json, "ref"),
+    ...(typeof pipeline === "number" && { pipeline }),
+  };
+}
+
 /**
- * A status is a job in one of the commit's pipelines. GitLab rejects "pending" for a job that is already pending. It also
- * defaults to the newest pipeline, so a result must name the pipeline of the pending job, or that job could stay pending.
+ * A status is a job in one of the commit's pipelines. GitLab defaults to the newest pipeline of the ref, so a result must name
+ * the pipeline of each pending job, or that job could stay pending.
  */
 async function postPipelineStatus(
   client: ApiClient,
@@ -103,20 +112,30 @@ async function postPipelineStatus(
   const pending = await client.get(
     {
       path: `${project}/repository/commits/${commit}/statuses?${filter}&per_page=${PAGE_SIZE}`,
-      parse: (json) => listItems(json).find((job) => field(job, "status") === "pending"),
+      parse: (json) => listItems(json).filter((job) => field(job, "status") === "pending"),
     },
     signal,
   );
-  if (state === "pending" && pending !== undefined) return;
+  // Like a failed job, a canceled one keeps its pipeline from succeeding.
+  const failure = status.isCancelled === true ? "canceled" : "failed";
   const body = {
     name,
     ref,
-    state: state === "failure" ? "failed" : state,
+    state: state === "failure" ? failure : state,
     description: shorten(status.description, FIELD_LENGTH_MAX),
     target_url: omitIfTooLong(status.url),
-    pipeline_id: field(pending, "pipeline_id"),
   };
-  await client.post(`${project}/statuses/${commit}`, body, signal);
+  const path = `${project}/statuses/${commit}`;
+  if (pending.length === 0) return client.post(path, body, signal);
+  if (state !== "pending") {
+    for (const job of pending)
+      await client.post(path, { ...body, pipeline_id: field(job, "pipeline_id") }, signal);
+    return;
+  }
+  // A newer pipeline may lack the job. Otherwise, GitLab rejects "pending" for the job that is already pending.
+  await client.post(path, body, signal).catch((error: unknown) => {
+    if (!(error instanceof GitHostError) || error.kind !== "rejected") throw error;
+  });
 }
 
 function omitIfTooLong(text: string | undefined): string | undefined {

@@ -12,6 +12,10 @@ export function textField(json: unknown, path: string): string {
   return value.toWellFormed();
 }
 
+export function optionalTextField(json: unknown, path: string): string | undefined {
+  return (field(json, path) ?? "") === "" ? undefined : textField(json, path);
+}
+
 export function idField(json: unknown, path: string): number {
   const value = field(json, path);
   if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 1)

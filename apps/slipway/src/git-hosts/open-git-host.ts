@@ -5,6 +5,7 @@ import {
   type GitHost,
   type GitHostAddress,
   type PullRequest,
+  type ReportedStatus,
 } from "../model/interfaces/git-host.ts";
 import { ApiClient } from "./api-client.ts";
 import { giteaApi } from "./gitea.ts";
@@ -58,19 +59,32 @@ export function openGitHost(address: GitHostAddress, token: string, now: () => n
       return "missing";
     },
     mergeBase: (pull, signal) => api.mergeBase(pull, signal),
+    mergeChecks: (signal) => api.mergeChecks(() => readAllPages(client, api, currentUrl, signal), signal),
+    statuses: (commit, signal) => readStatuses(client, api, commit, signal),
     async isStatusPending({ commit, context }, signal) {
-      for (let page = 1; page <= PAGES_MAX; page++) {
-        const statuses = await client.get(api.statusPage(commit, page), signal);
-        if (statuses.length === 0) break;
-        if (statuses.some((each) => each.context === context && each.isPending)) return true;
-      }
-      return false;
+      const statuses = await readStatuses(client, api, commit, signal);
+      return statuses.some((each) => each.context === context && each.state === "pending");
     },
     postStatus: (status, signal) => api.postStatus(status, signal),
     get remote() {
       return { url: `${currentUrl}.git`, authorization };
     },
   };
+}
+
+async function readStatuses(
+  client: ApiClient,
+  api: ProviderApi,
+  commit: string,
+  signal: AbortSignal,
+): Promise<ReportedStatus[]> {
+  const statuses: ReportedStatus[] = [];
+  for (let page = 1; page <= PAGES_MAX; page++) {
+    const entries = await client.get(api.statusPage(commit, page), signal);
+    if (entries.length === 0) break;
+    statuses.push(...entries);
+  }
+  return statuses;
 }
 
 /** Git forbids the names that fail this check. In a URL, they would select another resource. */

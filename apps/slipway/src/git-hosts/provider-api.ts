@@ -1,6 +1,6 @@
 // The parts of a Git host that differ between providers. `openGitHost` adds the rules that they share.
 
-import type { CommitStatus, PullRequest } from "../model/interfaces/git-host.ts";
+import type { CommitStatus, MergeCheck, PullRequest, ReportedStatus } from "../model/interfaces/git-host.ts";
 import type { ApiQuery } from "./api-client.ts";
 
 /** Gitea's default maximum. GitHub and GitLab allow 100. */
@@ -22,11 +22,13 @@ export interface ProviderApi {
   pullRequestPage(page: number): ApiQuery<readonly (ListedPullRequest | undefined)[]>;
   pullRequest(number: number): ApiQuery<{ readonly isClosed: boolean }>;
   mergeBase(pull: PullRequest, signal: AbortSignal): Promise<string | undefined>;
+  /** Calls `readPulls` only if a check may exist. */
+  mergeChecks(
+    readPulls: () => Promise<readonly PullRequest[]>,
+    signal: AbortSignal,
+  ): Promise<readonly MergeCheck[]>;
   /** The current statuses of a commit. */
-  statusPage(
-    commit: string,
-    page: number,
-  ): ApiQuery<readonly { readonly context: string; readonly isPending: boolean }[]>;
+  statusPage(commit: string, page: number): ApiQuery<readonly ReportedStatus[]>;
   postStatus(status: CommitStatus, signal: AbortSignal): Promise<void>;
 }
 

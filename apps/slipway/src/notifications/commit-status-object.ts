@@ -76,11 +76,12 @@ async function postCurrentState(
     return true;
   }
   const current = await readCommitState(database.read, record);
-  const { state, description } = current;
+  const { state, description, isCancelled } = current;
   if (state === "pending" && record.list === "active" && record.isPendingPosted === true) return true;
   const { connection } = queue;
   const url = await linkOf(deps, current, connection.slipwayUrl, edgeUrl);
-  const problem = await postToBranches(deps, connection, record, { ...key, state, description, url }, signal);
+  const status = { ...key, state, description, isCancelled, url, ...record.copied };
+  const problem = await postToBranches(deps, connection, record, status, signal);
   signal.throwIfAborted();
   const isSettled = problem === undefined || problem.kind === "rejected";
   const next: CommitStatusRecord | undefined = isSettled

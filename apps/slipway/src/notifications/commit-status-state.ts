@@ -11,7 +11,7 @@ import type { DeploymentStatus } from "../model/deployment-status.ts";
 import { DEPLOY_FAILURES, isDeployFailureCode } from "../model/failure-codes.ts";
 import type { CommitStatus } from "../model/interfaces/git-host.ts";
 
-export interface CommitState extends Pick<CommitStatus, "state" | "description"> {
+export interface CommitState extends Pick<CommitStatus, "state" | "description" | "isCancelled"> {
   /** The environment to link to. */
   readonly environment?: { readonly id: string; readonly label: string };
   /** The deployment to link to. */
@@ -47,6 +47,8 @@ export async function readCommitState(read: DbReader, record: CommitStatusRecord
     status === "failed" && isDeployFailureCode(failureCode)
       ? DEPLOY_FAILURES[failureCode].meaning
       : ENDINGS[status];
-  if (ending !== undefined) return { state: "failure", description: ending + warning, deployment };
+  const isCancelled = status !== "failed" || undefined;
+  if (ending !== undefined)
+    return { state: "failure", isCancelled, description: ending + warning, deployment };
   return { state: "pending", description: "The deployment is in progress.", deployment };
 }

@@ -9,6 +9,7 @@ import { object, type ObjectContext } from "@holdfast/sdk/v1";
 import { readGitConnection } from "../../database/git-connections.ts";
 import { SYNC_HINT_OPTIONS, syncRepositoryHandlerRef } from "../../workflows/handler-references.ts";
 import type { SyncDeps } from "./dependencies.ts";
+import { updateMergeChecks } from "./merge-checks.ts";
 import { reportProblems } from "./problems.ts";
 import { readBranches, readPullRequests, type Batch } from "./read-heads.ts";
 import { runTask } from "./run-task.ts";
@@ -27,7 +28,11 @@ export function defineRepositoryObject(deps: SyncDeps) {
       );
       const isComplete = await runBatch(ctx, deps, previews);
 
-      await ctx.run("report problems", () => reportProblems(deps, ctx.key, production, previews));
+      // The merge checks share this step, so that the journals of earlier versions replay.
+      await ctx.run("report problems", async ({ signal }) => {
+        const problem = previews.problem ?? (await updateMergeChecks(deps, ctx.key, signal));
+        await reportProblems(deps, ctx.key, production, { problem });
+      });
       await ctx.run("clean up", () => cleanUp(deps, ctx.key));
       // A new invocation continues the backlog, and checks production first.
       if (!isComplete) await ctx.send(syncRepositoryHandlerRef, ctx.key, undefined, SYNC_HINT_OPTIONS);

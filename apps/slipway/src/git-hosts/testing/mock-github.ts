@@ -20,11 +20,11 @@ const NOT_FOUND = json(404, { message: "Not Found" });
 const REQUESTS_PER_HOUR = 5_000;
 const STATUSES_PER_CONTEXT_MAX = 1_000;
 
-export function startMockGitHub(options: TestGitHostOptions = {}): Promise<MockGitHost> {
+export function startMockGitHub(options: TestGitHostOptions = {}): Promise<MockGitHub> {
   return new MockGitHub().start(options);
 }
 
-class MockGitHub extends MockGitHost {
+export class MockGitHub extends MockGitHost {
   /** By commit, oldest first. */
   readonly #statuses = new Map<string, readonly PostedStatus[]>();
 
@@ -37,6 +37,15 @@ class MockGitHub extends MockGitHost {
       this.#statuses.get(commit)?.map((status) => [status.context.toLowerCase(), status]),
     );
     return [...newest.values()].toSorted((a, b) => a.context.localeCompare(b.context));
+  }
+
+  /** Adds a pull request to the merge queue, after the entry `ahead`. Returns the commit that needs the required checks. */
+  async enqueue(number: number, ahead?: string): Promise<string> {
+    const { base, commit } = this.pulls[number - 1];
+    const parent = ahead ?? this.branchHead(base) ?? "";
+    const merged = this.repository.merge(parent, commit, `Merge pull request #${number}`);
+    await this.forcePush(`gh-readonly-queue/${base}/pr-${number}-${parent}`, merged);
+    return merged;
   }
 
   protected pullRef(number: number): string {
@@ -100,6 +109,7 @@ class MockGitHub extends MockGitHost {
           : json(200, { name, commit: { sha } });
       }
       case "GET /git": {
+        if (rest[0] === "matching-refs") return this.#listRefs(`refs/${name.slice("matching-refs/".length)}`);
         const ref = `refs/${name.slice("ref/".length)}`;
         const sha = name.startsWith("ref/") ? this.repository.head(ref) : undefined;
         return sha === undefined ? NOT_FOUND : json(200, { ref, object: { type: "commit", sha } });
@@ -119,13 +129,27 @@ class MockGitHub extends MockGitHost {
       case "GET /commits": {
         if (rest[1] !== "status") return NOT_FOUND;
         const current = new Map(this.#statuses.get(rest[0])?.map((status) => [status.context, status]));
-        return json(200, { statuses: paginate([...current.values()], url, 30, this.pageSizeMax).items });
+        const statuses = [...current.values()].map(({ url: link = null, ...status }) => ({
+          ...status,
+          target_url: link,
+        }));
+        return json(200, { statuses: paginate(statuses, url, 30, this.pageSizeMax).items });
       }
       case "POST /statuses":
         return this.#createStatus(name, body);
       default:
         return NOT_FOUND;
     }
+  }
+
+  /** This list has no pages. */
+  #listRefs(prefix: string): MockResponse {
+    const lines = this.repository.git(["for-each-ref", "--format=%(refname) %(objectname)"]).split("\n");
+    const refs = lines.filter((line) => line.startsWith(prefix)).map((line) => line.split(" "));
+    return json(
+      200,
+      refs.map(([ref, sha]) => ({ ref, object: { type: "commit", sha } })),
+    );
   }
 
   #listPulls(query: URLSearchParams): MockResponse {

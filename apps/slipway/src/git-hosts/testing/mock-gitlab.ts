@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 
 import type { GitHostAddress } from "../../model/interfaces/git-host.ts";
 import { type MockDelivery, type MockEvent, MockGitHost, type MockPullRequest } from "./mock-git-host.ts";
+import { MockPipelines, type MockPipeline } from "./mock-gitlab-pipelines.ts";
 import { json, type MockRequest, type MockResponse, paginate } from "./mock-http.ts";
 import type { PostedStatus, TestGitHostOptions } from "./test-git-host.ts";
 
@@ -24,7 +25,7 @@ const STATES = new Map<string, PostedStatus["state"]>([
   ["canceled", "failure"],
 ]);
 
-export function startMockGitLab(options: TestGitHostOptions = {}): Promise<MockGitHost> {
+export function startMockGitLab(options: TestGitHostOptions = {}): Promise<MockGitLab> {
   return new MockGitLab().start(options);
 }
 
@@ -32,9 +33,8 @@ function notFound(subject: string): MockResponse {
   return json(404, { message: `404 ${subject} Not Found` });
 }
 
-class MockGitLab extends MockGitHost {
-  /** By commit, ref and name. Each ref has its own pipeline, so a status does not replace one that names another ref. */
-  readonly #jobs = new Map<string, { commit: string; ref: string; state: string; status: PostedStatus }>();
+export class MockGitLab extends MockGitHost {
+  readonly #pipelines = new MockPipelines();
 
   get address(): GitHostAddress {
     return {
@@ -45,8 +45,32 @@ class MockGitLab extends MockGitHost {
   }
 
   async statuses(commit: string): Promise<readonly PostedStatus[]> {
-    const statuses = [...this.#jobs.values()].flatMap((job) => (job.commit === commit ? job.status : []));
+    const statuses = this.#pipelines
+      .jobs(commit)
+      .flatMap(({ stage, status, name, description, target_url: url }) =>
+        stage === "external"
+          ? { context: name, state: STATES.get(status) ?? "failure", description, ...(url && { url }) }
+          : [],
+      );
     return statuses.toSorted((a, b) => a.context.localeCompare(b.context));
+  }
+
+  /** Adds a pipeline of GitLab CI for a merge request's head. Its tests have passed. */
+  passTests(number: number, kind: "branch" | "merge request" | "merged results"): MockPipeline {
+    const { commit, branch, base } = this.pulls[number - 1];
+    const isMerged = kind === "merged results";
+    const sha = isMerged ? this.repository.merge(`refs/heads/${base}`, commit, `Merge ${branch}`) : commit;
+    const ref = kind === "branch" ? branch : `refs/merge-requests/${number}/${isMerged ? "merge" : "head"}`;
+    const pipeline = this.#pipelines.create({ sha, ref, sourceSha: commit });
+    this.#pipelines.setJob(pipeline, { stage: "test", name: "test", status: "success", description: "" });
+    return pipeline;
+  }
+
+  /** The status that "Pipelines must succeed" reads. Only "success" allows the merge. */
+  mergeCheck(number: number): string | undefined {
+    const pull = this.pulls[number - 1];
+    const head = this.#pipelines.head(pull);
+    return head?.sourceSha === pull.commit ? this.#pipelines.describe(head).status : undefined;
   }
 
   protected pullRef(number: number): string {
@@ -118,8 +142,12 @@ class MockGitLab extends MockGitHost {
         const pull = this.pulls.find(({ number }) => String(number) === name);
         if (pull === undefined) return notFound("Merge Request");
         const refs = { base_sha: this.repository.mergeBase(pull.base, pull.commit), head_sha: pull.commit };
-        return json(200, { ...this.#describe(pull), diff_refs: refs });
+        const head = this.#pipelines.head(pull);
+        const pipeline = head === undefined ? null : this.#pipelines.describe(head);
+        return json(200, { ...this.#describe(pull), diff_refs: refs, head_pipeline: pipeline });
       }
+      case "GET /pipelines":
+        return this.#page(this.#pipelines.list(url.searchParams.get("order_by")), url);
       case `GET /repository/commits/${segments[2]}/statuses`:
         return this.#listStatuses(segments[2], url);
       case `POST /statuses/${last}`:
@@ -141,30 +169,14 @@ class MockGitLab extends MockGitHost {
 
   #listStatuses(sha: string, url: URL): MockResponse {
     if (!this.repository.hasCommit(sha)) return notFound("Commit");
-    const matches = (parameter: string, value: string): boolean =>
-      (url.searchParams.get(parameter) ?? value) === value;
-    const jobs = [...this.#jobs.values()].flatMap(({ commit, ref, state, status }, id) => {
-      const { context: name, description, url: target = null } = status;
-      const isListed = commit === sha && matches("ref", ref) && matches("name", name);
-      return isListed
-        ? {
-            id,
-            sha,
-            ref,
-            pipeline_id: this.#pipelineId(commit, ref),
-            name,
-            status: state,
-            description,
-            target_url: target,
-          }
-        : [];
-    });
+    const jobs = this.#pipelines
+      .jobs(sha)
+      .filter((job) =>
+        (["ref", "name", "stage"] as const).every(
+          (name) => (url.searchParams.get(name) ?? job[name]) === job[name],
+        ),
+      );
     return this.#page(jobs, url);
-  }
-
-  /** Returns 0 if the commit has no pipeline for this ref. */
-  #pipelineId(commit: string, ref: string): number {
-    return [...this.#jobs.values()].findIndex((job) => job.commit === commit && job.ref === ref) + 1;
   }
 
   /** The totals are absent, as they are for long lists. */
@@ -193,11 +205,12 @@ class MockGitLab extends MockGitHost {
     const isJson = headers["content-type"]?.startsWith("application/json") === true;
     const fields = { ...Object.fromEntries(searchParams), ...(isJson && JSON.parse(body.toString())) };
     const { state, name = fields.context ?? "default", description = "", target_url: url } = fields;
-    const reportedState = STATES.get(state);
-    if (reportedState === undefined) return json(400, { error: "state does not have a valid value" });
+    if (!STATES.has(state)) return json(400, { error: "state does not have a valid value" });
     if (!this.repository.hasCommit(commit)) return notFound("Commit");
+    const matching = this.#pipelines.match(commit, fields.ref, fields.pipeline_id);
     const ref =
       fields.ref ??
+      matching?.ref ??
       this.repository.git([
         "for-each-ref",
         "--count=1",
@@ -207,23 +220,26 @@ class MockGitLab extends MockGitHost {
         "refs/heads",
       ]);
     if (ref === "") return notFound("References for commit");
-    if ("pipeline_id" in fields && Number(fields.pipeline_id) !== this.#pipelineId(commit, ref))
+    if ("pipeline_id" in fields && matching === undefined)
       return notFound("Pipeline for pipeline_id, sha and ref");
     for (const field of ["name", "ref", "description", "target_url"])
       if (Array.from(fields[field] ?? "").length > TEXT_LENGTH_MAX)
         return json(400, { message: { [field]: ["is too long (maximum is 255 characters)"] } });
-    const key = JSON.stringify([commit, ref, name]);
+    const pipeline = matching ?? this.#pipelines.create({ sha: commit, ref, sourceSha: commit });
     // An unfinished job can only advance. After a final state, a status starts a new job.
-    const current = this.#jobs.get(key)?.state;
-    if (reportedState === "pending" && (current === state || current === "running")) {
+    const current = this.#pipelines
+      .jobs(commit)
+      .find((job) => job.pipeline_id === pipeline.id && job.name === name)?.status;
+    if (STATES.get(state) === "pending" && (current === state || current === "running")) {
       const event = state === "pending" ? "enqueue" : "run";
       return json(400, { message: `Cannot transition status via :${event} from :${current}` });
     }
-    this.#jobs.set(key, {
-      commit,
-      ref,
-      state,
-      status: { context: name, state: reportedState, description, ...(url && { url }) },
+    this.#pipelines.setJob(pipeline, {
+      stage: "external",
+      name,
+      status: state,
+      description,
+      target_url: url,
     });
     return json(201, { sha: commit, ref, status: state, name, description, target_url: url ?? null });
   }

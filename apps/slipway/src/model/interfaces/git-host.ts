@@ -29,11 +29,27 @@ export interface CommitStatus {
   /** The name of the status. A status replaces the commit's earlier status of the same name. */
   readonly context: string;
   readonly state: "pending" | "success" | "failure";
+  /** Marks a failure whose deployment was ended before it had a result. Only GitLab shows the difference. */
+  readonly isCancelled?: true | undefined;
   /** The client shortens it to the provider's limit. */
   readonly description: string;
   readonly url?: string | undefined;
-  /** GitLab attaches the status to a pipeline of this branch. */
+  /** GitLab attaches the status to the newest pipeline of this branch or merge request ref. */
   readonly branch?: string | undefined;
+}
+
+/** A status as the provider reports it. Only GitLab reports a branch and a pipeline. */
+export interface ReportedStatus extends Omit<CommitStatus, "commit"> {
+  readonly pipeline?: number;
+}
+
+/** Where the provider looks for statuses before it merges a pull request: a merge queue's commit, or a GitLab pipeline. */
+export interface MergeCheck {
+  readonly pull: PullRequest;
+  /** The pull request's head, or a commit that the provider has created from it. */
+  readonly commit: string;
+  readonly branch: string;
+  readonly pipeline?: number;
 }
 
 /** One repository at a provider. Every request has a timeout. The methods throw only `GitHostError`, also after an abort. */
@@ -51,6 +67,10 @@ export interface GitHost {
   pullRequestState(number: number, signal: AbortSignal): Promise<"open" | "closed" | "missing">;
   /** The newest commit that the pull request shares with its base branch, if the provider knows one. */
   mergeBase(pull: PullRequest, signal: AbortSignal): Promise<string | undefined>;
+  /** May return only some of the checks. Repeated calls reach all of them. */
+  mergeChecks(signal: AbortSignal): Promise<readonly MergeCheck[]>;
+  /** The commit's current statuses. GitLab has one of each name per pipeline, and lists the oldest first. */
+  statuses(commit: string, signal: AbortSignal): Promise<readonly ReportedStatus[]>;
   /** Whether the commit's current status of this name is pending. */
   isStatusPending(status: Pick<CommitStatus, "commit" | "context">, signal: AbortSignal): Promise<boolean>;
   /** Safe to repeat. */

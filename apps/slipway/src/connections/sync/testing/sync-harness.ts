@@ -93,6 +93,14 @@ class MemoryProvider implements GitHost {
     return this.#respond("merge base", () => this.#pulls[number - 1]?.base);
   }
 
+  mergeChecks(): ReturnType<GitHost["mergeChecks"]> {
+    return Promise.resolve([]);
+  }
+
+  statuses(): ReturnType<GitHost["statuses"]> {
+    return Promise.reject(new Error("Only a merge check needs statuses."));
+  }
+
   isStatusPending(): Promise<boolean> {
     return Promise.reject(new Error("A sync must not read statuses."));
   }
