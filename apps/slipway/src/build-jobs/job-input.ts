@@ -11,6 +11,7 @@ import { appDirectory, requireDockerfile } from "../builders/app-source.ts";
 import { toBuildahDockerfile } from "../builders/dockerfile/dockerfile-translation.ts";
 import { parseBaseName, readDockerfile } from "../builders/dockerfile/image-build.ts";
 import { readImageSettings } from "../builders/image-settings.ts";
+import { findCommittedUrls } from "../builders/link-use.ts";
 import type { ImageResolver } from "../images/image-service.ts";
 import { readRegistryCerts } from "../images/registry-session.ts";
 import { parseSlipwayJson, SLIPWAY_JSON } from "../model/app-settings.ts";
@@ -79,6 +80,7 @@ export async function inspectBuildSource(
       settings: readImageSettings(directory),
       procfile,
       warnings,
+      committedUrls: findCommittedUrls(root, folder),
     };
   } finally {
     await rm(temporary, { recursive: true, force: true });

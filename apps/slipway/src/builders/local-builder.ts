@@ -15,6 +15,7 @@ import type {
   BuildQueuePosition,
 } from "../model/interfaces/builder.ts";
 import type { FileTreeStore } from "../model/interfaces/file-tree-store.ts";
+import { hiddenValueWarnings } from "../model/project-links.ts";
 import { diskFullError, isDiskFull, requireFreeSpace } from "../storage/free-space.ts";
 import { appDirectory, findDockerfile, ignoredDockerfileWarnings } from "./app-source.ts";
 import { BuildCacheIndex, type CachedBuild } from "./build-cache.ts";
@@ -29,6 +30,7 @@ import type { DiskBuildCaches } from "./disk-build-caches.ts";
 import type { LocalImageBuilder } from "./dockerfile/local-image-builder.ts";
 import { IgnoreRules } from "./ignore-rules.ts";
 import type { AppSourceLocation, BuildStep } from "./language-plan.ts";
+import { findCommittedUrls, findEmbeddedLinks } from "./link-use.ts";
 import { type BuildState, runBuildStep } from "./run-step.ts";
 import { writeAppStartFiles } from "./start-environment.ts";
 import { installTools } from "./tool-installer.ts";
@@ -131,7 +133,7 @@ export class LocalBuilder implements AppBuilder {
       await requireFreeSpace(workDirectory, 0);
       await store.unpack(request.source, root);
       const earlier = await this.#earlier(request);
-      const isGood = earlier !== undefined && !(await treeContainsAny(root, earlier.changedLinks));
+      const isGood = earlier !== undefined && !(await dependsOnChangedLinks(root, earlier));
       const built = isGood
         ? reuse(earlier.built, log)
         : await this.#buildIn({ request, root, log, watch, signal });
@@ -159,10 +161,12 @@ export class LocalBuilder implements AppBuilder {
     const location = { root, folder, settings: settings.build };
     const plan = planBuild(location);
     const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
+    const committedUrls = findCommittedUrls(root, folder);
     const warnings = [
       ...duplicateKeyWarnings(text),
       ...(images === undefined ? ignoredDockerfileWarnings(directory, settings.build) : []),
       ...plan.warnings,
+      ...hiddenValueWarnings(committedUrls, request.links),
       ...(unset === undefined ? [] : [unset]),
     ];
     warn(log, warnings);
@@ -199,6 +203,8 @@ export class LocalBuilder implements AppBuilder {
       ...(release === undefined ? {} : { release: before + release }),
       ...(workers.length === 0 ? {} : { workers }),
       ...(warnings.length === 0 ? {} : { warnings }),
+      embeddedLinks: await findEmbeddedLinks(root, request, leaveOut),
+      committedUrls,
       settings: settings.app,
       isCached: false,
     };
@@ -299,6 +305,11 @@ function tooLarge({ message }: TerminalError): TerminalError {
     code: "build_too_large",
     status: 422,
   });
+}
+
+async function dependsOnChangedLinks(root: string, { built, changedLinks }: CachedBuild): Promise<boolean> {
+  const { embeddedLinks = changedLinks } = built;
+  return changedLinks.some((name) => embeddedLinks.includes(name)) || treeContainsAny(root, changedLinks);
 }
 
 /**

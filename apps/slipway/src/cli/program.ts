@@ -14,6 +14,7 @@ import {
 import { addActivateCommand } from "./commands/activate.ts";
 import { addBackupCommand, addMoveDatabaseCommand } from "./commands/backup.ts";
 import { addCanaryCommands } from "./commands/canary.ts";
+import { addConfigureCommand } from "./commands/configure.ts";
 import { addDemoCommand } from "./commands/demo.ts";
 import { addDeployCommand } from "./commands/deploy.ts";
 import { addDoctorCommand } from "./commands/doctor.ts";
@@ -121,6 +122,7 @@ export function createSlipwayCliProgram(
   addGitCommands(program, run);
   addTokenCommands(program, run);
 
+  addConfigureCommand(program, run);
   addProjectCommands(program, run);
   addBackupCommand(program, run);
   addActivateCommand(program, run);

@@ -21,6 +21,10 @@ export async function listGitHeads(read: DbReader, projectId: string): Promise<r
   return (await listRecords<GitHead>(read, `${PREFIX}${projectId}/`)).map(({ value }) => value);
 }
 
+export async function listAllGitHeads(read: DbReader): Promise<readonly GitHead[]> {
+  return (await listRecords<GitHead>(read, PREFIX)).map(({ value }) => value);
+}
+
 export function saveGitHead(change: DbTransaction, head: GitHead): Promise<void> {
   return putRecord(change, recordName(head), head);
 }

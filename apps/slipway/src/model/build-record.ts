@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 
-import type { BuildVariableUse } from "./interfaces/builder.ts";
+import type { BuildResult } from "./interfaces/builder.ts";
 import type { SecretCipher } from "./interfaces/secret-cipher.ts";
 
 const CIPHER_CONTEXT = "build-record";
@@ -12,14 +12,18 @@ export interface BuildVariables {
   /** See `BuildRequest`. */
   readonly links: readonly string[];
   readonly plain: readonly string[];
+  /** The links that do not lead straight to production. */
+  readonly previewLinks?: readonly string[];
+  /** In production, the link that leads to the environment itself. It is not a variable there, but an artifact may contain it. */
+  readonly ownLink?: string;
 }
 
+type VariableUse = Pick<BuildResult, "variableUse" | "embeddedLinks" | "committedUrls">;
+
 /** Every deployment of an artifact has a copy, so the record outlives the deployment that built the artifact. */
-export interface BuildRecord {
+export interface BuildRecord extends VariableUse {
   /** "private": no other environment could write the cache. "shared": other previews could. "unknown": it may date from 0.5. */
   readonly cache: "none" | "private" | "shared" | "unknown";
-  /** If absent, the build was given every variable. */
-  readonly variableUse?: BuildVariableUse;
   /** The hash of each given value, by name. Encrypted, because a short secret can be recovered from its hash. */
   readonly sealedHashes: string;
 }
@@ -27,33 +31,44 @@ export interface BuildRecord {
 export function createBuildRecord(
   cipher: SecretCipher,
   given: BuildVariables,
-  variableUse: BuildVariableUse | undefined,
+  { variableUse, embeddedLinks, committedUrls }: VariableUse,
   cache: BuildRecord["cache"],
 ): BuildRecord {
-  const sealedHashes = cipher.seal(JSON.stringify([...hashGivenValues(given, variableUse)]), CIPHER_CONTEXT);
-  return { cache, sealedHashes, ...(variableUse && { variableUse }) };
+  const use = {
+    ...(variableUse && { variableUse }),
+    ...(embeddedLinks && { embeddedLinks }),
+    ...(committedUrls && { committedUrls }),
+  };
+  const sealedHashes = cipher.seal(JSON.stringify([...hashGivenValues(given, use)]), CIPHER_CONTEXT);
+  return { cache, sealedHashes, ...use };
 }
 
 /** Returns the sorted names of the variables that a build with `current` would gain, lose, or get with another value. */
 export function changedBuildVariables(
   cipher: SecretCipher,
-  { sealedHashes, variableUse }: BuildRecord,
+  { sealedHashes, ...use }: BuildRecord,
   current: BuildVariables,
 ): readonly string[] {
   const before = new Map(JSON.parse(cipher.open(sealedHashes, CIPHER_CONTEXT)) as [string, string][]);
-  const after = hashGivenValues(current, variableUse);
+  const after = hashGivenValues(current, use);
   const names = new Set([...before.keys(), ...after.keys()]);
-  return [...names].filter((name) => before.get(name) !== after.get(name)).toSorted();
+  const ownLink = hash("sha256", current.ownLink ?? "");
+  const isOwnLink = (name: string): boolean =>
+    use.embeddedLinks?.includes(name) === true && !after.has(name) && before.get(name) === ownLink;
+  return [...names].filter((name) => before.get(name) !== after.get(name) && !isOwnLink(name)).toSorted();
 }
 
-/** Links count only if the build declares them, because every new project adds one to all environments. */
+/**
+ * Without `variableUse`, the build was given every variable. A link then counts only if the artifact contains it, because every
+ * new project adds one to all environments. If that is unknown, the links that differ between environments count.
+ */
 function hashGivenValues(
-  { variables, links, plain }: BuildVariables,
-  use: BuildVariableUse | undefined,
+  { variables, links, plain, previewLinks = [] }: BuildVariables,
+  { variableUse: use, embeddedLinks = previewLinks }: VariableUse,
 ): ReadonlyMap<string, string> {
   const isGiven = (name: string): boolean =>
     use === undefined
-      ? !links.includes(name)
+      ? !links.includes(name) || embeddedLinks.includes(name)
       : use.secrets.includes(name) || (use.args.includes(name) && plain.includes(name));
   const given = Object.entries(variables).filter(([name]) => isGiven(name));
   return new Map(given.map(([name, value]) => [name, hash("sha256", value)]));

@@ -1,13 +1,17 @@
 import { hash } from "node:crypto";
 
 import { formatCanarySteps } from "./canary-settings.ts";
+import type { DeploymentSource } from "./deployment-source.ts";
 import { stripEnvScript, type RunPlan } from "./run-plan.ts";
 
 export interface VersionToDiff {
   readonly sourceDigest: string | null;
+  readonly source?: DeploymentSource;
   /** Undefined until the version is built. */
   readonly plan: RunPlan | undefined;
   readonly variables: Readonly<Record<string, string>>;
+  /** The names of the variables that are links to other projects. */
+  readonly links?: readonly string[];
 }
 
 export interface DeploymentDifference {
@@ -25,8 +29,16 @@ export function diffDeployments(
   after: VersionToDiff,
 ): readonly DeploymentDifference[] {
   const isOther = before.sourceDigest !== after.sourceDigest;
+  const sources = before.source &&
+    after.source && {
+      before: sourceText(before.source, before.sourceDigest),
+      after: sourceText(after.source, after.sourceDigest),
+    };
+  // Every new project adds a link to all environments.
+  const isNewOrOldLink = ({ name, change }: Named): boolean =>
+    change !== "changed" && (change === "added" ? after : before).links?.includes(name) === true;
   return [
-    ...(isOther ? [{ kind: "source", change: "changed" } as const] : []),
+    ...(isOther ? [{ kind: "source", change: "changed", ...sources } as const] : []),
     ...(before.plan === undefined || after.plan === undefined
       ? []
       : compare(planSettings(before.plan), planSettings(after.plan)).map(({ name, ...rest }) => ({
@@ -34,12 +46,25 @@ export function diffDeployments(
           name,
           ...rest,
         }))),
-    ...compare(before.variables, after.variables).map(({ name, change }) => ({
-      kind: "variable" as const,
-      name,
-      change,
-    })),
+    ...compare(before.variables, after.variables)
+      .filter((each) => !isNewOrOldLink(each))
+      .map(({ name, change }) => ({
+        kind: "variable" as const,
+        name,
+        change,
+      })),
   ];
+}
+
+function sourceText(source: DeploymentSource, digest: string | null): string {
+  const original = source.kind === "deployment" ? (source.original ?? source) : source;
+  if (original.kind === "git") {
+    const { branch, commit, message } = original;
+    return `${branch} at ${commit.slice(0, 8)}${message === undefined ? "" : ` (${message})`}`;
+  }
+  const name =
+    original.kind === "image" ? (original.tag ?? original.image.replace(/@.*/, "")) : "uploaded files";
+  return digest === null ? name : `${name} (${digest.slice(digest.indexOf(":") + 1).slice(0, 8)})`;
 }
 
 /** Returns a plan's settings, keyed by their names in `slipway.json`. */

@@ -64,6 +64,16 @@ export function isHeldAfterRestore({ restore, handled }: GitHead, commit: string
   return restore.heldCommit === undefined ? handled?.commit !== commit : restore.heldCommit === commit;
 }
 
+/** Identifies a repository across renames and reconnections. A repository's ID is unique only on its server. */
+export function repositoryKey({ url, repositoryId }: Pick<GitHead, "url" | "repositoryId">): string {
+  return `${new URL(url).host}/${repositoryId}`;
+}
+
+/** The heads of one pull request have the same key in all projects. */
+export function pullRequestKey(head: GitHead): string {
+  return `${repositoryKey(head)}#${head.pullRequest?.number}`;
+}
+
 /** Names the repository as the actor of the deployments and removals that it causes. */
 export function gitActor({ url }: GitHead): string {
   const { host, pathname } = new URL(url);

@@ -12,7 +12,7 @@ import { workerInstanceIds, type AppWorker } from "./workers.ts";
 /** The result of building a source. Contains everything needed to run it, now or at any later time. */
 export interface RunPlan extends Omit<
   BuildResult,
-  "artifact" | "warnings" | "isCached" | "variableUse" | "skippedCache"
+  "artifact" | "warnings" | "isCached" | "variableUse" | "skippedCache" | "embeddedLinks" | "committedUrls"
 > {
   /** Digest of the artifact. */
   readonly artifact: string;

@@ -22,7 +22,9 @@ import {
 } from "../model/deployment-source.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { environmentPlan } from "../model/environment-plan.ts";
+import { hiddenValueWarnings } from "../model/project-links.ts";
 import { countPlannedInstances, parseRunPlan, type RunPlan } from "../model/run-plan.ts";
+import { readBuildVariables } from "../workflows/app-identity.ts";
 import { requireSidecarAccess, withDiscovery } from "../workflows/deployment-rows.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import type { EnvironmentRef } from "./deploy-destinations.ts";
@@ -146,6 +148,13 @@ export class ArtifactOperations {
       ...options,
       scope,
       source: { ...from.input.source, artifactFrom: from.id },
+      check: async (change, target) => [
+        ...((await options.check?.(change, target)) ?? []),
+        ...hiddenValueWarnings(
+          from.plan.build?.committedUrls,
+          (await readCurrentVariables(change, this.#deps.secrets, target.environmentId)).links,
+        ),
+      ],
       onInserted: (change, started) => this.#attachArtifact(change, from, started),
     });
   }
@@ -181,7 +190,7 @@ export class ArtifactOperations {
     if (input.source.kind === "image") return [];
     if (plan.build === undefined)
       return ["The build's variables and cache are unknown, because an earlier Slipway release ran it."];
-    const current = await readCurrentVariables(reader, secrets, target.environmentId);
+    const current = await readBuildVariables(this.#deps, reader, target.environmentId);
     const names = changedBuildVariables(secrets, plan.build, current);
     if (names.length === 0) return [];
     return [

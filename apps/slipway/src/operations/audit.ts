@@ -15,7 +15,7 @@ export interface AuditEntryDto extends Required<SlipwayAuditEntry> {
 const LIMIT = 100;
 
 /** Actions grouped by target type. A project-scoped token cannot see actions that are not listed here. */
-const ON_PROJECT = ["delete", "restore", "postpone"];
+const ON_PROJECT = ["delete", "restore", "postpone", "configure"];
 const ON_DEPLOYMENT = [
   "deploy",
   "cancel",

@@ -1,6 +1,7 @@
 import { randomBytes, randomInt } from "node:crypto";
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
+import { listLinkPorts } from "../database/link-ports.ts";
 import { trackPreviewCache } from "../database/preview-cache-users.ts";
 import { environmentsWithProject, updateRow, insertRow, findProject } from "../database/queries.ts";
 import { toDnsLabel } from "../model/dns-label.ts";
@@ -170,7 +171,7 @@ async function assignPort(
   if (environment !== PRODUCTION) return;
   const rows = await change.selectFrom("environment").select(["id", "port"]).execute();
   if (rows.some(({ id, port }) => id === environmentId && port !== null)) return;
-  const taken = new Set(rows.map(({ port }) => port));
+  const taken = new Set([...rows, ...(await listLinkPorts(change))].map(({ port }) => port));
   let port = randomInt(LINK_PORTS.min, LINK_PORTS.max);
   while (taken.has(port)) port += 1;
   await updateRow(change, "environment", environmentId, { port });

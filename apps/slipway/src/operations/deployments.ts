@@ -37,6 +37,7 @@ import {
 } from "./deploy-destinations.ts";
 import { failedAttemptWarnings, readEarlierDeployment } from "./earlier-deployment.ts";
 import { acceptOnce } from "./idempotent-request.ts";
+import { prepareLinks } from "./project-links.ts";
 
 export interface CreateDeployInput extends DeployDestination, RevisionPrecondition {
   readonly source: DeploymentSource;
@@ -118,6 +119,7 @@ export class DeploymentOperations {
       await requireSameRevision(change, target.environmentId, requested);
       const warnings = [...nameWarnings, ...((await requested.check?.(change, target)) ?? [])];
       warnings.push(...sourceWarnings(source));
+      warnings.push(...(await prepareLinks(change, target)));
       const before = await readEnvironmentPlan(change, target.environmentId);
       const made = await this.#insert(change, target, requested, at);
       await recordDestination(change, made, warnings, at);
@@ -135,7 +137,8 @@ export class DeploymentOperations {
       );
       return { begun: { ...made, plan, warnings }, replaced: superseded };
     });
-    if (replaced.length > 0) await desired.apply();
+    // A preview may have reserved link ports, or become the target of one.
+    if (replaced.length > 0 || begun.environment !== PRODUCTION) await desired.apply();
     if (begun.isOld) return begun;
     this.#onStarted(begun);
     await this.begin(begun.id);

@@ -5,10 +5,12 @@ import {
   inFlightActivations,
   dispatchEnvironmentEvent,
 } from "../database/environment-state.ts";
+import { readLinkRoutes } from "../database/link-routes.ts";
 import { imagesToKeep } from "../database/pushed-images.ts";
 import { updateRow } from "../database/queries.ts";
 import { isFinalDeployStatus, DEPLOYING_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
+import { linkHost } from "../model/project-links.ts";
 import { parseRunPlan } from "../model/run-plan.ts";
 import { shouldDeploymentRun } from "../model/unexpected-stop.ts";
 import { failDeployment } from "../workflows/deployment-rows.ts";
@@ -161,6 +163,7 @@ export class MaintenanceLoop {
       .where("environment.name", "!=", PRODUCTION)
       .where("deployment.status", "=", "ready")
       .execute();
+    const links = await readLinkRoutes(database.read);
     for (const { id, label, plan, liveAt, live } of rows) {
       if (
         oneOffExitWaits(regions, live).length > 0 ||
@@ -175,6 +178,7 @@ export class MaintenanceLoop {
       const hosts = [
         ...[baseDomain, ...publicDomains].map((domain) => `${label}.${domain}`),
         ...domains.filter(({ environmentId }) => environmentId === id).map(({ host }) => host),
+        ...links.filter(({ environment }) => environment?.id === id).map(({ port }) => linkHost(port)),
       ];
       const latest = Math.max(liveAt ?? 0, ...hosts.map((host) => edge.lastVisit(host) ?? 0));
       if (clock.now() - latest < idleMs) continue;

@@ -14,6 +14,7 @@ import { GitPauseOperations } from "./git/pauses.ts";
 import { runIdempotently, type KeyedRequest } from "./idempotent-request.ts";
 import { DeploymentLogReader, type DeploymentLogs } from "./logs.ts";
 import { OneOffCommands } from "./one-off-commands.ts";
+import { ProjectSettingsOperations } from "./project-settings.ts";
 import { readSlipwayEntityCounts, type SlipwayRowCounts } from "./resource-counts.ts";
 import { SourceUploadOperations } from "./source-uploads.ts";
 import { AccessTokenOperations } from "./tokens.ts";
@@ -33,6 +34,7 @@ export class SlipwayOperations {
   readonly commands: OneOffCommands;
   readonly deletions: ProjectDeletions;
   readonly variables: EnvVarOperations;
+  readonly projectSettings: ProjectSettingsOperations;
   readonly domains: CustomDomainOperations;
   readonly git: GitConnectionOperations;
   readonly gitPauses: GitPauseOperations;
@@ -63,6 +65,7 @@ export class SlipwayOperations {
     this.commands = new OneOffCommands(deps);
     this.deletions = new ProjectDeletions(deps);
     this.variables = new EnvVarOperations(deps);
+    this.projectSettings = new ProjectSettingsOperations(deps);
     this.domains = new CustomDomainOperations(deps);
     this.git = new GitConnectionOperations(deps);
     this.gitPauses = new GitPauseOperations(deps);

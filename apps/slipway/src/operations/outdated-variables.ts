@@ -2,8 +2,9 @@
 
 import { hash } from "node:crypto";
 
+import { readLinkMatcher } from "../database/project-links.ts";
 import { findDbRow } from "../database/queries.ts";
-import { readLinkMatcher, readVariableRowsByEnvironment } from "../database/variables.ts";
+import { readVariableRowsByEnvironment } from "../database/variables.ts";
 import { decryptVariables } from "../workflows/desired-state.ts";
 import type { OperationDeps } from "./dependencies.ts";
 

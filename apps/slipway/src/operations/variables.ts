@@ -160,7 +160,7 @@ export class EnvVarOperations {
     if (all.length === 0) throw new RefusedError("invalid", "The file contains no NAME=value lines.");
     const requested = all.filter(({ name }) => !RESERVED_VARIABLES.includes(name));
     const own = all.filter(({ name }) => RESERVED_VARIABLES.includes(name));
-    const referring = requested.filter(({ value }) => /\$\{\w+[^}]*\}/.test(value));
+    const referring = requested.filter(({ value }) => /\$\{(?:\{\s*)?\w[^}]*\}/.test(value));
     return withNotes(await this.set(owner, requested, actor, guard, within), [
       ...formatNote(own, "Skipped, because Slipway sets them for each instance"),
       ...formatNote(referring, "Imported literally, without expanding ${…}"),

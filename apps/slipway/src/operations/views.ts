@@ -1,10 +1,10 @@
 import type { Selectable } from "kysely";
 
 import type { EnvironmentRequestRow } from "../database/environment-state.ts";
+import { readLinkMatcher } from "../database/project-links.ts";
 import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
 import { projectRevisionDigest, environmentRevisionDigest } from "../database/revision-digests.ts";
 import type { TrafficSwitchTable, DeploymentDbTable } from "../database/tables.ts";
-import { projectUrlVariable, projectUrlVariables } from "../database/variables.ts";
 import { canRollBackTo, allowedDeploymentActions, type DeploymentAction } from "../model/allowed-actions.ts";
 import { diffDeployments, type DeploymentDifference, type VersionToDiff } from "../model/deployment-diff.ts";
 import { isProjectDeployment } from "../model/deployment-id.ts";
@@ -16,6 +16,7 @@ import { DEPLOY_FAILURES, type DeployFailureCode, type DeployFailureKind } from 
 import type { GitConnectionView, PullRequestView } from "../model/git-connection.ts";
 import type { AppInstance, InstanceFailure, WorkerReadiness } from "../model/interfaces/region.ts";
 import { workerReadinessFields } from "../model/patch/worker-readiness.ts";
+import { projectUrlVariable } from "../model/project-links.ts";
 import { environmentHosts, appPublicHost } from "../model/public-hosts.ts";
 import { parseRunPlan, type RunPlan } from "../model/run-plan.ts";
 import type { ScheduledCommandView } from "../model/schedules/schedule-view.ts";
@@ -39,6 +40,7 @@ import {
 import { readGitConnectionViews, readPullRequestViews } from "./git/connection-view.ts";
 import { readOutdatedBuildVariables, type OutdatedBuildVariables } from "./outdated-build-variables.ts";
 import { readOutdatedVariables, type OutdatedVariables } from "./outdated-variables.ts";
+import { readDeploymentLinks, type DeploymentLinks } from "./project-links.ts";
 import { readScheduleLog, readScheduleViews } from "./schedules/schedule-views.ts";
 import { findWorkflowProblem, type BlockedDeployWorkflowInfo } from "./workflow-problem.ts";
 
@@ -54,8 +56,8 @@ export interface ProjectView {
   readonly deletion?: { readonly dueAt: number; readonly actor: string; readonly reason?: string };
 }
 
-/** `outdatedVariables` refers to the live version. */
-export interface EnvironmentView extends EnvironmentPendingWork, OutdatedVariables {
+/** `outdatedVariables` and `links` refer to the live version. */
+export interface EnvironmentView extends EnvironmentPendingWork, OutdatedVariables, DeploymentLinks {
   readonly id: string;
   readonly name: string;
   /** The branch, tag or `--env` value for which the environment was created. */
@@ -153,7 +155,7 @@ export type DeployFailureInfo = Required<DeployFailureKind & DeploymentFailure>;
 
 export type RegionInstance = AppInstance & { readonly region: string };
 
-export interface DeploymentDetail extends DeploymentView, OutdatedBuildVariables {
+export interface DeploymentDetail extends DeploymentView, OutdatedBuildVariables, DeploymentLinks {
   readonly actions: readonly DeploymentAction[];
   readonly steps: readonly DeployStepView[];
   /** The image name with its digest, if the deployment runs as an image. A name without a host is in Slipway's own registry. */
@@ -299,6 +301,7 @@ export class SlipwayViewReader {
     const byEnvironment = Map.groupBy(deployments, ({ environmentId }) => environmentId);
     const requests = await readInFlightEnvironmentRequests(database.read);
     const outdated = await readOutdatedVariables(this.#deps, deployments);
+    const links = await readDeploymentLinks(this.#deps, deployments, this.#scope);
     const schedules = await readScheduleViews(this.#deps);
     const views = rows.map(async (row) => {
       const relevant = byEnvironment.get(row.id) ?? [];
@@ -337,6 +340,7 @@ export class SlipwayViewReader {
         ...activity,
         plan: { ...activity.plan, ...outdated.get(plannedLiveVersion(activity.plan) ?? "") },
         ...outdated.get(row.liveId ?? ""),
+        ...links.get(row.liveId ?? ""),
         ...optional("liveSince", live?.liveAt),
         ...(latest === undefined ? {} : { latest: this.#view(latest) }),
         ...optional("schedules", schedules.get(row.id)),
@@ -433,6 +437,7 @@ export class SlipwayViewReader {
       ...this.#view(row),
       ...(await readOutdatedVariables(this.#deps, [row])).get(id),
       ...(await readOutdatedBuildVariables(this.#deps, row)),
+      ...(await readDeploymentLinks(this.#deps, [row], this.#scope)).get(id),
       actions: allowedDeploymentActions(info),
       steps: steps.map(({ endedAt, note, result: _result, ...step }) => ({
         ...step,
@@ -464,20 +469,28 @@ export class SlipwayViewReader {
     if (row.liveId === null || row.liveId === row.id) return undefined;
     const live = await this.#deployments().where("deployment.id", "=", row.liveId).executeTakeFirst();
     if (live === undefined) return undefined;
+    const isLink = await readLinkMatcher(this.#deps.database.read);
     // Hide the links to projects outside the scope, because a link's variable is named after its project.
     const visible = this.#scope?.map(projectUrlVariable);
-    const links =
-      visible === undefined ? [] : await projectUrlVariables(this.#deps.database.read, row.environmentId);
-    const hidden = new Map(links.filter(([name]) => visible?.includes(name) === false));
-    const versionOf = ({ sourceDigest, plan, variables, environmentId }: DeploymentRow): VersionToDiff => ({
+    const versionOf = ({
       sourceDigest,
-      plan: parseRunPlan(plan),
-      variables: Object.fromEntries(
-        Object.entries(decryptVariables(this.#deps.secrets, variables, environmentId)).filter(
-          ([name, value]) => hidden.get(name) !== value,
+      source,
+      plan,
+      variables,
+      environmentId,
+    }: DeploymentRow): VersionToDiff => {
+      const all = Object.entries(decryptVariables(this.#deps.secrets, variables, environmentId));
+      const links = all.filter(([name, value]) => isLink(name, value)).map(([name]) => name);
+      return {
+        sourceDigest,
+        source: JSON.parse(source) as DeploymentSource,
+        plan: parseRunPlan(plan),
+        variables: Object.fromEntries(
+          all.filter(([name]) => !links.includes(name) || visible?.includes(name) !== false),
         ),
-      ),
-    });
+        links,
+      };
+    };
     try {
       return diffDeployments(versionOf(live), versionOf(row));
     } catch {

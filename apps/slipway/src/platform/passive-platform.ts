@@ -23,12 +23,20 @@ import type { Config } from "./config.ts";
 import { slipwayCommandName } from "./installation.ts";
 import type { StoredData } from "./platform-dependencies.ts";
 import { urlOfHost } from "./public-address.ts";
+import { createAppAddresses } from "./public-address.ts";
 import { slipwaySystemClock } from "./system-clock.ts";
 
 /** The dependencies that read requests use. The API rejects all other requests before they reach an operation. */
 type ReadDeps = Pick<
   OperationDeps,
-  "database" | "secrets" | "clock" | "baseDomain" | "publicDomains" | "instancesMax" | "isPassive"
+  | "database"
+  | "secrets"
+  | "clock"
+  | "baseDomain"
+  | "publicDomains"
+  | "addresses"
+  | "instancesMax"
+  | "isPassive"
 > & {
   readonly regions: readonly Pick<Region, "name" | "list">[];
   readonly engine: Pick<OperationDeps["engine"], "describe">;
@@ -62,6 +70,7 @@ export class PassivePlatform extends SlipwayOperations {
       clock: slipwaySystemClock,
       baseDomain: LOCAL_DOMAIN,
       publicDomains: config.publicDomains,
+      addresses: createAppAddresses(config),
       instancesMax: config.instancesMax,
       isPassive: true,
       regions: regions.map((name) => ({ name, list: () => [] })),

@@ -30,6 +30,7 @@ import type { DbOutageOptions } from "./database/open-database.ts";
 import { openArtifactStores, type ArtifactStores } from "./open-artifact-stores.ts";
 import { openBuilder } from "./open-builder.ts";
 import { openClusters } from "./open-clusters.ts";
+import { createAppAddresses } from "./public-address.ts";
 import { slipwaySystemClock } from "./system-clock.ts";
 
 export interface PlatformCallbacks extends DbOutageOptions {
@@ -111,7 +112,11 @@ export async function openPlatformDeps(
     images,
     workDirectory,
   });
-  const hostNames = { baseDomain: LOCAL_DOMAIN, publicDomains: config.publicDomains };
+  const hostNames = {
+    baseDomain: LOCAL_DOMAIN,
+    publicDomains: config.publicDomains,
+    addresses: createAppAddresses(config),
+  };
   const { regions, edge, folders } = runtimes;
   const desired = new DesiredStatePublisher({ database, secrets, regions, edge, ...hostNames, onWarning });
   const workspace = {

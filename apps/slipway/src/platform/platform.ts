@@ -40,6 +40,7 @@ import {
   type StoredData,
 } from "./platform-dependencies.ts";
 import { urlOfHost } from "./public-address.ts";
+import { publishAppAddresses } from "./publish-app-addresses.ts";
 import { ReplicaUpgrade } from "./replicas/replica-upgrade.ts";
 import { slipwaySystemClock } from "./system-clock.ts";
 import { upgradeLegacyDataDir } from "./upgrade/upgrade.ts";
@@ -172,6 +173,7 @@ export class Platform extends SlipwayOperations {
     // 3. Start the desired instances and serve the live deployments.
     await machine.desired.apply();
     const edgePort = await machine.edge.listen(config.edgePort);
+    await publishAppAddresses(machine, config, edgePort, events.onWarning);
     const platform = new Platform({
       deps,
       engine,

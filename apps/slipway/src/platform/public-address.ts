@@ -1,5 +1,6 @@
 /** The settings that determine the URLs at which users reach applications. */
 
+import { AppAddresses } from "../model/app-identity.ts";
 import { isHostName, LOCAL_DOMAIN } from "../model/public-hosts.ts";
 import { parseSettingValue, UsageError, type SettingSpec } from "./setting-spec.ts";
 
@@ -60,6 +61,13 @@ export function readPublicAddress(
 export function urlOfHost(host: string, edgePort: number, proxy: PublicAddress["publicProxy"]): string {
   if (proxy === undefined || host.endsWith(`.${LOCAL_DOMAIN}`)) return `http://${host}:${edgePort}`;
   return `${proxy.scheme}://${host}${proxy.port === undefined ? "" : `:${proxy.port}`}`;
+}
+
+export function createAppAddresses({
+  edgePort,
+  publicProxy,
+}: PublicAddress & { readonly edgePort: number }): AppAddresses {
+  return new AppAddresses((host, port) => urlOfHost(host, port, publicProxy), edgePort);
 }
 
 /** Omits "localhost", which is always served. */

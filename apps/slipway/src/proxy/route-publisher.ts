@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { request as httpRequest } from "node:http";
 
 import type { DrainOptions, Edge, EdgeResponse, EdgeRoute, HostTraffic } from "../model/interfaces/edge.ts";
+import { isLinkHost } from "../model/project-links.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { checkGrpcHealth } from "../network/http2-probe.ts";
@@ -157,7 +158,9 @@ export class RoutePublisher implements Edge {
   /** Returns the host names that need a certificate. Omits each version's own name, which would exhaust a CA's rate limit. */
   hosts(): readonly string[] {
     return [...this.#routes].flatMap(([host, { deployment, environment }]) =>
-      deployment === undefined || (environment === undefined && host.startsWith(`${deployment}.`))
+      deployment === undefined ||
+      isLinkHost(host) ||
+      (environment === undefined && host.startsWith(`${deployment}.`))
         ? []
         : [host],
     );

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from "node:http";
 
 import type { EdgeRoute } from "../model/interfaces/edge.ts";
+import { isLinkHost } from "../model/project-links.ts";
 import { requestedResourceKind } from "./asset-request-detection.ts";
 import { CanaryRequestAssigner } from "./canary-split.ts";
 import { EDGE_DEFAULTS } from "./edge-listener.ts";
@@ -277,7 +278,10 @@ export class EdgeRequestRouter {
     // Omit the per-version host names.
     const open = [...(this.#hosts ?? [])].filter(
       ([known, { deployment, state }]) =>
-        deployment !== undefined && state !== "offline" && !known.startsWith(`${deployment}.`),
+        deployment !== undefined &&
+        state !== "offline" &&
+        !known.startsWith(`${deployment}.`) &&
+        !isLinkHost(known),
     );
     const links = open.map(([known]) => `http://${known}${port}/`).toSorted();
     // A local proxy, trusted or not, can forward requests from remote clients with any host name.

@@ -6,6 +6,7 @@ import { TerminalError } from "@holdfast/sdk/v1";
 import type { Dialect } from "kysely";
 
 import { SlipwayDb, openSqliteDialect } from "../database/database.ts";
+import { AppAddresses } from "../model/app-identity.ts";
 import { DEFAULT_APP_SETTINGS, type AppSettings } from "../model/app-settings.ts";
 import type { AppBuilder, BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
 import type { TlsCertificateManager, CertificateState } from "../model/interfaces/certificates.ts";
@@ -387,7 +388,9 @@ export async function fakeDependencies(
   const secrets = { seal: (text: string) => text, open: (text: string) => text };
   const regions = [new FakeRegion("fra"), new FakeRegion("iad")] as const;
   const edge = new FakeEdge();
-  const hostNames = { baseDomain: "localhost", publicDomains: [] as string[] };
+  const addresses = new AppAddresses((host, port) => `http://${host}:${port}`, 0);
+  addresses.setEdgePort(8_000);
+  const hostNames = { baseDomain: "localhost", publicDomains: [] as string[], addresses };
   const onWarning = (message: string): void => {
     throw new Error(message);
   };

@@ -8,6 +8,7 @@ import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryStepLines } from "./canary-report.ts";
 import type { AnsiColors } from "./escape-for-terminal.ts";
 import { formatSeconds } from "./format-time.ts";
+import { linksText } from "./link-report.ts";
 import { killPidHint, stopSlipwayHint } from "./shell-hints.ts";
 
 /** How to invoke the CLI, so that every printed command can be run as is. */
@@ -56,6 +57,7 @@ export function deployReport(detail: DeploymentDetail, info: DeployReportInfo, s
       `${green("●")} ${bold(name)} is live: ${bold(info.url)}`,
       `    ${dim(`${id}, deployment #${number}${time}`)}`,
       ...(detail.workers === undefined ? [] : [`    ${dim(`workers: ${workerSummaryText(detail)}`)}`]),
+      ...(detail.links === undefined ? [] : [`    links: ${linksText(detail.links)}`]),
       ...workerWarnings(detail, info.words),
       ...projectRenameWarning(detail, info.words),
     ].join("\n");

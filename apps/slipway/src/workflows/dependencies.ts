@@ -1,6 +1,7 @@
 import type { Context, ObjectContext, RunOptions, StepContext } from "@holdfast/sdk/v1";
 
 import type { SlipwayDb } from "../database/database.ts";
+import type { AppAddresses } from "../model/app-identity.ts";
 import { imageCheckFailedWarning, withWarningLines } from "../model/image-warnings.ts";
 import type { BuildCaches, AppBuilder } from "../model/interfaces/builder.ts";
 import type { TlsCertificateManager } from "../model/interfaces/certificates.ts";
@@ -38,6 +39,7 @@ export interface WorkflowDeps {
   readonly baseDomain: string;
   /** The domains of `--base-domain`, under which the generated host names are also served. Users see the first one. */
   readonly publicDomains: readonly string[];
+  readonly addresses: AppAddresses;
   readonly caches: BuildCaches;
   /** Defined with a bucket. */
   readonly jobCaches?: JobCaches | undefined;

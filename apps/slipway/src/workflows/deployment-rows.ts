@@ -4,9 +4,9 @@ import { CancelledError, TerminalError } from "@holdfast/sdk/v1";
 
 import type { DbReader, DbTransaction } from "../database/database.ts";
 import { dispatchEnvironmentEvent } from "../database/environment-state.ts";
+import { readLinkedServiceNames } from "../database/project-links.ts";
 import { findDbRow, requireRowById, updateRow } from "../database/queries.ts";
 import { moveDeployStatus } from "../database/status-transition.ts";
-import { readLinkedServiceNames } from "../database/variables.ts";
 import { isPullRequestSource, type DeploymentSource } from "../model/deployment-source.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";

@@ -14,6 +14,7 @@ import type { BuildResult } from "../model/interfaces/builder.ts";
 import { formatFileCount, type DirTreeRef } from "../model/interfaces/file-tree-store.ts";
 import { parseRunPlan } from "../model/run-plan.ts";
 import { parseTokenScope } from "../model/token-scope.ts";
+import { withBuildIdentity } from "./app-identity.ts";
 import { ARTIFACT_RETRY, withArtifactStoreRetry } from "./artifact-store-retry.ts";
 import { runDeployStep, type WorkflowDeps } from "./dependencies.ts";
 import {
@@ -208,11 +209,13 @@ async function build(ctx: Ctx, deps: WorkflowDeps, deployment: string): Promise<
       // Treat a variable as non-secret only if its value has not changed since the deployment started. Otherwise, the value
       // that the deployment uses may have been a secret.
       const isUnchanged = (name: string): boolean => variables[name] === current.variables[name];
-      const given = {
+      const own = {
+        ...current,
         variables,
         links: current.links.filter(isUnchanged),
         plain: current.plain.filter(isUnchanged),
       };
+      const { given, recorded } = await withBuildIdentity(deps, { deployment, ...row }, own);
       await database.change((change) => recordCacheUser(change, row.projectId, row.name));
       const built = await builder.build(
         {
@@ -241,7 +244,7 @@ async function build(ctx: Ctx, deps: WorkflowDeps, deployment: string): Promise<
       const cache =
         built.skippedCache === true ? "none" : await readCacheSharing(database.read, row.projectId, row.name);
       await storeAppRunPlan(deps, deployment, built, {
-        build: createBuildRecord(secrets, given, built.variableUse, cache),
+        build: createBuildRecord(secrets, recorded, built, cache),
       });
       return built;
     }),

@@ -1,7 +1,9 @@
 import { canarySplits } from "../database/canaries.ts";
 import type { SlipwayDb } from "../database/database.ts";
+import { readLinkRoutes } from "../database/link-routes.ts";
 import { deploymentsWithProject, environmentsWithProject } from "../database/queries.ts";
 import { readDesiredRuns } from "../database/schedules/scheduled-runs.ts";
+import type { AppAddresses } from "../model/app-identity.ts";
 import { MUST_RUN_STATUSES } from "../model/deployment-status.ts";
 import { errorSummary } from "../model/error-messages.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
@@ -10,6 +12,8 @@ import type { SecretCipher } from "../model/interfaces/secret-cipher.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
 import { addPublicDomainRoutes } from "../model/public-hosts.ts";
 import { k8sInstanceSpec, parseRunPlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
+import { readIdentities } from "./app-identity.ts";
+import { addLinkRoutes } from "./link-routes.ts";
 import { EdgeRouteDistributor, type DistributedRoutes } from "./region-routes.ts";
 
 /** A route without its version. All routes from one pass share the same version. */
@@ -39,6 +43,7 @@ export interface DesiredStatePublisherDeps {
   readonly baseDomain: string;
   /** See `Dependencies.publicDomains`. */
   readonly publicDomains: readonly string[];
+  readonly addresses: AppAddresses;
   readonly onWarning: (message: string) => void;
 }
 
@@ -127,9 +132,16 @@ export class DesiredStatePublisher {
       const balance = balances.get(route.deployment ?? "");
       if (balance !== undefined) all.set(host, { ...route, balance });
     }
-    const { own, replicas } = await this.#distributor.distribute(this.#deps.database.read, all, desired);
-    for (const [host, { deployment }] of this.#published?.own ?? [])
-      if (deployment !== undefined && !own.has(host)) own.set(host, { deployment: undefined });
+    const links = await readLinkRoutes(this.#deps.database.read);
+    addLinkRoutes(all, links, this.#deps.baseDomain);
+    const { own, replicas } = await this.#distributor.distribute(
+      this.#deps.database.read,
+      all,
+      desired,
+      links,
+    );
+    for (const [host, { deployment, port }] of this.#published?.own ?? [])
+      if ((deployment ?? port) !== undefined && !own.has(host)) own.set(host, { deployment: undefined });
     this.#published = { own, replicas, version: this.#generation };
     this.#publishRoutes();
     for (const listener of this.#listeners) listener();
@@ -190,11 +202,12 @@ export class DesiredStatePublisher {
       .select(["project.name as project", "environment.name as environment"])
       .select(["deployment.id", "deployment.plan", "deployment.variables", "deployment.environmentId"])
       .select(["environment.label", "environment.liveId", "environment.replacingId"])
-      .select(["deployment.status", "environment.isHandingOver"])
+      .select(["deployment.status", "deployment.source", "environment.isHandingOver"])
       .where("deployment.status", "in", MUST_RUN_STATUSES)
       .orderBy("deployment.createdAt")
       .orderBy("deployment.number")
       .execute();
+    const identityOf = await readIdentities(this.#deps, database.read);
     const running = new Set(rows.map(({ id }) => id));
     return rows.flatMap((row) => {
       // A replacement takes over the files of the live deployment, which must stop first.
@@ -203,7 +216,7 @@ export class DesiredStatePublisher {
       const plan = parseRunPlan(row.plan);
       if (isTooEarly || plan === undefined) return [];
       try {
-        const spec = buildWebInstanceSpec(this.#deps, row, plan);
+        const spec = { ...buildWebInstanceSpec(this.#deps, row, plan), identity: identityOf(row) };
         const where = plan.regions;
         const isWorking = row.liveId === row.id && row.status === "ready" && row.isHandingOver === 0;
         const workers = (isWorking ? buildWorkerSpecs(spec, plan) : []).map((each) => ({

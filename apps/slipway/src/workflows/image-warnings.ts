@@ -1,8 +1,9 @@
 /** Warnings about how an image runs in its regions. They appear in step descriptions, never in the journal. */
 
 import type { DbReader } from "../database/database.ts";
+import { readProjectLinks } from "../database/project-links.ts";
 import { deploymentQuery } from "../database/queries.ts";
-import { projectUrlVariables, readVariableRows } from "../database/variables.ts";
+import { readVariableRows } from "../database/variables.ts";
 import { imageCheckFailedWarning, clusterImageWarnings } from "../model/image-warnings.ts";
 import { lostContainerFilesText } from "../model/lost-container-files-text.ts";
 import { parseRunPlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
@@ -55,10 +56,10 @@ async function linkWarnings(
   const names = new Set(imageConfig?.urlVariables);
   if (names.size === 0) return [];
   for (const { name } of await readVariableRows(reader, environmentId)) names.delete(name);
-  return (await projectUrlVariables(reader, environmentId))
-    .filter(([name]) => names.has(name))
+  return (await readProjectLinks(reader, environmentId))
+    .filter(({ variable }) => names.has(variable))
     .map(
-      ([name]) =>
+      ({ variable: name }) =>
         `The image's ${name} is replaced by the link to the project of that name. ` +
         `To use another value, run: slipway env set ${name}=VALUE`,
     );

@@ -8,7 +8,9 @@ import { addProjectEvent } from "../database/event-log.ts";
 import { deleteGitLink } from "../database/git-connections.ts";
 import { deleteGitHeads } from "../database/git-heads.ts";
 import { deleteGitPause } from "../database/git-pauses.ts";
+import { releaseUnusedLinkPorts, retireProductionPort } from "../database/link-ports.ts";
 import { deleteCacheUsers } from "../database/preview-cache-users.ts";
+import { deleteProjectSettings } from "../database/project-settings.ts";
 import { deletePushFolder } from "../database/push-folders.ts";
 import { deploymentsWithEnvironment, updateRow, insertRow } from "../database/queries.ts";
 import { projectRevisionDigest, readEnvironmentRevisionDigests } from "../database/revision-digests.ts";
@@ -245,6 +247,7 @@ async function deleteFiles({ database, workspace }: WorkflowDeps, projectId: str
 
 async function deleteRows(change: DbTransaction, projectId: string, deletion: string): Promise<void> {
   await deleteGitLink(change, projectId);
+  await retireProductionPort(change, projectId);
   const ids = await environmentIds(change, projectId);
   if (ids.length > 0) {
     const deployments = change.selectFrom("deployment").select("id").where("environmentId", "in", ids);
@@ -255,6 +258,8 @@ async function deleteRows(change: DbTransaction, projectId: string, deletion: st
   }
   await change.deleteFrom("storedTag").where("projectId", "=", projectId).execute();
   await change.deleteFrom("event").where("projectId", "=", projectId).execute();
+  await releaseUnusedLinkPorts(change);
+  await deleteProjectSettings(change, projectId);
   await deleteCacheUsers(change, projectId);
   await deleteGitHeads(change, projectId);
   await deleteGitPause(change, projectId);

@@ -1,6 +1,8 @@
 import type { DbReader } from "../database/database.ts";
+import type { LinkRoute } from "../database/link-routes.ts";
 import type { EdgeRouteDraft, RegionEdgeReplicas, RegionRoutes } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
+import { linkHost, linkServiceName } from "../model/project-links.ts";
 import { parseRunPlan } from "../model/run-plan.ts";
 import { toK8sServiceName } from "../model/service-discovery.ts";
 
@@ -34,6 +36,7 @@ export class EdgeRouteDistributor {
     reader: DbReader,
     routes: Map<string, EdgeRouteDraft>,
     running: readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[],
+    links: readonly LinkRoute[] = [],
   ): Promise<DistributedRoutes> {
     const replicas = new Map<RegionEdgeReplicas, RegionRoutes>();
     if (this.#regions.every(({ edge }) => edge === undefined)) return { own: routes, replicas };
@@ -45,9 +48,13 @@ export class EdgeRouteDistributor {
       const starting = new Set(
         running.filter(({ where }) => where.includes(name)).map(({ spec }) => spec.host),
       );
-      const services = labels
+      const services: (readonly [host: string, name: string])[] = labels
         .map(({ label }) => [`${label}.${this.#baseDomain}`, toK8sServiceName(label)] as const)
         .filter(([host]) => starting.has(host) || this.#findRegions(routes.get(host))?.includes(name));
+      const served = new Set(services.map(([host]) => host));
+      for (const { port, environment } of links)
+        if (environment !== undefined && served.has(`${environment.label}.${this.#baseDomain}`))
+          services.push([linkHost(port), linkServiceName(port)]);
       const hosts = this.#limited(routes, [name], `The application does not run in the region ${name}.`);
       replicas.set(edge, { hosts, services: new Map(services) });
     }

@@ -2,6 +2,7 @@
 
 import { dispatchEnvironmentEvent } from "../database/environment-state.ts";
 import { addProjectEvent } from "../database/event-log.ts";
+import { releaseUnusedLinkPorts } from "../database/link-ports.ts";
 import { findDbRow, updateEnvironmentRoute, deploymentsOf } from "../database/queries.ts";
 import { moveDeployStatus } from "../database/status-transition.ts";
 import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
@@ -103,6 +104,7 @@ export async function deletePreviewEnvironment(
     for (const table of ["variable", "domain"] as const)
       await change.deleteFrom(table).where("environmentId", "=", environment).execute();
     await change.deleteFrom("environment").where("id", "=", environment).execute();
+    await releaseUnusedLinkPorts(change);
     const { projectId, name } = row;
     const detail = { removed: true, name };
     await addProjectEvent(change, { at: clock.now(), projectId, kind: "environment", detail });

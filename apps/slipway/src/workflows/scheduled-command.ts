@@ -13,6 +13,7 @@ import {
   type ScheduleKey,
   type ScheduleOccurrence,
 } from "../model/schedules/schedule-state.ts";
+import { readAppIdentity } from "./app-identity.ts";
 import type { WorkflowDeps } from "./dependencies.ts";
 import { buildWebInstanceSpec } from "./desired-state.ts";
 import { readStoredRunPlan } from "./drain-requests.ts";
@@ -139,7 +140,8 @@ async function runCommand(
     claimStart: (attempt) => database.change((change) => claimRunStart(change, run, attempt)),
   };
   await desired.applyOrThrow();
-  return region.runScheduled(spec, request, signal);
+  const identity = await readAppIdentity(deps, database.read, run.deployment);
+  return region.runScheduled({ ...spec, identity }, request, signal);
 }
 
 /** Records the result. The run thereby leaves the desired state, so its region stops the command and deletes its objects. */

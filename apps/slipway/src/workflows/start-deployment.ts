@@ -22,6 +22,7 @@ import {
   type RunPlan,
   regionFailuresMax,
 } from "../model/run-plan.ts";
+import { readAppIdentity } from "./app-identity.ts";
 import { ARTIFACT_RETRY, artifactStoreFailure, withArtifactStoreRetry } from "./artifact-store-retry.ts";
 import { runDeployStep, type WorkflowDeps } from "./dependencies.ts";
 import { decryptVariables } from "./desired-state.ts";
@@ -152,6 +153,7 @@ function release(
         // Apply the desired state, so that the region retains the command's outcome until Slipway has recorded it.
         if (region.takes === "images") await deps.desired.apply();
         const own = decryptVariables(deps.secrets, row.variables, environment);
+        const identity = await readAppIdentity(deps, deps.database.read, deployment);
         // The command gets the build caches, because it may compile code such as the migration itself.
         const priority = row.environment === PRODUCTION ? "production" : "preview";
         await deps.caches.use({ project: row.projectId, priority }, (caches) => {
@@ -159,7 +161,7 @@ function release(
           const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
           const target = { ...(folder === undefined ? {} : { folder }), ...imageField(plan) };
           return region.runOnce(
-            { ...spec, ...target, ...baseInstanceSpec(plan), ...k8sInstanceSpec(plan, row) },
+            { ...spec, identity, ...target, ...baseInstanceSpec(plan), ...k8sInstanceSpec(plan, row) },
             command,
             signal,
           );

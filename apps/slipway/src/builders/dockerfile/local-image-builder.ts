@@ -6,7 +6,9 @@ import type { ImageResolver } from "../../images/image-service.ts";
 import { deriveImageConfig } from "../../images/inspect-image.ts";
 import { formatImageName } from "../../model/image-name.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
+import { hiddenValueWarnings } from "../../model/project-links.ts";
 import { readImageSettings } from "../image-settings.ts";
+import { findCommittedUrls } from "../link-use.ts";
 import type { BuildState } from "../run-step.ts";
 import { ImageBuilder, type ImageBuilderOptions } from "./image-build.ts";
 import { ImageLayout } from "./image-layout.ts";
@@ -29,6 +31,9 @@ export class LocalImageBuilder {
     const directory = join(root, folder);
     const settings = readImageSettings(directory);
     const procfile = readProcfile(directory, (warning) => log.write([`Warning: ${warning}`]));
+    const committedUrls = findCommittedUrls(root, folder);
+    const hidden = hiddenValueWarnings(committedUrls, request.links);
+    log.write(hidden.map((warning) => `Warning: ${warning}`));
     const aside = `${root}.image`;
     const paths = { path: posix.join(folder, dockerfile), aside, layout: join(aside, "layout") };
     await images.requireRepository(projectName, build.signal);
@@ -44,12 +49,13 @@ export class LocalImageBuilder {
       const image = formatImageName({ ...name, reference: manifest.digest });
       log.write([`Pushed image ${image}`]);
       const run = await images.withLoginWarnings(how, name);
-      const warnings = [...ofBuild, ...(run.warnings ?? [])];
+      const warnings = [...hidden, ...ofBuild, ...(run.warnings ?? [])];
       return {
         ...run,
         ...(warnings.length > 0 && { warnings }),
         image,
         variableUse,
+        committedUrls,
         artifact: await images.createArtifact(image, deployment),
         isCached: false,
       };

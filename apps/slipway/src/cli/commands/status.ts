@@ -20,6 +20,7 @@ import { deploySourceText } from "../../text/cli-messages.ts";
 import { formatDeployDetail, formatLiveDeploymentState } from "../../text/deployment-report.ts";
 import { formatRelative } from "../../text/format-time.ts";
 import { gitStatusText } from "../../text/git-connection-report.ts";
+import { linksText } from "../../text/link-report.ts";
 import { outdatedVariablesText } from "../../text/outdated-variables-report.ts";
 import { scheduleSection } from "../../text/schedule-report.ts";
 import { terminalTable } from "../../text/table.ts";
@@ -131,6 +132,7 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
           regionNotes,
           filesWarnings,
           sourceWarnings: sourceWarnings.length === 0 ? undefined : sourceWarnings,
+          links: linkRows(projects),
           repositories,
         },
         null,
@@ -163,6 +165,7 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
   if (sourceWarnings.length > 0) context.print(`\nSources\n  ${sourceWarnings.map(escapeLine).join("\n  ")}`);
   printSchedules(context, projects);
   printOutdatedEnvironments(context, projects);
+  printLinks(context, projects);
   const open = await client.deployments({ status: DEPLOYING_STATUSES });
   printInFlight(
     context,
@@ -221,6 +224,23 @@ function printOutdatedEnvironments(context: SlipwayCli, projects: readonly Proje
     ),
   );
   if (lines.length > 0) context.print(`\nVariables\n  ${lines.join("\n  ")}`);
+}
+
+function printLinks(context: SlipwayCli, projects: readonly ProjectView[]): void {
+  const lines = linkRows(projects)?.map(
+    ({ project, environment, links }) => `${project} (${environment}): ${linksText(links)}`,
+  );
+  if (lines !== undefined) context.print(`\nLinks\n  ${lines.join("\n  ")}`);
+}
+
+/** Returns the live previews that have links, or undefined if there are none. */
+function linkRows(projects: readonly ProjectView[]) {
+  const rows = projects.flatMap(({ name: project, environments }) =>
+    environments.flatMap(({ name: environment, links }) =>
+      links === undefined ? [] : { project, environment, links },
+    ),
+  );
+  return rows.length === 0 ? undefined : rows;
 }
 
 /** Prints nothing with --json. */

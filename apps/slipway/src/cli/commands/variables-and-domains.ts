@@ -107,6 +107,7 @@ function addVariables(program: Command, run: CliActionWrapper): void {
         const value = end === -1 ? await promptForSecret(context.caller, name) : arg.slice(end + 1);
         printChange(
           context,
+          "Set",
           await context.client.setVariable(target, name, { value, isSecret: plain !== true }),
         );
       }),
@@ -140,7 +141,11 @@ function addVariables(program: Command, run: CliActionWrapper): void {
     .description("Remove a variable.")
     .action(
       run(async (context, name: string, options: OwnerOptions) => {
-        printChange(context, await context.client.removeVariable(await resolveOwner(context, options), name));
+        printChange(
+          context,
+          "Removed",
+          await context.client.removeVariable(await resolveOwner(context, options), name),
+        );
       }),
     );
   addImport(env, run);
@@ -162,6 +167,7 @@ function addImport(env: Command, run: CliActionWrapper): void {
         const target = await resolveOwner(context, options);
         printChange(
           context,
+          "Set",
           await context.client.importVariables(target, { file, isSecret: plain !== true }),
         );
       }),
@@ -208,8 +214,8 @@ function readFile({ caller }: SlipwayCli, path: string): Uint8Array {
   }
 }
 
-function printChange(context: SlipwayCli, change: EnvVarChangeResult): void {
-  const names = change.changed.length === 0 ? "" : `${change.changed.join(", ")}. `;
+function printChange(context: SlipwayCli, verb: "Set" | "Removed", change: EnvVarChangeResult): void {
+  const names = change.changed.length === 0 ? "" : `${verb} ${change.changed.join(", ")}. `;
   const advice = (change.suggestions ?? []).map(
     ({ purpose, command }) => `${purpose}: ${context.command(command)}`,
   );

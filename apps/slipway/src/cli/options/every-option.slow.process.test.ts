@@ -41,6 +41,7 @@ const REMOTE: Readonly<Record<string, string>> = {
   open: "<project|none>",
   logs: "<id|project|none>",
   audit: "",
+  configure: "<project>",
   "env set": "A=b",
   "env apply": "",
   "env list": "",
@@ -66,6 +67,8 @@ const REMOTE: Readonly<Record<string, string>> = {
 const VALUES: Readonly<Record<string, string>> = {
   "--env": "staging",
   "--after": "1h",
+  "--links": "by-name",
+  "--build-identity": "on",
   "--limit": "1",
   "--lines": "1",
   "--provider": "gitea",

@@ -6,7 +6,7 @@ import type { GitPolling } from "./polling.ts";
 
 export interface SyncDeps extends Pick<
   WorkflowDeps,
-  "database" | "clock" | "builder" | "isAutomationPaused"
+  "database" | "desired" | "clock" | "builder" | "isAutomationPaused"
 > {
   readonly hosts: Pick<ConnectedHosts, "get">;
   readonly commits: Pick<RemoteCommits, "branchHead" | "use" | "prune">;

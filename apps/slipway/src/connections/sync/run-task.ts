@@ -37,6 +37,8 @@ export async function runTask(
       retry: { ...retry, ...(task.kind === "close" && { isRemoval: true }) },
     });
   }
+  // The heads of a pull request decide where the links between its previews lead.
+  if (task.head.pullRequest !== undefined) await deps.desired.apply();
   return true;
 }
 

@@ -119,6 +119,11 @@ async function deploy(
         throw new OutdatedTaskError();
       if (await isPaused(change, task)) throw new OutdatedTaskError();
     },
+    // The deployment's links depend on the pull request to which its environment belongs.
+    check: async (change, { environmentId }) => {
+      await saveGitHead(change, { ...head, environmentId });
+      return [];
+    },
     onInserted: async (change, { id: deployment, environmentId }) => {
       // No branch or tag can have this name, so a push of "pr-7" to Slipway gets a separate preview.
       if (pull !== undefined)

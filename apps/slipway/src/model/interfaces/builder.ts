@@ -116,6 +116,10 @@ export interface BuildResult {
   readonly isCached: boolean;
   /** If absent, the build could read every variable. */
   readonly variableUse?: BuildVariableUse;
+  /** The links whose values occur in the artifact. Absent if the artifact was not searched. */
+  readonly embeddedLinks?: readonly string[];
+  /** The committed file that sets each variable that a link could hide. */
+  readonly committedUrls?: Readonly<Record<string, string>>;
   /** True if the build read no cache. */
   readonly skippedCache?: boolean;
 }

@@ -1,5 +1,6 @@
 import type { Writable } from "node:stream";
 
+import type { AppIdentity } from "../app-identity.ts";
 import type { PortGuess } from "../image-ports.ts";
 import type { K8sPatch } from "../patch/kubernetes-patch.ts";
 import type { K8sServiceLinks } from "../service-discovery.ts";
@@ -30,6 +31,8 @@ export interface InstanceSpec {
   /** Number of instances in this region. Default: 1. */
   readonly count?: number;
   readonly variables?: Readonly<Record<string, string>>;
+  /** Defaults for `variables`. */
+  readonly identity?: AppIdentity;
   /** The health check path. Default: /healthz, or / if that returns 404. */
   readonly health?: string;
   /**

@@ -221,6 +221,8 @@ function buildSecrets(site: K8sRegionConfig, spec: InstanceSpec, { reference, cr
     variables: secret(objectName(site, deployment, "variables", variables), "Opaque", {
       PYTHONUNBUFFERED: "1",
       HOST: "0.0.0.0",
+      // The Secret's name does not depend on these, so a change updates the Secret in place and restarts no pod.
+      ...spec.identity?.current(),
       ...variables,
     }),
     pull:

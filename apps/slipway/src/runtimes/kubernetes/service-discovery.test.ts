@@ -55,3 +55,13 @@ describe("service discovery", () => {
     assert.match(toK8sServiceName("3".repeat(63)), /^[a-z][a-z0-9-]{0,62}$/);
   });
 });
+
+it("puts the application's identity into its Secret without changing the pods, and lets a variable win", () => {
+  const build = (identity) => {
+    const spec = { deployment: "shop-1a", host: "shop", start: "/app", variables: VARIABLES, identity };
+    return buildK8sManifests(SITE, toK8sWorkload(SITE, spec, "web"), { reference: "shop:1" });
+  };
+  const [secret, ...workload] = build({ current: () => ({ SLIPWAY_APP_COMMIT: "abc", WORD: "other" }) });
+  assert.deepEqual([atob(secret.data.SLIPWAY_APP_COMMIT), atob(secret.data.WORD)], ["abc", VARIABLES.WORD]);
+  assert.deepEqual(workload, build(undefined).slice(1));
+});

@@ -77,12 +77,13 @@ export async function acquireAppFolder(
 ) {
   const { region, folders, environment } = options;
   const { deployment, variables } = spec;
+  const identity = await spec.identity?.settled();
   const { root, data } = await folders.enter(spec, program.name);
   const directory = join(root, spec.folder ?? "");
   const home = folders.instanceHome(deployment, program.name);
   const location = { owner: home, directory, root };
   const supervisorEnvironment = childEnvironment(environment, location, {});
-  const own = { ...variables, REGION: region, DEPLOYMENT: deployment };
+  const own = { ...identity, ...variables, REGION: region, DEPLOYMENT: deployment };
   if (spec.image !== undefined) {
     const graceMs = spec.graceMs ?? options.graceMs;
     const request = { ...program, spec, home, data, graceMs, variables: { PYTHONUNBUFFERED: "1", ...own } };

@@ -15,6 +15,7 @@ import { slipwayLogRoutes } from "./log-routes.ts";
 import { oneOffCommandRoutes } from "./one-off-command-routes.ts";
 import { ApiError, toProblemDetails } from "./problem-details.ts";
 import { previewRoutes, projectRoutes, trafficRoutes } from "./project-routes.ts";
+import { projectSettingsRoutes } from "./project-settings-routes.ts";
 import { readRouteInput } from "./read-input.ts";
 import { isRepeatableWithKey } from "./repeatable-requests.ts";
 import type { ApiBackend, ApiRoute } from "./route.ts";
@@ -252,6 +253,7 @@ export function allSlipwayApiRoutes(product: ApiBackend, access: AccessControl):
   const routes = [
     ...projectRoutes(product),
     ...variableRoutes(product),
+    ...projectSettingsRoutes(product),
     ...domainRoutes(product),
     ...gitConnectionRoutes(product),
     ...previewRoutes(product),

@@ -8,6 +8,7 @@ import type { GitConnectRequest, GitConnectResult, GitDisconnectResult } from ".
 import type { GitPauseResult, GitResumeResult } from "../../model/git-pause.ts";
 import type { ExternalImage } from "../../model/interfaces/images.ts";
 import type { LogSource } from "../../model/log-sources.ts";
+import type { ProjectSettings } from "../../model/project-settings.ts";
 import type { DataFormatStatus } from "../../model/replica-status.ts";
 import type { TokenRole } from "../../model/token-scope.ts";
 import type { AuditEntryDto } from "../../operations/audit.ts";
@@ -21,6 +22,7 @@ import type { ProjectEvent } from "../../operations/events.ts";
 import type { SlipwayHostView } from "../../operations/host-view.ts";
 import type { AppLogPage, AppLogTextPage } from "../../operations/logs.ts";
 import type { OutdatedVariables } from "../../operations/outdated-variables.ts";
+import type { ProjectSettingsChange } from "../../operations/project-settings.ts";
 import type { RollbackPreview } from "../../operations/rollback-preview.ts";
 import type { UploadGrant } from "../../operations/source-uploads.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
@@ -396,6 +398,14 @@ export class SlipwayClient {
   /** Returns a short traffic series for every environment that the caller can see. */
   trafficOverview(query: TrafficQuery = {}): Promise<TrafficOverview> {
     return this.#call("GET", "/v1/traffic", { query: { ...query } });
+  }
+
+  projectSettings(project: string): Promise<ProjectSettings> {
+    return this.#call("GET", path`/v1/projects/${project}/settings`);
+  }
+
+  configureProject(project: string, body: Partial<ProjectSettings>): Promise<ProjectSettingsChange> {
+    return this.#call("PUT", path`/v1/projects/${project}/settings`, { body });
   }
 
   variables(target: EnvironmentTarget): Promise<readonly EnvVarView[]> {

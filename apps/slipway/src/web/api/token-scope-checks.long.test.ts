@@ -197,7 +197,9 @@ describe("a token that is limited to projects", () => {
 
     await world.deploy();
     world.deps.builder.placeOf = () => ({ place: 1, behind: [own.live, own.own] });
-    assert.match(JSON.stringify((await admin.deployment(own.own)).againstLive), /SHOP_VAULT_URL/);
+    const staging = await world.deploy({ environment: "staging" });
+    assert.match(JSON.stringify((await admin.deployment(staging)).links), /SHOP_VAULT_URL/);
+    assert.doesNotMatch(JSON.stringify([await team.deployment(staging), await team.projects()]), /vault/i);
     assert.doesNotMatch(JSON.stringify(await team.deployment(own.own)), /vault/i);
     assert.deepEqual((await team.deployment(own.own)).queuedBehind, [own.own]);
 

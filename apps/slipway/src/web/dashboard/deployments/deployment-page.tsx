@@ -299,7 +299,13 @@ function VersionDiff({ deployment }: { readonly deployment: DeploymentDetail }):
 
 function Line({ difference }: { readonly difference: DeploymentDifference }): JSX.Element {
   const { kind, name = "", change, before, after } = difference;
-  if (kind === "source") return <>Different source</>;
+  if (kind === "source")
+    return (
+      <>
+        Different source: <SafeText>{before ?? "unknown"}</SafeText> →{" "}
+        <SafeText>{after ?? "unknown"}</SafeText>
+      </>
+    );
   return (
     <>
       {kind === "variable" && "Variable "}

@@ -1,0 +1,143 @@
+/** Decides which links a new deployment gets, and reserves their ports. */
+
+import { isDeepStrictEqual } from "node:util";
+
+import { PRODUCTION } from "../model/environment-names.ts";
+import { pullRequestKey, repositoryKey, type GitHead } from "../model/git-head.ts";
+import { linkServiceName, linkUrl, projectUrlVariable } from "../model/project-links.ts";
+import { toK8sServiceName } from "../model/service-discovery.ts";
+import type { DbReader, DbTransaction } from "./database.ts";
+import { listGitConnections, listGitLinks } from "./git-connections.ts";
+import { listAllGitHeads } from "./git-heads.ts";
+import { chooseLinkPort, listLinkPorts, saveLinkPort, type LinkPort, type LinkTarget } from "./link-ports.ts";
+import { readProjectSettings } from "./project-settings.ts";
+import { environmentsWithProject, findDbRow } from "./queries.ts";
+
+export interface ProjectLink {
+  readonly projectId: string;
+  readonly project: string;
+  readonly variable: string;
+  /** Port 0 stands for a port that the environment's next deployment will reserve. */
+  readonly url: string;
+  /** If undefined, the link leads to production. */
+  readonly target: LinkTarget | undefined;
+  readonly reserved: LinkPort | undefined;
+}
+
+/** Returns the links that a new deployment of the environment gets, sorted by project. */
+export async function readProjectLinks(
+  reader: DbReader,
+  environmentId: string,
+): Promise<readonly ProjectLink[]> {
+  const own = await findDbRow(reader, "environment", environmentId, ["projectId", "name"]);
+  const productions = await readProductionPorts(reader);
+  const isPreview = own !== undefined && own.name !== PRODUCTION;
+  const targetOf = isPreview ? await readTargetRule(reader, { ...own, id: environmentId }) : undefined;
+  const ports = Map.groupBy(isPreview ? await listLinkPorts(reader) : [], ({ projectId }) => projectId);
+  return productions
+    .filter(({ id }) => id !== environmentId)
+    .map(({ projectId, project, port }) => {
+      const target = targetOf?.(projectId);
+      const reserved = ports.get(projectId)?.find((each) => isDeepStrictEqual(each.target, target));
+      const url = linkUrl((target === undefined ? port : reserved?.port) ?? 0);
+      return { projectId, project, variable: projectUrlVariable(project), url, target, reserved };
+    });
+}
+
+export function readProductionPorts(reader: DbReader) {
+  return environmentsWithProject(reader)
+    .select(["environment.id", "environment.projectId", "environment.port", "environment.label"])
+    .select("project.name as project")
+    .where("environment.port", "is not", null)
+    .where("project.deletionId", "is", null)
+    .orderBy("project.name")
+    .execute();
+}
+
+/** Returns a function that gives the target of a preview's link to a project, or undefined for production. */
+async function readTargetRule(
+  reader: DbReader,
+  preview: { readonly id: string; readonly projectId: string; readonly name: string },
+): Promise<(projectId: string) => LinkTarget | undefined> {
+  const isByName = (await readProjectSettings(reader, preview.projectId)).links === "by-name";
+  const other = isByName ? ({ kind: "name", environment: preview.name } as const) : undefined;
+  const heads = await listAllGitHeads(reader);
+  const head = findPreviewHead(heads, preview.id);
+  if (head === undefined) return () => other;
+  const pullRequest = pullRequestKey(head);
+  const connections = (await listGitConnections(reader)).filter(
+    (each) => repositoryKey(each) === repositoryKey(head),
+  );
+  const siblings = [
+    ...(await listGitLinks(reader)).filter(
+      ({ connection, previews }) => previews !== "off" && connections.some(({ id }) => id === connection),
+    ),
+    // A preview outlives its project's connection.
+    ...heads.filter((each) => each.environmentId !== undefined && pullRequestKey(each) === pullRequest),
+  ];
+  const ids = new Set(siblings.map(({ projectId }) => projectId));
+  return (projectId) =>
+    ids.has(projectId) ? { kind: "pull-request", pullRequest, allowsProduction: !isByName } : other;
+}
+
+function findPreviewHead(heads: readonly GitHead[], environmentId: string): GitHead | undefined {
+  return heads.find((head) => head.pullRequest !== undefined && head.environmentId === environmentId);
+}
+
+/** Reserves the ports of a preview's links. Returns false if there are not enough, and the caller must then roll back. */
+export async function reserveLinkPorts(change: DbTransaction, environmentId: string): Promise<boolean> {
+  const taken = new Set((await listLinkPorts(change)).map(({ port }) => port));
+  for (const { projectId, project, target, reserved } of await readProjectLinks(change, environmentId)) {
+    if (target === undefined || reserved?.users.includes(environmentId) === true) continue;
+    const port = reserved?.port ?? chooseLinkPort(taken);
+    if (port === undefined) return false;
+    taken.add(port);
+    const users = [...(reserved?.users ?? []), environmentId];
+    await saveLinkPort(change, { ...reserved, port, projectId, project, target, users });
+  }
+  await recordExistingPreviews(change);
+  return true;
+}
+
+/** A head is deleted when its pull request closes, so the port keeps the fact that there was a preview. */
+async function recordExistingPreviews(change: DbTransaction): Promise<void> {
+  const heads = (await listAllGitHeads(change)).filter(({ environmentId }) => environmentId !== undefined);
+  const existing = new Set(heads.map((head) => `${head.projectId} ${pullRequestKey(head)}`));
+  for (const link of await listLinkPorts(change)) {
+    const { target, projectId, hadPreview } = link;
+    if (
+      target.kind === "pull-request" &&
+      hadPreview !== true &&
+      existing.has(`${projectId} ${target.pullRequest}`)
+    )
+      await saveLinkPort(change, { ...link, hadPreview: true });
+  }
+}
+
+/** Returns the Service name for the URL of each link that the environment may have. See `K8sServiceLinks.links`. */
+export async function readLinkedServiceNames(
+  reader: DbReader,
+  environmentId: string,
+): Promise<Readonly<Record<string, string>>> {
+  const productions = (await readProductionPorts(reader)).filter(({ id }) => id !== environmentId);
+  const reserved = (await listLinkPorts(reader)).filter(
+    ({ users, target }) => target.kind !== "deleted" && users.includes(environmentId),
+  );
+  return Object.fromEntries([
+    ...productions.map(({ port, label }) => [linkUrl(port ?? 0), toK8sServiceName(label)] as const),
+    ...reserved.map(({ port }) => [linkUrl(port), linkServiceName(port)] as const),
+  ]);
+}
+
+/** Returns a function that tells whether a deployment's variable is a link to a project. */
+export async function readLinkMatcher(reader: DbReader): Promise<(name: string, value: string) => boolean> {
+  const links = [...(await readProductionPorts(reader)), ...(await listLinkPorts(reader))];
+  const current = new Map(
+    links.map(({ port, project }) => [linkUrl(port ?? 0), projectUrlVariable(project)]),
+  );
+  // Read the deletions last, so that a project that is deleted between the reads is not missed. They do not record the port.
+  const deletions = await reader.selectFrom("deletion").select("projectName").distinct().execute();
+  const deleted = new Set(deletions.map(({ projectName }) => projectUrlVariable(projectName)));
+  return (name, value) =>
+    current.get(value) === name || (deleted.has(name) && value === linkUrl(Number(value.split(":").at(-1))));
+}

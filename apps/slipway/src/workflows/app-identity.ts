@@ -1,0 +1,96 @@
+/** Reads the address, environment and commit that an application's processes and its build are given. */
+
+import type { DbReader } from "../database/database.ts";
+import { readProjectSettings } from "../database/project-settings.ts";
+import { deploymentQuery, requireRowById } from "../database/queries.ts";
+import { readCurrentVariables } from "../database/variables.ts";
+import { IDENTITY_VARIABLES, sourceCommit, type AppIdentity } from "../model/app-identity.ts";
+import type { BuildVariables } from "../model/build-record.ts";
+import type { DeploymentSource } from "../model/deployment-source.ts";
+import { linkUrl } from "../model/project-links.ts";
+import { environmentHosts } from "../model/public-hosts.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
+
+type Deps = Pick<WorkflowDeps, "addresses" | "publicDomains">;
+
+interface IdentityRow {
+  readonly environmentId: string;
+  readonly environment: string;
+  readonly label: string;
+  readonly source?: string;
+}
+
+/** Returns a function that gives the identity of any deployment. */
+export async function readIdentities(
+  { addresses, publicDomains }: Deps,
+  reader: DbReader,
+): Promise<(row: IdentityRow) => AppIdentity> {
+  const domains = await reader.selectFrom("domain").select(["host", "environmentId"]).execute();
+  return ({ environmentId: id, environment, label, source }) => {
+    const [host] = environmentHosts({ id, label }, publicDomains, domains);
+    const commit = source === undefined ? undefined : sourceCommit(JSON.parse(source) as DeploymentSource);
+    return addresses.identity(host, environment, commit);
+  };
+}
+
+export async function readAppIdentity(
+  deps: Deps,
+  reader: DbReader,
+  deployment: string,
+): Promise<AppIdentity> {
+  const row = await deploymentQuery(reader, deployment)
+    .select([
+      "deployment.environmentId",
+      "deployment.source",
+      "environment.name as environment",
+      "environment.label",
+    ])
+    .executeTakeFirstOrThrow();
+  return (await readIdentities(deps, reader))(row);
+}
+
+/**
+ * Returns the variables that a new build in the environment is given. Omits the commit, because it belongs to the artifact and
+ * is therefore right in every environment.
+ */
+export async function readBuildVariables(
+  deps: Deps & Pick<WorkflowDeps, "secrets">,
+  reader: DbReader,
+  environmentId: string,
+): Promise<BuildVariables> {
+  const { projectId, name, label, port } = await requireRowById(reader, "environment", environmentId, [
+    "projectId",
+    "name",
+    "label",
+    "port",
+  ]);
+  const current = {
+    ...(await readCurrentVariables(reader, deps.secrets, environmentId)),
+    ...(port !== null && { ownLink: linkUrl(port) }),
+  };
+  if (!(await readProjectSettings(reader, projectId)).buildIdentity) return current;
+  const identity = (await readIdentities(deps, reader))({ environmentId, environment: name, label });
+  return withPlainDefaults(current, identity.current());
+}
+
+/** Adds the variables that are not set yet. */
+function withPlainDefaults(
+  given: BuildVariables,
+  defaults: Readonly<Record<string, string>>,
+): BuildVariables {
+  const added = Object.keys(defaults).filter((name) => !Object.hasOwn(given.variables, name));
+  return { ...given, variables: { ...defaults, ...given.variables }, plain: [...given.plain, ...added] };
+}
+
+/** Adds the identity to a deployment's build if its project asks for that. `recorded` omits the commit, as `readBuildVariables` does. */
+export async function withBuildIdentity(
+  deps: Deps & Pick<WorkflowDeps, "database">,
+  { deployment, projectId }: { readonly deployment: string; readonly projectId: string },
+  own: BuildVariables,
+): Promise<{ readonly given: BuildVariables; readonly recorded: BuildVariables }> {
+  const { read } = deps.database;
+  if (!(await readProjectSettings(read, projectId)).buildIdentity) return { given: own, recorded: own };
+  const all = await (await readAppIdentity(deps, read, deployment)).settled();
+  const { [IDENTITY_VARIABLES.commit]: _commit, ...rest } = all;
+  return { given: withPlainDefaults(own, all), recorded: withPlainDefaults(own, rest) };
+}
