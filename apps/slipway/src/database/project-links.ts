@@ -30,18 +30,25 @@ export async function readProjectLinks(
   environmentId: string,
 ): Promise<readonly ProjectLink[]> {
   const own = await findDbRow(reader, "environment", environmentId, ["projectId", "name"]);
-  const productions = await readProductionPorts(reader);
+  // A project that has only previews has no production environment.
+  const projects = await reader
+    .selectFrom("project")
+    .select(["id", "name"])
+    .where("deletionId", "is", null)
+    .orderBy("name")
+    .execute();
+  const productions = new Map((await readProductionPorts(reader)).map((row) => [row.projectId, row]));
   const isPreview = own !== undefined && own.name !== PRODUCTION;
   const targetOf = isPreview ? await readTargetRule(reader, { ...own, id: environmentId }) : undefined;
   const ports = Map.groupBy(isPreview ? await listLinkPorts(reader) : [], ({ projectId }) => projectId);
-  return productions
-    .filter(({ id }) => id !== environmentId)
-    .map(({ projectId, project, port }) => {
-      const target = targetOf?.(projectId);
-      const reserved = ports.get(projectId)?.find((each) => isDeepStrictEqual(each.target, target));
-      const url = linkUrl((target === undefined ? port : reserved?.port) ?? 0);
-      return { projectId, project, variable: projectUrlVariable(project), url, target, reserved };
-    });
+  return projects.flatMap(({ id: projectId, name: project }) => {
+    const target = targetOf?.(projectId);
+    const production = productions.get(projectId);
+    if (target === undefined && (production === undefined || production.id === environmentId)) return [];
+    const reserved = ports.get(projectId)?.find((each) => isDeepStrictEqual(each.target, target));
+    const url = linkUrl((target === undefined ? production : reserved)?.port ?? 0);
+    return { projectId, project, variable: projectUrlVariable(project), url, target, reserved };
+  });
 }
 
 export function readProductionPorts(reader: DbReader) {

@@ -151,8 +151,12 @@ it("gives the release command and the workers the identity too", async (t) => {
   builder.release = "migrate";
   builder.workers = [{ name: "mail", start: "send", count: 1 }];
   const release = t.mock.method(regions[0], "runOnce");
+  const apply = t.mock.method(regions[0], "apply");
   await world.deploy(STAGING);
-  const specs = [release.mock.calls[0]?.arguments[0], ...regions[0].specs];
+  const specs = [
+    release.mock.calls[0]?.arguments[0],
+    ...(apply.mock.calls.at(-1)?.arguments[0].instances ?? []),
+  ];
   const names = specs.map((spec) => spec?.identity?.current()["SLIPWAY_APP_ENVIRONMENT"]);
   assert.deepEqual(names, ["staging", "staging", "staging"]);
 });

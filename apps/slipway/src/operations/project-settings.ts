@@ -1,11 +1,10 @@
 import { recordAudit } from "../database/audit.ts";
 import { readProjectSettings, saveProjectSettings } from "../database/project-settings.ts";
+import { findProject } from "../database/queries.ts";
 import { toDnsLabel } from "../model/dns-label.ts";
-import { PRODUCTION } from "../model/environment-names.ts";
 import type { ProjectSettings } from "../model/project-settings.ts";
-import type { ProjectScope } from "../model/token-scope.ts";
-import type { OperationDeps } from "./dependencies.ts";
-import { ensureDeployEnvironment, findExistingEnvironment } from "./deploy-destinations.ts";
+import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { ensureDeployEnvironment } from "./deploy-destinations.ts";
 import { acceptOnce } from "./idempotent-request.ts";
 
 export interface ProjectSettingsChange extends ProjectSettings {
@@ -20,10 +19,11 @@ export class ProjectSettingsOperations {
     this.#deps = deps;
   }
 
-  async read(project: string, scope?: ProjectScope): Promise<ProjectSettings> {
+  async read(project: string): Promise<ProjectSettings> {
     const { read } = this.#deps.database;
-    const { projectId } = await findExistingEnvironment(read, toDnsLabel(project), PRODUCTION, scope);
-    return readProjectSettings(read, projectId);
+    const row = await findProject(read, toDnsLabel(project));
+    if (row === undefined) throw new RefusedError("not_found", `There is no project "${project}".`);
+    return readProjectSettings(read, row.id);
   }
 
   /** Changes the given settings. Creates the project if needed, so that its first deployment gets them. */

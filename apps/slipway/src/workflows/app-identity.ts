@@ -1,17 +1,25 @@
 /** Reads the address, environment and commit that an application's processes and its build are given. */
 
-import type { DbReader } from "../database/database.ts";
+import type { DbReader, SlipwayDb } from "../database/database.ts";
 import { readProjectSettings } from "../database/project-settings.ts";
 import { deploymentQuery, requireRowById } from "../database/queries.ts";
 import { readCurrentVariables } from "../database/variables.ts";
-import { IDENTITY_VARIABLES, sourceCommit, type AppIdentity } from "../model/app-identity.ts";
+import {
+  IDENTITY_VARIABLES,
+  sourceCommit,
+  type AppAddresses,
+  type AppIdentity,
+} from "../model/app-identity.ts";
 import type { BuildVariables } from "../model/build-record.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
+import type { SecretCipher } from "../model/interfaces/secret-cipher.ts";
 import { linkUrl } from "../model/project-links.ts";
 import { environmentHosts } from "../model/public-hosts.ts";
-import type { WorkflowDeps } from "./dependencies.ts";
 
-type Deps = Pick<WorkflowDeps, "addresses" | "publicDomains">;
+interface Deps {
+  readonly addresses: AppAddresses;
+  readonly publicDomains: readonly string[];
+}
 
 interface IdentityRow {
   readonly environmentId: string;
@@ -54,7 +62,7 @@ export async function readAppIdentity(
  * is therefore right in every environment.
  */
 export async function readBuildVariables(
-  deps: Deps & Pick<WorkflowDeps, "secrets">,
+  deps: Deps & { readonly secrets: SecretCipher },
   reader: DbReader,
   environmentId: string,
 ): Promise<BuildVariables> {
@@ -84,7 +92,7 @@ function withPlainDefaults(
 
 /** Adds the identity to a deployment's build if its project asks for that. `recorded` omits the commit, as `readBuildVariables` does. */
 export async function withBuildIdentity(
-  deps: Deps & Pick<WorkflowDeps, "database">,
+  deps: Deps & { readonly database: SlipwayDb },
   { deployment, projectId }: { readonly deployment: string; readonly projectId: string },
   own: BuildVariables,
 ): Promise<{ readonly given: BuildVariables; readonly recorded: BuildVariables }> {

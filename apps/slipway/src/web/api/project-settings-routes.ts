@@ -22,7 +22,7 @@ export function projectSettingsRoutes({ projectSettings }: ApiBackend): readonly
       summary: "Returns the project's settings for links and builds.",
       role: "read",
       scope: "project",
-      handle: ({ params, scope }) => projectSettings.read(params.project, scope),
+      handle: ({ params }) => projectSettings.read(params.project),
     }),
     apiRoute("PUT", "/v1/projects/{project}/settings", {
       summary: "Changes the given settings for future deployments. Creates the project if needed.",
