@@ -59,7 +59,7 @@ describe("the build plan", () => {
     );
   });
 
-  it("installs with Bun if the application declares or requires it, and otherwise keeps npm", (t) => {
+  it("installs with Bun only if npm cannot install the application", (t) => {
     const commands = (fields: object, ...locks: readonly string[]): string => {
       const manifest = { dependencies: { a: "1" }, scripts: { build: "tsc", start: "node ." }, ...fields };
       const files = Object.fromEntries(locks.map((name) => [name, ""]));
@@ -67,25 +67,41 @@ describe("the build plan", () => {
       return [...tools, ...steps].join(", ");
     };
     const declared = { packageManager: "bun@1.2.20+sha512.ab" };
-    for (const locks of [[], ["bun.lock"], ["bun.lockb", "yarn.lock"]])
-      assert.equal(commands(declared, ...locks), "bun@1.2.20, bun install, bun run build");
-    for (const a of ["workspace:*", "catalog:"])
+    for (const a of ["workspace:*", "catalog:"]) {
+      const dependencies = { a };
       for (const locks of [["bun.lock"], ["bun.lockb", "package-lock.json"]])
-        assert.equal(commands({ dependencies: { a } }, ...locks), "bun@1, bun install, bun run build");
-    assert.equal(commands({}, "bun.lock"), "npm install, npm run build");
-    assert.equal(commands({}, "bun.lockb", "package-lock.json"), "npm ci, npm run build");
-    assert.equal(commands(declared, "package-lock.json"), "npm ci, npm run build");
-    assert.match(commands(declared, "pnpm-lock.yaml"), /^pnpm@10, pnpm install/);
+        assert.equal(commands({ dependencies }, ...locks), "bun@1, bun install, bun run build");
+      assert.equal(commands({ ...declared, dependencies }), "bun@1.2.20, bun install, bun run build");
+      assert.match(commands({ ...declared, dependencies }, "bun.lock", "pnpm-lock.yaml"), /^pnpm@10, pnpm /);
+    }
+    for (const fields of [{}, declared]) {
+      assert.equal(commands(fields), "npm install, npm run build");
+      assert.equal(commands(fields, "bun.lock"), "npm install, npm run build");
+      assert.equal(commands(fields, "bun.lockb", "package-lock.json"), "npm ci, npm run build");
+      assert.match(commands(fields, "bun.lockb", "yarn.lock"), /^yarn@1, yarn install/);
+    }
   });
 
-  it("warns if npm ignores the only lock file", (t) => {
-    const warnings = (files: Files): string => {
+  it("warns if npm replaces Bun, and its advice selects Bun", (t) => {
+    const planOf = (fields: object, files: Files, settings = {}) => {
       const root = temporaryDirectory(t);
-      write(root, { "package.json": { dependencies: { a: "1" }, scripts: { start: "node ." } }, ...files });
-      return planBuild({ root, folder: "", settings: {} }).warnings.join();
+      const manifest = { dependencies: { a: "1" }, scripts: { start: "node ." }, ...fields };
+      write(root, { "package.json": manifest, ...files });
+      return planBuild({ root, folder: "", settings });
     };
-    assert.match(warnings({ "bun.lockb": "" }), /ignores the versions in bun\.lockb.*"packageManager"/);
-    assert.equal(warnings({ "bun.lockb": "", "package-lock.json": {} }), "");
+    const declared = { packageManager: "bun@1.2.20" };
+    const advice = /with npm instead of Bun.*"install": "bun install"/;
+    assert.match(planOf({}, { "bun.lockb": "" }).warnings.join(), advice);
+    assert.match(planOf(declared, {}).warnings.join(), advice);
+    assert.deepEqual(planOf({}, { "bun.lockb": "", "package-lock.json": {} }).warnings, []);
+    const { tools, warnings } = planOf(declared, { "bun.lock": "" }, { install: "bun install" });
+    assert.deepEqual({ tools, warnings }, { tools: ["bun@1.2.20"], warnings: [] });
+    const workspace = { ...declared, dependencies: { a: "workspace:*" }, scripts: { build: "tsc" } };
+    const { steps } = planOf(workspace, {}, { install: "./install.sh" });
+    assert.deepEqual(
+      steps.map(({ command }) => command),
+      ["./install.sh", "npm run build"],
+    );
   });
 
   it("provides Bun only if a build step can call it", (t) => {

@@ -13,13 +13,6 @@ import { findAppWorkspaceRoot, workspacePackages } from "./workspace.ts";
 export const DEFAULT_BUN_TOOL = "bun@1";
 
 const LOCK_FILES = ["bun.lock", "bun.lockb"];
-const OTHER_LOCK_FILES = [
-  "package-lock.json",
-  "npm-shrinkwrap.json",
-  "pnpm-lock.yaml",
-  "pnpm-workspace.yaml",
-  "yarn.lock",
-];
 const BUN_CALL = /(^|[\s;&|("'`])bunx?(?=$|[\s;&|)"'`])/;
 /** Matches a command line that can run package scripts by name. */
 const SCRIPT_RUNNER = /\b(npm|pnpm|yarn|run-[sp]|turbo)\b|\bnode --run\b/;
@@ -27,24 +20,17 @@ const INSTALL_SCRIPTS = ["install", "prepare"];
 /** npm rejects these dependency protocols. */
 const BEYOND_NPM = /^(workspace|catalog):/;
 
-export function findBunLockFile(root: string): string | undefined {
-  return LOCK_FILES.find((name) => existsSync(join(root, name)));
-}
-
-/** Returns whether `packageManager` names Bun, unless the only lock file belongs to another package manager. */
-export function declaresBun(root: string, manifest: AppPackageJson | undefined): boolean {
-  if (manifest?.packageManager?.startsWith("bun@") !== true) return false;
-  return (
-    findBunLockFile(root) !== undefined || !OTHER_LOCK_FILES.some((name) => existsSync(join(root, name)))
-  );
+/** Returns whether a package or workspace root names Bun in `packageManager`, or has a Bun lock file. */
+export function isBunProject(root: string, manifest: AppPackageJson | undefined): boolean {
+  if (manifest?.packageManager?.startsWith("bun@") === true) return true;
+  return LOCK_FILES.some((name) => existsSync(join(root, name)));
 }
 
 /**
- * Returns whether a package or workspace root has a Bun lock file and dependencies that npm cannot install. A lock file alone
- * does not select Bun, because it may be a template's leftover in an application that depends on npm's behavior.
+ * Returns whether a package or workspace root has dependencies that npm cannot install. Any other Bun project may already
+ * deploy with npm and depend on its behavior, such as running install scripts that Bun skips.
  */
 export function requiresBunInstall(root: string, manifest: AppPackageJson | undefined): boolean {
-  if (findBunLockFile(root) === undefined) return false;
   const manifests = [manifest, ...workspacePackages(root).map((local) => local.manifest)];
   return manifests.some((each) => each?.dependencyRanges.some((range) => BEYOND_NPM.test(range)) === true);
 }

@@ -3,7 +3,7 @@ import { join, relative, resolve } from "node:path";
 
 import { type AppPackageJson, readAppPackageJson } from "../app-files/package-json.ts";
 import { readAppTextFile, readTextLossy } from "../app-files/text-files.ts";
-import { declaresBun, findBunLockFile, requiresBunInstall } from "./bun.ts";
+import { isBunProject, requiresBunInstall } from "./bun.ts";
 import type { LanguagePlan, AppSourceLocation, AppStartPlan, BuildStep } from "./language-plan.ts";
 import { chainCommands, isWindowsShell, quoteArgument } from "./shell-quoting.ts";
 import { findStaticSite } from "./static-site.ts";
@@ -60,7 +60,7 @@ export function planNodeBuild(location: AppSourceLocation): LanguagePlan | undef
     return { install: [], build: [], files, warnings, isServer: true, findStart };
   }
   const rootManifest = folder === "" ? manifest : readAppPackageJson(root);
-  const installer = detectInstaller(root, rootManifest);
+  const installer = detectInstaller(root, rootManifest, location.settings.install !== undefined);
   const needed = folder === "" ? [] : workspaceDependencies(root, folder);
   const hasDependencies =
     manifest.dependencies.length > 0 ||
@@ -75,9 +75,7 @@ export function planNodeBuild(location: AppSourceLocation): LanguagePlan | undef
     install: hasDependencies ? [{ command: installer.install, folder: inSource(""), isInstall: true }] : [],
     build: builds,
     warnings:
-      installer.warning !== undefined && hasDependencies && location.settings.install === undefined
-        ? [...warnings, installer.warning]
-        : warnings,
+      installer.warning !== undefined && hasDependencies ? [...warnings, installer.warning] : warnings,
     environment: start === undefined ? {} : scriptVariables(manifest, start),
     isServer: start !== undefined || findEntryPoint(directory, manifest) !== undefined,
     findStart,
@@ -193,11 +191,16 @@ const BUN: PackageManagerCommands = {
   install: "bun install",
   run: (script) => `bun run ${script}`,
 };
+const NPM_INSTEAD_OF_BUN =
+  'Slipway installs with npm instead of Bun, and ignores any Bun lock file. To use Bun, set "install": "bun install" in slipway.json.';
 
 /** Detects the package manager of a package or workspace root, from `packageManager` or from the lock file. */
-function detectInstaller(root: string, manifest: AppPackageJson | undefined): PackageManagerCommands {
+function detectInstaller(
+  root: string,
+  manifest: AppPackageJson | undefined,
+  hasOwnInstall: boolean,
+): PackageManagerCommands {
   const has = (name: string): boolean => existsSync(join(root, name));
-  if (declaresBun(root, manifest)) return BUN;
   const [, name, version] = /^(npm|pnpm|yarn)@(\d[^+]*)/.exec(manifest?.packageManager ?? "") ?? [];
   if (name === PNPM || (name === undefined && (has("pnpm-lock.yaml") || has("pnpm-workspace.yaml")))) {
     // Let pnpm update an outdated lock file, as it would on a developer's machine.
@@ -210,13 +213,10 @@ function detectInstaller(root: string, manifest: AppPackageJson | undefined): Pa
   }
   if (name === YARN || (name === undefined && has("yarn.lock"))) return yarn(root, version);
   const isLocked = has("package-lock.json") || has("npm-shrinkwrap.json");
-  const bunLock = findBunLockFile(root);
-  if (name === undefined && requiresBunInstall(root, manifest)) return BUN;
-  const isLockIgnored = bunLock !== undefined && name === undefined && !isLocked;
+  const isBun = !hasOwnInstall && name === undefined && isBunProject(root, manifest);
+  if (isBun && requiresBunInstall(root, manifest)) return BUN;
   return {
-    ...(isLockIgnored && {
-      warning: `Slipway installs with npm, which ignores the versions in ${bunLock}. To install with Bun, add "packageManager": "bun@VERSION" to package.json.`,
-    }),
+    ...(isBun && !isLocked && { warning: NPM_INSTEAD_OF_BUN }),
     tool: undefined,
     install: isLocked ? "npm ci" : "npm install",
     run: (script) => `npm run ${script}`,
