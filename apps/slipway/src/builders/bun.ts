@@ -9,8 +9,8 @@ import type { AppSourceLocation, BuildStep } from "./language-plan.ts";
 import { isWindowsShell } from "./shell-quoting.ts";
 import { findAppWorkspaceRoot, workspacePackages } from "./workspace.ts";
 
-/** The tool for an application that names no version. A Bun on the machine's `PATH` takes its place. */
-export const DEFAULT_BUN_TOOL = "bun@1";
+/** The tool for an application that names no version. */
+const DEFAULT_BUN_TOOL = "bun@1";
 
 const LOCK_FILES = ["bun.lock", "bun.lockb"];
 const BUN_CALL = /(^|[\s;&|("'`])bunx?(?=$|[\s;&|)"'`])/;

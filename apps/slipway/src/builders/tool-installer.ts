@@ -4,7 +4,6 @@ import { mkdir, rm, writeFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 
 import { appConfigError } from "../app-files/package-json.ts";
-import { DEFAULT_BUN_TOOL } from "./bun.ts";
 import { UV_TOOL_NAME } from "./python-plan.ts";
 import { quoteArgument } from "./shell-quoting.ts";
 
@@ -32,7 +31,7 @@ export async function installTools(
         "Slipway cannot build Python applications on Windows. Run Slipway in WSL instead.",
       );
     if (tool === UV_TOOL_NAME && isOnPath(UV_TOOL_NAME, path)) continue;
-    if (tool === DEFAULT_BUN_TOOL && ["bun", "bun.exe"].some((name) => isOnPath(name, path))) continue;
+    if (tool.startsWith("bun@") && ["bun", "bun.exe"].some((name) => isOnPath(name, path))) continue;
     folders.push(await install(tool, options));
   }
   return folders;
