@@ -199,3 +199,23 @@ describe("a patch", () => {
     );
   });
 });
+
+describe("node autoscalers", () => {
+  const [KARPENTER, AUTOSCALER] = [
+    "karpenter.sh/do-not-disrupt",
+    "cluster-autoscaler.kubernetes.io/safe-to-evict",
+  ];
+  const requests = ({ spec }) =>
+    [KARPENTER, AUTOSCALER].map((key) => spec.template.metadata.annotations[key]);
+
+  it("are asked not to evict release commands and scheduled commands, unless the patch allows it", () => {
+    const patch = patchIn(
+      `kind: Job\nspec: { template: { metadata: { annotations: { ${KARPENTER}: "false" } } } }`,
+    );
+    for (const role of ["release", "scheduled"]) {
+      assert.deepEqual(requests(objectsOf({}, role).Job), ["true", "false"]);
+      assert.deepEqual(requests(objectsOf({ cluster: { patch } }, role).Job), ["false", "false"]);
+    }
+    assert.deepEqual(requests(objectsOf({}).Deployment), [undefined, undefined]);
+  });
+});

@@ -61,6 +61,11 @@ const LOST_NODE_S = 30;
  * names of the Job's pods are a few characters longer.
  */
 const NAME_LETTERS = 44;
+/** A command is never retried, so its pod asks Karpenter and the Cluster Autoscaler not to evict it. A patch can override these. */
+const NO_EVICTION_ANNOTATIONS = {
+  "karpenter.sh/do-not-disrupt": "true",
+  "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+};
 const PORTS = { from: 20_000, count: 10_000 };
 
 export interface K8sRegionConfig {
@@ -252,6 +257,7 @@ function buildTemplate(
     ...(spec.files !== undefined && { [K8S_ANNOTATIONS.environment]: spec.files }),
     ...(spec.worker !== undefined && { [K8S_ANNOTATIONS.worker]: spec.worker }),
     ...scheduleAnnotations(program),
+    ...(isJobRole(role) && NO_EVICTION_ANNOTATIONS),
   };
   const hasAccount = podPatches(program).some((each) => each.spec?.template?.spec?.serviceAccountName);
   const pod = {
