@@ -25,6 +25,7 @@ import { addLogCommands } from "./commands/logs.ts";
 import { addMoveToReplicasCommand } from "./commands/move-to-replicas.ts";
 import { addProjectCommands } from "./commands/project.ts";
 import { addRunCommand } from "./commands/run.ts";
+import { addScheduleCommands } from "./commands/schedule.ts";
 import { addServerStartCommands } from "./commands/start.ts";
 import { addStatusCommands } from "./commands/status.ts";
 import { addTrafficSwitchCommands } from "./commands/traffic-switches.ts";
@@ -112,6 +113,7 @@ export function createSlipwayCliProgram(
   addTrafficSwitchCommands(program, run);
   addCanaryCommands(program, run);
   addRunCommand(program, run);
+  addScheduleCommands(program, run);
   program.commandsGroup("Inspect:");
   addStatusCommands(program, run);
   addLogCommands(program, run);

@@ -33,6 +33,7 @@ const ON_ENVIRONMENT = [
   "unpin",
   "delete preview",
   "run",
+  "schedule run",
   "variable set",
   "variable remove",
   "domain add",

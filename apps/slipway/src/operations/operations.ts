@@ -1,5 +1,7 @@
 import type { DbAvailability } from "../database/availability.ts";
 import type { SecretCipher } from "../model/interfaces/secret-cipher.ts";
+import type { ScheduleKey } from "../model/schedules/schedule-state.ts";
+import type { ScheduledRunHistory, ScheduledRunView } from "../model/schedules/schedule-view.ts";
 import { ArtifactOperations } from "./artifact-reuse.ts";
 import { type AuditEntryDto, type AuditQuery, listAuditEntries } from "./audit.ts";
 import { CanaryOperations } from "./canaries.ts";
@@ -16,6 +18,8 @@ import { DeploymentLogReader, type DeploymentLogs } from "./logs.ts";
 import { OneOffCommands } from "./one-off-commands.ts";
 import { ProjectSettingsOperations } from "./project-settings.ts";
 import { readSlipwayEntityCounts, type SlipwayRowCounts } from "./resource-counts.ts";
+import { startManualRun } from "./schedules/manual-runs.ts";
+import { readScheduledRuns } from "./schedules/schedule-views.ts";
 import { SourceUploadOperations } from "./source-uploads.ts";
 import { AccessTokenOperations } from "./tokens.ts";
 import { EnvVarOperations } from "./variables.ts";
@@ -32,6 +36,8 @@ export class SlipwayOperations {
   readonly environments: EnvironmentOperations;
   readonly canaries: CanaryOperations;
   readonly commands: OneOffCommands;
+  readonly startManualRun: (key: ScheduleKey, actor: string) => Promise<ScheduledRunView>;
+  readonly scheduledRuns: (key: ScheduleKey) => Promise<ScheduledRunHistory>;
   readonly deletions: ProjectDeletions;
   readonly variables: EnvVarOperations;
   readonly projectSettings: ProjectSettingsOperations;
@@ -63,6 +69,8 @@ export class SlipwayOperations {
     this.environments = new EnvironmentOperations(deps);
     this.canaries = new CanaryOperations(deps);
     this.commands = new OneOffCommands(deps);
+    this.startManualRun = (key, actor) => startManualRun(deps, key, actor);
+    this.scheduledRuns = (key) => readScheduledRuns(deps, key);
     this.deletions = new ProjectDeletions(deps);
     this.variables = new EnvVarOperations(deps);
     this.projectSettings = new ProjectSettingsOperations(deps);

@@ -1,6 +1,6 @@
 import { escapeLine } from "@holdfast/ui/text";
 
-import type { ScheduledCommandView } from "../model/schedules/schedule-view.ts";
+import type { EndedScheduledRunView, ScheduledCommandView } from "../model/schedules/schedule-view.ts";
 import { formatRelative } from "./format-time.ts";
 
 interface EnvironmentSchedules {
@@ -26,6 +26,10 @@ export function scheduleSection(
     }),
   );
   return lines.length === 0 ? [] : ["", "Schedules", ...lines.map(escapeLine)];
+}
+
+export function runOutcomeText({ outcome, reason }: EndedScheduledRunView): string {
+  return `${outcome.replace("_", " ")}${reason === undefined ? "" : ` (${reason})`}`;
 }
 
 function detailLines(

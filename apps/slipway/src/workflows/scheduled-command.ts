@@ -26,19 +26,28 @@ const SWITCH_WAIT_MS = 3_600_000;
 /** A paused invocation would suppress later occurrences too. `ScheduleReconciler` ends the run of a killed one. */
 const OPTIONS = { retry: { whenExhausted: "kill" }, journalRetention: "1h" } as const;
 
+interface RunInput extends ScheduleKey {
+  /** Identifies a manual run, which its request has already recorded. */
+  readonly recorded?: Pick<ScheduleOccurrence, "dueAt" | "invocationId">;
+}
+
 /**
- * Defines the handler that the engine calls for each occurrence of a scheduled command.
+ * Defines the handler for each occurrence of a scheduled command, and for each manual run.
  *
  * Crash safety: a step can execute twice, but a command must not. The first step therefore records the run, and the region
  * claims that record before it starts the command. A repeated second step reattaches, or reports an interruption.
  */
 export function defineScheduledCommandService(deps: WorkflowDeps) {
   return service("scheduledCommand", {
-    run: handler(OPTIONS, async (ctx, key: ScheduleKey): Promise<void> => {
-      if (ctx.schedule === undefined) return;
-      const occurrence = { ...key, dueAt: ctx.schedule.due.getTime(), invocationId: ctx.invocationId };
+    run: handler(OPTIONS, async (ctx, { recorded, ...key }: RunInput): Promise<void> => {
+      const scheduled = ctx.schedule && { dueAt: ctx.schedule.due.getTime(), invocationId: ctx.invocationId };
+      const identity = recorded ?? scheduled;
+      if (identity === undefined) return;
+      const occurrence = { ...key, ...identity };
       try {
-        const isOpen = await ctx.run("record the run", ({ signal }) => beginRun(deps, occurrence, signal));
+        const isOpen =
+          recorded !== undefined ||
+          (await ctx.run("record the run", ({ signal }) => beginRun(deps, occurrence, signal)));
         if (!isOpen) return;
         // The step stores the result itself, so that the command's output stays out of the journal.
         await ctx.run("run the command", async ({ signal }) => {
@@ -91,7 +100,7 @@ async function beginRun(
 }
 
 /** Returns whether a switch would interrupt a new run. It may read the disk, so it must not run in a transaction. */
-async function isHandoverPending(deps: WorkflowDeps, environment: string): Promise<boolean> {
+export async function isHandoverPending(deps: WorkflowDeps, environment: string): Promise<boolean> {
   const pending = await readPendingSwitches(deps.database.read, environment);
   if (pending === undefined) return false;
   const { live, isHandingOver, successors } = pending;

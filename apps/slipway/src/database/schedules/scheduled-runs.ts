@@ -3,17 +3,24 @@
 import type { DesiredInstances, ScheduledRunResult } from "../../model/interfaces/region.ts";
 import { decideScheduleAlert } from "../../model/schedules/schedule-alerts.ts";
 import {
+  completedRuns,
   findSkippedOccurrence,
   firstUnhandledDueAt,
   OVERLAP_REASON,
+  RUN_HISTORY_MAX,
   scheduledRunId,
+  toRunView,
   type OpenScheduledRun,
   type ScheduleKey,
   type ScheduleOccurrence,
   type ScheduleState,
 } from "../../model/schedules/schedule-state.ts";
 import { nextDueAt, type CronTiming } from "../../model/schedules/schedule-timing.ts";
-import type { ScheduledRunOutcome, SkippedOccurrenceView } from "../../model/schedules/schedule-view.ts";
+import type {
+  ScheduledRunOutcome,
+  ScheduledRunView,
+  SkippedOccurrenceView,
+} from "../../model/schedules/schedule-view.ts";
 import type { DbReader, DbTransaction } from "../database.ts";
 import { addProjectEvent } from "../event-log.ts";
 import { findDbRow } from "../queries.ts";
@@ -64,10 +71,14 @@ export async function openRun(
   const skip = isRunning ? { dueAt, reason: OVERLAP_REASON } : findSkippedOccurrence(before, dueAt, false);
   await saveState(change, state, skip, at);
   if (isRunning) return false;
-  const run = { ...occurrence, deployment: live.deployment, startedAt: at };
-  await openScheduledRuns.put(change, run);
-  await announce(change, run, { dueAt, outcome: "running" }, at);
+  await recordRun(change, { ...occurrence, deployment: live.deployment, startedAt: at });
   return true;
+}
+
+/** The caller must have locked the environment, and found no open run of the schedule. */
+export async function recordRun(change: DbTransaction, run: OpenScheduledRun): Promise<void> {
+  await openScheduledRuns.put(change, run);
+  await announce(change, run, { dueAt: run.dueAt, outcome: "running" }, run.startedAt);
 }
 
 /** See `ScheduledRun.claimStart`. */
@@ -91,7 +102,7 @@ export async function closeRun(
 ): Promise<void> {
   const run = await findOwnRun(change, occurrence);
   if (run === undefined) return;
-  const { environmentId, name, dueAt, startedAt, deployment } = run;
+  const { environmentId, name, dueAt } = run;
   const { lines, ...reported } = result;
   const outcome: ScheduledRunOutcome = run.attempt === undefined ? "not_started" : result.outcome;
   const isStopped =
@@ -103,9 +114,15 @@ export async function closeRun(
     ...(isStopped && { reason: "the environment was stopped or deleted" }),
   };
   const state = (await scheduleStates.get(change, run)) ?? { environmentId, name, handledUpTo: dueAt };
-  const last = { ...ended, startedAt, endedAt: at, deployment };
-  const alert = outcome === "succeeded" ? undefined : decideScheduleAlert(state, dueAt);
-  await scheduleStates.put(change, { ...state, last, ...(alert && { alerted: alert.alerted }) });
+  const last = { ...ended, ...toRunView(run), endedAt: at };
+  const earlier = completedRuns(state).slice(0, RUN_HISTORY_MAX - 1);
+  const alert = outcome === "succeeded" ? undefined : decideScheduleAlert(state, run);
+  await scheduleStates.put(change, {
+    ...state,
+    last,
+    earlier,
+    ...(alert?.alerted && { alerted: alert.alerted }),
+  });
   await scheduleLogs.put(change, { environmentId, name, lines });
   await openScheduledRuns.delete(change, run);
   await announce(change, run, { ...ended, ...alert?.detail }, at);
@@ -157,12 +174,12 @@ async function saveState(
 
 async function announce(
   change: DbTransaction,
-  { environmentId, name, deployment }: ScheduleKey & { readonly deployment?: string },
+  { environmentId, name, deployment, manual }: ScheduleKey & Partial<ScheduledRunView>,
   detail: { readonly dueAt: number; readonly outcome: ScheduledRunOutcome | "running" | "skipped" },
   at: number,
 ): Promise<void> {
   const row = await findDbRow(change, "environment", environmentId, ["projectId"]);
   if (row === undefined) return;
   const source = { ...row, environmentId, ...(deployment !== undefined && { deploymentId: deployment }) };
-  await addProjectEvent(change, { at, ...source, kind: "schedule", detail: { name, ...detail } });
+  await addProjectEvent(change, { at, ...source, kind: "schedule", detail: { name, manual, ...detail } });
 }

@@ -17,6 +17,8 @@ export interface ScheduleState extends ScheduleKey {
   /** The occurrence after the latest run, according to that run's timing. */
   readonly coveredUntil?: number | undefined;
   readonly last?: EndedScheduledRunView;
+  /** The runs before `last`, newest first. Release 0.6.0 preserves this field, and deletes it with the record. */
+  readonly earlier?: readonly EndedScheduledRunView[];
   readonly skipped?: (SkippedOccurrenceView & { readonly recordedAt: number }) | undefined;
   /** The due time of the last run that caused an alert, and the number of failures since. A success resets neither. */
   readonly alerted?: { readonly dueAt: number; readonly laterFailures: number };
@@ -25,6 +27,10 @@ export interface ScheduleState extends ScheduleKey {
 /** One invocation of a schedule's handler. */
 export interface ScheduleOccurrence extends ScheduleKey {
   readonly dueAt: number;
+  /**
+   * Identifies the run's owner. A manual run is recorded before its invocation exists, so it has that invocation's
+   * idempotency key here. A leader of release 0.6.0 therefore finds no invocation, and ends the run as lost.
+   */
   readonly invocationId: string;
 }
 
@@ -34,14 +40,24 @@ export interface OpenScheduledRun extends ScheduleOccurrence, ScheduledRunView {
   readonly attempt?: string;
 }
 
+export const RUN_HISTORY_MAX = 20;
 export const OVERLAP_REASON = "The previous run had not ended.";
 
 export function scheduleId({ environmentId, name }: ScheduleKey): string {
   return `${environmentId}.${name}`;
 }
 
-export function scheduledRunId(run: ScheduleOccurrence): string {
-  return `${scheduleId(run)}.${run.dueAt}`;
+export function scheduledRunId(run: OpenScheduledRun): string {
+  return `${scheduleId(run)}.${run.manual?.id ?? run.dueAt}`;
+}
+
+export function toRunView({ dueAt, startedAt, deployment, manual }: ScheduledRunView): ScheduledRunView {
+  return { dueAt, startedAt, deployment, ...(manual && { manual }) };
+}
+
+/** Returns the stored results, newest first. */
+export function completedRuns(state: ScheduleState | undefined): readonly EndedScheduledRunView[] {
+  return state?.last === undefined ? [] : [state.last, ...(state.earlier ?? [])];
 }
 
 /** Returns the first occurrence that has not reached the handler. */

@@ -4,9 +4,12 @@
 export type ScheduledRunOutcome = "succeeded" | "failed" | "timed_out" | "interrupted" | "not_started";
 
 export interface ScheduledRunView {
+  /** For a manual run, the time of the request. */
   readonly dueAt: number;
   readonly startedAt: number;
   readonly deployment: string;
+  /** Set if a user started the run. */
+  readonly manual?: { readonly id: string; readonly actor: string };
 }
 
 export interface EndedScheduledRunView extends ScheduledRunView {
@@ -15,6 +18,12 @@ export interface EndedScheduledRunView extends ScheduledRunView {
   readonly exitCode?: number;
   /** Explains an outcome other than "succeeded", without a final period. */
   readonly reason?: string;
+}
+
+export interface ScheduledRunHistory {
+  readonly running?: ScheduledRunView;
+  /** The most recent completed runs, newest first. */
+  readonly runs: readonly EndedScheduledRunView[];
 }
 
 export interface SkippedOccurrenceView {

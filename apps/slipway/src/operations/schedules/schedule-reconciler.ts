@@ -11,6 +11,7 @@ import { scheduleId } from "../../model/schedules/schedule-state.ts";
 import { isSameTiming, nextDueAt } from "../../model/schedules/schedule-timing.ts";
 import { endScheduledRun, interruptedRun } from "../../workflows/scheduled-command.ts";
 import type { OperationDeps } from "../dependencies.ts";
+import { submitManualRun } from "./manual-runs.ts";
 
 /** Distinguishes the engine schedules of commands from Slipway's other schedules. */
 const PREFIX = "command.";
@@ -119,7 +120,8 @@ async function updateRecords(
 /** A killed invocation runs no cleanup, and a restored engine may not know a run's invocation at all. */
 async function endAbandonedRuns(deps: OperationDeps): Promise<void> {
   for (const run of (await openScheduledRuns.all(deps.database.read)).values()) {
-    const invocation = deps.engine.describe(run.invocationId);
+    const id = run.manual === undefined ? run.invocationId : await submitManualRun(deps, run);
+    const invocation = deps.engine.describe(id);
     if (invocation === undefined || invocation.result !== undefined)
       await endScheduledRun(deps, run, interruptedRun("its invocation in the engine was killed or lost"));
   }

@@ -1,3 +1,4 @@
+import type { DbReader } from "../../database/database.ts";
 import { readLiveSchedules, type LiveSchedule } from "../../database/schedules/live-schedules.ts";
 import {
   openScheduledRuns,
@@ -6,15 +7,17 @@ import {
 } from "../../database/schedules/schedule-records.ts";
 import {
   additionalRunWarning,
+  completedRuns,
   findSkippedOccurrence,
   firstUnhandledDueAt,
   scheduleId,
+  toRunView,
   type OpenScheduledRun,
   type ScheduleKey,
   type ScheduleState,
 } from "../../model/schedules/schedule-state.ts";
 import { isSameTiming, nextDueAt } from "../../model/schedules/schedule-timing.ts";
-import type { ScheduledCommandView } from "../../model/schedules/schedule-view.ts";
+import type { ScheduledCommandView, ScheduledRunHistory } from "../../model/schedules/schedule-view.ts";
 import { readStoredRunPlan } from "../../workflows/drain-requests.ts";
 import { RefusedError, type OperationDeps } from "../dependencies.ts";
 
@@ -74,7 +77,7 @@ function toView(
           pausedReason: pausedReason ?? "The cron expression and zone have no further occurrence.",
         }),
     ...(warning !== undefined && { warning }),
-    ...(run && { running: { dueAt: run.dueAt, startedAt: run.startedAt, deployment: run.deployment } }),
+    ...(run && { running: toRunView(run) }),
     ...(state?.last && { last: state.last }),
     ...(skipped && { skipped: { dueAt: skipped.dueAt, reason: skipped.reason } }),
   };
@@ -87,11 +90,29 @@ export async function readScheduleLog(
 ): Promise<readonly string[]> {
   const log = await scheduleLogs.get(database.read, key);
   if (log !== undefined) return log.lines;
-  const names = (await readLiveSchedules(database.read, key)).map(({ name }) => name);
-  if (names.includes(key.name)) return [];
+  await requireSchedule(database.read, key);
+  return [];
+}
+
+export async function readScheduledRuns(
+  { database }: OperationDeps,
+  key: ScheduleKey,
+): Promise<ScheduledRunHistory> {
+  // In this order, a run that ends between the two reads appears twice instead of not at all.
+  const run = await openScheduledRuns.get(database.read, key);
+  const runs = completedRuns(await scheduleStates.get(database.read, key));
+  if (run === undefined && runs.length === 0) await requireSchedule(database.read, key);
+  const hasEnded = runs.some(({ dueAt, manual }) => dueAt === run?.dueAt && manual?.id === run.manual?.id);
+  return { ...(run && !hasEnded && { running: toRunView(run) }), runs };
+}
+
+async function requireSchedule(read: DbReader, key: ScheduleKey): Promise<void> {
+  const schedules = await readLiveSchedules(read, key);
+  if (!schedules.some(({ name }) => name === key.name)) throw unknownScheduleError(key.name, schedules);
+}
+
+export function unknownScheduleError(name: string, schedules: readonly ScheduleKey[]): RefusedError {
+  const names = schedules.map((each) => each.name);
   const advice = names.length === 0 ? "" : ` Available schedules: ${names.join(", ")}.`;
-  throw new RefusedError(
-    "not_found",
-    `The environment has no schedule ${JSON.stringify(key.name)}.${advice}`,
-  );
+  return new RefusedError("not_found", `The environment has no schedule ${JSON.stringify(name)}.${advice}`);
 }

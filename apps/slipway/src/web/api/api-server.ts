@@ -19,6 +19,7 @@ import { projectSettingsRoutes } from "./project-settings-routes.ts";
 import { readRouteInput } from "./read-input.ts";
 import { isRepeatableWithKey } from "./repeatable-requests.ts";
 import type { ApiBackend, ApiRoute } from "./route.ts";
+import { scheduledRunRoutes } from "./schedule-routes.ts";
 import { projectEventRoutes, openApiRoute, slipwayServerRoutes, monitoringRoutes } from "./server-routes.ts";
 import { requireSourceBuilds, enforceTokenScope } from "./token-scope-checks.ts";
 import { uploadRoutes } from "./upload-routes.ts";
@@ -261,6 +262,7 @@ export function allSlipwayApiRoutes(product: ApiBackend, access: AccessControl):
     ...slipwayDeploymentRoutes(product),
     ...uploadRoutes(product),
     ...slipwayLogRoutes(product),
+    ...scheduledRunRoutes(product),
     ...trafficRoutes(product),
     ...projectEventRoutes(product),
     ...slipwayServerRoutes(product),

@@ -10,6 +10,7 @@ import type { ExternalImage } from "../../model/interfaces/images.ts";
 import type { LogSource } from "../../model/log-sources.ts";
 import type { ProjectSettings } from "../../model/project-settings.ts";
 import type { DataFormatStatus } from "../../model/replica-status.ts";
+import type { ScheduledRunHistory, ScheduledRunView } from "../../model/schedules/schedule-view.ts";
 import type { TokenRole } from "../../model/token-scope.ts";
 import type { AuditEntryDto } from "../../operations/audit.ts";
 import type { CanaryActionReply } from "../../operations/canaries.ts";
@@ -388,6 +389,15 @@ export class SlipwayClient {
   /** Returns the end of the output of a scheduled command's last completed run. */
   scheduleLog(target: EnvironmentTarget, name: string): Promise<{ readonly lines: readonly string[] }> {
     return this.#call("GET", `${environmentPath(target)}/schedules/${encodeURIComponent(name)}/log`);
+  }
+
+  scheduledRuns(target: EnvironmentTarget, name: string): Promise<ScheduledRunHistory> {
+    return this.#call("GET", `${environmentPath(target)}${path`/schedules/${name}/runs`}`);
+  }
+
+  /** Starts a scheduled command now. Repeating the request with the same idempotency key returns the same run. */
+  runScheduledCommand(target: EnvironmentTarget, name: string, key?: string): Promise<ScheduledRunView> {
+    return this.#call("POST", `${environmentPath(target)}${path`/schedules/${name}/runs`}`, { key });
   }
 
   /** Returns the environment's requests, errors and latency over time. */

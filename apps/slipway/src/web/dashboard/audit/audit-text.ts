@@ -10,6 +10,7 @@ const VERBS: Readonly<Record<string, string>> = {
   stop: "stopped",
   wake: "started",
   run: "ran a command in",
+  "schedule run": "started a scheduled command in",
   unpin: "lifted the rollback hold on",
   "delete preview": "deleted the preview",
   delete: "deleted",

@@ -10,13 +10,14 @@ import {
   type DetailRow,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { EndedScheduledRunView, ScheduledCommandView } from "../../../model/schedules/schedule-view.ts";
 import { DateTimeLabel, ElapsedTime, useNow } from "../components/time-labels.tsx";
 import { toPlainLogLine } from "../logs/log-text.ts";
-import { useQuery, type EnvironmentKey, type EnvironmentViewProps } from "../session/session.ts";
+import { useQuery, type EnvironmentViewProps } from "../session/session.ts";
+import { RunNowButton, RunNowStatus, type ScheduleProps } from "./run-now.tsx";
 import { listScheduleFailures, SCHEDULED_RUN_BADGES } from "./schedule-outcomes.ts";
 
 /** Allows for the delay of a normal start, and for a difference between the clocks of the browser and the server. */
@@ -75,11 +76,10 @@ export function ScheduledCommandList({ project, environment, log }: ScheduledCom
   );
 }
 
-type ScheduleProps = EnvironmentKey & { readonly schedule: ScheduledCommandView };
-
 function Row({ isLogShown, ...props }: ScheduleProps & { readonly isLogShown: boolean }): JSX.Element {
   const { project, environment, schedule } = props;
   const { name, running, pausedReason, last, skipped, warning } = schedule;
+  const [isHistoryShown, setHistoryShown] = useState(false);
   return (
     <li aria-label={name}>
       <div class="with-action">
@@ -95,7 +95,14 @@ function Row({ isLogShown, ...props }: ScheduleProps & { readonly isLogShown: bo
             {isLogShown ? "Hide log" : "Show log"}
           </a>
         )}
+        {last && (
+          <button aria-expanded={isHistoryShown} onClick={() => setHistoryShown(!isHistoryShown)}>
+            History
+          </button>
+        )}
+        <RunNowButton {...props} />
       </div>
+      <RunNowStatus {...props} />
       <DetailList class="versions" rows={listDetails(schedule)} />
       {warning !== undefined && (
         <p class="notice retry">
@@ -108,6 +115,7 @@ function Row({ isLogShown, ...props }: ScheduleProps & { readonly isLogShown: bo
         </p>
       )}
       {last && isLogShown && <LastRunLog {...props} />}
+      {isHistoryShown && <RunHistory {...props} />}
     </li>
   );
 }
@@ -137,7 +145,7 @@ function listDetails(schedule: ScheduledCommandView): readonly DetailRow[] {
         </>
       ),
     ],
-    ["Last run", last === undefined ? "None yet" : <LastRun run={last} />],
+    ["Last run", last === undefined ? "None yet" : <CompletedRun run={last} />],
   ];
 }
 
@@ -150,19 +158,39 @@ function NextRun({ time }: { readonly time: number }): JSX.Element {
   );
 }
 
-function LastRun({ run }: { readonly run: EndedScheduledRunView }): JSX.Element {
-  const { outcome, startedAt, endedAt, deployment, reason } = run;
+function CompletedRun({ run }: { readonly run: EndedScheduledRunView }): JSX.Element {
+  const { outcome, startedAt, endedAt, deployment, reason, manual } = run;
   return (
     <>
       <Badge {...SCHEDULED_RUN_BADGES[outcome]} /> <DateTimeLabel time={endedAt} />, after{" "}
       <ElapsedTime from={startedAt} to={endedAt} />, in{" "}
       <LabelLink href={hrefTo(["deployments", deployment])} text={deployment} />
+      {manual && <SafeText>{`, started by ${manual.actor}`}</SafeText>}
       {reason !== undefined && (
         <p>
           Reason: <SafeText>{reason}</SafeText>
         </p>
       )}
     </>
+  );
+}
+
+function RunHistory({ project, environment, schedule: { name } }: ScheduleProps): JSX.Element {
+  const { value: history, error } = useQuery(`scheduled runs ${project} ${environment} ${name}`, (api) =>
+    api.scheduledRuns({ project, environment }, name),
+  );
+  if (history === undefined) return <p class="problem">{error !== undefined && errorText(error)}</p>;
+  return (
+    <ol class="run-history" aria-label={`Runs of ${name}`}>
+      {history.runs.map((run) => (
+        <li key={run.manual?.id ?? run.dueAt}>
+          <a href={hrefTo(["deployments", run.deployment], { log: `schedule.${name}` })}>View output</a>
+          <div>
+            <CompletedRun run={run} />
+          </div>
+        </li>
+      ))}
+    </ol>
   );
 }
 

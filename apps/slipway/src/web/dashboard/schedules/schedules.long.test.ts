@@ -99,6 +99,21 @@ describe("the dashboard's scheduled commands", IN_BROWSER, () => {
     assert.doesNotMatch(await untilShown(/additional output/), /To avoid/);
   });
 
+  test("Run now starts one run after a confirmation, and the history lists it", async () => {
+    await deploy({ timeout: "1d" });
+    site.runs.results.set("report", "hanging");
+    const before = site.starts.length;
+    const button = page.getByRole("button", { name: "Run now…" });
+    await button.click();
+    await page.getByRole("button", { name: "Run now", exact: true }).click();
+    await untilShown(/Current run/);
+    assert.equal(await button.isDisabled(), true);
+    await page.getByRole("button", { name: "History" }).click();
+    site.runs.running[0].end();
+    await untilShown(/Last run\s+Succeeded.*started by[^]*View output\s+Succeeded.*started by/);
+    assert.equal(site.starts.length, before + 1);
+  });
+
   test("a paused schedule shows its reason, and no notice of its last failure", async () => {
     const first = await deploy();
     site.runs.results.set("report", { outcome: "failed", lines: [] });
