@@ -69,6 +69,26 @@ describe("the capacity of a worker with an autoscaler", () => {
     assert.deepEqual(reserved, [true, true, false]);
   });
 
+  it("is reserved for a minute after a switch to a warm version that already has enough pods", () => {
+    const { namespace, capacity } = scaledTo(4);
+    namespace.objects.Deployment = [old, next].map(({ name }) => ({
+      metadata: { name },
+      spec: { replicas: 4 },
+    }));
+    const reservedAt = (now, program) => {
+      capacity.follow(input(program.name, old, next), now);
+      return capacity.sizeOf(program).isReserved && capacity.sizeOf(program).replicas;
+    };
+    assert.deepEqual(
+      [reservedAt(0, next), reservedAt(59_000, next), reservedAt(60_000, next)],
+      [4, 4, false],
+    );
+    assert.deepEqual(
+      [reservedAt(61_000, old), reservedAt(120_000, old), reservedAt(121_000, old)],
+      [4, 4, false],
+    );
+  });
+
   it("is restored when the successor fails", () => {
     const { capacity } = scaledTo(4);
     capacity.follow(input("shop-1"), 0);

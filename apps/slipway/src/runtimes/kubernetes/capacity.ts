@@ -91,10 +91,14 @@ export class PodCapacityPlanner {
     const keys = new Set(livePrograms.map(capacityKey));
     for (const [key, { environment, deployment }] of this.#sizes)
       if (input.live[environment] !== deployment && !keys.has(key)) this.#sizes.delete(key);
+    // This must precede the observation, which replaces the predecessor's size.
+    const atSwitch = new Map(
+      livePrograms.map((program) => [program.name, this.#reserveAtSwitch(program, now)]),
+    );
     if (this.#namespace.isCurrent) for (const program of livePrograms) this.#observe(program);
     this.#reservations = new Map(
       input.programs.flatMap((program) => {
-        const reservation = this.#nextReservation(program, now);
+        const reservation = atSwitch.get(program.name) ?? this.#nextReservation(program, now);
         return reservation === undefined ? [] : [[program.name, reservation] as const];
       }),
     );
@@ -173,6 +177,19 @@ export class PodCapacityPlanner {
     if (liveSince === undefined)
       return this.isLive(program) ? { ...reservation, liveSince: now } : reservation;
     return now - liveSince < RESERVED_AFTER_SWITCH_MS ? reservation : undefined;
+  }
+
+  /**
+   * A warm version with enough pods goes live without being awaited, so it has no reservation yet, or only one from its
+   * earlier time as the live version.
+   */
+  #reserveAtSwitch(program: K8sWorkload, now: number): ReservedPodCount | undefined {
+    const previous = this.#sizes.get(capacityKey(program));
+    const existing = this.#reservations.get(program.name);
+    if (previous === undefined || previous.deployment === program.spec.deployment) return undefined;
+    if (existing !== undefined && existing.liveSince === undefined) return undefined;
+    const reservation = this.#rolloutSettings(program).autoscaler && this.#reserve(program);
+    return reservation && { ...reservation, liveSince: now };
   }
 
   #reserve(program: K8sWorkload): ReservedPodCount | undefined {
