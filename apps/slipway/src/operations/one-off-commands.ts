@@ -20,6 +20,8 @@ export interface StartedCommand {
   /** The deployment that was live when the command started. */
   readonly deployment: string;
   readonly output: AsyncIterable<CommandOutputChunk>;
+  /** See `RunningOneOffCommand.outputWarning`. */
+  readonly outputWarning: string | undefined;
   readonly ended: Promise<CommandExit>;
   /** Stops the command and discards its output. Called when the caller has disconnected. */
   abandon(): void;
@@ -80,7 +82,7 @@ export class OneOffCommands {
       command.stop();
       command.ignoreOutput();
     };
-    return { id, deployment, output: command.output, ended, abandon };
+    return { id, deployment, output: command.output, outputWarning: command.outputWarning, ended, abandon };
   }
 
   /**

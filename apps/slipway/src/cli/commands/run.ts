@@ -67,6 +67,9 @@ async function follow(
     for await (const event of begin(leave.signal)) {
       if (event.kind === "begun") {
         started = event;
+        const { stdout } = caller.outputs;
+        if (event.outputWarning !== undefined && !("isTTY" in stdout && stdout.isTTY === true))
+          context.warn(event.outputWarning);
         // Abort if the input cannot be sent, so that the command does not treat truncated input as complete.
         sendInput(context, event.id).catch(() => leave.abort());
       } else if (event.kind === "ended") {

@@ -35,6 +35,8 @@ export interface InstanceSpec {
   readonly identity?: AppIdentity;
   /** The health check path. Default: /healthz, or / if that returns 404. */
   readonly health?: string;
+  /** See `AppSettings.livenessTimeoutMs`. */
+  readonly livenessTimeoutMs?: number;
   /**
    * The protocol of the instances. The region uses it for health checks and includes it in instance addresses. Default:
    * HTTP/1.1.
@@ -233,6 +235,8 @@ export interface RunningOneOffCommand {
   readonly input: Writable;
   /** The command's output. The command blocks if the caller does not read it. */
   readonly output: AsyncIterable<CommandOutputChunk>;
+  /** Complete sentences. Set if `output` may differ from what the command wrote. */
+  readonly outputWarning?: string;
   /** Resolves with the exit code, as a shell reports it. */
   readonly exited: Promise<number>;
   /** Asks the command to exit, with the same signal as an instance. */

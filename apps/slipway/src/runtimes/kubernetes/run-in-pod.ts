@@ -25,6 +25,9 @@ const NOT_STARTED = 127;
 const TERMINATED = 143;
 const ATTACH_ATTEMPTS = 4;
 const ATTACH_PAUSE_MS = 1_000;
+const OUTPUT_WARNING =
+  "In Kubernetes, the output comes from the pod's log, which includes standard error and may be truncated at 10 MB. " +
+  "For a dump or another large result, let the command upload its output.";
 
 export interface OneOffCommandPod {
   readonly namespace: K8sNamespaceCache;
@@ -60,6 +63,7 @@ export function startPodCommand(pod: OneOffCommandPod): RunningOneOffCommand {
   return {
     input,
     output,
+    outputWarning: OUTPUT_WARNING,
     exited,
     stop: pod.dismiss,
     ignoreOutput(): void {

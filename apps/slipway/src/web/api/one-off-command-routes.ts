@@ -16,7 +16,12 @@ const COMMAND_BYTES_MAX = 30_000;
 
 /** The events that a command emits, listed in the order in which they occur. `data` is Base64-encoded. */
 export type OneOffRunEvent =
-  | { readonly kind: "begun"; readonly id: string; readonly deployment: string }
+  | {
+      readonly kind: "begun";
+      readonly id: string;
+      readonly deployment: string;
+      readonly outputWarning?: string | undefined;
+    }
   | { readonly kind: "stdout" | "stderr"; readonly data: string }
   | ({ readonly kind: "ended" } & CommandExit);
 
@@ -35,7 +40,7 @@ export function oneOffCommandRoutes({ views, commands }: ApiBackend): readonly A
     apiRoute("POST", `${ENVIRONMENT_API_PATH}/commands`, {
       summary:
         "Runs a command alongside the live deployment until it exits or the connection closes. Streams server-sent events whose `kind` is " +
-        "`begun` (`id`, `deployment`), `stdout` or `stderr` (`data` in Base64), or `ended` (`code`, `isCutOff`).",
+        "`begun` (`id`, `deployment`, optionally `outputWarning`), `stdout` or `stderr` (`data` in Base64), or `ended` (`code`, `isCutOff`).",
       role: "deploy",
       scope: "project",
       body: z.strictObject({
@@ -85,8 +90,8 @@ export function oneOffCommandRoutes({ views, commands }: ApiBackend): readonly A
 }
 
 async function* commandEvents(started: StartedCommand): AsyncGenerator<{ readonly data: OneOffRunEvent }> {
-  const { id, deployment, output, ended } = started;
-  yield { data: { kind: "begun", id, deployment } };
+  const { id, deployment, output, outputWarning, ended } = started;
+  yield { data: { kind: "begun", id, deployment, outputWarning } };
   for await (const { kind, data } of output)
     yield { data: { kind, data: Buffer.from(data).toString("base64") } };
   yield { data: { kind: "ended", ...(await ended) } };
