@@ -29,6 +29,8 @@ export interface AppSettings {
   readonly ready: "all" | "all but one";
   /** The health check path. If undefined, Slipway checks `/healthz` and falls back to `/` if `/healthz` does not exist. */
   readonly health: string | undefined;
+  /** How long the health check of a web pod may fail before Kubernetes restarts it, in milliseconds. Default: no limit. */
+  readonly livenessTimeoutMs?: number;
   /** The protocol of the instances. "h2c" is HTTP/2 without TLS, which gRPC requires. */
   readonly protocol: "http1" | "h2c";
   /** See `EdgeRoute.balance`. */
@@ -231,6 +233,7 @@ const APP_SETTINGS = {
   },
   grace: durationUpTo(HOUR_MS, 'a duration of at most one hour, such as "2m"'),
   releaseGrace: duration,
+  livenessTimeout: durationUpTo(HOUR_MS, 'a duration of at most one hour, such as "2m"'),
   memory: { read: readMemory, expected: 'a size of at least 16 MB, such as "512MB" or "2GB"' },
   cpus: {
     read: (value) =>
@@ -296,6 +299,12 @@ export function parseSlipwayJson(content: string | undefined): ParsedSlipwayJson
       '"canary" runs two versions concurrently, which "keepsFiles": true forbids. Remove one of the settings.';
     throw invalid(`${reason} ${formatLocation(json, "canary")}`);
   }
+  // Without an HTTP check, a probe could only connect, which succeeds even if the process hangs.
+  if (own.livenessTimeout !== undefined && (own.health === undefined || own.protocol === "h2c")) {
+    const reason =
+      '"livenessTimeout" requires "health" and HTTP/1. For "h2c", add a livenessProbe to the patch.';
+    throw invalid(`${reason} ${formatLocation(json, "livenessTimeout")}`);
+  }
   const app = {
     regions: own.regions ?? DEFAULT_APP_SETTINGS.regions,
     instances: own.instances ?? DEFAULT_APP_SETTINGS.instances,
@@ -309,6 +318,7 @@ export function parseSlipwayJson(content: string | undefined): ParsedSlipwayJson
     ...(own.balance === undefined ? {} : { balance: own.balance }),
     ...(own.grace === undefined ? {} : { graceMs: own.grace }),
     ...(own.releaseGrace === undefined ? {} : { releaseGraceMs: own.releaseGrace }),
+    ...(own.livenessTimeout === undefined ? {} : { livenessTimeoutMs: own.livenessTimeout }),
     ...(own.memory === undefined ? {} : { memoryBytes: own.memory }),
     ...(own.cpus === undefined ? {} : { cpus: own.cpus }),
     ...(own.port === undefined ? {} : { port: own.port }),

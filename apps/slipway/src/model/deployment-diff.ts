@@ -82,6 +82,7 @@ function planSettings(plan: RunPlan): Readonly<Record<string, string>> {
   const grace = graceMs === undefined ? undefined : `${graceMs / 1_000}s`;
   const terms = {
     grace,
+    livenessTimeout: settings.livenessTimeoutMs && `${settings.livenessTimeoutMs / 1_000}s`,
     memory: memoryBytes && `${Math.round(memoryBytes / 2 ** 20)}MB`,
     cpus,
     port,

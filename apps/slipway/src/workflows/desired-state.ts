@@ -319,6 +319,7 @@ export function buildWebInstanceSpec(
     ...(image === undefined ? {} : { image }),
     ...(folder === undefined ? {} : { folder }),
     ...(settings.health === undefined ? {} : { health: settings.health }),
+    ...(settings.livenessTimeoutMs === undefined ? {} : { livenessTimeoutMs: settings.livenessTimeoutMs }),
     ...(settings.protocol === "h2c" ? { protocol: settings.protocol } : {}),
   };
 }

@@ -219,3 +219,29 @@ describe("node autoscalers", () => {
     assert.deepEqual(requests(objectsOf({}).Deployment), [undefined, undefined]);
   });
 });
+
+describe('"livenessTimeout"', () => {
+  const settings = (json) => parseSlipwayJson(JSON.stringify(json)).app;
+  const probeOf = (spec, role = "web") =>
+    objectsOf(spec, role).Deployment.spec.template.spec.containers[0].livenessProbe;
+
+  it("gives only the web process a probe, and yields to the patch", () => {
+    const { health, livenessTimeoutMs } = settings({ health: "/up", livenessTimeout: "1m" });
+    const spec = { health, livenessTimeoutMs, port: 8080 };
+    assert.partialDeepStrictEqual(probeOf(spec), {
+      httpGet: { path: "/up", port: 8080 },
+      periodSeconds: 10,
+      failureThreshold: 7,
+    });
+    assert.equal(probeOf({ health }), undefined);
+    assert.equal(probeOf({ ...spec, worker: "mail" }, "worker"), undefined);
+    const livenessProbe = { exec: { command: ["check"] } };
+    const patch = podPatch({ containers: [{ name: "app", livenessProbe }] });
+    assert.deepEqual(probeOf({ ...spec, cluster: { patch } }), livenessProbe);
+  });
+
+  it("requires an HTTP health check", () => {
+    for (const others of [{}, { health: "/up", protocol: "h2c" }])
+      assert.throws(() => settings({ livenessTimeout: "1m", ...others }), /requires "health"/);
+  });
+});

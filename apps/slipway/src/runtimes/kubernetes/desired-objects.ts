@@ -12,6 +12,7 @@ import { k8sPatchRefs } from "../../model/patch/kubernetes-references.ts";
 import { encodePullSecretLogin } from "../../model/registry-credentials.ts";
 import { usesServiceDiscovery, withK8sServiceUrls } from "../../model/service-discovery.ts";
 import { withDefaultRequests } from "./default-resources.ts";
+import { withLivenessProbe } from "./liveness-probe.ts";
 import { podUserFields, withPreStopDelay } from "./pod-fields-from-image.ts";
 import { selectPatchMerger, patchedTemplate, podPatches } from "./pod-patch.ts";
 import {
@@ -292,7 +293,8 @@ function buildTemplate(
     }),
   };
   const patched = patchedTemplate(program, { metadata: { labels, annotations }, spec: pod }, appPort(spec));
-  return withDefaultRequests(patched, spec, site.region);
+  const probed = role === "web" ? withLivenessProbe(patched, spec, appPort(spec)) : patched;
+  return withDefaultRequests(probed, spec, site.region);
 }
 
 function scheduleAnnotations({ scheduled, spec: { files } }: K8sWorkload): Readonly<Record<string, string>> {
