@@ -44,6 +44,8 @@ import { ROLE_HEADER } from "./replica-headers.ts";
 
 /** A frozen replica never responds. After this time, another replica has taken over, so the request is sent again. */
 const FAILOVER_MS = 15_000;
+/** The limit for the growing timeout of a repeated read. `fetch` itself gives up after five minutes. */
+const SLOW_READ_MS_MAX = 240_000;
 
 export interface SlipwayClientOptions {
   /** The API's URL, such as "http://127.0.0.1:7070". Defaults to the page's origin. */
@@ -611,8 +613,22 @@ export class SlipwayClient {
     }
     const { isRepeatable = method === "GET" || request.key !== undefined } = request;
     const ms = method === "GET" ? readTimeoutMs : undefined;
-    const send = (): Promise<Result> =>
-      this.#callOnce(method, to, request, ms && this.#server.hasReplicas === true ? FAILOVER_MS : ms);
+    let failoverMs = FAILOVER_MS;
+    const send = async (): Promise<Result> => {
+      try {
+        return await this.#callOnce(
+          method,
+          to,
+          request,
+          ms && this.#server.hasReplicas === true ? failoverMs : ms,
+        );
+      } catch (error) {
+        // The leader may be slow instead of frozen.
+        if (error instanceof SlipwayError && error.code === "no_response")
+          failoverMs = Math.min(2 * failoverMs, SLOW_READ_MS_MAX);
+        throw error;
+      }
+    };
     return isRepeatable && retry !== undefined ? retry(send, this.#server) : send();
   }
 
