@@ -32,8 +32,11 @@ import { LeaderWatch } from "../../platform/replicas/leader-watch.ts";
 import { requireReplicaConfig, type ReplicaConfig } from "../../platform/replicas/settings.ts";
 import { KeyFileSecretCipher } from "../../secrets/secret-encryption.ts";
 import { ApiForwarder, type ForwardTarget } from "./forwarder.ts";
+import { LeaderReachability } from "./leader-reachability.ts";
 
 const RETRY_MS = 1_000;
+/** How long after `takeOverMs` a successor may need to announce itself. */
+const ELECTION_MS = 20_000;
 /** How long a leader without its database waits for the engine to resign. The standby otherwise treats its exit as a crash. */
 const STEP_DOWN_MS = 5_000;
 /** How long a leader delays its handover for requests that its successor cannot continue. */
@@ -58,6 +61,7 @@ export class Replica {
   readonly #options: ReplicaOptions;
   readonly #forwarder: ApiForwarder;
   readonly #watch: LeaderWatch;
+  readonly #reachability: LeaderReachability;
   readonly #log: AutocommitClient;
   readonly #closed = new AbortController();
   readonly #elected = Promise.withResolvers<LeadershipTerm>();
@@ -85,6 +89,11 @@ export class Replica {
       );
     this.#options = options;
     this.#watch = new LeaderWatch(this.#config.database);
+    // Without the database, a lost leader cannot be replaced. `/readyz` has its own rule for that outage.
+    this.#reachability = new LeaderReachability(
+      () => (this.#term === 0 && this.#watch.isDatabaseAvailable ? this.#remoteTarget()?.url : undefined),
+      this.#config.takeOverMs + ELECTION_MS,
+    );
     this.#log = new AutocommitClient(this.#config.sharedLog);
     const { localToken, stopping } = options;
     this.#forwarder = new ApiForwarder({
@@ -94,6 +103,7 @@ export class Replica {
       isReady: (ignoresDatabase) =>
         this.#secrets !== undefined &&
         !stopping.aborted &&
+        !this.#reachability.isUnreachable() &&
         (ignoresDatabase || this.#watch.isDatabaseAvailable),
       isPassive: () => this.#watch.isPassive === true,
     });
@@ -118,6 +128,7 @@ export class Replica {
       if (installation.logId !== "" && installation.logId !== engine.cluster?.logId) throw foreignLogError();
       const secrets = (this.#secrets = new KeyFileSecretCipher({ key: secretsKey, salt: installation.salt }));
       void this.#watch.follow(this.#closed.signal);
+      void this.#reachability.follow(this.#closed.signal, this.#options.onWarning);
       this.#probe = new DatabaseProbe(this.#config.takeOverMs, () => this.#isLeaderWaiting);
       void this.#probe.run(this.#config, this.#closed.signal);
       this.#options.onJoined(listenerUrl(apiHost, this.#port));
