@@ -10,6 +10,7 @@ import { passiveError } from "../../operations/dependencies.ts";
 import { AccessControl, unknownTokenError, ConnectionsByToken, type ApiCaller } from "./access.ts";
 import { slipwayDeploymentRoutes } from "./deployment-routes.ts";
 import { gitConnectionRoutes } from "./git-routes.ts";
+import { IgnoredInputReporter } from "./ignored-input.ts";
 import { toLegacyResponse, SLIPWAY_LEGACY_ROUTES } from "./legacy-routes.ts";
 import { slipwayLogRoutes } from "./log-routes.ts";
 import { oneOffCommandRoutes } from "./one-off-command-routes.ts";
@@ -59,6 +60,7 @@ export interface SlipwayApiOptions {
 export class SlipwayApiServer {
   readonly #server: Server;
   readonly #open = new ConnectionsByToken();
+  readonly #ignored = new IgnoredInputReporter((message) => this.#options.onWarning(message));
   /** `serve` sets these three. */
   #options!: SlipwayApiOptions;
   #access!: AccessControl;
@@ -104,7 +106,9 @@ export class SlipwayApiServer {
       app.on(old.method, old.path, (context) => {
         if (isPassive && old.method !== "GET") return toLegacyResponse(Promise.reject(passiveError()));
         const { raw } = context.req;
-        const handle = (principal: ApiCaller): Promise<object> => old.handle(product, principal, raw);
+        const onIgnored = this.#ignored.listener(old, raw, context.env.outgoing);
+        const handle = (principal: ApiCaller): Promise<object> =>
+          old.handle(product, principal, raw, onIgnored);
         return this.#withDatabase(raw, () => toLegacyResponse(this.#admit(context, old).then(handle)));
       });
     }
@@ -172,7 +176,10 @@ export class SlipwayApiServer {
     const { req } = context;
     const { headers, signal, body } = req.raw;
     const principal = await this.#admit(context, route);
-    const input = await readRouteInput(route, req.raw);
+    // An anonymous caller must not be able to write to the log.
+    const onIgnored =
+      route.role === "none" ? undefined : this.#ignored.listener(route, req.raw, context.env.outgoing);
+    const input = await readRouteInput(route, req.raw, onIgnored);
     const handle = (): Promise<unknown> =>
       route.handle({
         ...input,

@@ -10,8 +10,9 @@ import { describeDeployFailure } from "../../model/failure-codes.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
 import type { ApiCaller } from "./access.ts";
+import type { IgnoredInputListener } from "./ignored-input.ts";
 import { ApiError } from "./problem-details.ts";
-import { validateApiInput, readRouteJsonBody } from "./read-input.ts";
+import { readRouteInput } from "./read-input.ts";
 import type { ApiBackend } from "./route.ts";
 import { requireHostExec } from "./token-scope-checks.ts";
 
@@ -56,9 +57,15 @@ async function readStatus(product: ApiBackend, { scope }: ApiCaller): Promise<ob
 }
 
 /** Responds once the deployment is live or has failed. */
-async function deploy(product: ApiBackend, principal: ApiCaller, request: Request): Promise<object> {
+async function deploy(
+  product: ApiBackend,
+  principal: ApiCaller,
+  request: Request,
+  onIgnored: IgnoredInputListener,
+): Promise<object> {
   requireHostExec(principal);
-  const { directory, environment } = validateApiInput(deployBody, await readRouteJsonBody(request));
+  const { directory, environment } =
+    (await readRouteInput({ body: deployBody }, request, onIgnored)).body ?? {};
   if (environment && toDnsLabel(environment) !== PRODUCTION)
     throw new ApiError(
       400,
@@ -75,8 +82,14 @@ async function deploy(product: ApiBackend, principal: ApiCaller, request: Reques
   return { ...result, host, app, number, url: product.urlOf(host) };
 }
 
-async function rollBack(product: ApiBackend, { actor, scope }: ApiCaller, request: Request): Promise<object> {
-  const { app, environment, from, to } = validateApiInput(rollBackBody, await readRouteJsonBody(request));
+async function rollBack(
+  product: ApiBackend,
+  { actor, scope }: ApiCaller,
+  request: Request,
+  onIgnored: IgnoredInputListener,
+): Promise<object> {
+  const { app, environment, from, to } =
+    (await readRouteInput({ body: rollBackBody }, request, onIgnored)).body ?? {};
   const views = product.views.within(scope);
   for (const id of [from, to]) if (id) await views.requireDeployment(id);
   const { environmentId, host } = await views.place(app, environment || undefined);

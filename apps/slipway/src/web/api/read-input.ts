@@ -1,24 +1,53 @@
-import type { z } from "zod";
+import { z } from "zod";
 
+import { isRecordLike } from "../../model/as-record.ts";
 import { jsonLimitError } from "../../model/json-errors.ts";
+import type { IgnoredInputListener } from "./ignored-input.ts";
 import { ApiError } from "./problem-details.ts";
 import type { ApiRoute } from "./route.ts";
 
 /** The size limit of a body that is read into memory. Variables are the largest bodies in practice. */
 const BODY_BYTES_MAX = 1024 * 1024;
 
-export async function readRouteInput(
-  { query, body, bodyField }: Pick<ApiRoute, "query" | "body" | "bodyField">,
+/** Reads and validates a request's query and body. Without `onIgnored`, the body of a route that has none is not read. */
+export async function readRouteInput<Body>(
+  {
+    query,
+    body,
+    bodyField,
+  }: Pick<ApiRoute, "query" | "bodyField"> & { readonly body?: z.ZodType<Body> | "bytes" },
   request: Request,
-): Promise<{ readonly query: unknown; readonly body: unknown }> {
-  const input = Object.fromEntries(new URL(request.url).searchParams);
-  return {
-    query: query === undefined ? {} : validateApiInput(query, input),
-    body:
-      body === undefined || body === "bytes"
-        ? undefined
-        : validateApiInput(body, await readRouteJsonBody(request, bodyField)),
-  };
+  onIgnored?: IgnoredInputListener,
+): Promise<{ readonly query: unknown; readonly body: Body | undefined }> {
+  const parameters = Object.fromEntries(new URL(request.url).searchParams);
+  const validQuery = query === undefined ? {} : validateApiInput(query, parameters);
+  let unused: readonly string[] = [];
+  const onUnused = (text: string): void => void (unused = fieldNames(text));
+  let validBody: Body | undefined;
+  if (body === undefined) {
+    if (onIgnored !== undefined) await readText(request, undefined, onUnused);
+  } else if (body !== "bytes") {
+    const fields = await readRouteJsonBody(request, bodyField, onUnused);
+    validBody = validateApiInput(body, fields);
+    if (body instanceof z.ZodObject) unused = [...unused, ...droppedNames(fields, validBody)];
+  }
+  onIgnored?.([...droppedNames(parameters, validQuery), ...unused]);
+  return { query: validQuery, body: validBody };
+}
+
+function droppedNames(input: unknown, valid: unknown): readonly string[] {
+  return isRecordLike(input) && isRecordLike(valid)
+    ? Object.keys(input).filter((name) => !Object.hasOwn(valid, name))
+    : [];
+}
+
+/** Returns nothing unless the text is a JSON object. */
+function fieldNames(text: string): readonly string[] {
+  try {
+    return jsonLimitError(text) === undefined ? droppedNames(JSON.parse(text), {}) : [];
+  } catch {
+    return [];
+  }
 }
 
 export function validateApiInput<Value>(schema: z.ZodType<Value>, value: unknown): Value {
@@ -36,8 +65,12 @@ export function validateApiInput<Value>(schema: z.ZodType<Value>, value: unknown
  * Reads and parses a JSON body. An empty body is treated as an empty object. If `field` is given, so is any body that does
  * not contain that text.
  */
-export async function readRouteJsonBody(request: Request, field = ""): Promise<unknown> {
-  const text = await readText(request, field);
+export async function readRouteJsonBody(
+  request: Request,
+  field = "",
+  onUnused?: (text: string) => void,
+): Promise<unknown> {
+  const text = await readText(request, field, onUnused);
   if (text.trim() === "") return {};
   const exceeded = jsonLimitError(text);
   if (exceeded !== undefined) throw new ApiError(400, "invalid", exceeded);
@@ -68,8 +101,12 @@ function tooLargeError(): ApiError {
   return new ApiError(413, "too_large", `The request body is larger than ${BODY_BYTES_MAX} bytes.`);
 }
 
-/** Returns the body, or an empty string if the body does not contain `field`. */
-async function readText({ body }: Request, field: string): Promise<string> {
+/** Returns the body if it contains `field`. Otherwise passes the body's start to `onUnused`, and returns an empty string. */
+async function readText(
+  { body }: Request,
+  field: string | undefined,
+  onUnused?: (text: string) => void,
+): Promise<string> {
   const decoder = new TextDecoder();
   let text = "";
   let bytes = 0;
@@ -78,7 +115,7 @@ async function readText({ body }: Request, field: string): Promise<string> {
   let recent = "";
   for await (const chunk of body ?? []) {
     const part = decoder.decode(chunk, { stream: true });
-    if (!hasField) {
+    if (!hasField && field !== undefined) {
       recent = recent.slice(-field.length) + part;
       hasField = recent.includes(field);
     }
@@ -86,5 +123,6 @@ async function readText({ body }: Request, field: string): Promise<string> {
     if (bytes <= BODY_BYTES_MAX) text += part;
     else if (hasField) throw tooLargeError();
   }
+  if (!hasField) onUnused?.(text);
   return hasField ? text + decoder.decode() : "";
 }

@@ -16,7 +16,7 @@ const newUpload = z.strictObject({
  * An object store's event notification. The schema is lenient, because stores add their own fields and first send a test
  * event that has no records.
  */
-const storeEvent = z.object({
+const storeEvent = z.looseObject({
   Records: z
     .array(z.object({ eventName: z.string(), s3: z.object({ object: z.object({ key: z.string() }) }) }))
     .exactOptional()
