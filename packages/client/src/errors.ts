@@ -1,3 +1,4 @@
+import { parseRetryAfterMs } from "@holdfast/common/retry-after";
 import {
   decodeValue,
   IngressHeader,
@@ -124,10 +125,11 @@ export async function errorFromResponse(
 
 /** Returns the delay in a `Retry-After` header that has a number of seconds, which is the form that Holdfast sends. */
 export function retryAfterMs({ headers }: Response): number | undefined {
-  const seconds = headers.get("retry-after") ?? "";
-  return /^\d{1,5}$/.test(seconds) ? 1_000 * Number(seconds) : undefined;
+  const ms = parseRetryAfterMs(headers.get("retry-after"));
+  return ms !== undefined && ms <= RETRY_AFTER_MS_MAX ? Math.ceil(ms) : undefined;
 }
 
+const RETRY_AFTER_MS_MAX = 99_999_000;
 const BODY_EXCERPT_MAX = 200;
 
 /** Parses the error in a response body. Returns undefined if the response did not come from Holdfast. */

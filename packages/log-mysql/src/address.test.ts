@@ -23,12 +23,20 @@ test("an address can list several hosts, and verifies TLS except on loopback", (
   );
 });
 
+test("with one host, the password may contain any character", () => {
+  for (const password of ["hun/ter2", "1/a?b", "hun#ter2", "100%", "@db/other", "%ff ü"]) {
+    const [server] = parseMysqlUrl(`mysql://me:${password}@db.invalid/log?tls=off`).servers;
+    assert.partialDeepStrictEqual(server, { host: "db.invalid", user: "me", password, database: "log" });
+  }
+  assert.equal(parseMysqlUrl("mysql://me:hunter2\n@db.invalid/log").servers[0].password, "hunter2");
+});
+
 test("an invalid address is rejected before any connection, without its password", async () => {
   for (const [address, problem] of [
-    ["mysql://me:hun/ter2@db.invalid/log", /percent-encoded/],
-    ["mysql://me:hun?ter2@db.invalid/log", /percent-encoded/],
-    ["mysql://me:hun#ter2@db.invalid/log", /percent-encoded/],
-    ["mysql://me:hun%ter2@db.invalid/log", /percent-encoded/],
+    ["mysql://me:hun/ter2@db.invalid,db2.invalid/log", /percent-encoded/],
+    ["mysql://me:hun?ter2@db.invalid", /percent-encoded/],
+    ["mysql://me:hun#ter2@db.invalid:port/log", /percent-encoded/],
+    ["mysql://me:hun%ter2@db.invalid,db2.invalid/log", /percent-encoded/],
     ["mysql://me:hunter2@db.invalid", /database name is missing/],
     ["mysql://me:hunter2@db.invalid:port/log", /host or port is invalid/],
     ["mysql://me:hunter2@db.invalid,/log", /host or port is invalid/],

@@ -12,6 +12,7 @@
 
 import { hash } from "node:crypto";
 
+import { mysqlTlsWarning } from "@holdfast/common/mysql-url";
 import {
   APPEND_TIMEOUT_OPTIONS,
   parseAppendTimeout,
@@ -40,7 +41,6 @@ import {
   logTableNames,
   type LogTableNames,
 } from "./tables.ts";
-import { mysqlTlsWarning } from "./tls-options.ts";
 
 const OPTIONS = [
   "prefix=NAME",

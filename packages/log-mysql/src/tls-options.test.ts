@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { mysqlTlsPaths } from "@holdfast/common/mysql-url";
+
 import { parseMysqlUrl } from "./address.ts";
-import { mysqlTlsPaths } from "./tls-options.ts";
 
 const [ca, cert, key] = ["ca.pem", "cert.pem", "key.pem"];
 const tlsOf = (query: string, host = "localhost") =>

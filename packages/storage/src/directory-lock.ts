@@ -1,26 +1,19 @@
 /**
  * Allows only one process per data directory. Two engines on one directory would write two histories into one log. The most
  * common cause is a container that starts before the old one has stopped.
- *
- * Node has no file locks, but SQLite does: an exclusive transaction that is never committed holds an operating system lock
- * on a file. The kernel releases it when the process dies, so `kill -9` leaves nothing to clean up, and a reused pid cannot
- * be mistaken for the holder. The lock also works between containers that share a volume. On network file systems, it is as
- * reliable as their locks.
- *
- * Nothing else in this process may open the lock file, because closing it would release the lock.
  */
 
 import { chownSync, closeSync, openSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
+
+import { sqlitePrimaryCode, tryLockFile } from "@holdfast/common/file-lock";
 
 import { DirectoryObstructedError } from "./data-path-check.ts";
 import { FILE_MODE } from "./system-files.ts";
 
 const LOCK_FILE = "lock.db";
 const OWNER_FILE = "lock.json";
-const SQLITE_BUSY = 5;
 const SQLITE_NOT_A_DATABASE = 26;
 
 export class DirectoryLockedError extends Error {
@@ -57,34 +50,24 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const path = join(directory, LOCK_FILE);
   makeFile(path);
   chownToDirectoryOwner(path, directory);
-  const database = new DatabaseSync(path, { timeout: 0 });
-  try {
-    database.exec("BEGIN EXCLUSIVE");
-  } catch (error) {
-    database.close();
-    const code = sqliteCode(error);
-    if (code === SQLITE_BUSY) throw new DirectoryLockedError(directory, readOwner(directory));
-    if (code === SQLITE_NOT_A_DATABASE)
-      throw new DirectoryObstructedError(
-        `The lock file ${path} was overwritten by another program. It contains no data: stop all servers and remove it`,
-      );
-    throw error;
-  }
+  const release = lockOrExplain(path);
+  if (release === undefined) throw new DirectoryLockedError(directory, readOwner(directory));
   const owner: Owner = { pid: process.pid, host: hostname(), since: new Date().toISOString() };
   // The owner file is used only for error messages. The lock itself is the open transaction.
   writeFileSync(join(directory, OWNER_FILE), JSON.stringify(owner), { mode: FILE_MODE });
   chownToDirectoryOwner(join(directory, OWNER_FILE), directory);
-  let isReleased = false;
-  const release = (): void => {
-    if (isReleased) return;
-    isReleased = true;
-    process.removeListener("exit", release);
-    database.close();
-  };
-  // The listener also keeps the connection reachable. A garbage-collected connection would be closed, which would release
-  // the lock.
-  process.once("exit", release);
   return { release: async () => release() };
+}
+
+function lockOrExplain(path: string): ReturnType<typeof tryLockFile> {
+  try {
+    return tryLockFile(path);
+  } catch (error) {
+    if (sqlitePrimaryCode(error) !== SQLITE_NOT_A_DATABASE) throw error;
+    throw new DirectoryObstructedError(
+      `The lock file ${path} was overwritten by another program. It contains no data: stop all servers and remove it`,
+    );
+  }
 }
 
 /**
@@ -107,10 +90,6 @@ export function chownToDirectoryOwner(path: string, directory: string): void {
   if (process.getuid?.() !== 0) return;
   const { uid, gid } = statSync(directory);
   if (uid !== 0) chownSync(path, uid, gid);
-}
-
-function sqliteCode(error: unknown): number | undefined {
-  return error instanceof Error && "errcode" in error ? (error.errcode as number) & 0xff : undefined;
 }
 
 function readOwner(directory: string): Owner | undefined {

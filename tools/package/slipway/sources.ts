@@ -13,20 +13,27 @@ import { INSTALLED_NAMES } from "../entry-points.mjs";
 
 export const SLIPWAY = join(ROOT, "apps/slipway");
 
-/** The only unpublished module that Slipway imports on Node. It is bundled into one file. */
-const UI_TEXT = { specifier: "@holdfast/ui/text", path: "src/ui-text.js" };
+/** The unpublished modules that Slipway imports on Node, and the file into which each is bundled. */
+const BUNDLED: ReadonlyMap<string, string> = new Map([
+  ["@holdfast/ui/text", "src/ui-text.js"],
+  ["@holdfast/common/file-lock", "src/file-lock.js"],
+  ["@holdfast/common/mysql-url", "src/mysql-url.js"],
+  ["@holdfast/common/retry-after", "src/retry-after.js"],
+]);
 /** Matches a program that Slipway starts or copies by its path. */
 const PROGRAM_URL = /(?<=new URL\(")[\w-]+\.ts(?=", import\.meta\.url\))/g;
 
 /** Returns the files that `src/main.ts` imports or starts, directly or indirectly, keyed by their paths in the package. */
 export async function compileSources(): Promise<Map<string, string>> {
-  const files = new Map([[UI_TEXT.path, await bundle(UI_TEXT.specifier)]]);
+  const files = new Map<string, string>();
+  for (const [specifier, path] of BUNDLED) files.set(path, await bundle(specifier));
   // Iterating over a Set also visits the paths that are added during the iteration.
   const sources = new Set(["src/main.ts"]);
   for (const source of sources) {
     const folder = posix.dirname(source);
     const rewrite = (specifier: string): string => {
-      if (specifier === UI_TEXT.specifier) return `./${posix.relative(folder, UI_TEXT.path)}`;
+      const bundled = BUNDLED.get(specifier);
+      if (bundled !== undefined) return `./${posix.relative(folder, bundled)}`;
       if (specifier.startsWith("@holdfast/")) return installedName(specifier, source);
       if (!specifier.endsWith(".ts")) return specifier;
       sources.add(posix.join(folder, specifier));
@@ -58,6 +65,7 @@ async function bundle(specifier: string): Promise<string> {
     absWorkingDir: ROOT,
     entryPoints: [specifier],
     bundle: true,
+    external: ["node:*"],
     format: "esm",
     write: false,
   });

@@ -10,15 +10,16 @@ import { type Finding, findingAt, type ImportedModule, type SourceFile } from ".
 
 /** The workspaces that each workspace's sources may import. Apps and e2e have a stricter rule. See `judgeApp`. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
+  "packages/common": [],
   "packages/protocol": [],
   "packages/engine": ["protocol"],
-  "packages/storage": ["engine"],
+  "packages/storage": ["engine", "common"],
   "packages/log-postgres": ["storage", "protocol"],
-  "packages/log-mysql": ["storage"],
+  "packages/log-mysql": ["storage", "common"],
   "packages/log-nats": ["storage"],
-  "packages/server": ["log-postgres", "log-mysql", "log-nats", "storage", "engine", "protocol"],
-  "packages/sdk": ["protocol"],
-  "packages/client": ["protocol"],
+  "packages/server": ["log-postgres", "log-mysql", "log-nats", "storage", "engine", "protocol", "common"],
+  "packages/sdk": ["protocol", "common"],
+  "packages/client": ["protocol", "common"],
   "packages/ai": ["sdk", "protocol"],
   "packages/ui": ["protocol"],
   "packages/cli": ["server", "client", "sdk", "ui", "protocol"],
@@ -78,7 +79,13 @@ const E2E = "e2e";
 const TEST_SERVERS = "e2e/src/servers/";
 
 /** The modules that an app may import in addition to the published entry points. */
-const SHARED_UI = ["@holdfast/ui", "@holdfast/ui/text"];
+const SHARED_MODULES = [
+  "@holdfast/ui",
+  "@holdfast/ui/text",
+  "@holdfast/common/file-lock",
+  "@holdfast/common/mysql-url",
+  "@holdfast/common/retry-after",
+];
 /** The additional modules that an app's tests and demos may import. */
 const APP_TEST_TOOLS = /^@holdfast\/testkit(\/|$)|^@holdfast\/simulator\/random$/;
 /** The only files of a package that an app's tests may import by path. */
@@ -138,7 +145,7 @@ function isHoldfastUser(file: SourceFile): boolean {
 
 /** An app is a user of Holdfast, so it may import only the published API. Subpaths such as `/internals` are not published. */
 function judgeApp(file: SourceFile, specifier: string): string | undefined {
-  const allowed = [...INSTALLED_NAMES.keys(), ...SHARED_UI];
+  const allowed = [...INSTALLED_NAMES.keys(), ...SHARED_MODULES];
   const isForTests = file.isTest || NOT_SHIPPED.test(file.path);
   if (allowed.includes(specifier) || (isForTests && APP_TEST_TOOLS.test(specifier))) return undefined;
   return `"${specifier}" is not published. An app may import ${allowed.join(", ")}: add a public API, or write the code in the app`;

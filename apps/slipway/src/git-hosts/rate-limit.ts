@@ -2,6 +2,8 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
+import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+
 import { asRecord } from "../model/as-record.ts";
 import type { ApiResponse } from "./api-transport.ts";
 
@@ -23,9 +25,8 @@ export function isRateLimited({ status, headers, json }: ApiResponse): boolean {
 export function rateLimitWaitMs(headers: IncomingHttpHeaders, now: number, earlierLimits: number): number {
   // Times in headers refer to the provider's clock, which may differ from ours.
   const providerNow = Date.parse(headers.date ?? "") || now;
-  const retryAfter = headers["retry-after"] ?? "";
   const waits = [
-    /^\d+$/.test(retryAfter) ? Number(retryAfter) * 1000 : Date.parse(retryAfter) - providerNow,
+    parseRetryAfterMs(headers["retry-after"], providerNow) ?? -1,
     // Every response has a reset time, which matters only if that quota is exhausted.
     ...["x-ratelimit", "ratelimit"]
       .filter((prefix) => headers[`${prefix}-remaining`] === "0")

@@ -1,19 +1,15 @@
-/**
- * Allows only one Slipway per data directory. Uses an OS file lock, held by a transaction that is never committed. The lock
- * is therefore released when the process exits, even after a crash.
- */
+/** Allows only one Slipway per data directory. The lock is released when the process exits, even after a crash. */
 
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
+
+import { tryLockFile } from "@holdfast/common/file-lock";
 
 import { asRecord } from "../model/as-record.ts";
 import { CONFIG_FILE } from "./config-file.ts";
 
 const LOCK_FILE = "lock.db";
 const RUN_FILE = "run.json";
-const SQLITE_BUSY = 5;
-const PRIMARY_CODE = 0xff;
 
 /** Information that a running Slipway publishes for other processes. */
 export interface SlipwayProcessInfo {
@@ -58,14 +54,8 @@ export function lockDataDir(directory: string, info: SlipwayProcessInfo): DataDi
   if (isPrepared && statSync(directory).uid === process.getuid?.()) chmodSync(directory, 0o700);
   // Keeps the directory out of git.
   writeFileSync(join(directory, ".gitignore"), "*\n");
-  const database = new DatabaseSync(join(directory, LOCK_FILE), { timeout: 0 });
-  try {
-    database.exec("BEGIN EXCLUSIVE");
-  } catch (error) {
-    database.close();
-    if (isSqliteBusy(error)) throw new DataLockedError(directory, readSlipwayProcessInfo(directory));
-    throw error;
-  }
+  const release = tryLockFile(join(directory, LOCK_FILE));
+  if (release === undefined) throw new DataLockedError(directory, readSlipwayProcessInfo(directory));
   const describe = (more: SlipwayProcessInfo): void => {
     const path = join(directory, RUN_FILE);
     writeFileSync(path, "", { mode: 0o600 });
@@ -73,12 +63,6 @@ export function lockDataDir(directory: string, info: SlipwayProcessInfo): DataDi
     writeFileSync(path, `${JSON.stringify(more)}\n`);
   };
   describe(info);
-  // The listener also keeps the connection reachable. If it were garbage-collected, the lock would be released.
-  const release = (): void => {
-    process.off("exit", release);
-    if (database.isOpen) database.close();
-  };
-  process.once("exit", release);
   return { describe, release };
 }
 
@@ -109,9 +93,4 @@ export function isProcessAlive(pid: number): boolean {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === "EPERM";
   }
-}
-
-export function isSqliteBusy(error: unknown): boolean {
-  const { errcode } = asRecord(error);
-  return typeof errcode === "number" && (errcode & PRIMARY_CODE) === SQLITE_BUSY;
 }

@@ -1,4 +1,6 @@
 /** Validates user-supplied retry options and converts them to the numbers that the engine expects. */
+import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+
 import type { RetryOptions } from "../context.ts";
 import { safeInstanceOf, isRetryableError, describeArg, safeString, UsageError } from "../errors.ts";
 import { DURATION_MS_MAX, parseRetryIntervalMs, signedDurationMs, roundUpMs } from "./durations.ts";
@@ -74,10 +76,7 @@ export function retryErrorDelayMs(
   if (!isRetryableError(error)) return undefined;
   const input: unknown = error.retryAfter;
   if (input === undefined || input === null) return undefined;
-  const ms =
-    typeof input === "number"
-      ? input
-      : (parseSeconds(input) ?? signedDurationMs(input) ?? parseTime(input) - now);
+  const ms = typeof input === "number" ? input : requestedDelayMs(input, now);
   if (!Number.isNaN(ms) && ms <= DURATION_MS_MAX) return roundUpMs(ms);
   warn(
     `Ignoring the invalid retryAfter of a RetryableError: ${describeArg(input)}. ` +
@@ -86,18 +85,12 @@ export function retryErrorDelayMs(
   return undefined;
 }
 
-/** A numeric Retry-After header is in seconds. */
-function parseSeconds(input: unknown): number | undefined {
-  return typeof input === "string" && /^\s*-?\d+(\.\d+)?\s*$/.test(input) ? Number(input) * 1000 : undefined;
-}
-
-/** The three HTTP date formats (asctime has no time zone), and the ISO format used in JSON. */
-const HTTP_DATE = /^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*,? .*\d/;
-const ISO_DATE = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/;
-
-function parseTime(input: unknown): number {
-  if (safeInstanceOf(input, Date)) return input.getTime();
-  const text = safeString(input).trim();
-  if (ISO_DATE.test(text)) return Date.parse(text);
-  return HTTP_DATE.test(text) ? Date.parse(text.endsWith("GMT") ? text : `${text} GMT`) : Number.NaN;
+/** Returns NaN for an invalid value. A numeric string is in seconds, as in the header. */
+function requestedDelayMs(input: unknown, now: number): number {
+  if (safeInstanceOf(input, Date)) return input.getTime() - now;
+  if (typeof input === "string") {
+    if (Number(input) < 0) return 0;
+    return parseRetryAfterMs(input, now) ?? signedDurationMs(input) ?? Number.NaN;
+  }
+  return signedDurationMs(input) ?? parseRetryAfterMs(safeString(input), now) ?? Number.NaN;
 }

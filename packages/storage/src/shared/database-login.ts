@@ -6,6 +6,10 @@ import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { createSecureContext } from "node:tls";
 
+import { connectTimeoutOptionMs, passwordFileOption } from "@holdfast/common/login-options";
+
+export { isDatabaseLoginOption } from "@holdfast/common/login-options";
+
 /** Returns the password or token for a new connection. An IAM token is valid for only one host, port and user. */
 export type DatabasePasswordProvider = (login: {
   readonly host: string;
@@ -34,16 +38,9 @@ export type DatabaseLogin = {
 };
 
 /** The minimum is also the default for several hosts, because an outage is reported only after every host has failed. */
-const [TIMEOUT_MS_MIN, SINGLE_HOST_TIMEOUT_MS, TIMEOUT_MS_MAX] = [2_000, 5_000, 2 ** 31 - 1];
+const [TIMEOUT_MS_MIN, SINGLE_HOST_TIMEOUT_MS] = [2_000, 5_000];
 /** A provider may have to request a token from another service. */
 const PASSWORD_TIMEOUT_MS_MIN = 10_000;
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000 };
-const PASSWORD_FILE_OPTION = /^password[-_]?file$/i;
-const TIMEOUT_OPTION = /^(connect[-_]?)?timeout$/i;
-
-export function isDatabaseLoginOption(name: string): boolean {
-  return PASSWORD_FILE_OPTION.test(name) || TIMEOUT_OPTION.test(name);
-}
 
 /** `provider` takes precedence over a password file, which takes precedence over the URL's password. */
 export function parseDatabaseLogin(
@@ -52,26 +49,17 @@ export function parseDatabaseLogin(
   provider?: DatabasePasswordProvider,
   tlsPaths: TlsFiles<string> = {},
 ): DatabaseLogin {
-  const timeoutMs = parseTimeout(options) ?? (hostCount > 1 ? TIMEOUT_MS_MIN : SINGLE_HOST_TIMEOUT_MS);
-  const [, path] = [...options].find(([name]) => PASSWORD_FILE_OPTION.test(name)) ?? [];
+  const timeoutMs = Math.max(
+    connectTimeoutOptionMs(options) ?? (hostCount > 1 ? 0 : SINGLE_HOST_TIMEOUT_MS),
+    TIMEOUT_MS_MIN,
+  );
+  const path = passwordFileOption(options);
   const source = provider ?? (path === undefined ? undefined : passwordFileProvider(resolve(path)));
   return {
     timeoutMs,
     readPassword: source && guardProvider(source, Math.max(timeoutMs, PASSWORD_TIMEOUT_MS_MIN)),
     ...tlsFileReader(tlsPaths),
   };
-}
-
-/**
- * Ignores an invalid value, because release 0.5 accepted any value. Also ignores zero, which means no limit in other clients,
- * because a frozen host would then prevent a failover.
- */
-function parseTimeout(options: URLSearchParams): number | undefined {
-  const [name, value = ""] = [...options].find(([each]) => TIMEOUT_OPTION.test(each)) ?? [];
-  const defaultUnit = name === "connectTimeout" ? "ms" : "s";
-  const [, amount, unit = defaultUnit] = /^(\d+(?:\.\d+)?)(ms|s|m)?$/.exec(value) ?? [];
-  const ms = Number(amount) * (UNIT_MS[unit] ?? 0);
-  return ms > 0 ? Math.min(Math.max(ms, TIMEOUT_MS_MIN), TIMEOUT_MS_MAX) : undefined;
 }
 
 /** A file can be missing or empty while it is being replaced. The last password then applies. */

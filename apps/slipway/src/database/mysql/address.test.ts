@@ -4,7 +4,7 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { parseSlipwayMysqlUrl, formatMysqlAddress } from "./address.ts";
+import { parseSlipwayMysqlUrl, formatMysqlAddress, toSharedLogUrl } from "./address.ts";
 
 const read = (text, folder = "/") => parseSlipwayMysqlUrl(text, folder);
 
@@ -32,6 +32,32 @@ it("verifies TLS unless the server is on this machine", () => {
   );
 });
 
+it("accepts the options of other clients, and passes their meaning to the engine", () => {
+  const folder = new TemporaryDirectory();
+  writeFileSync(folder.file("ca.pem"), "-----BEGIN CERTIFICATE-----");
+  for (const [options, expected] of [
+    ["ssl-mode=VERIFY_IDENTITY", { tls: "verified" }],
+    ["tls=true&parseTime=true&charset=utf8mb4", { tls: "verified" }],
+    ["sslmode=required", { tls: "unverified" }],
+    ["ssl-mode=VERIFY_CA&ssl-ca=ca.pem", { tls: "verify-ca", caFile: folder.file("ca.pem") }],
+    ["connectTimeout=2500&socketPath=s", { tls: "off", connectTimeoutS: 2.5, socket: folder.file("s") }],
+  ] as const) {
+    const address = read(`mysql://ada@localhost/my.rows?${options}`, folder.path);
+    assert.partialDeepStrictEqual(address, { ...expected, database: "my.rows" });
+    assert.deepEqual(read(toSharedLogUrl(address)), address);
+  }
+  assert.match(read("mysql://ada@db/rows?tls=unverified&ca=missing").warning ?? "", /ca option is ignored/);
+});
+
+it("keeps the meaning of the URLs that release 0.6.0 accepted", () => {
+  assert.partialDeepStrictEqual(read("mysql://ada:a\tb@LOCALHOST/rows?connect_timeout=9&connect_timeout=1"), {
+    password: "a\tb",
+    tls: "off",
+    connectTimeoutS: 1,
+  });
+  assert.equal(read("mysql://ada@db/rows?tls=verified&tls=off").tls, "verified");
+});
+
 it("rejects an invalid URL without quoting it", () => {
   const wrong = [
     "hush",
@@ -39,14 +65,16 @@ it("rejects an invalid URL without quoting it", () => {
     "mysql://a:hush@db",
     "mysql://a:hush@db:70000/x",
     "mysql://a:hush/x",
+    "mysql://a:hush@one,two/x",
   ];
   const options = [
-    "hush=1",
+    "pass=hush",
     "tls=hush",
     "ca=hush",
     "password-file=hush",
     "socket=",
-    "connect_timeout=hush",
+    "ssl-mode=DISABLED&ssl-mode=VERIFY_IDENTITY",
+    "cert=hush&key=hush",
     "allowPublicKeyRetrieval=hush",
   ];
   for (const text of [...wrong, ...options.map((option) => `mysql://a:hush@db/x?${option}`)])

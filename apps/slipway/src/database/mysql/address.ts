@@ -1,10 +1,13 @@
-/**
- * Parses `mysql://USER:PASSWORD@HOST:PORT/NAME?OPTIONS`. Error messages never quote the input, because any part of it may
- * belong to the password.
- */
+/** The address of a MySQL database, with the files that its URL names. */
 
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
+import { createSecureContext } from "node:tls";
+
+import { mysqlTlsOptions, mysqlTlsPaths, mysqlTlsWarning, readMysqlUrl } from "@holdfast/common/mysql-url";
+
+type KeyPair = { readonly cert: string; readonly key: string };
 
 export interface MysqlAddress {
   readonly host: string;
@@ -15,88 +18,106 @@ export interface MysqlAddress {
   /** An absolute path. */
   readonly passwordFile?: string;
   readonly database: string;
-  /** The TLS mode. With "verified", the server's certificate must match the host. */
-  readonly tls: (typeof TLS_MODES)[number];
+  /** The TLS mode. With "verified", the server's certificate must match the host. "verify-ca" checks only its authority. */
+  readonly tls: "verified" | "verify-ca" | "unverified" | "off";
   /** PEM certificates to trust instead of the default certificate authorities, at startup. New connections use `currentMysqlCa`. */
   readonly ca?: string;
   /** The absolute path from which `ca` was read. */
   readonly caFile?: string;
+  /** The absolute paths of the client certificate and its key. */
+  readonly clientFiles?: KeyPair;
+  /** Their content at startup. New connections use `currentMysqlKeyPair`. */
+  readonly keyPair?: KeyPair;
   /** The absolute path of a Unix socket, which replaces the host and port. */
   readonly socket?: string;
   readonly connectTimeoutS?: number;
   readonly allowPublicKeyRetrieval?: boolean;
+  /** Set if an option of the URL has no effect. */
+  readonly warning?: string;
 }
 
-const TLS_MODES = ["verified", "unverified", "off"] as const;
-const OPTIONS = ["tls", "ca", "password-file", "socket", "connect_timeout", "allowPublicKeyRetrieval"];
-const PORT = 3_306;
-const PORT_MAX = 65_535;
-/** The password ends at the last "@", so it may contain any character. */
-const FORM =
-  /^(?:mysql|mariadb):\/\/(?<user>[^:]+)(?::(?<password>.*))?@(?<host>\[[\da-f:.]+\]|[\w.-]+)(?::(?<port>\d+))?\/(?<database>[\w$%-]+)(?:\?(?<query>[^@]*))?$/is;
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i;
 /** The password that each address last read from its file. */
 const lastPasswords = new WeakMap<MysqlAddress, string>();
 /** The authorities that each address last read from its file. */
 const lastAuthorities = new WeakMap<MysqlAddress, string>();
+/** The valid key pair that each address last read from its files. */
+const lastKeyPairs = new WeakMap<MysqlAddress, KeyPair>();
 
 /** Parses a MySQL URL. File paths are relative to `folder`. Error messages complete the sentence "--database …". */
 export function parseSlipwayMysqlUrl(text: string, folder: string): MysqlAddress {
-  const parts = FORM.exec(text)?.groups ?? {};
-  const { user = "", password = "", database = "", query = "" } = parts;
-  const host = parts["host"]?.replace(/^\[|\]$/g, "");
-  const port = Number(parts["port"] ?? PORT);
-  if (host === undefined || port < 1 || port > PORT_MAX)
-    throw new Error("must have the form mysql://USER:PASSWORD@HOST:3306/NAME");
-  const options = new URLSearchParams(query);
-  if ([...options.keys()].some((name) => !OPTIONS.includes(name)))
-    throw new Error(`has an unknown option. Valid options: ${OPTIONS.join(", ")}`);
-  const file = (option: string): string | undefined => readOptionFile(option, options.get(option), folder);
-  const [ca, secret] = [file("ca"), file("password-file")];
-  const login = parseLoginOptions(options, folder);
-  const requested =
-    options.get("tls") ?? (isLocalMysql({ host, ...login }) && ca === undefined ? "off" : "verified");
-  const tls = TLS_MODES.find((mode) => mode === requested);
-  if (tls === undefined)
-    throw new Error(`has an invalid "tls" option. Valid values: ${TLS_MODES.join(", ")}`);
-  if (ca !== undefined && tls !== "verified")
-    throw new Error('has a "ca" option, which requires tls=verified');
-  if (ca?.includes("-----BEGIN CERTIFICATE-----") === false)
-    throw new Error('has a "ca" file that contains no PEM certificate');
-  if (secret !== undefined && password !== "") throw new Error('has both a password and a "password-file"');
+  try {
+    return readAddress(text, folder);
+  } catch (error) {
+    throw new Error(`has an invalid URL: ${(error as Error).message}`, { cause: error });
+  }
+}
+
+function readAddress(text: string, folder: string): MysqlAddress {
+  const url = readMysqlUrl(text, { prefersLiteral: true });
+  const {
+    hosts: [server, ...others],
+    user,
+    database,
+    connectTimeoutMs,
+    allowPublicKeyRetrieval,
+  } = url;
+  // The host identifies the database, for example to tell a restored copy from its original.
+  if (server === undefined || others.length > 0)
+    throw new Error("Slipway needs a single host; use the address of a proxy or of the cluster's writer");
+  const passwordFile = url.passwordFile === undefined ? undefined : resolve(folder, url.passwordFile);
+  const socket = url.socket === undefined ? {} : { socket: resolve(folder, url.socket) };
+  const warning = mysqlTlsWarning(url.options);
   return {
-    host,
-    port,
-    user: decoded(user),
-    password: secret === undefined ? decoded(password) : trimPassword(secret),
-    ...login,
-    database: decoded(database),
-    tls,
-    ...(ca === undefined ? {} : { ca, caFile: resolve(folder, options.get("ca") ?? "") }),
+    ...(warning !== undefined && { warning }),
+    ...server,
+    ...socket,
+    user,
+    database,
+    password:
+      passwordFile === undefined ? url.password : trimPassword(readOptionFile("password-file", passwordFile)),
+    ...(passwordFile !== undefined && { passwordFile }),
+    ...(connectTimeoutMs !== undefined && { connectTimeoutS: connectTimeoutMs / 1_000 }),
+    ...(allowPublicKeyRetrieval !== undefined && { allowPublicKeyRetrieval }),
+    ...readTls(url.options, isLocalMysql({ ...server, ...socket }), folder),
   };
 }
 
-function parseLoginOptions(
+function readTls(
   options: URLSearchParams,
+  isLocal: boolean,
   folder: string,
-): Pick<MysqlAddress, "passwordFile" | "socket" | "connectTimeoutS" | "allowPublicKeyRetrieval"> {
-  const {
-    "password-file": file,
-    socket,
-    connect_timeout: timeout,
-    allowPublicKeyRetrieval: retrieval,
-  } = Object.fromEntries(options);
-  if (socket === "") throw new Error('has a "socket" option without a path');
-  if (timeout !== undefined && !/^[1-9]\d{0,3}$/.test(timeout))
-    throw new Error('has an invalid "connect_timeout" option. Valid values: 1 to 9999 seconds');
-  if (![undefined, "true", "false"].includes(retrieval))
-    throw new Error('has an invalid "allowPublicKeyRetrieval" option. Valid values: true, false');
-  return {
-    ...(file === undefined ? {} : { passwordFile: resolve(folder, file) }),
-    ...(socket === undefined ? {} : { socket: resolve(folder, socket) }),
-    ...(timeout === undefined ? {} : { connectTimeoutS: Number(timeout) }),
-    ...(retrieval === undefined ? {} : { allowPublicKeyRetrieval: retrieval === "true" }),
-  };
+): Pick<MysqlAddress, "tls" | "ca" | "caFile" | "clientFiles" | "keyPair"> {
+  const ssl = mysqlTlsOptions(options, isLocal);
+  if (ssl === undefined) return { tls: "off" };
+  const paths = mysqlTlsPaths(options);
+  const [caFile, cert, key] = [paths.ca, paths.cert, paths.key].map((path) => path && resolve(folder, path));
+  const authorities = caFile === undefined ? undefined : { caFile, ca: readOptionFile("ca", caFile) };
+  if (authorities?.ca.includes("-----BEGIN CERTIFICATE-----") === false)
+    throw new Error('the "ca" file contains no PEM certificate');
+  const tls = ssl.verifyIdentity ? "verified" : ssl.rejectUnauthorized ? "verify-ca" : "unverified";
+  if (cert === undefined || key === undefined) return { tls, ...authorities };
+  const keyPair = { cert: readOptionFile("cert", cert), key: readOptionFile("key", key) };
+  if (!isValidKeyPair(keyPair))
+    throw new Error('the "cert" and "key" files are not a PEM certificate and its key');
+  return { tls, ...authorities, clientFiles: { cert, key }, keyPair };
+}
+
+/** Reads the client certificate and its key again. While they are being replaced, the last valid pair applies. */
+export function currentMysqlKeyPair(address: MysqlAddress): KeyPair | undefined {
+  if (address.clientFiles === undefined) return undefined;
+  const pair = { cert: rereadFile(address.clientFiles.cert), key: rereadFile(address.clientFiles.key) };
+  if (isValidKeyPair(pair)) lastKeyPairs.set(address, pair);
+  return lastKeyPairs.get(address) ?? address.keyPair;
+}
+
+function isValidKeyPair(pair: KeyPair): boolean {
+  try {
+    createSecureContext(pair);
+    return new X509Certificate(pair.cert).checkPrivateKey(createPrivateKey(pair.key));
+  } catch {
+    return false;
+  }
 }
 
 /** Reads the password file again. While the file is missing or empty, the last password applies. */
@@ -143,28 +164,25 @@ export function formatMysqlAddress({ user, host, port, database }: MysqlAddress)
 
 /** Returns the address as the engine expects it for a shared log. The result contains the password. */
 export function toSharedLogUrl(address: MysqlAddress): string {
-  const { tls, caFile, socket, connectTimeoutS, allowPublicKeyRetrieval } = address;
+  const { tls, caFile, clientFiles, socket, connectTimeoutS, allowPublicKeyRetrieval } = address;
   const user = [address.user, currentMysqlPassword(address)].map(encodeURIComponent).join(":");
   const options = new URLSearchParams({ tls });
-  const optional = { ca: caFile, socket, connect_timeout: connectTimeoutS, allowPublicKeyRetrieval };
+  const optional = {
+    ca: caFile,
+    ...clientFiles,
+    socket,
+    connect_timeout: connectTimeoutS,
+    allowPublicKeyRetrieval,
+  };
   for (const [name, value] of Object.entries(optional))
     if (value !== undefined) options.set(name, String(value));
   return `${formatMysqlAddress({ ...address, user, database: encodeURIComponent(address.database) })}?${options.toString()}`;
 }
 
-/** Decodes percent-encoding. Returns the text unchanged if its encoding is invalid. */
-function decoded(text: string): string {
+function readOptionFile(option: string, path: string): string {
   try {
-    return decodeURIComponent(text);
+    return readFileSync(path, "utf8");
   } catch {
-    return text;
-  }
-}
-
-function readOptionFile(option: string, path: string | null, folder: string): string | undefined {
-  try {
-    return path === null ? undefined : readFileSync(resolve(folder, path), "utf8");
-  } catch {
-    throw new Error(`has a "${option}" file that cannot be read`);
+    throw new Error(`the "${option}" file cannot be read`);
   }
 }

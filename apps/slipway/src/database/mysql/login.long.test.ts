@@ -116,3 +116,39 @@ it("reads the certificate authorities at each connection", { skip: lacksMariadb(
   rmSync(ca);
   await logIn(address);
 });
+
+it(
+  "supports verify-ca and a client certificate that is being replaced",
+  { skip: lacksMariadb() },
+  async () => {
+    using folder = new TemporaryDirectory();
+    const issuer = makeCertificate({ names: ["authority"] });
+    const own = makeCertificate({ names: ["db.invalid"], issuer });
+    const client = makeCertificate({ names: ["ada"], issuer });
+    const other = makeCertificate({ names: ["other"] }).cert;
+    const files = {
+      ca: issuer.cert,
+      cert: own.cert,
+      key: own.key,
+      ada: client.cert,
+      secret: client.key,
+      other,
+    };
+    for (const [name, text] of Object.entries(files)) writeFileSync(folder.file(name), text);
+    await using server = await MariadbServer.start(
+      folder.path,
+      ["ca", "cert", "key"].map((name) => `--ssl-${name}=${folder.file(name)}`),
+    );
+    const url = await server.createDatabase();
+    const at = (options: string) => parseSlipwayMysqlUrl(`${url}?${options}`, folder.path);
+    const address = at("ssl-mode=VERIFY_CA&ssl-ca=ca&ssl-cert=ada&ssl-key=secret");
+    await server.query(`alter user ${address.user}@'127.0.0.1' require x509`);
+    await logIn(address);
+    assert.equal(await isSharedLogEmpty(toSharedLogUrl(address)), true);
+    await assert.rejects(logIn(at("tls=verify-ca&ca=ca")), /denied access/);
+    await assert.rejects(logIn(at("tls=verify-ca&ca=other&cert=ada&key=secret")), /not trusted/);
+    await assert.rejects(logIn(at("tls=true&ca=ca&cert=ada&key=secret")), /not trusted/);
+    writeFileSync(folder.file("ada"), other);
+    await logIn(address);
+  },
+);

@@ -3,7 +3,13 @@ import { connect, type Socket } from "node:net";
 import { createConnection, type Connection, type ResultSetHeader } from "mysql2";
 
 import { dbRejectedError } from "../database-error.ts";
-import { currentMysqlCa, currentMysqlPassword, isLocalMysql, type MysqlAddress } from "./address.ts";
+import {
+  currentMysqlCa,
+  currentMysqlKeyPair,
+  currentMysqlPassword,
+  isLocalMysql,
+  type MysqlAddress,
+} from "./address.ts";
 import {
   dbUnavailableError,
   DB_LOST_REASON,
@@ -74,9 +80,10 @@ export class MysqlSession {
     this.#socket = Object.assign(connect(target), { _host: host });
     const isVerified = tls === "verified";
     const ssl = {
-      rejectUnauthorized: isVerified,
+      rejectUnauthorized: isVerified || tls === "verify-ca",
       verifyIdentity: isVerified,
       ...(ca === undefined ? {} : { ca }),
+      ...currentMysqlKeyPair(address),
     };
     this.#connection = createConnection({
       stream: this.#socket,

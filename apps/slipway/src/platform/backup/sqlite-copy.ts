@@ -5,9 +5,10 @@ import { copyFile, rm } from "node:fs/promises";
 import { backup, DatabaseSync } from "node:sqlite";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { isSqliteBusy } from "@holdfast/common/file-lock";
+
 import { asRecord } from "../../model/as-record.ts";
 import { BackupError } from "../backup-error.ts";
-import { isSqliteBusy } from "../data-lock.ts";
 import { whilePaused } from "./pause-processes.ts";
 
 /** The suffixes of a database's journal files. */

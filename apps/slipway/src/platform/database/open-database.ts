@@ -31,6 +31,7 @@ export async function openSlipwayDb(config: DatabaseConfig, waiting?: DbOutageOp
   const { dataDirectory: directory, database: address } = config;
   const found = requireMatchingDbKind(config);
   if (address === undefined) return SlipwayDb.open(openSqliteDialect(join(directory, SLIPWAY_DB)));
+  if (address.warning !== undefined) waiting?.onWarning(`${address.warning}.`);
   const availability = new DbAvailability();
   const onWait = waiting === undefined ? {} : { onWait: outageReporter(address, availability, waiting) };
   if (found.kind !== "mysql") {

@@ -6,6 +6,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { parseRetryAfterMs } from "@holdfast/common/retry-after";
 import type Acme from "acme-client";
 
 import { errorSummary } from "../../model/error-messages.ts";
@@ -205,8 +206,6 @@ function oneLine(text: string): string {
  */
 function retryAfterMs(header: unknown, date: unknown): number | undefined {
   if (typeof header !== "string") return undefined;
-  if (/^\d+(\.\d+)?$/.test(header)) return 1_000 * Number(header);
-  // One of HTTP's three date formats has no time zone.
-  const at = /:\d\d/.test(header) ? Date.parse(header.replace(/(:\d\d \d{4})$/, "$1 GMT")) : Number.NaN;
-  return Number.isNaN(at) ? undefined : Math.max(0, at - (Date.parse(String(date)) || Date.now()));
+  const ms = parseRetryAfterMs(header, Date.parse(String(date)) || Date.now());
+  return ms === undefined ? undefined : Math.max(0, ms);
 }

@@ -2,6 +2,7 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { parseRetryAfterMs } from "@holdfast/common/retry-after";
 import { WebSocket, type ClientOptions } from "ws";
 
 import type { Leadership } from "../../model/interfaces/leadership.ts";
@@ -315,9 +316,8 @@ function openWebSocket(url: URL, protocol: string, options: ClientOptions): Prom
 /** Parses `Retry-After`. The API server sends seconds, but a proxy in front of it may send a date. */
 function parseRetryAfter({ statusCode = 0, headers }: IncomingMessage): number | undefined {
   if (statusCode !== 429 && statusCode < 500) return undefined;
-  const value = headers["retry-after"] ?? "";
-  const ms = /^\d+$/.test(value) ? 1_000 * Number(value) : Date.parse(value) - Date.now();
-  return Number.isNaN(ms) ? undefined : Math.min(Math.max(0, ms), RETRY_AFTER_MS_MAX);
+  const ms = parseRetryAfterMs(headers["retry-after"], Date.now());
+  return ms === undefined ? undefined : Math.min(Math.max(0, ms), RETRY_AFTER_MS_MAX);
 }
 
 function parseErrorMessage(body: string): string | undefined {

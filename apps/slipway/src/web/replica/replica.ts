@@ -88,6 +88,7 @@ export class Replica {
           "To move that installation, run: slipway move-to-replicas",
       );
     this.#options = options;
+    if (this.#config.database.warning !== undefined) options.onWarning(`${this.#config.database.warning}.`);
     this.#watch = new LeaderWatch(this.#config.database);
     // Without the database, a lost leader cannot be replaced. `/readyz` has its own rule for that outage.
     this.#reachability = new LeaderReachability(

@@ -370,7 +370,7 @@ it("rejects an invalid address without revealing its password", async () => {
   for (const [url, words, table = "t"] of [
     ["redis://u:hunter2@127.0.0.1", /must start with/],
     ["mysql://u:hunter2@127.0.0.1", /database name is missing/],
-    ["mysql://u:hunter2/x@127.0.0.1/shop", /percent-encoded/],
+    ["mysql://u:hunter2/x@127.0.0.1", /percent-encoded/],
     ["mysql://u:hunter2@127.0.0.1/shop?sslmode=sometimes", /tls=verified/],
     ["postgres://u:hunter2#@127.0.0.1/shop", /percent-encoded/],
     ["sqlite:shop.db", /outbox.table must be/, "t; DROP TABLE t"],

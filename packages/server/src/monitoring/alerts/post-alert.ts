@@ -2,6 +2,7 @@
 
 import { createHmac } from "node:crypto";
 
+import { parseRetryAfterMs } from "@holdfast/common/retry-after";
 import { HOUR, SECOND, formatDuration, toSingleLine } from "@holdfast/protocol";
 
 import { formatAlertBodies } from "./alert-formats.ts";
@@ -195,7 +196,7 @@ function retryAfterMs(headers: Headers, body: string): number | undefined {
   if (value === undefined) return undefined;
   // A date is relative to the receiver's clock.
   const now = Date.parse(headers.get("date") ?? "") || Date.now();
-  const ms = /^\d+(\.\d+)?$/.test(value) ? Number(value) * SECOND : Date.parse(value) - now;
+  const ms = parseRetryAfterMs(value, now) ?? 0;
   return ms > 0 ? Math.min(Math.ceil(ms), RETRY_AFTER_MS_MAX) : undefined;
 }
 

@@ -2,6 +2,8 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
+import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+
 import { explainSignatureProblem } from "../signature-problems.ts";
 import type { SessionLoss, LostAttemptRetry } from "../transport.ts";
 
@@ -58,13 +60,11 @@ function describeStatus(status: number, headers: IncomingHttpHeaders): string {
   return `${returned} instead of running the handler`;
 }
 
-/** Parses a Retry-After header, which holds either seconds or a future date. Returns undefined for any other value. */
+/** Parses a Retry-After header, which holds either up to nine digits of seconds, or a future date. Returns undefined for any other value. */
 export function parseRetryAfter(value: string | undefined, nowMs: number): number | undefined {
-  if (value === undefined) return undefined;
-  const text = value.trim();
-  const ms = /^[0-9]{1,9}$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - nowMs;
-  // An invalid date gives NaN, which also fails this comparison.
-  if (!(ms > 0 || text === "0")) return undefined;
+  if (value === undefined || /^\s*(\d+\.|\d{10})/.test(value)) return undefined;
+  const ms = parseRetryAfterMs(value, nowMs);
+  if (ms === undefined || ms < 0) return undefined;
   return Math.max(RETRY_AFTER_MS_MIN, Math.min(Math.ceil(ms), RETRY_AFTER_MS_MAX));
 }
 
