@@ -36,6 +36,8 @@ const REMOTE: Readonly<Record<string, string>> = {
   "canary resume": "<id|project>",
   "canary abort": "<id|project>",
   run: "<project|none> -- true",
+  "schedule run": "report",
+  "schedule history": "report",
   status: "<id|project|none>",
   list: "<project|none>",
   open: "<project|none>",
@@ -86,7 +88,7 @@ function leafCommands(parent: Command, prefix = ""): (readonly [string, Command]
   );
 }
 
-/** Deploys to production and staging. Afterwards, writes and log requests are recorded and rejected, so the state is constant. */
+/** Deploys to production and staging. Afterwards, writes and requests for logs and runs are recorded and rejected, so the state is constant. */
 async function openFixture(test: TestContext) {
   const cli = await CommandHarness.open();
   test.after(() => cli[Symbol.asyncDispose]());
@@ -96,13 +98,15 @@ async function openFixture(test: TestContext) {
   const canary = await world.deploy();
   const send = globalThis.fetch;
   let requests: string[] = [];
-  test.mock.method(globalThis, "fetch", (url: string, init: { method: string; body?: string }) => {
-    requests.push(`${init.method} ${url} ${init.body ?? ""}`);
+  test.mock.method(globalThis, "fetch", (url: string, init: RequestInit & { body?: string }) => {
+    // A generated key would make every request differ.
+    const key = new Headers(init.headers).get("idempotency-key") === "other" ? " with the key" : "";
+    requests.push(`${init.method} ${url} ${init.body ?? ""}${key}`);
     if (url.endsWith("/uploads")) {
       requests.pop();
       return Promise.resolve(Response.json({ upload: "source" }));
     }
-    if (init.method === "GET" && !url.includes("/logs")) return send(url, init);
+    if (init.method === "GET" && !/\/(logs|runs)/.test(url)) return send(url, init);
     const headers = { "content-type": "application/problem+json" };
     return Promise.resolve(
       Response.json({ status: 400, code: "invalid", detail: "Recorded." }, { status: 400, headers }),
