@@ -30,7 +30,7 @@ export const AREAS: readonly Area[] = [
     name: "shared-log",
     paths: [
       `${SERVER}hosts/embedded/cluster/`,
-      "packages/common/",
+      "packages/primitives/",
       "packages/log-postgres/",
       "packages/log-mysql/",
       "packages/log-nats/",

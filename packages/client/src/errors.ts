@@ -1,4 +1,4 @@
-import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+import { parseRetryAfterMs } from "@holdfast/primitives/retry-after";
 import {
   decodeValue,
   IngressHeader,

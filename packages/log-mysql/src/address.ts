@@ -7,7 +7,7 @@ import {
   UnknownMysqlOptionError,
   type MysqlTlsOptions,
   type MysqlUrl,
-} from "@holdfast/common/mysql-url";
+} from "@holdfast/primitives/mysql-url";
 import {
   type DatabaseLogin,
   type DatabasePasswordProvider,

@@ -2,4 +2,4 @@
 export { parseMysqlUrl } from "./address.ts";
 export { openMysqlLogStore } from "./mysql-entry-store.ts";
 export { loadMysqlDriver, openMysqlSession, type MysqlRawSession } from "./session.ts";
-export { mysqlTlsWarning } from "@holdfast/common/mysql-url";
+export { mysqlTlsWarning } from "@holdfast/primitives/mysql-url";

@@ -12,7 +12,7 @@
 
 import { hash } from "node:crypto";
 
-import { mysqlTlsWarning } from "@holdfast/common/mysql-url";
+import { mysqlTlsWarning } from "@holdfast/primitives/mysql-url";
 import {
   APPEND_TIMEOUT_OPTIONS,
   parseAppendTimeout,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { mysqlTlsPaths } from "@holdfast/common/mysql-url";
+import { mysqlTlsPaths } from "@holdfast/primitives/mysql-url";
 
 import { parseMysqlUrl } from "./address.ts";
 

@@ -7,7 +7,7 @@ import { chownSync, closeSync, openSync, readFileSync, statSync, writeFileSync }
 import { hostname } from "node:os";
 import { join } from "node:path";
 
-import { sqlitePrimaryCode, tryLockFile } from "@holdfast/common/file-lock";
+import { sqlitePrimaryCode, tryLockFile } from "@holdfast/primitives/file-lock";
 
 import { DirectoryObstructedError } from "./data-path-check.ts";
 import { FILE_MODE } from "./system-files.ts";

@@ -16,9 +16,9 @@ export const SLIPWAY = join(ROOT, "apps/slipway");
 /** The unpublished modules that Slipway imports on Node, and the file into which each is bundled. */
 const BUNDLED: ReadonlyMap<string, string> = new Map([
   ["@holdfast/ui/text", "src/ui-text.js"],
-  ["@holdfast/common/file-lock", "src/file-lock.js"],
-  ["@holdfast/common/mysql-url", "src/mysql-url.js"],
-  ["@holdfast/common/retry-after", "src/retry-after.js"],
+  ["@holdfast/primitives/file-lock", "src/file-lock.js"],
+  ["@holdfast/primitives/mysql-url", "src/mysql-url.js"],
+  ["@holdfast/primitives/retry-after", "src/retry-after.js"],
 ]);
 /** Matches a program that Slipway starts or copies by its path. */
 const PROGRAM_URL = /(?<=new URL\(")[\w-]+\.ts(?=", import\.meta\.url\))/g;

@@ -10,16 +10,16 @@ import { type Finding, findingAt, type ImportedModule, type SourceFile } from ".
 
 /** The workspaces that each workspace's sources may import. Apps and e2e have a stricter rule. See `judgeApp`. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
-  "packages/common": [],
+  "packages/primitives": [],
   "packages/protocol": [],
   "packages/engine": ["protocol"],
-  "packages/storage": ["engine", "common"],
+  "packages/storage": ["engine", "primitives"],
   "packages/log-postgres": ["storage", "protocol"],
-  "packages/log-mysql": ["storage", "common"],
+  "packages/log-mysql": ["storage", "primitives"],
   "packages/log-nats": ["storage"],
-  "packages/server": ["log-postgres", "log-mysql", "log-nats", "storage", "engine", "protocol", "common"],
-  "packages/sdk": ["protocol", "common"],
-  "packages/client": ["protocol", "common"],
+  "packages/server": ["log-postgres", "log-mysql", "log-nats", "storage", "engine", "protocol", "primitives"],
+  "packages/sdk": ["protocol", "primitives"],
+  "packages/client": ["protocol", "primitives"],
   "packages/ai": ["sdk", "protocol"],
   "packages/ui": ["protocol"],
   "packages/cli": ["server", "client", "sdk", "ui", "protocol"],
@@ -82,9 +82,9 @@ const TEST_SERVERS = "e2e/src/servers/";
 const SHARED_MODULES = [
   "@holdfast/ui",
   "@holdfast/ui/text",
-  "@holdfast/common/file-lock",
-  "@holdfast/common/mysql-url",
-  "@holdfast/common/retry-after",
+  "@holdfast/primitives/file-lock",
+  "@holdfast/primitives/mysql-url",
+  "@holdfast/primitives/retry-after",
 ];
 /** The additional modules that an app's tests and demos may import. */
 const APP_TEST_TOOLS = /^@holdfast\/testkit(\/|$)|^@holdfast\/simulator\/random$/;

@@ -2,7 +2,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+import { parseRetryAfterMs } from "@holdfast/primitives/retry-after";
 
 import { asRecord } from "../model/as-record.ts";
 import type { ApiResponse } from "./api-transport.ts";

@@ -3,7 +3,7 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { tryLockFile } from "@holdfast/common/file-lock";
+import { tryLockFile } from "@holdfast/primitives/file-lock";
 
 import { asRecord } from "../model/as-record.ts";
 import { CONFIG_FILE } from "./config-file.ts";

@@ -1,5 +1,5 @@
 /** Validates user-supplied retry options and converts them to the numbers that the engine expects. */
-import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+import { parseRetryAfterMs } from "@holdfast/primitives/retry-after";
 
 import type { RetryOptions } from "../context.ts";
 import { safeInstanceOf, isRetryableError, describeArg, safeString, UsageError } from "../errors.ts";

@@ -6,9 +6,9 @@ import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { createSecureContext } from "node:tls";
 
-import { connectTimeoutOptionMs, passwordFileOption } from "@holdfast/common/login-options";
+import { connectTimeoutOptionMs, passwordFileOption } from "@holdfast/primitives/login-options";
 
-export { isDatabaseLoginOption } from "@holdfast/common/login-options";
+export { isDatabaseLoginOption } from "@holdfast/primitives/login-options";
 
 /** Returns the password or token for a new connection. An IAM token is valid for only one host, port and user. */
 export type DatabasePasswordProvider = (login: {

@@ -5,7 +5,12 @@ import { readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { createSecureContext } from "node:tls";
 
-import { mysqlTlsOptions, mysqlTlsPaths, mysqlTlsWarning, readMysqlUrl } from "@holdfast/common/mysql-url";
+import {
+  mysqlTlsOptions,
+  mysqlTlsPaths,
+  mysqlTlsWarning,
+  readMysqlUrl,
+} from "@holdfast/primitives/mysql-url";
 
 type KeyPair = { readonly cert: string; readonly key: string };
 

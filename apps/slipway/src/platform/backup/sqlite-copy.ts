@@ -5,7 +5,7 @@ import { copyFile, rm } from "node:fs/promises";
 import { backup, DatabaseSync } from "node:sqlite";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { isSqliteBusy } from "@holdfast/common/file-lock";
+import { isSqliteBusy } from "@holdfast/primitives/file-lock";
 
 import { asRecord } from "../../model/as-record.ts";
 import { BackupError } from "../backup-error.ts";

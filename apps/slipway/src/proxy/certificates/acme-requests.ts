@@ -6,7 +6,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+import { parseRetryAfterMs } from "@holdfast/primitives/retry-after";
 import type Acme from "acme-client";
 
 import { errorSummary } from "../../model/error-messages.ts";

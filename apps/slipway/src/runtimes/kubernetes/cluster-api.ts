@@ -2,7 +2,7 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+import { parseRetryAfterMs } from "@holdfast/primitives/retry-after";
 import { WebSocket, type ClientOptions } from "ws";
 
 import type { Leadership } from "../../model/interfaces/leadership.ts";

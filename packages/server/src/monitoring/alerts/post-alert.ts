@@ -2,7 +2,7 @@
 
 import { createHmac } from "node:crypto";
 
-import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+import { parseRetryAfterMs } from "@holdfast/primitives/retry-after";
 import { HOUR, SECOND, formatDuration, toSingleLine } from "@holdfast/protocol";
 
 import { formatAlertBodies } from "./alert-formats.ts";

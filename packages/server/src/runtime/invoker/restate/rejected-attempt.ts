@@ -2,7 +2,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import { parseRetryAfterMs } from "@holdfast/common/retry-after";
+import { parseRetryAfterMs } from "@holdfast/primitives/retry-after";
 
 import { explainSignatureProblem } from "../signature-problems.ts";
 import type { SessionLoss, LostAttemptRetry } from "../transport.ts";
