@@ -108,9 +108,11 @@ describe("the dashboard's scheduled commands", IN_BROWSER, () => {
     await page.getByRole("button", { name: "Run now", exact: true }).click();
     await untilShown(/Current run/);
     assert.equal(await button.isDisabled(), true);
-    await page.getByRole("button", { name: "History" }).click();
     site.runs.running[0].end();
-    await untilShown(/Last run\s+Succeeded.*started by[^]*View output\s+Succeeded.*started by/);
+    await untilShown(/Last run\s+Succeeded[^]*started by/);
+    await page.getByRole("button", { name: "History" }).click();
+    const newest = page.getByRole("list", { name: "Runs of report" }).getByRole("listitem").first();
+    assert.match(await newest.innerText(), /Succeeded[^]*started by/);
     assert.equal(site.starts.length, before + 1);
   });
 
