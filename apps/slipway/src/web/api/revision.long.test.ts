@@ -148,7 +148,9 @@ describe("the body of stop, wake and unpin", () => {
   };
 
   it("is ignored if it has no revision", async () => {
-    await using harness = await ApiHarness.open();
+    await using harness = await ApiHarness.open({
+      onWarning: (message) => assert.match(message, /the route ignores/),
+    });
     const paths = pathsOf(await harness.world.deploy());
     const nested = `${"[".repeat(5_000)}${"]".repeat(5_000)}`;
     for (const body of [
