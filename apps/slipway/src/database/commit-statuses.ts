@@ -30,10 +30,10 @@ export interface CommitStatusRequest {
   readonly outcome:
     | { readonly deployment: string }
     | { readonly skipped: string }
-    | { readonly rejected: string }
+    | ({ readonly rejected: string } & Pick<CommitStatus, "isCancelled">)
     | { readonly abandoned: string };
   /** Set if a skipped or rejected outcome repeats a result that the provider already shows elsewhere. */
-  readonly copied?: Pick<CommitStatus, "url" | "isCancelled">;
+  readonly copied?: Pick<CommitStatus, "url">;
 }
 
 export interface CommitStatusRecord extends CommitStatusRequest {

@@ -31,7 +31,8 @@ const MISSING_FILES = " Warning: Submodules or Git LFS files are missing.";
 export async function readCommitState(read: DbReader, record: CommitStatusRecord): Promise<CommitState> {
   const { outcome } = record;
   if ("skipped" in outcome) return { state: "success", description: outcome.skipped };
-  if ("rejected" in outcome) return { state: "failure", description: outcome.rejected };
+  if ("rejected" in outcome)
+    return { state: "failure", isCancelled: outcome.isCancelled, description: outcome.rejected };
   if ("abandoned" in outcome) return { state: "failure", description: outcome.abandoned };
   const { deployment } = outcome;
   const row = await deploymentQuery(read, deployment)

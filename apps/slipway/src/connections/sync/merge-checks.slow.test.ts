@@ -10,6 +10,7 @@ import type { MockGitHost } from "../../git-hosts/testing/mock-git-host.ts";
 import { startMockGitHub } from "../../git-hosts/testing/mock-github.ts";
 import { startMockGitLab } from "../../git-hosts/testing/mock-gitlab.ts";
 import { json } from "../../git-hosts/testing/mock-http.ts";
+import { GitPauseOperations } from "../../operations/git/pauses.ts";
 import { CONNECTION, SyncHarness } from "./testing/sync-harness.ts";
 
 const CONTEXT = "slipway/shop/preview";
@@ -122,6 +123,22 @@ it("a cancelled preview cancels GitLab's pipelines, which blocks the merge", asy
   gitlab.passTests(1, "merge request");
   await poll();
   assert.equal(gitlab.mergeCheck(1), "canceled");
+});
+
+it("GitLab shows a commit that a pause holds as canceled", async (t) => {
+  const gitlab = await startMockGitLab();
+  const { site, host, report } = await openFixture(t, gitlab);
+  await new GitPauseOperations(site.world.core).pause((await site.world.production()).id, { actor: "ada" });
+  const held = site.provider.push("trunk");
+  await site.poll();
+  const outcome = await site.outcome(held);
+  assert.ok(outcome !== undefined);
+  await site.world.deps.database.change((change) => deleteRecords(change, "commit-status", "%"));
+  const commit = await report("main", await gitlab.commit("main", { held }), outcome);
+  assert.deepEqual(
+    (await host.statuses(commit, t.signal)).map(({ state, isCancelled }) => [state, isCancelled]),
+    [["failure", true]],
+  );
 });
 
 it("the GitLab pipeline of an earlier commit keeps its result, and an archived one causes one post", async (t) => {

@@ -128,8 +128,9 @@ async function planRequest(
       : `Result of ${pull.commit.slice(0, SHORT_COMMIT_LENGTH)}: ${description}`;
   return {
     ...target,
-    outcome: state === "success" ? { skipped: text } : { rejected: text },
-    copied: { url, isCancelled },
+    outcome:
+      state === "success" ? { skipped: text } : { rejected: text, ...(isCancelled && { isCancelled }) },
+    copied: { url },
   };
 }
 

@@ -10,7 +10,7 @@ import { EnvironmentOperations } from "../../operations/environments.ts";
 import { GitPauseOperations } from "../../operations/git/pauses.ts";
 import { SyncHarness } from "./testing/sync-harness.ts";
 
-const HELD = { rejected: "Not deployed: automatic deployments are paused." };
+const HELD = { rejected: "Not deployed: automatic deployments are paused.", isCancelled: true };
 const ADA = { actor: "ada" };
 
 async function pause(site: SyncHarness) {

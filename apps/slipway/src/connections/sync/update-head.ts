@@ -42,7 +42,7 @@ interface Decision extends Pick<GitHead, "environmentId" | "requested" | "proble
 /** The status is final, so a commit that a newer one replaces during the pause does not stay pending. */
 const PAUSED: Decision = {
   blockedBy: "pause",
-  outcome: { rejected: "Not deployed: automatic deployments are paused." },
+  outcome: { rejected: "Not deployed: automatic deployments are paused.", isCancelled: true },
 };
 
 export async function updateHead(

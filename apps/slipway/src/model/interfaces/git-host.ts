@@ -29,7 +29,7 @@ export interface CommitStatus {
   /** The name of the status. A status replaces the commit's earlier status of the same name. */
   readonly context: string;
   readonly state: "pending" | "success" | "failure";
-  /** Marks a failure whose deployment was ended before it had a result. Only GitLab shows the difference. */
+  /** Marks a failure whose deployment was held, or ended before it had a result. Only GitLab shows the difference. */
   readonly isCancelled?: true | undefined;
   /** The client shortens it to the provider's limit. */
   readonly description: string;
