@@ -11,6 +11,7 @@ import { startMockGitHub } from "../../git-hosts/testing/mock-github.ts";
 import { startMockGitLab } from "../../git-hosts/testing/mock-gitlab.ts";
 import { json } from "../../git-hosts/testing/mock-http.ts";
 import { GitPauseOperations } from "../../operations/git/pauses.ts";
+import { GitFetchError } from "../../sources/remote-git.ts";
 import { CONNECTION, SyncHarness } from "./testing/sync-harness.ts";
 
 const CONTEXT = "slipway/shop/preview";
@@ -109,6 +110,25 @@ for (const kind of ["merge request", "merged results", "branch"] as const) {
     await finish(deployment);
     assert.equal(gitlab.mergeCheck(1), "success");
     for (const commit of commits) assert.deepEqual(new Set(await states(commit)), new Set(["success"]));
+  });
+
+  it(`a GitLab ${kind} pipeline does not pass while its preview cannot start`, async (t) => {
+    const gitlab = await startMockGitLab();
+    const { site, report, poll, posts } = await openFixture(t, gitlab);
+    const commit = await gitlab.commit("cart", { cart: "1" });
+    gitlab.passTests(await gitlab.openPullRequest("cart"), kind);
+    await poll();
+    assert.equal(posts(), 0);
+    const unreadable = site.provider.open("cart");
+    site.provider.onRequest = (request) => {
+      if (request === `fetch ${unreadable}`) throw new GitFetchError("The transfer stalled.");
+    };
+    await poll();
+    await poll();
+    assert.deepEqual([gitlab.mergeCheck(1), posts()], ["canceled", 1]);
+    await report("cart", commit, PASSED);
+    await poll();
+    assert.equal(gitlab.mergeCheck(1), "success");
   });
 }
 

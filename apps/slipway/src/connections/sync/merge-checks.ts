@@ -28,6 +28,12 @@ import { readLinkedProjects } from "./records.ts";
 const CONCURRENT_CHECKS_MAX = 8;
 const SHORT_COMMIT_LENGTH = 7;
 
+/** The status is final, so it does not stay pending if a newer commit arrives first. The preview's own status replaces it. */
+const NOT_STARTED = {
+  rejected: "Not deployed yet: the preview could not start. Slipway retries automatically.",
+  isCancelled: true,
+} as const;
+
 /** What the provider shows for a pull request's head, and what its merge check reads. */
 interface ObservedCheck {
   readonly check: MergeCheck;
@@ -90,7 +96,7 @@ async function updateCheck(
 
 async function planRequest(
   read: DbReader,
-  { name, link }: LinkedProject,
+  { name, link, heads }: LinkedProject,
   { check, atHead, atCheck }: ObservedCheck,
 ): Promise<CommitStatusRequest | undefined> {
   const { pull, commit, branch } = check;
@@ -114,13 +120,14 @@ async function planRequest(
   const named = atHead.filter((each) => each.context === context);
   // On GitLab, the original is the job of the source branch. The jobs of other refs are copies, which may be outdated.
   const result = named.findLast((each) => each.branch === pull.branch) ?? named.at(-1);
-  if (
-    own !== undefined ||
-    result === undefined ||
-    result.state === "pending" ||
-    result.state === shown?.state
-  )
-    return undefined;
+  if (own !== undefined) return undefined;
+  if (result === undefined) {
+    // A missing status blocks a merge queue, but a GitLab pipeline passes without it.
+    const isPassing = check.pipeline !== undefined && shown === undefined;
+    const retry = heads.find(({ pullRequest }) => pullRequest?.number === pull.number)?.retry;
+    return isPassing && retry?.problem !== undefined ? { ...target, outcome: NOT_STARTED } : undefined;
+  }
+  if (result.state === "pending" || result.state === shown?.state) return undefined;
   const { state, description, url, isCancelled } = result;
   const text =
     commit === pull.commit
