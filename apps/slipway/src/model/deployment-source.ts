@@ -43,6 +43,8 @@ type SourceLocation =
       readonly folder?: string;
       /** Describes the submodules and Git LFS files that were not fetched. It is recorded when the commit is checked out. */
       readonly warnings?: readonly string[];
+      /** Set if Git LFS files were downloaded, and no server failed. It is recorded when the commit is checked out. */
+      readonly hasLfsFiles?: true;
     }
   | {
       readonly kind: "image";

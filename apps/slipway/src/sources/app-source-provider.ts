@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdir, rm } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 
 import { TerminalError } from "@holdfast/sdk/v1";
 
@@ -25,7 +26,9 @@ import { unpackArchive } from "../storage/archive-file.ts";
 import { readFileData } from "../storage/folder-blob-store.ts";
 import { diskFullError, isDiskFull } from "../storage/free-space.ts";
 import { SourceSizeLimiter } from "../storage/source-size-limits.ts";
+import type { CheckoutResult } from "./complete-checkout.ts";
 import type { GitRepositories } from "./git-repositories.ts";
+import { requiresLfsFiles } from "./lfs-requirement.ts";
 import { pushWarnings } from "./missing-files.ts";
 import type { RemoteCommits } from "./remote-commits.ts";
 import { GitFetchError } from "./remote-git.ts";
@@ -125,11 +128,10 @@ export class AppSourceProvider implements SourceUploadLookup {
     const { recorder, workDirectory } = this.#parts;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
     try {
-      const warnings = await this.#writeCommit(deployment, source, folder);
-      const { warnings: earlier, ...requested } = source;
-      const checkedOut = { ...requested, ...(warnings.length > 0 && { warnings }) };
+      const { warnings: _warnings, hasLfsFiles: _hasLfsFiles, ...requested } = source;
+      const checkedOut = { ...requested, ...(await this.#writeCommit(deployment, source, folder)) };
       // The row changes before the source is stored, so it describes the attempt that stores it.
-      if (warnings.length > 0 || earlier !== undefined) await this.#saveSource(deployment, checkedOut);
+      if (!isDeepStrictEqual(checkedOut, source)) await this.#saveSource(deployment, checkedOut);
       return await this.pack(deployment, folder, checkedOut);
     } catch (error) {
       if (!(error instanceof GitFetchError)) throw error;
@@ -141,8 +143,7 @@ export class AppSourceProvider implements SourceUploadLookup {
     }
   }
 
-  /** Returns warnings about the submodules and Git LFS files that are missing. */
-  async #writeCommit(deployment: string, source: GitSource, folder: string): Promise<readonly string[]> {
+  async #writeCommit(deployment: string, source: GitSource, folder: string): Promise<CheckoutResult> {
     const { database, repositories, commits } = this.#parts;
     const { connection, repository, commit } = source;
     // The application may be recognizable only with its missing files. Until then, every file counts.
@@ -151,8 +152,10 @@ export class AppSourceProvider implements SourceUploadLookup {
         (selection) => toCheckoutFilter(folder, selection),
         () => () => false,
       );
-    if (connection === undefined || commits === undefined)
-      return pushWarnings(await repositories.checkOut(repository, commit, folder), select);
+    if (connection === undefined || commits === undefined) {
+      const warnings = await pushWarnings(await repositories.checkOut(repository, commit, folder), select);
+      return warnings.length === 0 ? {} : { warnings };
+    }
     const owner = await deploymentQuery(database.read, deployment)
       .select("environment.projectId")
       .executeTakeFirst();
@@ -160,8 +163,9 @@ export class AppSourceProvider implements SourceUploadLookup {
     // A list applies only to the token with which it was given.
     const allowedRepositories =
       (link?.connection === connection ? link.allowedRepositories : undefined) ?? [];
+    const isLfsRequired = await requiresLfsFiles(database.read, deployment);
     return commits.use(connection, commit, (fetched) =>
-      fetched.checkOut(folder, { allowedRepositories, select }),
+      fetched.checkOut(folder, { allowedRepositories, select, isLfsRequired }),
     );
   }
 

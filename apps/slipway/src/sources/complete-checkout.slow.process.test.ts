@@ -92,7 +92,12 @@ async function openFixture(t: TestContext, limits = {}) {
     });
     return find(id);
   };
-  return { host, other, cli, world, deploy, find };
+  const goLive = async ({ id, tree }: Awaited<ReturnType<typeof find>>): Promise<void> => {
+    assert.ok(tree);
+    await world.deployments.sourceArrived(id, tree);
+    await (await world.deployments.begin(id)).result();
+  };
+  return { host, other, cli, world, deploy, find, goLive };
 }
 
 it("downloads the files that nested attributes assign to Git LFS, and each object once", async (t) => {
@@ -210,7 +215,8 @@ it("a download from other storage gets the action's headers, but never the token
 });
 
 it("waits during an outage or while content is wrong, and then stores the complete source", async (t) => {
-  const { host, deploy, find } = await openFixture(t);
+  const { host, deploy, find, goLive } = await openFixture(t);
+  await goLive(await deploy({ ...SITE, "a.jpg": host.store("shop", "earlier") }));
   const shared = host.commit("shared", { "a.js": "shared" });
   const files = {
     ...SITE,
@@ -225,9 +231,10 @@ it("waits during an outage or while content is wrong, and then stores the comple
   assert.match(note, /The submodule shared could not be fetched.*\[redacted\]/s);
   const object = /objects\/\w{64}/;
   for (const [pattern, status, headers, body, message] of [
-    [/batch/, 503, {}, "the-token", /status 503\.$/],
-    [/batch/, 403, { "retry-after": "60" }, "", /status 403/],
-    [/batch/, 200, {}, "the-token", /invalid batch response\.$/],
+    [/batch/, 503, {}, "the-token", /status 503\. Check[^:]*slipwayignore\.$/],
+    [/batch/, 403, {}, "", /status 403/],
+    [object, 403, {}, "", /status 403/],
+    [/batch/, 200, {}, "the-token", /invalid batch response\. To deploy/],
     [object, 200, {}, "PHOTO", /does not match the size and SHA-256/],
     [object, 200, {}, "photograph", /exceeds the expected 5 bytes/],
   ] as const) {
@@ -247,18 +254,65 @@ it("waits during an outage or while content is wrong, and then stores the comple
   assert.deepEqual([read("a.jpg"), read("shared/a.js"), warnings], ["photo", "shared", []]);
 });
 
-it("a stalled download and the overall timeout are transient failures", async (t) => {
+it("continues with intact pointers if the storage fails and no version has its files", async (t) => {
+  const { host, other, deploy, goLive } = await openFixture(t);
+  const shared = host.commit("shared", { "a.js": "" });
+  const files = {
+    ...SITE,
+    "a.jpg": host.store("shop", "photo"),
+    ...submodules({ shared: ["../shared", shared] }),
+  };
+  host.action = () => ({ href: other.url("bucket") });
+  const failures: LfsGitServer["intercept"][] = [
+    (_, response) => Boolean(response.destroy()),
+    (_, response) => Boolean(response.end("PHOTO")),
+    (_, response) => Boolean(response.writeHead(503).end()),
+  ];
+  for (const intercept of failures) {
+    other.intercept = intercept;
+    const result = await deploy(files, { allowed: [host.url("shared")] });
+    assert.match(result.warnings.join(), /pointers: a\.jpg\. A Git LFS download failed/);
+    assert.equal(result.read("a.jpg"), files["a.jpg"]);
+    assert.deepEqual(
+      readdirSync(result.folder).filter((name) => !name.startsWith(".")),
+      ["a.jpg", "index.html", "shared"],
+    );
+    await goLive(result);
+  }
+});
+
+it("waits for the files that a redeployed version or a version from a directory has", async (t) => {
+  for (const kind of ["redeployed", "directory"]) {
+    const { host, world, deploy, goLive } = await openFixture(t);
+    const files = { ...SITE, "a.jpg": host.store("shop", "photo") };
+    const first = await deploy(kind === "redeployed" ? files : SITE);
+    await goLive(first);
+    const { id } = await (kind === "redeployed"
+      ? world.deployments.redeploy(first.id, "ada")
+      : world.deployments.create({
+          name: "shop",
+          origin: "shop",
+          trigger: "cli",
+          actor: "ada",
+          source: { kind: "directory", directory: first.folder },
+        }));
+    await goLive({ ...first, id });
+    host.intercept = (path, response) => path.includes("lfs") && Boolean(response.writeHead(509).end());
+    assert.equal((await deploy(files)).tree, null, kind);
+  }
+});
+
+it("a stalled download and the overall timeout are failures, but a shutdown is not", async (t) => {
   const { host, deploy } = await openFixture(t, { externalMs: 100 });
   host.intercept = (path) => path.includes("lfs");
-  const { tree, note } = await deploy({ ...SITE, "a.jpg": lfsPointer("a") });
-  assert.equal(tree, null);
-  assert.match(note, /Git LFS files timed out/);
+  const { warnings } = await deploy({ ...SITE, "a.jpg": lfsPointer("a") });
+  assert.match(warnings.join(), /a\.jpg\. Fetching Git LFS files timed out/);
   const server = { url: `${host.url("shop")}.git/info/lfs` };
+  const objects = [{ oid: "0", size: 1, destination: "" }];
   const options = { environment: {}, stallSeconds: 0.05, signal: t.signal };
-  await assert.rejects(downloadLfsObjects(server, [{ oid: "0", size: 1, destination: "" }], options), {
-    name: "GitFetchError",
-    message: /no data for/,
-  });
+  assert.match((await downloadLfsObjects(server, objects, options)).failure ?? "", /no data for/);
+  const signal = AbortSignal.abort(new Error("shutdown"));
+  await assert.rejects(downloadLfsObjects(server, objects, { ...options, signal }), /shutdown/);
 });
 
 it("warns about what a server rejects permanently, and downloads nothing above the size limit", async (t) => {
@@ -333,10 +387,10 @@ it("writes nothing outside the checkout", { skip: needsLinks() }, async (t) => {
 });
 
 it("status and the commit status warn, also after a redeployment", async (t) => {
-  const { cli, world, deploy } = await openFixture(t);
-  const { id, tree } = await deploy({ ...SITE, "a.jpg": lfsPointer("a") });
-  await world.deployments.sourceArrived(id, tree);
-  await (await world.deployments.begin(id)).result();
+  const { cli, world, deploy, goLive } = await openFixture(t);
+  const first = await deploy({ ...SITE, "a.jpg": lfsPointer("a") });
+  await goLive(first);
+  const { id } = first;
   const again = await world.deployments.redeploy(id, "ada");
   assert.match(String(again.warnings), /pointers: a\.jpg/);
   await (await world.deployments.begin(again.id)).result();

@@ -1,6 +1,6 @@
 /**
  * Adds submodules and Git LFS files to the checkout of a connected repository. What cannot be fetched permanently causes a
- * warning. A transient failure throws, so that an outage never deploys an incomplete source.
+ * warning. Any other failure throws, except that of a Git LFS server whose files are not required.
  */
 
 import { copyFile, chmod, readdir, stat } from "node:fs/promises";
@@ -8,6 +8,7 @@ import { join, posix } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk/v1";
 
+import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { SourceSizeLimiter } from "../storage/source-size-limits.ts";
 import { lfsServerOf, listedUrlOf, resolveGitUrl, type AllowedRemotes } from "./allowed-remotes.ts";
 import type { ExternalFiles, LfsFile, Submodule } from "./external-files.ts";
@@ -27,8 +28,22 @@ export interface CheckoutCompletion extends RemoteHttpOptions {
   /** Has counted the commit's own files. */
   readonly limiter: SourceSizeLimiter;
   readonly select: SelectSource;
+  /** See `requiresLfsFiles`. */
+  readonly isLfsRequired: boolean;
   /** Downloads a commit, counts its files with `limiter`, and writes them to an empty directory. */
   readonly checkOut: (remote: GitRemote, commit: string, directory: string) => Promise<ExternalFiles>;
+}
+
+/** The facts that are recorded with the deployment's source. */
+export type CheckoutResult = Pick<
+  Extract<DeploymentSource, { readonly kind: "git" }>,
+  "warnings" | "hasLfsFiles"
+>;
+
+interface LfsResult {
+  readonly missing: readonly MissingFile[];
+  readonly hasDownloads?: boolean;
+  readonly hasFailed?: boolean;
 }
 
 /** The commit of the connected repository, or that of a submodule. Its paths are relative to the outermost checkout. */
@@ -36,15 +51,11 @@ interface CheckedOutRepository extends ExternalFiles {
   readonly remote: GitRemote;
 }
 
-/**
- * Returns the warnings.
- *
- * @throws GitFetchError if a later attempt can succeed. The caller must then discard the checkout.
- */
+/** @throws GitFetchError if a later attempt can succeed. The caller must then discard the checkout. */
 export async function completeCheckout(
   files: ExternalFiles,
   options: CheckoutCompletion,
-): Promise<readonly string[]> {
+): Promise<CheckoutResult> {
   const missing: MissingFile[] = [];
   const repositories: CheckedOutRepository[] = [{ ...files, remote: options.remotes.connected }];
   let leaveOut = await options.select();
@@ -63,12 +74,14 @@ export async function completeCheckout(
     }
     if (repositories.length > before) leaveOut = await options.select();
   }
-  const lfsFailures = [];
+  const results: LfsResult[] = [];
   for (const repository of repositories) {
     const lfsFiles = repository.lfsFiles.filter(({ path }) => !leaveOut(path, false));
-    lfsFailures.push(await addLfsFiles({ ...repository, lfsFiles }, options));
+    results.push(await addLfsFiles({ ...repository, lfsFiles }, options));
   }
-  return missingFileWarnings([missing, ...lfsFailures].flat());
+  const warnings = missingFileWarnings([...missing, ...results.flatMap((result) => result.missing)]);
+  const hasLfsFiles = results.some((each) => each.hasDownloads) && !results.some((each) => each.hasFailed);
+  return { ...(warnings.length > 0 && { warnings }), ...(hasLfsFiles && { hasLfsFiles }) };
 }
 
 /** Returns the reason if the submodule stays empty. */
@@ -104,7 +117,7 @@ async function addSubmodule(
 async function addLfsFiles(
   { lfsFiles, lfsUrl, remote }: CheckedOutRepository,
   options: CheckoutCompletion,
-): Promise<readonly MissingFile[]> {
+): Promise<LfsResult> {
   const { folder, remotes, limiter } = options;
   const describe = (files: readonly LfsFile[], reason: string): MissingFile[] =>
     files.map(({ path }) => ({ kind: "lfs", path, reason }));
@@ -112,11 +125,11 @@ async function addLfsFiles(
     file.hasExtensions ? "extended" : "plain",
   );
   const missing = [describe(extended, "Slipway does not support Git LFS extensions.")];
-  if (plain.length === 0) return missing.flat();
+  if (plain.length === 0) return { missing: missing.flat() };
   try {
     for (const { size } of plain) limiter.count(0, size);
   } catch (error) {
-    if (isTooLarge(error)) return describe(lfsFiles, TOO_LARGE);
+    if (isTooLarge(error)) return { missing: describe(lfsFiles, TOO_LARGE) };
     throw error;
   }
   await limiter.requireSpace();
@@ -129,15 +142,27 @@ async function addLfsFiles(
     const [{ oid, size, path }] = files as [LfsFile];
     return { oid, size, destination: join(folder, path), files };
   });
-  const rejected = await downloadLfsObjects(configured ?? lfsServerOf(remote), downloads, options);
+  const { missing: reasons, failure } = await downloadLfsObjects(
+    configured ?? lfsServerOf(remote),
+    downloads,
+    options,
+  );
+  if (failure !== undefined && options.isLfsRequired)
+    throw new GitFetchError(
+      `${failure} ${notAllowed ?? "To deploy without these files, list them in .slipwayignore."}`,
+    );
   for (const download of downloads) {
-    const reason = rejected.get(download);
+    const reason = reasons.get(download);
     if (reason !== undefined) missing.push(describe(download.files, notAllowed ?? reason));
     else
       for (const { path } of download.files.slice(1))
         await copyContent(download.destination, join(folder, path));
   }
-  return missing.flat();
+  return {
+    missing: missing.flat(),
+    hasDownloads: reasons.size < downloads.length,
+    hasFailed: failure !== undefined,
+  };
 }
 
 async function copyContent(from: string, to: string): Promise<void> {

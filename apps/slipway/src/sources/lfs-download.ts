@@ -1,23 +1,20 @@
 /** Downloads Git LFS objects with the batch API and its "basic" transfer, so that Slipway's machine needs no git-lfs program. */
 
-import { createHash } from "node:crypto";
-import { writeFile } from "node:fs/promises";
+import { createHash, randomUUID } from "node:crypto";
+import { chmod, rm, stat, writeFile } from "node:fs/promises";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
+import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { asRecord } from "../model/as-record.ts";
 import { errorSummary } from "../model/error-messages.ts";
 import { diskFullError, isDiskFull } from "../storage/free-space.ts";
+import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { isHttpUrl, isWithinRepository } from "./allowed-remotes.ts";
 import type { LfsObject } from "./external-files.ts";
 import { GitFetchError, redactCredentials, type GitRemote } from "./remote-git.ts";
-import {
-  authorizationHeader,
-  rejectionOf,
-  sendRemoteRequest,
-  type RemoteHttpOptions,
-} from "./remote-http.ts";
+import { authorizationHeader, sendRemoteRequest, type RemoteHttpOptions } from "./remote-http.ts";
 
 const MEDIA_TYPE = "application/vnd.git-lfs+json";
 /** GitHub accepts no more objects in one request. */
@@ -27,12 +24,19 @@ const CONCURRENT_DOWNLOADS = 8;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const REDIRECTS_MAX = 5;
 const RETRY_DELAYS_MS = [100, 1_000];
-/** The codes of an object that is missing, forbidden, removed or invalid. */
-const PERMANENT_OBJECT_CODES = new Set<unknown>([403, 404, 410, 422]);
+/** The codes of an object that is missing, removed or invalid. Others, such as 403 for an exhausted quota, are server failures. */
+const MISSING_OBJECT_CODES = new Set<unknown>([404, 410, 422]);
 
 export interface LfsDownload extends LfsObject {
-  /** The file to overwrite. It keeps its mode. */
+  /** The file to overwrite once the content is verified. It keeps its mode. */
   readonly destination: string;
+}
+
+export interface LfsDownloadResult {
+  /** The objects that were not downloaded, with the reasons. Their files are unchanged. */
+  readonly missing: ReadonlyMap<LfsDownload, string>;
+  /** Set if the server failed or denied access, or if the time ran out. The remaining objects were then not requested. */
+  readonly failure?: string;
 }
 
 interface DownloadAction {
@@ -40,74 +44,78 @@ interface DownloadAction {
   readonly headers: Readonly<Record<string, unknown>>;
 }
 
-/**
- * Returns the objects that the server rejects permanently, with the reasons. Their files are unchanged.
- *
- * @throws GitFetchError if a later attempt can succeed. Files may then have partial or unverified content.
- */
 export async function downloadLfsObjects(
   server: GitRemote,
   objects: readonly LfsDownload[],
   options: RemoteHttpOptions,
-): Promise<ReadonlyMap<LfsDownload, string>> {
-  const rejected = new Map<LfsDownload, string>();
-  // Each batch is requested just before its downloads, because download URLs expire.
-  for (let start = 0; start < objects.length; start += BATCH_OBJECTS_MAX) {
-    const batch = objects.slice(start, start + BATCH_OBJECTS_MAX);
-    let pending = batch;
-    await withRetries(server, options.signal, async () => {
-      const failures: unknown[] = [];
-      const entries = await requestBatch(server, pending, options);
-      const queue = [...pending].values();
-      const work = async (): Promise<void> => {
-        for (const object of queue) {
-          const action = typeof entries === "string" ? entries : toAction(entries.get(object.oid));
-          const reason =
-            typeof action === "string" ? action : await download(server, action, object, options);
-          if (reason !== undefined) rejected.set(object, reason);
-          pending = pending.filter((other) => other !== object);
-        }
-      };
-      // All downloads must end first, because the caller deletes their directory after a failure.
-      await Promise.all(
-        Array.from({ length: CONCURRENT_DOWNLOADS }, () => work().catch((error) => failures.push(error))),
-      );
-      if (failures.length > 0) throw failures[0];
-    });
+): Promise<LfsDownloadResult> {
+  const pending = new Set(objects);
+  const missing = new Map<LfsDownload, string>();
+  try {
+    // Each batch is requested just before its downloads, because download URLs expire.
+    for (let start = 0; start < objects.length; start += BATCH_OBJECTS_MAX)
+      await withRetries(options.signal, async () => {
+        const batch = objects.slice(start, start + BATCH_OBJECTS_MAX).filter((object) => pending.has(object));
+        const failures: unknown[] = [];
+        const entries = await requestBatch(server, batch, options);
+        const queue = batch.values();
+        const work = async (): Promise<void> => {
+          for (const object of queue) {
+            const action = toAction(entries.get(object.oid));
+            const reason =
+              typeof action === "string" ? action : await download(server, action, object, options);
+            if (reason !== undefined) missing.set(object, reason);
+            pending.delete(object);
+          }
+        };
+        // All downloads must end first, because the caller then stores or deletes their directory.
+        await Promise.all(
+          Array.from({ length: CONCURRENT_DOWNLOADS }, () => work().catch((error) => failures.push(error))),
+        );
+        if (failures.length > 0) throw failures[0];
+      });
+    return { missing };
+  } catch (error) {
+    const isTimeout = (options.signal.reason as Error | undefined)?.name === "TimeoutError";
+    if (!isTimeout) options.signal.throwIfAborted();
+    if (isDiskFull(error)) throw diskFullError("The disk became full during a Git LFS download.");
+    const failure = isTimeout
+      ? "Fetching Git LFS files timed out."
+      : `A Git LFS download failed: ${redactCredentials(errorSummary(error), server).replace(/\.?$/, ".")}`;
+    for (const object of pending) missing.set(object, failure);
+    return { missing, failure };
   }
-  return rejected;
 }
 
-async function withRetries(server: GitRemote, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
-  for (let attempt = 0; ; attempt++) {
+async function withRetries(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  for (const delayMs of RETRY_DELAYS_MS) {
     try {
       return await work();
     } catch (error) {
-      signal.throwIfAborted();
-      if (isDiskFull(error)) throw diskFullError("The disk became full during a Git LFS download.");
-      const delayMs = RETRY_DELAYS_MS[attempt];
-      if (delayMs === undefined)
-        throw new GitFetchError(
-          `A Git LFS download failed: ${redactCredentials(errorSummary(error), server)}`,
-        );
+      if (signal.aborted || isDiskFull(error)) throw error;
       await sleep(delayMs);
     }
   }
+  return work();
 }
 
-/** Returns the response's entries by object ID, or the reason why the server rejects the request. */
+/** Returns the response's entries by object ID. */
 async function requestBatch(
   server: GitRemote,
   batch: readonly LfsObject[],
   options: RemoteHttpOptions,
-): Promise<ReadonlyMap<unknown, unknown> | string> {
+): Promise<ReadonlyMap<unknown, unknown>> {
   const url = new URL(`${server.url}/objects/batch`);
   const objects = batch.map(({ oid, size }) => ({ oid, size }));
   const body = JSON.stringify({ operation: "download", transfers: ["basic"], objects });
   const headers = { accept: MEDIA_TYPE, "content-type": MEDIA_TYPE, ...authorizationHeader(server) };
   const response = await sendRemoteRequest(url, { headers, body }, options);
-  const rejection = rejectionOf(response, url);
-  if (rejection !== undefined) return `${rejection} Check that Git LFS is enabled, its quota, and the token.`;
+  if (response.statusCode !== 200) {
+    response.destroy();
+    throw new GitFetchError(
+      `${statusText(response, url)} Check that Git LFS is enabled, its quota, and the token.`,
+    );
+  }
   const bytes = await buffer(limited(response, BATCH_RESPONSE_BYTES_MAX));
   try {
     const entries = asRecord(JSON.parse(bytes.toString()))["objects"] as readonly unknown[];
@@ -117,12 +125,13 @@ async function requestBatch(
   }
 }
 
-/** Returns the reason instead if the server rejects the object. */
+/** Returns the reason instead if the server lacks the object. */
 function toAction(entry: unknown): DownloadAction | string {
   const { error, actions } = asRecord(entry);
   const { code } = asRecord(error);
-  if (PERMANENT_OBJECT_CODES.has(code))
+  if (MISSING_OBJECT_CODES.has(code))
     return `The Git LFS server reports error ${Number(code)} for them. To upload missing objects: git lfs push --all origin`;
+  if (typeof code === "number") throw new GitFetchError(`The server reports error ${code} for an object.`);
   const { href, header } = asRecord(asRecord(actions)["download"]);
   return { url: toDownloadUrl(href), headers: asRecord(header) };
 }
@@ -134,38 +143,53 @@ function toDownloadUrl(text: unknown, base?: URL): URL {
   return url;
 }
 
-/** Returns the reason if the server rejects the download. */
+/** Returns the reason if the storage lacks the object. */
 async function download(
   server: GitRemote,
   action: DownloadAction,
-  { oid, size, destination }: LfsDownload,
+  object: LfsDownload,
   options: RemoteHttpOptions,
 ): Promise<string | undefined> {
   let { url } = action;
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
     const response = await sendRemoteRequest(url, { headers: headersFor(url, action, server) }, options);
     const { statusCode = 0, headers } = response;
-    if (REDIRECTS.has(statusCode)) {
-      response.destroy();
-      url = toDownloadUrl(headers.location, url);
-      continue;
+    if (statusCode === 200) {
+      await saveObject(response, object).finally(() => response.destroy());
+      return undefined;
     }
-    const rejection = rejectionOf(response, url);
-    if (rejection !== undefined) return rejection;
-    const hash = createHash("sha256");
-    let bytes = 0;
-    const content = async function* (): AsyncGenerator<Buffer> {
-      for await (const chunk of limited(response, size)) {
-        hash.update(chunk);
-        bytes += chunk.length;
-        yield chunk;
-      }
-    };
-    await writeFile(destination, content()).finally(() => response.destroy());
-    if (bytes === size && hash.digest("hex") === oid) return undefined;
-    throw new GitFetchError(`Object ${oid} does not match the size and SHA-256 of its pointer.`);
+    response.destroy();
+    if (MISSING_OBJECT_CODES.has(statusCode)) return statusText(response, url);
+    if (!REDIRECTS.has(statusCode)) throw new GitFetchError(statusText(response, url));
+    url = toDownloadUrl(headers.location, url);
   }
   throw new GitFetchError(`${action.url.origin} redirects too often.`);
+}
+
+async function saveObject(response: IncomingMessage, { oid, size, destination }: LfsDownload): Promise<void> {
+  const hash = createHash("sha256");
+  let bytes = 0;
+  const content = async function* (): AsyncGenerator<Buffer> {
+    for await (const chunk of limited(response, size)) {
+      hash.update(chunk);
+      bytes += chunk.length;
+      yield chunk;
+    }
+  };
+  const partial = join(dirname(destination), randomUUID());
+  try {
+    await writeFile(partial, content());
+    if (bytes !== size || hash.digest("hex") !== oid)
+      throw new GitFetchError(`Object ${oid} does not match the size and SHA-256 of its pointer.`);
+    await chmod(partial, (await stat(destination)).mode);
+    await renameWithRetry(partial, destination);
+  } finally {
+    await rm(partial, { force: true });
+  }
+}
+
+function statusText({ statusCode }: IncomingMessage, { origin }: URL): string {
+  return `${origin} responded with status ${statusCode}.`;
 }
 
 /**

@@ -15,7 +15,7 @@ import type { ProxyEnv } from "../network/proxy-choice.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 import { SourceSizeLimiter } from "../storage/source-size-limits.ts";
 import { AllowedRemotes } from "./allowed-remotes.ts";
-import { completeCheckout } from "./complete-checkout.ts";
+import { completeCheckout, type CheckoutResult } from "./complete-checkout.ts";
 import { GitRepositories } from "./git-repositories.ts";
 import { findGitVersionProblem, UnsupportedGitError } from "./git-version.ts";
 import type { SelectSource } from "./missing-files.ts";
@@ -42,14 +42,16 @@ interface CheckOutOptions {
   /** See `GitLink`. */
   readonly allowedRepositories: readonly string[];
   readonly select: SelectSource;
+  /** See `requiresLfsFiles`. */
+  readonly isLfsRequired: boolean;
 }
 
 export interface FetchedCommit {
   readonly summary: { readonly message: string; readonly author?: string };
   hasDirectory(path: string): Promise<boolean>;
   pathIds(paths: readonly string[]): Promise<PathIds>;
-  /** Writes the commit to a new directory, with its submodules and Git LFS files. Returns warnings about those that are missing. */
-  checkOut(folder: string, options: CheckOutOptions): Promise<readonly string[]>;
+  /** Writes the commit to a new directory, with its submodules and Git LFS files. */
+  checkOut(folder: string, options: CheckOutOptions): Promise<CheckoutResult>;
 }
 
 interface Download {
@@ -184,12 +186,12 @@ export class RemoteCommits {
       commit,
     }: { readonly connection: string; readonly name: string; readonly commit: string },
     folder: string,
-    { allowedRepositories, select }: CheckOutOptions,
-  ): Promise<readonly string[]> {
+    { allowedRepositories, select, isLfsRequired }: CheckOutOptions,
+  ): Promise<CheckoutResult> {
     const repositories = this.#repositories;
     const limiter = new SourceSizeLimiter(folder);
     const files = await repositories.checkOut(name, commit, folder, limiter);
-    if (files.submodules.length + files.lfsFiles.length === 0) return [];
+    if (files.submodules.length + files.lfsFiles.length === 0) return {};
     const { externalMs, stallSeconds } = this.#limits;
     const timeout = AbortSignal.timeout(externalMs);
     const signal = AbortSignal.any([this.#closing.signal, timeout]);
@@ -197,6 +199,7 @@ export class RemoteCommits {
       folder,
       limiter,
       select,
+      isLfsRequired,
       signal,
       stallSeconds,
       environment: this.#options.environment,
@@ -213,9 +216,7 @@ export class RemoteCommits {
       },
     }).catch((error: unknown) => {
       if (error !== timeout.reason) throw error;
-      throw new GitFetchError(
-        `Fetching submodules and Git LFS files timed out after ${externalMs / 1_000} seconds.`,
-      );
+      throw new GitFetchError(`Fetching submodules timed out after ${externalMs / 1_000} seconds.`);
     });
   }
 

@@ -7,8 +7,6 @@ import { selectProxy, type ProxyEnv } from "../network/proxy-choice.ts";
 import { GitFetchError, type GitRemote } from "./remote-git.ts";
 
 const TRANSIENT_STATUSES = new Set([408, 425, 429]);
-/** Git LFS uses these for "not implemented" and for exhausted quotas. */
-const PERMANENT_SERVER_STATUSES = new Set([501, 507, 509]);
 const PACKET_LENGTH_DIGITS = 4;
 const ERROR_PACKET = "ERR ";
 const SHA1_LENGTH = 40;
@@ -52,14 +50,14 @@ export function sendRemoteRequest(
  *
  * @throws GitFetchError if a later attempt can succeed.
  */
-export function rejectionOf(response: IncomingMessage, url: URL): string | undefined {
+function rejectionOf(response: IncomingMessage, url: URL): string | undefined {
   const { statusCode: status = 0, headers } = response;
   if (status === 200) return undefined;
   response.destroy();
   const reason = `${url.origin} responded with status ${status}.`;
   // GitHub reports a rate limit with status 403.
   const isRateLimit = headers["retry-after"] !== undefined || headers["x-ratelimit-remaining"] === "0";
-  const isTransient = status >= 500 ? !PERMANENT_SERVER_STATUSES.has(status) : TRANSIENT_STATUSES.has(status);
+  const isTransient = status >= 500 || TRANSIENT_STATUSES.has(status);
   if (isTransient || isRateLimit) throw new GitFetchError(reason);
   return reason;
 }

@@ -121,7 +121,7 @@ class MemoryProvider implements GitHost {
       summary: { message: commit },
       hasDirectory: (path) => Promise.resolve(path === "." || path in files),
       pathIds: (paths) => Promise.resolve(paths.map((path) => [path, files[path] ?? null])),
-      checkOut: () => Promise.resolve([]),
+      checkOut: () => Promise.resolve({}),
     };
   }
 }
