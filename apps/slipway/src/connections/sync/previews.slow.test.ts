@@ -38,6 +38,24 @@ it("gives a pull request from any branch a preview without production's variable
   assert.ok(!provider.requests.includes(`fetch ${fork}`));
 });
 
+it("a slow download of a preview's source does not delay production", async (t) => {
+  await using site = await SyncHarness.open();
+  const { provider, world } = site;
+  const source = { digest: "sha256:source", files: 1, bytes: 1 };
+  const download = Promise.withResolvers<typeof source>();
+  const find = t.mock.method(world.deps.uploads, "find");
+  find.mock.mockImplementationOnce(() => download.promise);
+  try {
+    provider.open("videos");
+    await site.poll();
+    const head = provider.push("trunk");
+    await site.poll();
+    assert.equal(await site.live(), head);
+  } finally {
+    download.resolve(source);
+  }
+});
+
 it("tells clusters which versions derive from a pull request, whatever their environment is called", async (t) => {
   await using site = await SyncHarness.open();
   const { provider, world } = site;

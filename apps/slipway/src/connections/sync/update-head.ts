@@ -31,6 +31,8 @@ import { hasEnvironment, isCurrent, OutdatedTaskError } from "./records.ts";
 import { hasWatchedChanges, missingPathProblem, readWatchedPaths } from "./watched-paths.ts";
 
 const SHORT_COMMIT_LENGTH = 7;
+/** Submodules and Git LFS files can take minutes, and the repository's other heads wait for the sync. */
+const SOURCE_WAIT_MS = 10_000;
 
 interface Decision extends Pick<GitHead, "environmentId" | "requested" | "problem" | "restore"> {
   /** If absent, the commit keeps its status. */
@@ -138,7 +140,12 @@ async function deploy(
       );
     },
   });
-  await deployments.bringSource(started.id);
+  // The download continues after the wait. If it is interrupted, the deployment's workflow repeats it.
+  const waiting = new AbortController();
+  await Promise.race([
+    deployments.bringSource(started.id),
+    deps.clock.sleep(SOURCE_WAIT_MS, waiting.signal),
+  ]).finally(() => waiting.abort());
 }
 
 async function isPaused(read: DbReader, { link, pull }: UpdateTask): Promise<boolean> {
