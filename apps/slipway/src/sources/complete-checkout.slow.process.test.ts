@@ -340,6 +340,18 @@ it("warns about what a server rejects permanently, and downloads nothing above t
   assert.ok(host.requests.every(({ path }) => !path.includes("lfs")));
 });
 
+it("files that are omitted for their size leave room for the others", async (t) => {
+  const { host, deploy } = await openFixture(t);
+  const videos = host.commit("videos", { ...SITE, "large.jpg": lfsPointer("large", 2 ** 31) });
+  const icons = host.commit("icons", { ...SITE, "icon.jpg": host.store("icons", "icon") });
+  const { read, warnings } = await deploy(
+    { ...SITE, ...submodules({ a: ["../videos", videos], b: ["../icons", icons] }) },
+    { allowed: [host.url("videos"), host.url("icons")] },
+  );
+  assert.equal(read("b/icon.jpg"), "icon");
+  assert.match(warnings.join(), /pointers: a\/large\.jpg\. They exceed the size limits/);
+});
+
 it("ignores the files outside a project's build context, and those in .slipwayignore", async (t) => {
   const { host, deploy } = await openFixture(t);
   const app = host.commit("app", { "index.html": "app" });

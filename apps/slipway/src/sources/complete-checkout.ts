@@ -97,6 +97,7 @@ async function addSubmodule(
   const directory = join(options.folder, path);
   if ((await readdir(directory).catch(() => undefined))?.length !== 0)
     return "The commit has other files at the same path.";
+  const discardCounts = options.limiter.checkpoint();
   try {
     const { submodules, lfsFiles, lfsUrl } = await options.checkOut(remote, commit, directory);
     const prefix = <Entry extends { readonly path: string }>(entry: Entry): Entry => ({
@@ -106,6 +107,7 @@ async function addSubmodule(
     return { remote, submodules: submodules.map(prefix), lfsFiles: lfsFiles.map(prefix), lfsUrl };
   } catch (error) {
     options.signal.throwIfAborted();
+    discardCounts();
     if (isTooLarge(error)) return TOO_LARGE;
     if (!(error instanceof GitFetchError)) throw error;
     const rejection = await findFetchRejection(remote, commit, options);
@@ -126,9 +128,11 @@ async function addLfsFiles(
   );
   const missing = [describe(extended, "Slipway does not support Git LFS extensions.")];
   if (plain.length === 0) return { missing: missing.flat() };
+  const discardCounts = limiter.checkpoint();
   try {
     for (const { size } of plain) limiter.count(0, size);
   } catch (error) {
+    discardCounts();
     if (isTooLarge(error)) return { missing: describe(lfsFiles, TOO_LARGE) };
     throw error;
   }

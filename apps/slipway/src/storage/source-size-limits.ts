@@ -38,6 +38,14 @@ export class SourceSizeLimiter {
     );
   }
 
+  /** Returns a function that discards everything counted after this call. Use it for files that are not written after all. */
+  checkpoint(): () => void {
+    const counts = [this.#entries, this.#bytes, this.#uncheckedBytes] as const;
+    return () => {
+      [this.#entries, this.#bytes, this.#uncheckedBytes] = counts;
+    };
+  }
+
   /**
    * Checks the free disk space. Call this after counting entries and before writing them. The check is repeated for every
    * megabyte, so it also detects space that concurrent writers have used.
