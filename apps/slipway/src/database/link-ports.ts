@@ -43,12 +43,16 @@ export function saveLinkPort(change: DbTransaction, link: LinkPort): Promise<voi
   return putRecord(change, PREFIX + link.port, link);
 }
 
-/** Returns undefined if all ports are taken. */
-export function chooseLinkPort(taken: ReadonlySet<number>): number | undefined {
-  const start = randomInt(PORTS.count);
-  for (let offset = 0; offset < PORTS.count; offset++) {
-    const port = PORTS.from + ((start + offset) % PORTS.count);
-    if (!taken.has(port)) return port;
+/** Skips the ports of other programs, which would receive the link's requests. Returns undefined if no port is left. */
+export async function chooseLinkPort(
+  taken: ReadonlySet<number>,
+  isPortFree: (port: number) => Promise<boolean>,
+  { from, count } = PORTS,
+): Promise<number | undefined> {
+  const start = randomInt(count);
+  for (let offset = 0; offset < count; offset++) {
+    const port = from + ((start + offset) % count);
+    if (!taken.has(port) && (await isPortFree(port))) return port;
   }
   return undefined;
 }

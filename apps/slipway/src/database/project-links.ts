@@ -92,11 +92,15 @@ function findPreviewHead(heads: readonly GitHead[], environmentId: string): GitH
 }
 
 /** Reserves the ports of a preview's links. Returns false if there are not enough, and the caller must then roll back. */
-export async function reserveLinkPorts(change: DbTransaction, environmentId: string): Promise<boolean> {
+export async function reserveLinkPorts(
+  change: DbTransaction,
+  environmentId: string,
+  isPortFree: (port: number) => Promise<boolean>,
+): Promise<boolean> {
   const taken = new Set((await listLinkPorts(change)).map(({ port }) => port));
   for (const { projectId, project, target, reserved } of await readProjectLinks(change, environmentId)) {
     if (target === undefined || reserved?.users.includes(environmentId) === true) continue;
-    const port = reserved?.port ?? chooseLinkPort(taken);
+    const port = reserved?.port ?? (await chooseLinkPort(taken, isPortFree));
     if (port === undefined) return false;
     taken.add(port);
     const users = [...(reserved?.users ?? []), environmentId];

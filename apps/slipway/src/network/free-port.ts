@@ -22,6 +22,15 @@ export function releasePort(port: number): void {
   taken.delete(port);
 }
 
+/** Returns whether this process could listen on the loopback port at the moment. */
+export function isPortFree(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once("error", () => resolve(false));
+    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
+  });
+}
+
 function anyPort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();

@@ -8,6 +8,7 @@ import { readVariableRows } from "../database/variables.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { linkUrl, projectUrlVariable, type LinkView } from "../model/project-links.ts";
 import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
+import { isPortFree } from "../network/free-port.ts";
 import { decryptVariables } from "../workflows/desired-state.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import type { EnvironmentRef } from "./deploy-destinations.ts";
@@ -28,7 +29,7 @@ export async function prepareLinks(
   { projectId, project, environmentId, environment }: EnvironmentRef,
 ): Promise<readonly string[]> {
   if (environment === PRODUCTION) return [];
-  if (!(await reserveLinkPorts(change, environmentId)))
+  if (!(await reserveLinkPorts(change, environmentId, isPortFree)))
     throw new RefusedError(
       "conflict",
       "All ports for links between previews are in use. Delete unused previews.",
