@@ -49,13 +49,30 @@ export function changedBuildVariables(
   { sealedHashes, ...use }: BuildRecord,
   current: BuildVariables,
 ): readonly string[] {
-  const before = new Map(JSON.parse(cipher.open(sealedHashes, CIPHER_CONTEXT)) as [string, string][]);
-  const after = hashGivenValues(current, use);
+  const before = openHashes(cipher, sealedHashes);
+  // Nothing is known about a link that the record lacks: see `mayContainProductionLinks`.
+  const previewLinks = current.previewLinks?.filter((name) => before.has(name)) ?? [];
+  const after = hashGivenValues({ ...current, previewLinks }, use);
   const names = new Set([...before.keys(), ...after.keys()]);
   const ownLink = hash("sha256", current.ownLink ?? "");
   const isOwnLink = (name: string): boolean =>
     use.embeddedLinks?.includes(name) === true && !after.has(name) && before.get(name) === ownLink;
   return [...names].filter((name) => before.get(name) !== after.get(name) && !isOwnLink(name)).toSorted();
+}
+
+/** Returns true if the artifact was not searched, and a link that avoids production in `current` was not recorded for its build. */
+export function mayContainProductionLinks(
+  cipher: SecretCipher,
+  { sealedHashes, variableUse, embeddedLinks }: BuildRecord,
+  { links, previewLinks = [] }: BuildVariables,
+): boolean {
+  if (variableUse !== undefined || embeddedLinks !== undefined) return false;
+  const recorded = openHashes(cipher, sealedHashes);
+  return previewLinks.some((name) => links.includes(name) && !recorded.has(name));
+}
+
+function openHashes(cipher: SecretCipher, sealedHashes: string): ReadonlyMap<string, string> {
+  return new Map(JSON.parse(cipher.open(sealedHashes, CIPHER_CONTEXT)) as [string, string][]);
 }
 
 /**

@@ -13,7 +13,7 @@ import { releaseRunToPreserve } from "../database/release-order.ts";
 import { moveDeployStatus } from "../database/status-transition.ts";
 import { recordDoneStep } from "../database/step-recorder.ts";
 import { readCurrentVariables } from "../database/variables.ts";
-import { changedBuildVariables } from "../model/build-record.ts";
+import { changedBuildVariables, mayContainProductionLinks } from "../model/build-record.ts";
 import {
   APPLY_TRIGGER,
   ARTIFACT_TRIGGER,
@@ -150,13 +150,27 @@ export class ArtifactOperations {
       source: { ...from.input.source, artifactFrom: from.id },
       check: async (change, target) => [
         ...((await options.check?.(change, target)) ?? []),
-        ...hiddenValueWarnings(
-          from.plan.build?.committedUrls,
-          (await readCurrentVariables(change, this.#deps.secrets, target.environmentId)).links,
-        ),
+        ...(await this.#linkWarnings(change, from, target)),
       ],
       onInserted: (change, started) => this.#attachArtifact(change, from, started),
     });
+  }
+
+  async #linkWarnings(
+    reader: DbReader,
+    { plan: { build } }: BuiltDeployment,
+    { environmentId, environment, project }: EnvironmentRef,
+  ): Promise<readonly string[]> {
+    if (build === undefined) return [];
+    const { secrets } = this.#deps;
+    const current = await readCurrentVariables(reader, secrets, environmentId);
+    const hidden = hiddenValueWarnings(build.committedUrls, current.links);
+    if (!mayContainProductionLinks(secrets, build, current)) return hidden;
+    return [
+      ...hidden,
+      "The artifact was not searched for links when it was built. If it contains a link, that link still reaches production. " +
+        `To rebuild it, run: slipway redeploy ${project} --env ${environment}`,
+    ];
   }
 
   async #attachArtifact(

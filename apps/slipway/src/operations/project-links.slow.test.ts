@@ -110,6 +110,19 @@ it("rejects an artifact only if it contains a link that differs in the destinati
   await deployArtifact(world, await world.deploy(STAGING));
 });
 
+it("only warns about the links of an artifact that was not searched, as one built by release 0.6", async () => {
+  await using world = await TestSlipway.open();
+  await world.deploy(API);
+  const built = await world.deploy(STAGING);
+  assert.doesNotMatch(String((await deployArtifact(world, built)).warnings), /contains a link/);
+  await configure(world, { links: "by-name" });
+  const view = await world.views.within(["shop"]).deployment(built);
+  assert.deepEqual(view?.outdatedBuildVariables, []);
+  const { warnings } = await deployArtifact(world, built, "review");
+  assert.match(String(warnings), /contains a link, that link still reaches production/);
+  assert.doesNotMatch(String(warnings), /API_URL/);
+});
+
 it("gives a reused artifact the destination's identity, and a build gets it only on request", async () => {
   await using world = await TestSlipway.open();
   const { id } = await deployArtifact(world, await world.deploy({ ...STAGING, source: COMMIT }));
