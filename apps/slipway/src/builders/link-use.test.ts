@@ -26,6 +26,19 @@ it("finds the URLs that committed files set, except in examples and development 
   assert.deepEqual(findCommittedUrls(root, "api"), { WEB_URL: ".env", MAIL_URL: "api/.env.production" });
 });
 
+it("searches every file of a large tree, and does not join the contents of two files", async () => {
+  const ports = Array.from({ length: 50 }, (_, index) => 12_000 + index);
+  const root = createTree({
+    ...Object.fromEntries(ports.map((port) => [`node_modules/${port % 3}/${port}.js`, `127.0.0.1:${port}`])),
+    ...Object.fromEntries(ports.map((port) => [`parts/${port}.js`, "13000 127.0.0.1:"])),
+  });
+  const variables = Object.fromEntries(
+    [...ports, 13_000].map((port) => [`P${port}_URL`, `http://127.0.0.1:${port}`]),
+  );
+  const links = Object.keys(variables);
+  assert.deepEqual(await findEmbeddedLinks(root, { variables, links }, () => false), links.slice(0, -1));
+});
+
 it("finds the links whose values are in the artifact, also across chunks", async () => {
   const root = createTree({
     "server.js": "process.env.A_URL",
