@@ -81,6 +81,29 @@ it("reaches the production of a project without changes, says so, and switches w
   assert.equal(reachedDeployment(world, shop.id, "BLOG_URL"), (await latest(site, "blog")).id);
 });
 
+it("does not reach production while the sibling cannot process a commit, or after the pull request is reopened", async () => {
+  await using site = await openMonorepo({ watch: ["blog"] });
+  const { world, provider } = site;
+  const reached = async () => reachedDeployment(world, (await latest(site, "shop")).id, "BLOG_URL");
+  provider.open("one");
+  await site.poll();
+  provider.push("one", "blog");
+  const fetch = `fetch ${provider.push("one", "shop")}`;
+  // Only the first project to ask gets the commit.
+  provider.onRequest = (request) => {
+    if (request === fetch && provider.requests.filter((each) => each === fetch).length > 1)
+      throw new Error("unavailable");
+  };
+  await site.poll();
+  assert.equal(await reached(), undefined);
+  provider.onRequest = () => undefined;
+  for (const state of ["open", "closed", "open"] as const) {
+    provider.states.set(1, state);
+    await site.poll();
+    if (state === "open") assert.equal(await reached(), (await latest(site, "blog")).id);
+  }
+});
+
 it("never reaches production with links by name, and lets a variable win", async () => {
   await using site = await openMonorepo({ watch: ["blog"] });
   const { world, provider } = site;

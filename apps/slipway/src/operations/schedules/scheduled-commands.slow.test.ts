@@ -29,6 +29,16 @@ async function restoreAt({ world }: ScheduleHarness, now: number): Promise<void>
   await finishRestore({ dataDirectory, database, clock: { ...clock, now: () => now } }, assert.fail);
 }
 
+it("gives a scheduled command the address and environment of its application", async () => {
+  await using site = await ScheduleHarness.open();
+  await site.deploy();
+  await site.advanceTo(1.1);
+  assert.deepEqual(await site.runs.starts[0]?.spec.identity?.settled(), {
+    SLIPWAY_APP_ADDRESS: "http://shop.localhost:8000",
+    SLIPWAY_APP_ENVIRONMENT: "production",
+  });
+});
+
 describe("scheduled commands across releases", () => {
   it("starts each occurrence once, with the live version and its variables, in the first region", async () => {
     await using site = await ScheduleHarness.open();
