@@ -22,8 +22,7 @@ import { TrafficStats } from "../operations/traffic.ts";
 import type { Config } from "./config.ts";
 import { slipwayCommandName } from "./installation.ts";
 import type { StoredData } from "./platform-dependencies.ts";
-import { urlOfHost } from "./public-address.ts";
-import { createAppAddresses } from "./public-address.ts";
+import { createAppAddresses, urlOfHost } from "./public-address.ts";
 import { slipwaySystemClock } from "./system-clock.ts";
 
 /** The dependencies that read requests use. The API rejects all other requests before they reach an operation. */
