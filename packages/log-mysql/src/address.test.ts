@@ -31,6 +31,17 @@ test("with one host, the password may contain any character", () => {
   assert.equal(parseMysqlUrl("mysql://me:hunter2\n@db.invalid/log").servers[0].password, "hunter2");
 });
 
+test('an "@" in the path of an option never selects another host', () => {
+  const path = "/run/credentials/holdfast@main.service/secret";
+  for (const url of [
+    `mysql://me@db.invalid/log?password-file=${path}`,
+    `mysql://me:hunter2@db.invalid/log?prefix=a&ssl-ca=${path}`,
+  ])
+    assert.throws(() => parseMysqlUrl(url, ["prefix=NAME"]), /percent-encoded/, url);
+  const { servers } = parseMysqlUrl(`mysql://me@db.invalid/log?socket=${path.replace("@", "%40")}`);
+  assert.equal(servers[0].socketPath, path);
+});
+
 test("an invalid address is rejected before any connection, without its password", async () => {
   for (const [address, problem] of [
     ["mysql://me:hun/ter2@db.invalid,db2.invalid/log", /percent-encoded/],

@@ -78,12 +78,13 @@ export function readMysqlUrl(
   text: string,
   { others = [], prefersLiteral = false }: MysqlUrlRules = {},
 ): MysqlUrl {
-  const parts = prefersLiteral
-    ? (splitLiteral(text) ?? splitStandard(text) ?? splitLiteral(text.trim()))
-    : (splitStandard(text) ?? splitLiteral(text.trim()));
+  const parts =
+    (prefersLiteral ? splitLiteral(text) : undefined) ??
+    splitStandard(text) ??
+    (hasOptionBeforeHost(text) ? undefined : splitLiteral(text.trim()));
   if (parts === undefined)
     throw new Error(
-      "special characters in the user name and password must be percent-encoded: @ is %40, / is %2F",
+      "special characters in the user name, password and options must be percent-encoded: @ is %40, / is %2F",
     );
   const { options, hosts, database } = parts;
   const [socket] = optionValues(options, SOCKET_OPTIONS);
@@ -134,6 +135,12 @@ function splitStandard(text: string): UrlParts | undefined {
     database: decoded(pathname.slice(1)),
     options,
   };
+}
+
+/** The last "@" may then belong to that option's value, and the literal syntax would mistake the rest of it for the host. */
+function hasOptionBeforeHost(text: string): boolean {
+  const [, query] = /\?(.*)@/s.exec(text) ?? [];
+  return [...new URLSearchParams(query).keys()].some(isCommonOption);
 }
 
 function splitLiteral(text: string): UrlParts | undefined {
