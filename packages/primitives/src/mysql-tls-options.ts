@@ -82,6 +82,8 @@ function ignoresCa(options: URLSearchParams): boolean {
 }
 
 export function mysqlTlsWarning(options: URLSearchParams): string | undefined {
+  if (readMode(options) === "off" && parsePaths(options).ca !== undefined)
+    return "The MySQL URL turns TLS off, so its ca option is ignored and the connection is not encrypted. To use that option, set tls=verified";
   if (!ignoresCa(options)) return undefined;
   return "The MySQL URL has tls=unverified, so its ca option is ignored and any certificate is accepted. To verify the certificate authority, use tls=verify-ca";
 }

@@ -49,6 +49,12 @@ it("accepts the options of other clients, and passes their meaning to the engine
   assert.match(read("mysql://ada@db/rows?tls=unverified&ca=missing").warning ?? "", /ca option is ignored/);
 });
 
+it("warns that a certificate authority does not enable TLS that is turned off", () => {
+  for (const options of ["tls=off&ca=ca.pem", "ssl-mode=DISABLED&ssl-ca=ca.pem"])
+    assert.match(read(`mysql://ada@db/rows?${options}`).warning ?? "", /not encrypted/);
+  assert.equal(read("mysql://ada@db/rows?tls=off").warning, undefined);
+});
+
 it("keeps the meaning of the URLs that release 0.6.0 accepted", () => {
   assert.partialDeepStrictEqual(read("mysql://ada:a\tb@LOCALHOST/rows?connect_timeout=9&connect_timeout=1"), {
     password: "a\tb",
