@@ -19,6 +19,21 @@ interface ConnectOptions extends Omit<GitConnectRequest, "url" | "token" | "prev
 
 export function addGitCommands(program: Command, run: CliActionWrapper): void {
   const git = program.command("git").description("Deploy from GitHub, GitLab or Gitea.");
+  addConnectCommand(git, run);
+  git
+    .command("disconnect")
+    .requiredOption("--project <name>", "project name (required)")
+    .description("Stop deploying from the connected repository. All environments remain.")
+    .action(
+      run(async (context, { project }: { readonly project: string }) => {
+        const result = await context.client.disconnectGit(project);
+        context.result(result, () => gitDisconnectedText(project, result, context.words));
+      }),
+    );
+  addPauseCommands(git, run);
+}
+
+function addConnectCommand(git: Command, run: CliActionWrapper): void {
   git
     .command("connect")
     .argument(
@@ -78,17 +93,6 @@ export function addGitCommands(program: Command, run: CliActionWrapper): void {
         context.result(result, () => gitConnectedText(result, context.words, previews === false));
       }),
     );
-  git
-    .command("disconnect")
-    .requiredOption("--project <name>", "project name (required)")
-    .description("Stop deploying from the connected repository. All environments remain.")
-    .action(
-      run(async (context, { project }: { readonly project: string }) => {
-        const result = await context.client.disconnectGit(project);
-        context.result(result, () => gitDisconnectedText(project, result, context.words));
-      }),
-    );
-  addPauseCommands(git, run);
 }
 
 function addPauseCommands(git: Command, run: CliActionWrapper): void {

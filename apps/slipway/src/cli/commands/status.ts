@@ -117,10 +117,6 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
   if (options.json === true || !caller.terminal.screen.isTerminal) {
     const regionNotes = notes.size === 0 ? undefined : [...notes];
     const filesWarnings = files.length === 0 ? undefined : files;
-    const connected = projects.flatMap(({ name, git }) =>
-      git === undefined ? [] : { project: name, ...git },
-    );
-    const repositories = connected.length === 0 ? undefined : connected;
     context.print(
       JSON.stringify(
         {
@@ -133,7 +129,7 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
           filesWarnings,
           sourceWarnings: sourceWarnings.length === 0 ? undefined : sourceWarnings,
           links: linkRows(projects),
-          repositories,
+          repositories: repositoryRows(projects),
         },
         null,
         2,
@@ -171,6 +167,12 @@ async function showAll(context: SlipwayCli, env: string | undefined): Promise<vo
     context,
     open.filter((each) => isSelected(each.project, each.environment)),
   );
+}
+
+/** Returns undefined if no project is connected. */
+function repositoryRows(projects: readonly ProjectView[]) {
+  const rows = projects.flatMap(({ name, git }) => (git === undefined ? [] : { project: name, ...git }));
+  return rows.length === 0 ? undefined : rows;
 }
 
 function overviewRows(

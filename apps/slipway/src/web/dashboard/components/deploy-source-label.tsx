@@ -3,7 +3,7 @@ import { Icon, hrefTo, LabelLink, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentSource } from "../../../model/deployment-source.ts";
-import { CommitLink } from "../repository/commit-link.tsx";
+import { CommitLink } from "./commit-link.tsx";
 
 const DIGEST_PREFIX = /(@sha256:.{12}).*/;
 

@@ -22,11 +22,11 @@ import { DeployArtifactButton, DeployArtifactStatus } from "../artifacts/deploy-
 import { EnvironmentCanaryPanel } from "../canary/canary-rollout.tsx";
 import { DELETED_ENVIRONMENT_BADGE, environmentBadge } from "../components/environment-badge.ts";
 import { EnvironmentLabel } from "../components/environment-label.tsx";
+import { PullRequestNotice } from "../components/git-host-link.tsx";
 import { DashboardPage } from "../components/page.tsx";
 import { DeleteProjectPanel, DeletionNotice } from "../deletion/delete-project.tsx";
 import { logsCliArgs, parseLogViewerQuery, setLogQuery, LogViewer } from "../logs/log-view.tsx";
 import { useServerErrorBadges } from "../projects/use-urgent-problems.ts";
-import { PullRequestNotice } from "../repository/git-host-link.tsx";
 import { RepositoryNotices } from "../repository/repository-notices.tsx";
 import { RepositoryPanel } from "../repository/repository-panel.tsx";
 import { ScheduledCommandList, ScheduleFailureNotices } from "../schedules/scheduled-commands.tsx";

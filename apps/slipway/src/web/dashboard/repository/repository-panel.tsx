@@ -6,11 +6,11 @@ import { useState } from "preact/hooks";
 import type { GitConnectionView, GitDisconnectResult } from "../../../model/git-connection.ts";
 import type { ProjectView } from "../../../operations/views.ts";
 import { ActionStatusLine } from "../components/action-status.tsx";
+import { GitHostLink } from "../components/git-host-link.tsx";
 import { RequireRole, useUiAction } from "../session/session.ts";
 import { PauseButton } from "./automatic-deployments.tsx";
 import { ConnectionDialog, type ConnectionTask } from "./connection-dialog.tsx";
 import { GIT_PROVIDER_LABELS, PREVIEW_MODE_LABELS } from "./connection-fields.tsx";
-import { GitHostLink } from "./git-host-link.tsx";
 
 export function RepositoryPanel({ project }: { readonly project: ProjectView }): JSX.Element {
   const { name, git } = project;

@@ -3,8 +3,8 @@ import { CopyableCommand, Dialog, DismissButton, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { GitConnectResult } from "../../../model/git-connection.ts";
+import { GitHostLink } from "../components/git-host-link.tsx";
 import { GIT_PROVIDER_LABELS } from "./connection-fields.tsx";
-import { GitHostLink } from "./git-host-link.tsx";
 
 const LOCAL_HOSTS = new Set(["localhost", "127.0.0.1", "[::1]"]);
 
