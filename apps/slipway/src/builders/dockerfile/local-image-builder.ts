@@ -31,12 +31,12 @@ export class LocalImageBuilder {
     const directory = join(root, folder);
     const settings = readImageSettings(directory);
     const procfile = readProcfile(directory, (warning) => log.write([`Warning: ${warning}`]));
-    const committedUrls = findCommittedUrls(root, folder);
-    const hidden = hiddenValueWarnings(committedUrls, request.links);
-    log.write(hidden.map((warning) => `Warning: ${warning}`));
     const aside = `${root}.image`;
     const paths = { path: posix.join(folder, dockerfile), aside, layout: join(aside, "layout") };
     await images.requireRepository(projectName, build.signal);
+    const committedUrls = findCommittedUrls(root, folder);
+    const hidden = hiddenValueWarnings(committedUrls, request.links);
+    log.write(hidden.map((warning) => `Warning: ${warning}`));
     try {
       await mkdir(aside, { mode: 0o700 });
       const { warnings: ofBuild, variableUse } = await this.#builder.build(build, paths);
