@@ -71,7 +71,7 @@ export function mayContainProductionLinks(
   return previewLinks.some((name) => links.includes(name) && !recorded.has(name));
 }
 
-function openHashes(cipher: SecretCipher, sealedHashes: string): ReadonlyMap<string, string> {
+export function openHashes(cipher: SecretCipher, sealedHashes: string): ReadonlyMap<string, string> {
   return new Map(JSON.parse(cipher.open(sealedHashes, CIPHER_CONTEXT)) as [string, string][]);
 }
 

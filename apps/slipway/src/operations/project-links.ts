@@ -1,12 +1,16 @@
 /** Prepares the links of a new deployment, and reports where the links of existing deployments lead. */
 
+import { hash } from "node:crypto";
+
 import type { DbTransaction } from "../database/database.ts";
 import { listGitLinks } from "../database/git-connections.ts";
 import { readLinkRoutes } from "../database/link-routes.ts";
 import { readProductionPorts, readProjectLinks, reserveLinkPorts } from "../database/project-links.ts";
 import { readVariableRows } from "../database/variables.ts";
+import { openHashes } from "../model/build-record.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { linkUrl, projectUrlVariable, type LinkView } from "../model/project-links.ts";
+import { parseRunPlan } from "../model/run-plan.ts";
 import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
 import { isPortFree } from "../network/free-port.ts";
 import { decryptVariables } from "../workflows/desired-state.ts";
@@ -16,6 +20,8 @@ import type { EnvironmentRef } from "./deploy-destinations.ts";
 export interface DeploymentLinks {
   /** The links to other projects that the caller can see. Absent in production, whose links all lead to production. */
   readonly links?: readonly LinkView[];
+  /** The links that the artifact contains, and that differ from the deployment's variables. Only a new build replaces them. */
+  readonly outdatedBuildLinks?: readonly LinkView[];
 }
 
 type Deps = Pick<OperationDeps, "database" | "secrets">;
@@ -68,8 +74,17 @@ export async function prepareLinks(
 }
 
 const CACHED_SNAPSHOTS_MAX = 10_000;
-/** The variables that may be links, by deployment ID. Nearly every command lists all environments, and decryption is slow. */
-const caches = new WeakMap<Deps["secrets"], Map<string, readonly (readonly [string, string])[]>>();
+/** Pairs of a variable's name and the hash of its value. A build's record has only hashes. */
+type HashedVariables = readonly (readonly [string, string])[];
+
+interface LinkCandidates {
+  readonly current: HashedVariables;
+  /** The values that the build used, and that the deployment's variables no longer have. */
+  readonly outdated: HashedVariables;
+}
+
+/** The variables that may be links, by deployment. Nearly every command lists all environments, and decryption is slow. */
+const caches = new WeakMap<Deps["secrets"], Map<string, LinkCandidates>>();
 
 interface VariableSnapshot {
   readonly id: string;
@@ -77,6 +92,7 @@ interface VariableSnapshot {
   readonly environment: string;
   readonly environmentId: string;
   readonly variables: string;
+  readonly plan: string | null;
 }
 
 /** Returns the links by deployment ID. They are read from the deployments' variables, so this works for those of any release. */
@@ -94,35 +110,48 @@ export async function readDeploymentLinks(
     })),
     ...(await readLinkRoutes(database.read)),
   ];
-  const byUrl = new Map(targets.map((target) => [linkUrl(target.port ?? 0), target]));
+  const byHash = new Map(targets.map((target) => [hash("sha256", linkUrl(target.port ?? 0)), target]));
+  const toLinks = (variables: HashedVariables): readonly LinkView[] =>
+    variables.flatMap(([variable, valueHash]) => {
+      const { project = "", environment } = byHash.get(valueHash) ?? {};
+      const isListed = variable === projectUrlVariable(project) && isInTokenScope(scope, project);
+      return isListed ? [{ variable, project, ...(environment && { environment: environment.name }) }] : [];
+    });
   return new Map(
     previews.map((deployment) => {
-      const links = urlVariables(secrets, deployment).flatMap(([variable, url]) => {
-        const { project = "", environment } = byUrl.get(url) ?? {};
-        const isListed = variable === projectUrlVariable(project) && isInTokenScope(scope, project);
-        return isListed ? [{ variable, project, ...(environment && { environment: environment.name }) }] : [];
-      });
-      return [deployment.id, links.length === 0 ? {} : { links }];
+      const { current, outdated } = linkCandidates(secrets, deployment);
+      const links = toLinks(current);
+      const outdatedBuildLinks = toLinks(outdated);
+      return [
+        deployment.id,
+        { ...(links.length > 0 && { links }), ...(outdatedBuildLinks.length > 0 && { outdatedBuildLinks }) },
+      ];
     }),
   );
 }
 
-function urlVariables(
+function linkCandidates(
   secrets: Deps["secrets"],
-  { id, variables, environmentId }: VariableSnapshot,
-): readonly (readonly [string, string])[] {
-  const cache = caches.get(secrets) ?? new Map<string, readonly (readonly [string, string])[]>();
+  { id, variables, environmentId, plan }: VariableSnapshot,
+): LinkCandidates {
+  const cache = caches.get(secrets) ?? new Map<string, LinkCandidates>();
   caches.set(secrets, cache);
   if (cache.size > CACHED_SNAPSHOTS_MAX) cache.clear();
+  const key = plan === null ? id : `${id} built`;
+  const cached = cache.get(key);
+  if (cached !== undefined) return cached;
   try {
-    const found =
-      cache.get(id) ??
-      Object.entries(decryptVariables(secrets, variables, environmentId)).filter(
-        ([, value]) => value === linkUrl(Number(value.split(":").at(-1))),
-      );
-    cache.set(id, found);
-    return found;
+    const current = Object.entries(decryptVariables(secrets, variables, environmentId))
+      .filter(([, value]) => value === linkUrl(Number(value.split(":").at(-1))))
+      .map(([name, value]) => [name, hash("sha256", value)] as const);
+    const build = parseRunPlan(plan)?.build;
+    const hashes = new Map(current);
+    const outdated = [...(build === undefined ? [] : openHashes(secrets, build.sealedHashes))].filter(
+      ([name, valueHash]) => name.endsWith("_URL") && hashes.get(name) !== valueHash,
+    );
+    cache.set(key, { current, outdated });
+    return { current, outdated };
   } catch {
-    return []; // The encryption key is missing. Operations that need the variables report that.
+    return { current: [], outdated: [] }; // The encryption key is missing. Operations that need the variables report that.
   }
 }

@@ -8,7 +8,7 @@ import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryStepLines } from "./canary-report.ts";
 import type { AnsiColors } from "./escape-for-terminal.ts";
 import { formatSeconds } from "./format-time.ts";
-import { linksText } from "./link-report.ts";
+import { deploymentLinksText } from "./link-report.ts";
 import { killPidHint, stopSlipwayHint } from "./shell-hints.ts";
 
 /** How to invoke the CLI, so that every printed command can be run as is. */
@@ -53,11 +53,12 @@ export function deployReport(detail: DeploymentDetail, info: DeployReportInfo, s
   const name = environment === PRODUCTION ? project : `${project} (${environment})`;
   if (detail.isLive) {
     const time = liveAt === undefined ? "" : ` after ${formatSeconds(liveAt - createdAt)}`;
+    const links = deploymentLinksText(detail, command);
     return [
       `${green("●")} ${bold(name)} is live: ${bold(info.url)}`,
       `    ${dim(`${id}, deployment #${number}${time}`)}`,
       ...(detail.workers === undefined ? [] : [`    ${dim(`workers: ${workerSummaryText(detail)}`)}`]),
-      ...(detail.links === undefined ? [] : [`    links: ${linksText(detail.links)}`]),
+      ...(links === undefined ? [] : [`    links: ${links}`]),
       ...workerWarnings(detail, info.words),
       ...projectRenameWarning(detail, info.words),
     ].join("\n");

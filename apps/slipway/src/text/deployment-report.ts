@@ -20,7 +20,7 @@ import { activeDeploySteps } from "./deploy-progress-display.ts";
 import { environmentPlanRows } from "./environment-plan-report.ts";
 import type { AnsiColors } from "./escape-for-terminal.ts";
 import { formatSeconds, formatRelative } from "./format-time.ts";
-import { linksText } from "./link-report.ts";
+import { deploymentLinksText } from "./link-report.ts";
 import { envApplyCommand } from "./outdated-variables-report.ts";
 import { blockingDeployId, deploymentWaitText } from "./wait-reasons.ts";
 
@@ -75,7 +75,7 @@ export function formatDeployDetail(
       plan?.next && plan.outdatedVariables && `outdated: ${plan.outdatedVariables.join(", ")}`,
     ],
     ["address", detail.isLive ? url : undefined],
-    ["links", linksText(detail.links)],
+    ["links", deploymentLinksText(detail, (command) => formatCliCommand(words, command))],
     ["workers", detail.workers === undefined ? undefined : workerSummaryText(detail)],
     ["source", deploySourceText(detail.source)],
     ...sourceWarnings(detail.source).map((warning) => ["warning", warning] as const),

@@ -1,8 +1,14 @@
 import { PRODUCTION } from "../model/environment-names.ts";
 import type { LinkView } from "../model/project-links.ts";
+import type { DeploymentLinks } from "../operations/project-links.ts";
+
+interface LinkOwner {
+  readonly project: string;
+  readonly environment: string;
+}
 
 /** Describes where a preview's links lead, such as "API_URL reaches pr-7; MAIL_URL reaches production". */
-export function linksText(links: readonly LinkView[] = []): string | undefined {
+function linksText(links: readonly LinkView[] = []): string | undefined {
   if (links.length === 0) return undefined;
   const groups = [...Map.groupBy(links, ({ environment }) => environment)];
   return groups
@@ -12,4 +18,17 @@ export function linksText(links: readonly LinkView[] = []): string | undefined {
       return `${names} ${group.length === 1 ? "reaches" : "reach"} ${environment}`;
     })
     .join("; ");
+}
+
+/** Describes a deployment's links, including those in its artifact. `format` turns arguments into a command line. */
+export function deploymentLinksText(
+  { project, environment, links, outdatedBuildLinks }: DeploymentLinks & LinkOwner,
+  format: (command: string) => string,
+): string | undefined {
+  const current = linksText(links);
+  if (outdatedBuildLinks === undefined) return current;
+  const outdated =
+    `The build still contains ${outdatedBuildLinks.length === 1 ? "an old link" : "old links"}: ${linksText(outdatedBuildLinks)}. ` +
+    `To rebuild it, run: ${format(`redeploy ${project} --env ${environment}`)}`;
+  return current === undefined ? outdated : `${current}. ${outdated}`;
 }

@@ -17,6 +17,30 @@ it("changes only the given settings, and status shows where the links lead", asy
   );
 });
 
+it("reports a link that the build still contains after env apply, until a redeployment", async (t) => {
+  await using cli = await CommandHarness.open();
+  cli.isTerminal = true;
+  const { world } = cli.api;
+  const { builder } = world.deps;
+  const build = builder.build.bind(builder);
+  t.mock.method(builder, "build", async (request: Parameters<typeof build>[0]) => ({
+    ...(await build(request)),
+    embeddedLinks: ["API_URL"],
+  }));
+  await world.deploy({ name: "api", origin: "/api" });
+  await world.deploy({ name: "mail", origin: "/mail" });
+  await world.deploy({ environment: "qa" });
+  await cli.run("configure", "shop", "--links", "by-name");
+  assert.doesNotMatch((await cli.run("status")).output, /old link/);
+  await cli.run("env", "apply", "--project", "shop", "--env", "qa");
+  const expected = /contains an old link: API_URL reaches production\. .*slipway redeploy shop --env qa/;
+  assert.match((await cli.run("status")).output, expected);
+  assert.match((await cli.run("status", "shop", "--env", "qa")).output, expected);
+  assert.doesNotMatch(JSON.stringify(await world.views.within(["shop"]).projects()), /API_URL/);
+  await cli.run("redeploy", "shop", "--env", "qa");
+  assert.doesNotMatch((await cli.run("status")).output, /old link/);
+});
+
 it("says what happened to a variable, and reports both kinds of references", async () => {
   await using cli = await CommandHarness.open();
   assert.match((await cli.run("env", "set", "A=b", "--project", "shop")).output, /^Set A\. /);

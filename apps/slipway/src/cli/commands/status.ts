@@ -20,7 +20,7 @@ import { deploySourceText } from "../../text/cli-messages.ts";
 import { formatDeployDetail, formatLiveDeploymentState } from "../../text/deployment-report.ts";
 import { formatRelative } from "../../text/format-time.ts";
 import { gitStatusText } from "../../text/git-connection-report.ts";
-import { linksText } from "../../text/link-report.ts";
+import { deploymentLinksText } from "../../text/link-report.ts";
 import { outdatedVariablesText } from "../../text/outdated-variables-report.ts";
 import { scheduleSection } from "../../text/schedule-report.ts";
 import { terminalTable } from "../../text/table.ts";
@@ -230,7 +230,8 @@ function printOutdatedEnvironments(context: SlipwayCli, projects: readonly Proje
 
 function printLinks(context: SlipwayCli, projects: readonly ProjectView[]): void {
   const lines = linkRows(projects)?.map(
-    ({ project, environment, links }) => `${project} (${environment}): ${linksText(links)}`,
+    (row) =>
+      `${row.project} (${row.environment}): ${deploymentLinksText(row, (command) => context.command(command))}`,
   );
   if (lines !== undefined) context.print(`\nLinks\n  ${lines.join("\n  ")}`);
 }
@@ -238,8 +239,10 @@ function printLinks(context: SlipwayCli, projects: readonly ProjectView[]): void
 /** Returns the live previews that have links, or undefined if there are none. */
 function linkRows(projects: readonly ProjectView[]) {
   const rows = projects.flatMap(({ name: project, environments }) =>
-    environments.flatMap(({ name: environment, links }) =>
-      links === undefined ? [] : { project, environment, links },
+    environments.flatMap(({ name: environment, links, outdatedBuildLinks }) =>
+      links === undefined && outdatedBuildLinks === undefined
+        ? []
+        : { project, environment, links: links ?? [], ...(outdatedBuildLinks && { outdatedBuildLinks }) },
     ),
   );
   return rows.length === 0 ? undefined : rows;
