@@ -7,6 +7,7 @@ import {
   type WithEnvironmentPlan,
 } from "../model/environment-plan.ts";
 import { environmentPlanLines } from "../text/environment-plan-report.ts";
+import { restoredLinksWarning } from "../text/link-report.ts";
 import { outdatedVariablesText } from "../text/outdated-variables-report.ts";
 import { CliExitCode, type SlipwayCli } from "./command-context.ts";
 
@@ -23,6 +24,15 @@ async function printStart({ client, caller }: SlipwayCli, deployment: string): P
   const environments = (await client.projects()).find(({ name }) => name === project)?.environments;
   for (const { warning } of environments?.find(({ name }) => name === environment)?.schedules ?? [])
     if (warning !== undefined) caller.printError(escapeLine(`Warning: ${warning}`));
+}
+
+async function printRestoredLinks(context: SlipwayCli, from: string, to: string): Promise<void> {
+  const [replaced, live] = await Promise.all([
+    context.client.deployment(from),
+    context.client.deployment(to),
+  ]);
+  const warning = restoredLinksWarning(replaced, live, (command) => context.command(command));
+  if (warning !== undefined) context.caller.printError(warning);
 }
 
 export async function printSwitch(
@@ -42,6 +52,8 @@ export async function printSwitch(
     (plan?.abandoned.length ?? 0) > 0 ? `${to} stays live.` : `Nothing was changed: ${to} is already live.`;
   context.result(made, () => [text[outcome] ?? unchanged, ...environmentPlanLines(plan)].join("\n"));
   await printOutdatedVariables(context, plan);
+  if (outcome === "switch" && from !== undefined)
+    await printRestoredLinks(context, from, to).catch(() => undefined);
   return outcome === "superseded" ? CliExitCode.overtaken : CliExitCode.ok;
 }
 

@@ -1,5 +1,6 @@
 import { PRODUCTION } from "../model/environment-names.ts";
 import type { LinkView } from "../model/project-links.ts";
+import type { OutdatedBuildVariables } from "../operations/outdated-build-variables.ts";
 import type { DeploymentLinks } from "../operations/project-links.ts";
 
 interface LinkOwner {
@@ -31,4 +32,28 @@ export function deploymentLinksText(
     `The build still contains ${outdatedBuildLinks.length === 1 ? "an old link" : "old links"}: ${linksText(outdatedBuildLinks)}. ` +
     `To rebuild it, run: ${format(`redeploy ${project} --env ${environment}`)}`;
   return current === undefined ? outdated : `${current}. ${outdated}`;
+}
+
+/** Warns about the links that reach production in the version that is now live, and did not in the version that it replaced. */
+export function restoredLinksWarning(
+  replaced: DeploymentLinks,
+  live: DeploymentLinks & LinkOwner & OutdatedBuildVariables,
+  format: (command: string) => string,
+): string | undefined {
+  const before = productionLinks(replaced);
+  const restored = [...productionLinks(live).values()].filter(({ variable }) => !before.has(variable));
+  if (restored.length === 0) return undefined;
+  const { project, environment, outdatedBuildVariables = [] } = live;
+  const command = restored.some(({ variable }) => outdatedBuildVariables.includes(variable))
+    ? `redeploy ${project} --env ${environment}`
+    : `env apply --project ${project} --env ${environment}`;
+  return `Warning: In this version, ${linksText(restored)}. To use the current settings, run: ${format(command)}`;
+}
+
+function productionLinks({
+  links = [],
+  outdatedBuildLinks = [],
+}: DeploymentLinks): ReadonlyMap<string, LinkView> {
+  const all = [...links, ...outdatedBuildLinks].filter(({ environment }) => environment === PRODUCTION);
+  return new Map(all.map((link) => [link.variable, link]));
 }

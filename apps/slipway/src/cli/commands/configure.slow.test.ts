@@ -41,6 +41,23 @@ it("reports a link that the build still contains after env apply, until a redepl
   assert.doesNotMatch((await cli.run("status")).output, /old link/);
 });
 
+it("warns only if a rollback restores a link to production", async () => {
+  await using cli = await CommandHarness.open();
+  const { world } = cli.api;
+  await world.deploy({ name: "api", origin: "/api" });
+  await world.deploy({ environment: "staging" });
+  await world.deploy({ environment: "staging" });
+  await cli.run("configure", "shop", "--links", "by-name");
+  await world.deploy({ environment: "staging" });
+  assert.match(
+    (await cli.run("rollback", "shop", "--env", "staging")).errors,
+    /API_URL reaches production\. .*slipway env apply --project shop --env staging/,
+  );
+  const { output, errors } = await cli.run("rollback", "shop", "--env", "staging");
+  assert.match(output, /is live, in place of/);
+  assert.doesNotMatch(errors, /In this version/);
+});
+
 it("says what happened to a variable, and reports both kinds of references", async () => {
   await using cli = await CommandHarness.open();
   assert.match((await cli.run("env", "set", "A=b", "--project", "shop")).output, /^Set A\. /);
