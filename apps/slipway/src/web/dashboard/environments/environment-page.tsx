@@ -39,6 +39,7 @@ import {
 } from "../session/session.ts";
 import { EnvironmentTrafficCharts } from "../traffic/traffic-charts.tsx";
 import { DomainSettingsPanel } from "./domains.tsx";
+import { LinkList } from "./link-list.tsx";
 import { LiveVersionPanel, NoLiveDeploymentNotice } from "./live-version.tsx";
 import { PlanSummary } from "./plan-summary.tsx";
 import { RecentDeployments } from "./recent-deployments.tsx";
@@ -213,6 +214,7 @@ function Overview({
     <>
       <EnvironmentCanaryPanel project={project} environment={environment} />
       <LiveVersionPanel project={project} environment={environment} />
+      <LinkList environment={environment} />
       <EnvironmentTrafficCharts project={project} environment={name} query={query} />
       {latest !== undefined && (
         <Section
