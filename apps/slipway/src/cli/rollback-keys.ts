@@ -34,7 +34,7 @@ export class RollbackKeys {
       if (outcome !== "switch") return this.#print(`${to} stays live.`);
       this.#print(`Rolled back ${host} from ${from} to ${to}.`);
       if (automaticDeployments === "active")
-        this.#print(`The next commit will replace ${to}. To prevent that, use "git pause".`);
+        this.#print(`The next commit that deploys will replace ${to}. To prevent that, use "git pause".`);
       const names = preview.outdatedVariables?.join(", ");
       if (names !== undefined)
         this.#print(`${to} has outdated variables: ${names}. To update them, use "env apply".`);

@@ -53,7 +53,7 @@ export function rollbackAutomationText(
 ): string {
   return state === "paused"
     ? `Automatic deployments are paused. ${gitResumeHint(project, words)}`
-    : `The next commit to the production branch will replace this version. To prevent that: ${formatCliCommand(words, `git pause --project ${project}`)}`;
+    : `The next commit that deploys to production will replace this version. To prevent that: ${formatCliCommand(words, `git pause --project ${project}`)}`;
 }
 
 export function gitProgressLines(

@@ -31,7 +31,7 @@ it("a rollback offers the pause, and status shows the pause and the held commit"
   assert.match((await rollBack(cli, "--env=next", "--pause")).errors, /Only deployments to production/);
   assert.match(
     (await rollBack(cli)).errors,
-    /next commit .* will replace .*slipway git pause --project shop/,
+    /next commit that deploys .* will replace .*slipway git pause --project shop/,
   );
   const { errors } = await rollBack(cli, "--pause", "--reason=one\ntwo");
   assert.match(errors, /are paused.*slipway git resume --project shop/);

@@ -21,7 +21,9 @@ export function AutomaticDeploymentNotice({ project, git }: ConnectedProjectProp
       {behind && (
         <p>
           <SafeText>{branchLagText(behind, branch)}</SafeText>{" "}
-          {offersPause && pause === undefined && "The next commit will replace the live version. "}
+          {offersPause &&
+            pause === undefined &&
+            "The next commit that deploys will replace the live version. "}
           {behind.deployment !== undefined && (
             <a href={hrefTo(["deployments", behind.deployment])}>View its deployment</a>
           )}
@@ -103,7 +105,8 @@ export function RollbackPauseChoice({ git, isChecked, onChange }: RollbackPauseP
   return (
     <div class="notice retry automatic-deployments">
       <p>
-        The next commit to <SafeText>{git.branch}</SafeText> will replace this version, unless you pause.
+        The next commit that deploys from <SafeText>{git.branch}</SafeText> will replace this version, unless
+        you pause.
       </p>
       <label>
         <input type="checkbox" checked={isChecked} onChange={() => onChange(!isChecked)} /> Pause automatic

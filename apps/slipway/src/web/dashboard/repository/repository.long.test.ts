@@ -186,7 +186,7 @@ describe("a connected repository in the dashboard", IN_BROWSER, () => {
     assert.equal(await link.getAttribute("href"), `${host.address.url}/commit/${third}`);
 
     await press(page, "Roll back…");
-    await untilShown("The next commit to main will replace this version");
+    await untilShown("The next commit that deploys from main will replace this version");
     assert.ok((await page.getByRole("option").first().innerText()).includes(second.source.message));
     await page.getByLabel("Pause automatic deployments").check();
     await page.getByRole("dialog").getByRole("button", { name: "Roll back" }).click();
