@@ -11,7 +11,7 @@ export function LinkList({ environment }: Pick<EnvironmentViewProps, "environmen
   if (links.length + outdatedBuildLinks.length === 0) return null;
   return (
     <Section title="Links">
-      <ul class="lines">
+      <ul class="lines instances">
         {links.map((link) => (
           <LinkRow key={link.variable} link={link} />
         ))}
@@ -38,8 +38,8 @@ function LinkRow({ link, note }: { readonly link: LinkView; readonly note?: stri
         <small>
           <SafeText>{project}</SafeText>
         </small>
+        {note !== undefined && <span class="more">{note}</span>}
       </span>
-      <small>{note}</small>
       {environment === PRODUCTION ? (
         <Badge word="Reaches production" mark="warn" />
       ) : (
