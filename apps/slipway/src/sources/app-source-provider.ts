@@ -9,6 +9,7 @@ import { type AppUploadSelection, inspectApp } from "../builders/app-source.ts";
 import type { SlipwayDb } from "../database/database.ts";
 import { readGitLink } from "../database/git-connections.ts";
 import { deploymentQuery, findDbRow, updateRow } from "../database/queries.ts";
+import { isRestoredWithoutSource } from "../database/restored-deployments.ts";
 import { sourceWarnings, type DeploymentSource } from "../model/deployment-source.ts";
 import { errorSummary } from "../model/error-messages.ts";
 import { withWarningLines } from "../model/image-warnings.ts";
@@ -84,6 +85,9 @@ export class AppSourceProvider implements SourceUploadLookup {
     if (stored !== undefined) return stored;
     switch (source.kind) {
       case "directory":
+        // Unlike a commit or an upload, a directory has no digest that shows whether it has changed since the backup.
+        if (await isRestoredWithoutSource(this.#parts.database.read, deployment))
+          throw missingFromBackup(source.directory);
         return this.pack(deployment, source.directory);
       case "git":
         return this.#checkOut(deployment, source);
@@ -231,6 +235,13 @@ function toCheckoutFilter(checkout: string, { root, leaveOut }: AppUploadSelecti
       leaveOut(names.slice(0, index + 1).join("/"), isFolder || index < names.length - 1);
     return names[0] === ".." || names.some(isOmitted);
   };
+}
+
+function missingFromBackup(directory: string): TerminalError {
+  return new TerminalError(
+    `The restored backup was taken before this deployment's source was stored, and ${directory} may have changed since then. Deploy the directory again.`,
+    { code: "source_not_found", status: 410 },
+  );
 }
 
 function requireSame(arrived: BlobInfo, announced: BlobInfo): void {

@@ -9,6 +9,8 @@ import { insertRow } from "../database/queries.ts";
 import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { DeploymentOperations } from "../operations/deployments.ts";
+import { RESTORED_MARKER } from "../platform/backup-error.ts";
+import { finishRestore } from "../platform/backup/after-restore.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { AppSourceProvider } from "./app-source-provider.ts";
@@ -41,7 +43,11 @@ async function interrupted(t: TestContext, source: DeploymentSource) {
     await world.advance("10s");
     return world.views.deployment(id);
   };
-  return { world, uploads, deployments, id, put, finishStep, resume };
+  const restore = () => {
+    writeFileSync(data.file(RESTORED_MARKER), "");
+    return finishRestore({ database, clock, dataDirectory: data.path }, () => {});
+  };
+  return { world, uploads, deployments, id, put, finishStep, resume, restore };
 }
 
 for (const source of [
@@ -56,6 +62,28 @@ for (const source of [
       const { status, sourceDigest } = await deployment.resume();
       assert.deepEqual([status, sourceDigest], ["ready", digest]);
     });
+
+it("a restored deployment fails instead of reading its directory, but a new one reads it", async (t) => {
+  const app = new TemporaryDirectory();
+  writeFileSync(app.file("server.js"), "");
+  const source = { kind: "directory", directory: app.path } as const;
+  const { world, uploads, id, restore, resume } = await interrupted(t, source);
+  await restore();
+  await assert.rejects(uploads.find(id), { code: "source_not_found" });
+  const { status, failure } = await resume();
+  assert.deepEqual([status, failure.code], ["failed", "source_not_found"]);
+  assert.match(failure.message, /backup.*Deploy the directory again/);
+  assert.equal((await uploads.find(await world.begin({ source, tree: undefined })))?.files, 1);
+});
+
+for (const stage of ["put", "finishStep"] as const)
+  it(`a restored deployment uses the directory's stored source, after ${stage}`, async (t) => {
+    const deployment = await interrupted(t, { kind: "directory", directory: "/gone" });
+    const { digest } = await deployment[stage]();
+    await deployment.restore();
+    const { status, sourceDigest } = await deployment.resume();
+    assert.deepEqual([status, sourceDigest], ["ready", digest]);
+  });
 
 it("a deployment that has its source does not read it again", async (t) => {
   await using world = await TestSlipway.open();

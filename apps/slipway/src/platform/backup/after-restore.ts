@@ -9,6 +9,7 @@ import type { DbTransaction } from "../../database/database.ts";
 import { markGitHeadsRestored } from "../../database/git-heads.ts";
 import { deleteRecord, getRecord, putRecord } from "../../database/named-records.ts";
 import { updateRow } from "../../database/queries.ts";
+import { markRestoredWithoutSource } from "../../database/restored-deployments.ts";
 import { skipRestoredOccurrences } from "../../database/schedules/scheduled-runs.ts";
 import { PROJECT_DELETION_DELAY_MS } from "../../operations/deletions.ts";
 import { isNewlyRestored, RESTORED_MARKER } from "../backup-error.ts";
@@ -31,6 +32,7 @@ export async function finishRestore(parts: RestoreDeps, notify: (message: string
     await stopReplaced(change, now);
     await skipRestoredOccurrences(change, now);
     await markGitHeadsRestored(change);
+    await markRestoredWithoutSource(change);
     return postponeDeletions(change, now);
   });
   for (const project of postponed)
