@@ -49,7 +49,7 @@ describe("a Location header", () => {
       [CONTAINER, "http://localhost:3000/callback"],
       [POD, "http://127.0.0.1:3000/callback"],
       [POD, "http://[fd00::8]:3000/"],
-    ])
+    ] as const)
       for (const value of [location, `/?to=${location}`, `/?to=${encodeURIComponent(location)}`])
         assert.equal(correctLocation(value, instance, HTTPS), value);
   });
@@ -62,7 +62,7 @@ describe("a Location header", () => {
       [PROCESS, "//localhost:41000?a", "https://shop.example?a"],
       [CONTAINER, "https://localhost:3000", "https://shop.example"],
       [POD, "http%3A%2F%2Fshop-5d9-x2%3A3000%23a", "https%3A%2F%2Fshop.example%23a"],
-    ]) {
+    ] as const) {
       const query = (url) => `?a=%7e+%&&to=${url}&flag&to=${url}#b?c&to=${own}`;
       for (const base of ["", "/login", "https://ID.example:443/a/../authorize"])
         assert.equal(correctLocation(base + query(own), instance, HTTPS), base + query(expected));
