@@ -9,6 +9,8 @@ import { INSTALLED_NAMES } from "./entry-points.mjs";
 
 const COMMENT = /(\/\*[\s\S]*?\*\/)/;
 const SPECIFIER = /(?<=\bfrom |\bimport |\bimport\()"([^"]+)"/g;
+/** One level of the compiler's indentation. Tabs make the package 60 kB smaller. */
+const INDENT = /(?<=^(?: {4})*) {4}/gm;
 /** The types of Node 20 do not load the library that declares these classes, and a user's `lib` may not either. */
 const DISPOSABLE_STACK = /\b(Async)?DisposableStack\b/;
 const DISPOSABLE_LIBRARY = '/// <reference lib="esnext.disposable" />\n';
@@ -45,7 +47,8 @@ export function declarationsOf(root, entries, folder) {
         return JSON.stringify(found.startsWith(".") ? found : `./${found}`);
       });
     });
-    texts.set(path, (DISPOSABLE_STACK.test(text) ? DISPOSABLE_LIBRARY : "") + parts.join(""));
+    const indented = parts.join("").replaceAll(INDENT, "\t");
+    texts.set(path, (DISPOSABLE_STACK.test(text) ? DISPOSABLE_LIBRARY : "") + indented);
   }
   return texts;
 }
