@@ -74,7 +74,10 @@ function bodyInFunction(entry: string): Plugin {
   };
 }
 
-/** Makes the Kafka client treat its optional packages as missing, because the executable cannot load files relative to itself. */
+/**
+ * The executable cannot load files relative to itself. This bundles the modules that the Kafka client requires late, and makes it
+ * treat its optional packages as missing.
+ */
 function selfContainedKafka(): Plugin {
   const missing = '((name) => { throw new Error(name + " is not bundled"); })';
   return {
