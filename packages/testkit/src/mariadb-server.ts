@@ -13,6 +13,7 @@ import { promisify } from "node:util";
 import { createConnection } from "mysql2/promise";
 
 import { freePort } from "./free-port.ts";
+import { waitForStoppedThreads } from "./stopped-threads.ts";
 import { logOutput } from "./test-logs.ts";
 
 const MYSQLD = process.env["SLIPWAY_TEST_MYSQLD"];
@@ -149,7 +150,9 @@ export class MariadbServer implements AsyncDisposable {
 
   /** Sends a signal to the server. Use SIGSTOP to make it hang. */
   signal(signal: NodeJS.Signals): void {
-    this.#process?.kill(signal);
+    const child = this.#process;
+    if (child?.kill(signal) === true && signal === "SIGSTOP" && child.pid !== undefined)
+      waitForStoppedThreads(child.pid);
   }
 
   /** Kills the server to simulate a crash, or shuts it down with SIGTERM. */
