@@ -270,11 +270,11 @@ describe("the command line", () => {
     await harness.api.world.deploy();
     assert.equal((await harness.run("env", "set", "GREETING=a=b", "--plain")).code, 0);
     assert.equal((await harness.runWith("s3cret\n", "env", "set", "TOKEN")).code, 0);
-    assert.match((await harness.runWith("PORTS=2\n", "env", "import")).output, /^PORTS\./);
+    assert.match((await harness.runWith("PORTS=2\n", "env", "import")).output, /^Set PORTS\./);
     const { output } = await harness.run("env", "list");
     assert.match(output, /GREETING +a=b/);
     assert.match(output, /TOKEN +\(secret\)/);
-    assert.match((await harness.run("env", "unset", "TOKEN")).output, /^TOKEN\./);
+    assert.match((await harness.run("env", "unset", "TOKEN")).output, /^Removed TOKEN\./);
     assert.equal((await harness.run("env", "import", "no-such-file")).code, 2);
     const { states } = harness.api.world.deps.certificates;
     const domain = ["domain", "add", "www.shop.example"];
@@ -312,7 +312,7 @@ describe("the command line", () => {
     ] as const) {
       writeFileSync(harness.folder.file(".env"), bytes);
       const { output, errors } = await harness.run("env", "import", ".env", "--plain", "--project", project);
-      assert.match(output, /^TOWN\..* is new.*Skipped.*: PORT\./);
+      assert.match(output, /^Set TOWN\..* is new.*Skipped.*: PORT\./);
       assert.equal(/Line 2 .*Windows-1252/.test(errors), project === "notepad");
       assert.match((await harness.run("env", "list", "--project", project)).output, /TOWN +Köln/);
     }
