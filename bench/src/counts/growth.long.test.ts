@@ -80,7 +80,8 @@ describe("at ten times the size", { concurrency: true }, () => {
     const count = async (steps) => {
       await using processes = await startProbed(CHECKOUT, { keepsTimers: true });
       const counter = counterOf(processes);
-      const options = { key: `loop-${steps}`, directory, steps, discarded: 1, measured: 2 };
+      // The first wake-up starts an attempt. The server searches for replicas once in the next ten seconds, which must not be counted.
+      const options = { key: `loop-${steps}`, directory, steps, discarded: 3, measured: 2 };
       await runPollingLoop(processes, options, counter);
       return counter.counts;
     };
