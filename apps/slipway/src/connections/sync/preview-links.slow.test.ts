@@ -89,12 +89,15 @@ it("does not reach production while the sibling cannot process a commit, or afte
   await site.poll();
   provider.push("one", "blog");
   const fetch = `fetch ${provider.push("one", "shop")}`;
-  // Only the first project to ask gets the commit.
+  // Only "shop" gets the commit. The projects ask in the order of their random IDs.
+  const projects = await site.deps.database.read.selectFrom("project").select("name").orderBy("id").execute();
+  const shopTurn = 1 + projects.findIndex(({ name }) => name === "shop");
   provider.onRequest = (request) => {
-    if (request === fetch && provider.requests.filter((each) => each === fetch).length > 1)
+    if (request === fetch && provider.requests.filter((each) => each === fetch).length !== shopTurn)
       throw new Error("unavailable");
   };
   await site.poll();
+  assert.equal((await site.deployments("pr-1", "shop")).length, 2);
   assert.equal(await reached(), undefined);
   provider.onRequest = () => undefined;
   for (const state of ["open", "closed", "open"] as const) {
