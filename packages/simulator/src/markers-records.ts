@@ -24,6 +24,17 @@ function isRejection(code: string): MarkerPredicate {
   return ({ outcome }) => !outcome.ok && outcome.code === code;
 }
 
+function acceptanceOf(kind: (typeof OPERATOR_RECORD_KINDS)[number]): [string, MarkerPredicate] {
+  return [
+    `operator: ${kind} was accepted`,
+    ({ record: { body }, outcome }) =>
+      body.kind === (kind === "restart" ? "restart-slice" : kind) && outcome.ok,
+  ];
+}
+
+/** An answer needs a question, which only the steps of the "commits" theme ask. */
+export const COMMIT_MARKERS = Object.fromEntries([acceptanceOf("resolve-commit")]);
+
 export const RECORD_MARKERS: Readonly<Record<string, MarkerPredicate>> = {
   "attempt: a record from a stale attempt was rejected": isRejection("stale-attempt"),
   "attempt: lost because the engine was restarted": isLoss("engine-restarted"),
@@ -42,11 +53,5 @@ export const RECORD_MARKERS: Readonly<Record<string, MarkerPredicate>> = {
   "retention: removed an invocation": ({ record: { body }, removed }) =>
     body.kind === "expire" && removed.length > 0,
   "operator: changed state": ({ record: { body }, outcome }) => body.kind === "patch-state" && outcome.ok,
-  ...Object.fromEntries(
-    OPERATOR_RECORD_KINDS.map((kind): [string, MarkerPredicate] => [
-      `operator: ${kind} was accepted`,
-      ({ record: { body }, outcome }) =>
-        body.kind === (kind === "restart" ? "restart-slice" : kind) && outcome.ok,
-    ]),
-  ),
+  ...Object.fromEntries(OPERATOR_RECORD_KINDS.filter((kind) => kind !== "resolve-commit").map(acceptanceOf)),
 };

@@ -10,7 +10,7 @@ import type { Monitor } from "./invariants/monitor.ts";
 import type { EventOf, WorldEvent } from "./invariants/world-event.ts";
 import { LOG_MARKERS, LogMarkers, type LogMarker } from "./markers-log.ts";
 import { REMOTE_EVENT_MARKERS, REMOTE_SCHEDULE_MARKERS } from "./markers-partitions.ts";
-import { RECORD_MARKERS } from "./markers-records.ts";
+import { COMMIT_MARKERS, RECORD_MARKERS } from "./markers-records.ts";
 import type { VerbCoverage } from "./programs/coverage.ts";
 import type { RunResult } from "./run.ts";
 import { WORLD_MARKERS, type WorldMarker } from "./world/world-markers.ts";
@@ -43,7 +43,12 @@ export const MARKERS: readonly string[] = [
   ...CLIENT_MARKERS,
 ];
 
-const PREDICATES = Object.entries({ ...RECORD_MARKERS, ...REMOTE_EVENT_MARKERS, ...REMOTE_SCHEDULE_MARKERS });
+const PREDICATES = Object.entries({
+  ...RECORD_MARKERS,
+  ...COMMIT_MARKERS,
+  ...REMOTE_EVENT_MARKERS,
+  ...REMOTE_SCHEDULE_MARKERS,
+});
 
 export class Markers implements Monitor {
   readonly ids: readonly string[] = [];

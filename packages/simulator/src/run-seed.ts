@@ -61,7 +61,8 @@ export function planOf(seed: string): Plan {
  * Matches the expected retryable errors: those that programs throw, and the SDK's errors for steps that time out or do not
  * stop.
  */
-const ACCIDENTS = /fault at |thrown at |took longer than |cannot be undone yet/;
+const ACCIDENTS =
+  /fault at |thrown at |took longer than |cannot be undone yet|may already have been committed/;
 
 /**
  * Returns the error codes that must not occur. All handlers use the real SDK, and they are deterministic unless the plan is

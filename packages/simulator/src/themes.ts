@@ -9,6 +9,7 @@ import { inFlightHistory } from "../../engine/src/testing/in-flight-history.ts";
 import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
 import { streamsHistory } from "../../engine/src/testing/streams-history.ts";
 import { REMOTE_EVENT_MARKERS, REMOTE_SCHEDULE_MARKERS } from "./markers-partitions.ts";
+import { COMMIT_MARKERS } from "./markers-records.ts";
 import { scheduleHistories } from "./model/history-schedules.ts";
 import type { Random } from "./random.ts";
 import { withGrowth, withPartitions } from "./world/partitions/partition-plan.ts";
@@ -17,6 +18,7 @@ import { withRemoteSchedules } from "./world/partitions/remote-schedules-plan.ts
 import { withBacklog } from "./world/plan-backlog.ts";
 import { withCallees, withRemoteCallees } from "./world/plan-callees.ts";
 import { withCancels } from "./world/plan-cancels.ts";
+import { withCommitQuestions } from "./world/plan-commits.ts";
 import { withInFlightLimits } from "./world/plan-in-flight.ts";
 import { withRates } from "./world/plan-rates.ts";
 import { withSchedules } from "./world/plan-schedules.ts";
@@ -44,6 +46,7 @@ export const THEMES: Readonly<Record<string, Theme>> = {
   "remote-events": { plan: withRemoteEvents, markers: Object.keys(REMOTE_EVENT_MARKERS) },
   "remote-schedules": { plan: withRemoteSchedules, markers: Object.keys(REMOTE_SCHEDULE_MARKERS) },
   cancels: { plan: withCancels },
+  commits: { plan: withCommitQuestions, markers: Object.keys(COMMIT_MARKERS) },
   growth: { plan: withGrowth },
   "in-flight": { plan: withInFlightLimits, history: inFlightHistory },
   partitions: { plan: withPartitions },

@@ -2,6 +2,7 @@
 
 import { RetryableError, TerminalError, type RunOptions } from "@holdfast/sdk";
 
+import { askCommitQuestion } from "../../../sdk/src/testing/commit-question.ts";
 import type { StepLimits } from "./host.ts";
 import { withOutput, type StreamedResult } from "./interpret-streams.ts";
 import type { RunNode } from "./program.ts";
@@ -80,6 +81,10 @@ async function execute(scope: Scope, node: RunNode, path: string, signal: AbortS
     case "retry-after":
       if (host.fails(ctx.invocationId, path, times))
         throw new RetryableError(retryableErrorText(path), { retryAfter: retryAfterOf(node) });
+      return path;
+    case "asks":
+      if (host.fails(ctx.invocationId, path, times))
+        askCommitQuestion({ fingerprint: path, step: path, evidence: "", lost: [], hasMore: false });
       return path;
   }
 }

@@ -89,6 +89,7 @@ type NodeOfKind =
  * - `exhausted` always fails and is allowed `times` executions.
  * - `timeout` times out `times` times. `slow` takes `ms` and succeeds.
  * - `hopeless` always fails, and each failure ends the attempt. It is used only as the loser of a race.
+ * - `asks` pauses the invocation `times` times with a question about lost commits, as a transaction does after a restore.
  */
 export type RunNode = {
   readonly kind: "run";
@@ -100,6 +101,7 @@ export type RunNode = {
     | "retry-after"
     | "exhausted"
     | "hopeless"
+    | "asks"
     | "terminal"
     | "timeout"
     | "slow";

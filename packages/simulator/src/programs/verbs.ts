@@ -110,7 +110,10 @@ type StreamVerb =
   | "wait-for"
   | "wait-for-timeout";
 
-export type Verb = (typeof VERBS)[number] | CancelVerb | StreamVerb;
+/** The verb that only the "commits" theme generates. Coverage does not require it. */
+type CommitVerb = "run-asks";
+
+export type Verb = (typeof VERBS)[number] | CancelVerb | StreamVerb | CommitVerb;
 
 /** A sleep or delay of at least this duration ends the attempt. */
 export const LONG_MS = 3_600_000;
