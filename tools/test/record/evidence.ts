@@ -3,6 +3,7 @@
 
 import { withSection } from "@holdfast/testkit";
 
+import { carriedFrom } from "./carry.ts";
 import type { RunRecord } from "./run-record.ts";
 
 export const EVIDENCE_PAGE = "docs/concepts/evidence.md";
@@ -29,12 +30,12 @@ export function listedTests(page: string): { readonly path: string; readonly com
 export function withResults(page: string, record: RunRecord, tested: TestedCommit): string {
   const { commit, version, depth, date, tests } = tested;
   const results = tests.map((path) => resultOf(record, path));
-  const passed = results.filter((result) => result === "Passed").length;
+  const passed = results.filter((result) => result.startsWith("Passed")).length;
   const notRun = results.filter((result) => result === NOT_RUN).length;
   const summary =
     `These are the results of Holdfast ${version} at commit \`${commit}\` and the depth \`${depth}\`, as of ${date}.\n` +
     `Of all ${tests.length} test files of that commit, ${passed} passed, ${tests.length - passed - notRun} failed, ` +
-    `and ${notRun} did not run.`;
+    `and ${notRun} did not run.${describeCarried(record, tests)}`;
   const filled = page.replaceAll(
     ROW,
     (_, start: string, path: string) => `${start} ${resultOf(record, path)} |`,
@@ -42,9 +43,23 @@ export function withResults(page: string, record: RunRecord, tested: TestedCommi
   return withSection(filled, "evidence", summary);
 }
 
+function describeCarried(record: RunRecord, tests: readonly string[]): string {
+  const runs = tests.flatMap((path) => record.latest(path, "passed") ?? []);
+  const commits = Map.groupBy(
+    runs.flatMap((run) => carriedFrom(run) ?? []),
+    (commit) => commit,
+  );
+  if (commits.size === 0) return "";
+  const counts = Array.from(commits, ([commit, { length }]) => `${length} on \`${commit}\``).join(", ");
+  return `\nAfter a fix, only the files that it affects ran again. These passed on an earlier commit: ${counts}.`;
+}
+
 /** As in the full run, a pass does not cancel a failure of the same code. */
 function resultOf(record: RunRecord, path: string): string {
-  const hasPassed = record.latest(path, "passed") !== undefined;
-  if (record.latest(path, "failed") === undefined) return hasPassed ? "Passed" : NOT_RUN;
-  return hasPassed ? "**Failed in one run, and passed in another**" : "**Failed**";
+  const pass = record.latest(path, "passed");
+  if (record.latest(path, "failed") !== undefined)
+    return pass === undefined ? "**Failed**" : "**Failed in one run, and passed in another**";
+  if (pass === undefined) return NOT_RUN;
+  const commit = carriedFrom(pass);
+  return commit === undefined ? "Passed" : `Passed on \`${commit}\``;
 }

@@ -10,15 +10,16 @@ import { ROOT } from "../../source-files.ts";
 import { readDurations, writeDurations } from "../durations.ts";
 import { isQuick, kindOf } from "../file-kinds.ts";
 import { expectedMinutes, partOf, PARTS } from "../parts.ts";
+import { carryResults } from "./carry.ts";
 import { EVIDENCE_PAGE, withResults } from "./evidence.ts";
 import { Fingerprints, readCommitFiles } from "./fingerprints.ts";
 import { parseRuns, RunRecord } from "./run-record.ts";
 
 const HELP =
-  "Usage: node tools/test/record/main.ts status|export|import|durations|evidence RECORD COMMIT [FILE]";
+  "Usage: node tools/test/record/main.ts status|export|import|carry|durations|evidence RECORD COMMIT [FILE | EARLIER PREFIX...]";
 
 await runCommand(HELP, () => {
-  const [command, path, commit, imported] = process.argv.slice(2);
+  const [command, path, commit, source, ...affected] = process.argv.slice(2);
   if (path === undefined || commit === undefined) throw new OptionError("Name a record and a commit.");
   const files = readCommitFiles(commit);
   const tests = [...files.keys()].filter((file) => kindOf(file) !== undefined);
@@ -28,8 +29,20 @@ await runCommand(HELP, () => {
   else if (command === "durations") updateDurations(record, tests);
   else if (command === "evidence") updateEvidence(record, tests, commit);
   else if (command === "status") printStatus(record, tests);
-  else if (command === "import" && imported !== undefined) {
-    const runs = parseRuns(readFileSync(imported, "utf8"));
+  else if (command === "carry" && source !== undefined) {
+    const unknown = affected.find((prefix) => !tests.some((test) => test.startsWith(prefix)));
+    if (unknown !== undefined) throw new OptionError(`No path of a test starts with "${unknown}".`);
+    const count = carryResults({
+      recordPath: path,
+      depth: testDepth(),
+      earlierCommit: source,
+      earlierFiles: readCommitFiles(source),
+      files,
+      tests: tests.filter((test) => !affected.some((prefix) => test.startsWith(prefix))),
+    });
+    console.log(`${count} files that passed on ${source} now count for ${commit}.`);
+  } else if (command === "import" && source !== undefined) {
+    const runs = parseRuns(readFileSync(source, "utf8"));
     if (runs.length === 0) {
       console.error('The file contains no results. Write it with ".ci/run export > FILE", as UTF-8.');
       return 1;
