@@ -51,7 +51,7 @@ function describeCarried(record: RunRecord, tests: readonly string[]): string {
   );
   if (commits.size === 0) return "";
   const counts = Array.from(commits, ([commit, { length }]) => `${length} on \`${commit}\``).join(", ");
-  return `\nAfter a fix, only the files that it affects ran again. These passed on an earlier commit: ${counts}.`;
+  return `\nSome files passed on an earlier release candidate, and were not repeated after a fix: ${counts}.`;
 }
 
 /** As in the full run, a pass does not cancel a failure of the same code. */

@@ -16,7 +16,7 @@ import { Fingerprints, readCommitFiles } from "./fingerprints.ts";
 import { parseRuns, RunRecord } from "./run-record.ts";
 
 const HELP =
-  "Usage: node tools/test/record/main.ts status|export|import|carry|durations|evidence RECORD COMMIT [FILE | EARLIER PREFIX...]";
+  "Usage: node tools/test/record/main.ts status|export|import|carry|durations|evidence RECORD COMMIT [FILE | CANDIDATE PREFIX...]";
 
 await runCommand(HELP, () => {
   const [command, path, commit, source, ...affected] = process.argv.slice(2);
@@ -35,10 +35,11 @@ await runCommand(HELP, () => {
     const count = carryResults({
       recordPath: path,
       depth: testDepth(),
-      earlierCommit: source,
-      earlierFiles: readCommitFiles(source),
+      candidate: source,
+      candidateFiles: readCommitFiles(source),
       files,
-      tests: tests.filter((test) => !affected.some((prefix) => test.startsWith(prefix))),
+      tests,
+      affected,
     });
     console.log(`${count} files that passed on ${source} now count for ${commit}.`);
   } else if (command === "import" && source !== undefined) {
