@@ -25,6 +25,8 @@ import type { StateSnapshot } from "./state-snapshots.ts";
 export type StartAttemptEffect = {
   readonly kind: "start-attempt";
   readonly id: string;
+  /** See `invocationSerial`. */
+  readonly serial: number;
   readonly attempt: number;
   /** Undefined if no deployment serves the handler. */
   readonly deployment: string | undefined;

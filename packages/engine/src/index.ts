@@ -169,6 +169,7 @@ export {
 export { isWaitingForCallees } from "./rules/calls/callee-wait-state.ts";
 export { needsLock, usesHoldfastSdk, blockerIds } from "./rules/calls/wait-chain-search.ts";
 export { isAwaitedHere } from "./rules/calls/waiters.ts";
+export { findRunningAttempt, invocationSerial, isIdReused } from "./rules/core/attempt-identity.ts";
 export type { StateMachineObserver } from "./rules/core/apply-context.ts";
 export {
   setInputDigest,

@@ -14,6 +14,7 @@ import { toObjectRowKey, type Tables } from "../../tables/tables.ts";
 import { setDeadline } from "../calls/deadlines.ts";
 import { deferAttemptIfStopPending } from "../calls/pending-cancels-and-kills.ts";
 import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
+import { invocationSerial } from "../core/attempt-identity.ts";
 import { addTagsToStartMessage } from "../core/tags.ts";
 import { clearQueueExpiryTimer } from "../core/timers.ts";
 import { countBreakerAttempt } from "../deployments/circuit-breaker.ts";
@@ -54,6 +55,7 @@ export function startAdmittedAttempt(context: ApplyContext, row: Invocation): vo
   context.effects.push({
     kind: "start-attempt",
     id: row.id,
+    serial: invocationSerial(row),
     attempt: row.attempt,
     deployment: row.deployment,
     start: addTagsToStartMessage(context.tables, start, row),

@@ -8,6 +8,7 @@ import {
   releaseHistory,
   INCOMPATIBLE_UNSENT_CODE,
   eventsAfterOf,
+  findRunningAttempt,
   hasRequestedDeployment,
   unreachedAttemptsOf,
   type Effect,
@@ -91,6 +92,7 @@ export class FirstAttemptReplayGate implements EffectRunner {
   }
 
   perform(effect: Effect): void {
+    if (effect.kind === "abort-attempt") this.#held.remove(effect.id, effect.attempt);
     if (effect.kind === "deliver" && this.#held.hold(effect)) return;
     if (effect.kind !== "start-attempt" || !this.#holds(effect)) this.#options.invoker.perform(effect);
   }
@@ -124,15 +126,14 @@ export class FirstAttemptReplayGate implements EffectRunner {
   }
 
   /** Returns undefined if the attempt has ended. */
-  #rowOf({ id, attempt }: StartAttemptEffect): Readonly<Invocation> | undefined {
-    const row = this.#isClosed ? undefined : this.#options.engine.tables.invocations.get(id);
-    return row?.status === "running" && row.attempt === attempt ? row : undefined;
+  #rowOf(effect: StartAttemptEffect): Readonly<Invocation> | undefined {
+    return this.#isClosed ? undefined : findRunningAttempt(this.#options.engine.tables, effect);
   }
 
   #release(effect: StartAttemptEffect, rejection: IncompatibleStartInfo | undefined): void {
     const { engine, invoker, processor } = this.#options;
     const { id, attempt } = effect;
-    const held = this.#held.remove(id, attempt);
+    const held = this.#held.removeEffect(effect);
     const row = this.#rowOf(effect);
     if (held === undefined || row === undefined) return;
     if (rejection === undefined) {

@@ -7,7 +7,14 @@
  * A record may end after any message. SDKs already allow for that, because a connection can break after any message.
  */
 
-import { usesRestateSdk, type Invocation, type Tables, type HandlerTarget } from "@holdfast/engine";
+import {
+  findRunningAttempt,
+  invocationSerial,
+  usesRestateSdk,
+  type Invocation,
+  type Tables,
+  type HandlerTarget,
+} from "@holdfast/engine";
 import {
   type AwaitedIds,
   isFinalAttemptMessage,
@@ -92,6 +99,8 @@ export type AttemptTimeoutAction = "none" | "request-suspend" | "abort";
 /** An attempt in flight. All times come from the monotonic `Clock.elapsed`, so a wall-clock jump cannot trigger a timeout. */
 export class AttemptSession {
   readonly id: string;
+  /** See `invocationSerial`. */
+  readonly serial: number;
   readonly attempt: number;
   readonly startedAt: number;
   readonly meter: HandlerMeter;
@@ -143,6 +152,7 @@ export class AttemptSession {
 
   constructor(row: Readonly<Invocation>, meter: HandlerMeter, timeouts: AttemptTimeouts, now: number) {
     this.id = row.id;
+    this.serial = invocationSerial(row);
     this.attempt = row.attempt;
     this.target = row.target;
     this.usesRestateSdk = usesRestateSdk(row);
@@ -164,8 +174,7 @@ export class AttemptSession {
 
   /** Returns the attempt's invocation, or undefined if a record has ended the attempt. */
   rowIn(tables: Tables): Readonly<Invocation> | undefined {
-    const row = tables.invocations.get(this.id);
-    return row?.status === "running" && row.attempt === this.attempt ? row : undefined;
+    return findRunningAttempt(tables, this);
   }
 
   /** See `DeploymentLink.handsOver`. */

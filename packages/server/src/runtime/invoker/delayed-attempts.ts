@@ -26,6 +26,13 @@ export class DelayedAttempts {
     return delayed;
   }
 
+  /** Like `remove`, but leaves an attempt with the same number that a later invocation with the same ID has added. */
+  removeEffect(effect: StartAttemptEffect): DelayedAttempt | undefined {
+    return this.#attempts.get(effect.id)?.effect === effect
+      ? this.remove(effect.id, effect.attempt)
+      : undefined;
+  }
+
   /**
    * Keeps an entry until its attempt starts. A cancel extends the attempt's initial journal instead. Returns false if the
    * attempt is not in this queue.

@@ -11,6 +11,7 @@
 
 import {
   type DeliverNotificationEffect,
+  findRunningAttempt,
   type Invocation,
   isAnyWaitingForSlot,
   isRateLimitedOrPaused,
@@ -108,8 +109,8 @@ export class FanOutPacer {
     const collection = this.#collections.get(effect.id);
     if (collection === undefined) return false;
     const { clock, tables } = this.#options;
-    const row = tables.invocations.get(effect.id);
-    if (row?.status !== "running" || row.attempt !== effect.attempt) return false;
+    const row = findRunningAttempt(tables, effect);
+    if (row === undefined) return false;
     const { firstAt, latestAt, knownEntries } = collection;
     const added = entriesBetween(tables, row, knownEntries, effect.start.knownEntries);
     if (!this.#mayContinue(row, collection, added)) return false;

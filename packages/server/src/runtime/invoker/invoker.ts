@@ -2,7 +2,8 @@
  * Runs attempts. The invoker applies the state machine's effects to handlers and proposes the handlers' messages as records.
  *
  * All state here is volatile. If the process dies, every running invocation gets a new attempt. The state machine rejects
- * messages from old sessions, because their attempt number is out of date.
+ * messages from old sessions, because their attempt number is out of date. It cannot recognize those of an earlier invocation with
+ * the same ID, so the invoker drops them.
  */
 
 import {
@@ -11,9 +12,11 @@ import {
   DEPLOYMENT_UNAVAILABLE,
   type Effect,
   findPauseRules,
+  findRunningAttempt,
   type Invocation,
   isAnyWaitingForSlot,
   isCancelSignal,
+  isIdReused,
   isRateLimitedOrPaused,
   isUndoing,
   pendingStepNames,
@@ -258,13 +261,11 @@ export class Invoker implements EffectRunner {
 
   /** See `EngineAccess.suspendHeldAttempts`. */
   suspendHeldAttempts(ids?: readonly string[]): Promise<void> {
-    const { invocations } = this.#options.tables;
+    const { tables } = this.#options;
     const started = this.#pacer.endDelays(ids);
-    const isRunning = ({ id, attempt }: StartAttemptEffect): boolean => {
-      const row = invocations.get(id);
-      return row?.status === "running" && row.attempt === attempt;
-    };
-    return this.#holds.suspend(ids, () => started.some(isRunning));
+    return this.#holds.suspend(ids, () =>
+      started.some((each) => findRunningAttempt(tables, each) !== undefined),
+    );
   }
 
   /** See `HeldAttempts.waitingRows`. */
@@ -355,9 +356,9 @@ export class Invoker implements EffectRunner {
 
   #start(effect: StartAttemptEffect): void {
     const { tables, clock, meters } = this.#options;
-    const row = tables.invocations.get(effect.id);
+    const row = findRunningAttempt(tables, effect);
     // A later record may already have ended the attempt. That record's effects are performed next.
-    if (row === undefined || row.status !== "running" || row.attempt !== effect.attempt) return;
+    if (row === undefined) return;
     if (!this.shutdown.mayStart(row)) return;
     if (this.#budget.mustWait(row)) {
       this.#waitingForBudget.add(effect);
@@ -547,6 +548,10 @@ export class Invoker implements EffectRunner {
   #submitNext(attempt: AttemptSession): number {
     const { tables } = this.#options;
     const readsBefore = tables.storeReads;
+    if (isIdReused(tables, attempt)) {
+      attempt.discardPending();
+      attempt.proposeLoss = undefined;
+    }
     const count = this.#submitMessages(attempt) + MESSAGES_PER_STORE_READ * (tables.storeReads - readsBefore);
     if (attempt.hasPending) return count;
     if (this.#unrecorded.get(attempt.id) === attempt) this.#unrecorded.delete(attempt.id);

@@ -5,6 +5,7 @@ import {
   withListReadItems,
   addProgressToStartMessage,
   addSchemaToStartMessage,
+  invocationSerial,
   journalListIds,
   type Invocation,
   type JournalEntry,
@@ -93,9 +94,9 @@ export class SessionOpener {
       tables.deployments.get(start.deployment)?.manifest.takesNewSeeds !== true
     )
       return failedSession(listener, "protocol-violation", NO_NEW_SEEDS_MESSAGE);
-    // A call that reuses a purged id increases the first two terms, and a restore increases the third.
+    // A call that reuses a purged id increases the first term, and a restore increases the second.
     this.#timeline ??= readRestoreHistory(tables)?.timeline ?? 0;
-    start.journalId = row.createdAt + row.acceptanceNumber + this.#timeline;
+    start.journalId = invocationSerial(row) + this.#timeline;
     const open = (journal: readonly JournalEntry[], sent = journal): SdkSession => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
       addJournalFeatures(start, journal);

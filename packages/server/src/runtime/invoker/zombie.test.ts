@@ -121,6 +121,49 @@ describe("an abandoned attempt", () => {
   });
 });
 
+describe("an attempt of a purged invocation whose ID is reused", () => {
+  /** Starts an invocation with an idempotency key. `replace` kills and purges it, and repeats its request, all in one tick. */
+  async function replaceableWorld(t) {
+    const puppets = new Puppets();
+    const world = await SessionWorld.open({ endpoints: new Map([["puppets", puppets]]) });
+    t.after(() => world.close());
+    const { invocationId: id } = await world.client.send(script.go, undefined, { idempotencyKey: "key" });
+    const zombie = await puppets.session(1);
+    const records = world.log.appended.flatMap(({ payload }) => decodeRecords(payload));
+    const invoke = records.find(({ body }) => body.kind === "invoke").body;
+    const replacement = [{ kind: "kill", id }, { kind: "purge", id, journalOnly: false }, invoke];
+    const replace = () => Promise.all(replacement.map((body) => world.request(body)));
+    return { puppets, world, id, zombie, replace };
+  }
+
+  for (const [what, end] of [
+    ["result", (zombie) => LAST_WORDS.forEach((message) => zombie.receive(message))],
+    ["lost connection", (zombie) => zombie.closed("lost")],
+  ])
+    it(`does not end the new invocation's attempt with its ${what}`, async (t) => {
+      const { puppets, world, id, zombie, replace } = await replaceableWorld(t);
+      const replaced = replace();
+      end(zombie);
+      await replaced;
+      await settle();
+      const { status, attempt, journalLength } = world.row(id);
+      assert.deepEqual([status, attempt, journalLength], ["running", 1, 1]);
+      assert.equal(puppets.sessions.length, 2);
+      for (const message of LAST_WORDS.slice(-2)) puppets.sessions[1].engine.receive(message);
+      await until(() => world.status(id) === "completed", "the new invocation's own result");
+    });
+
+  it("does not start in place of the new invocation's attempt", async (t) => {
+    const { puppets, replace } = await replaceableWorld(t);
+    await Promise.all([replace(), replace()]);
+    await settle();
+    assert.deepEqual(
+      puppets.sessions.map(({ aborted }) => aborted !== ""),
+      [true, false],
+    );
+  });
+});
+
 describe("an engine that is unaware that it was replaced", () => {
   it("records nothing, acknowledges nothing and reports its failure", async () => {
     const memory = new MemoryLogData();
