@@ -92,6 +92,7 @@ export class FirstAttemptReplayGate implements EffectRunner {
   }
 
   perform(effect: Effect): void {
+    // An aborted attempt would otherwise keep the deliveries of a later invocation with the same ID.
     if (effect.kind === "abort-attempt") this.#held.remove(effect.id, effect.attempt);
     if (effect.kind === "deliver" && this.#held.hold(effect)) return;
     if (effect.kind !== "start-attempt" || !this.#holds(effect)) this.#options.invoker.perform(effect);
