@@ -66,7 +66,13 @@ export type AbortAttemptEffect = {
 };
 export type SetTimerEffect = { readonly kind: "set-timer"; readonly key: string; readonly due: number };
 export type ClearTimerEffect = { readonly kind: "clear-timer"; readonly key: string };
-export type CompletedEffect = { readonly kind: "completed"; readonly id: string; readonly result: Result };
+export type CompletedEffect = {
+  readonly kind: "completed";
+  readonly id: string;
+  /** See `invocationSerial`. */
+  readonly serial: number;
+  readonly result: Result;
+};
 export type DeploymentsChangedEffect = { readonly kind: "deployments-changed" };
 /** The entries of a stream before the offset `next` are durable. */
 export type StreamWrittenEffect = {

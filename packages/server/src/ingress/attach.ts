@@ -51,9 +51,7 @@ export function handleAttach(context: IngressContext, res: HttpResponse, lookup:
   if (row === undefined) return;
   context.waiting.requireCapacity();
   const type = outputOf(context, row);
-  context.waiting.wait(res, id, (result) => {
-    respondResult(context, res, id, result, type);
-  });
+  context.waiting.wait(res, id, (result) => respondResult(context, res, id, result, type), row);
 }
 
 /** Responds immediately with the outcome, or with `output-not-ready`. */

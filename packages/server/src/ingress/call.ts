@@ -379,16 +379,17 @@ function join(
   res: HttpResponse,
   address: ResolvedCall,
   record: InvokeRecord,
-  { id, result }: Readonly<Invocation>,
+  row: Readonly<Invocation>,
 ): void {
   const { engine } = context;
+  const { id, result } = row;
   const fail = errorSender(context, res);
   const output = outputOf(address);
   if (address.mode === "send") {
     const response = toSendResponse(engine, record, { id, existed: true });
     engine.whenDurable(() => sendJson(res, 202, response, [IngressHeader.invocationId, id]), fail);
   } else if (result === undefined)
-    context.waiting.wait(res, id, (later) => respondToCall(context, res, id, later, output));
+    context.waiting.wait(res, id, (later) => respondToCall(context, res, id, later, output), row);
   else
     engine.whenDurable(
       () => respondToCall(context, res, id, result, output, idempotencyExpiryHeader(engine, id)),

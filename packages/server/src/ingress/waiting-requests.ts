@@ -1,5 +1,6 @@
 /** Tracks the requests that are waiting for an invocation to complete. */
 
+import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, type Result } from "@holdfast/protocol";
 
 import type { HttpResponse } from "../base/index.ts";
@@ -28,20 +29,26 @@ export class WaitingRequestLimiter {
 
   /**
    * Calls `completed` once when the invocation completes, unless the response is closed or the wait is cancelled first. The
-   * invocation keeps running either way. The returned function cancels the wait.
+   * invocation keeps running either way. The returned function cancels the wait. For `awaited`, see `EngineAccess.onCompleted`.
    */
-  wait(res: HttpResponse, id: string, completed: (result: Result) => void): () => void {
+  wait(
+    res: HttpResponse,
+    id: string,
+    completed: (result: Result) => void,
+    awaited?: Readonly<Invocation>,
+  ): () => void {
     // The client can disconnect while its body is validated. The response does not emit "close" again.
     if (res.destroyed) return () => {};
     this.#waiting += 1;
     // This variable is cleared when the wait ends. A Map with high churn keeps removed callbacks alive until the next full
     // garbage collection, and the callback would otherwise keep the whole request alive.
     let listener: ((result: Result) => void) | undefined = completed;
-    const unsubscribe = this.#engine.onCompleted(id, (result) => {
+    const onCompleted = (result: Result): void => {
       const present = listener;
       end();
       present?.(result);
-    });
+    };
+    const unsubscribe = this.#engine.onCompleted(id, onCompleted, awaited);
     const end = (): void => {
       if (listener === undefined) return;
       listener = undefined;

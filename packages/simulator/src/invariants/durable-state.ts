@@ -5,6 +5,7 @@
 
 import {
   decodePartitionMessage,
+  invocationSerial,
   StateMachine,
   latestWorkflowRun,
   type ObjectRef,
@@ -125,10 +126,16 @@ export class DurableState {
     const effects: Effect[] = [];
     for (const account of this.#accounts.values()) {
       // The monitors of another partition follow an invocation that has moved there.
-      const { result, completedAt } = invocations.get(account.id) ?? MOVED;
+      const row = invocations.get(account.id);
+      const { result, completedAt } = row ?? MOVED;
       if (account.outcome !== undefined || result === undefined) continue;
       account.outcome = { result, position, at: completedAt };
-      effects.push({ kind: "completed", id: account.id, result });
+      effects.push({
+        kind: "completed",
+        id: account.id,
+        serial: row === undefined ? 0 : invocationSerial(row),
+        result,
+      });
     }
     const record = { at: meta.now, body: { kind: "keep-documents" } } as const;
     return {

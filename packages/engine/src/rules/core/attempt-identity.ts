@@ -12,7 +12,10 @@ export type AttemptIdentity = {
   readonly attempt: number;
 };
 
-/** Distinguishes the invocations that have had the same ID. A later one has a higher value. */
+/**
+ * Distinguishes the invocations that have had the same ID. A later one has a higher value. Until a cluster has finished its upgrade
+ * to data format 9, two that were accepted in the same millisecond have the same value.
+ */
 export function invocationSerial({ createdAt, acceptanceNumber }: Readonly<Invocation>): number {
   return createdAt + acceptanceNumber;
 }

@@ -13,6 +13,7 @@ import { forwardPendingCancelOrKill } from "../calls/pending-cancels-and-kills.t
 import { finishKillJournalScan, removeJournal } from "../calls/restate-kill.ts";
 import { activeCallWaiters, runWaiterRemoval, removeWaitersOf, takeWaiters } from "../calls/waiters.ts";
 import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
+import { invocationSerial } from "../core/attempt-identity.ts";
 import { clearCancelSignals } from "../core/cancellation-fields.ts";
 import { clearCommitQuestions } from "../core/commit-question-fields.ts";
 import { deferTasks, isResultDeliveryTask } from "../core/deferred-tasks.ts";
@@ -126,7 +127,7 @@ export function recordOutcome(
   if (row.extras?.queueing !== undefined) leaveCallGroup(context, row);
   if ((row.extras?.queueing ?? row.extras?.isHeld) !== undefined) advanceHeldRestarts(context, row);
   if (row.target.kind === "run") failUnsettledPromises(context, row.target);
-  context.effects.push({ kind: "completed", id: row.id, result });
+  context.effects.push({ kind: "completed", id: row.id, serial: invocationSerial(row), result });
   sendResultToWaiters(context, deliveries, result);
   if (row.source.kind === "schedule") endScheduledRun(context, row);
   if (result.kind === "failure") acceptLateSignals(context.tables, row);

@@ -5,6 +5,7 @@ import type {
   DeploymentRow,
   DocumentChange,
   ApplyOutcome,
+  Invocation,
   RecordBody,
   Tables,
   OwnPartition,
@@ -97,9 +98,10 @@ export interface EngineAccess {
   /**
    * Calls `listener` once, when the invocation has completed durably. The listener is not called for an invocation that has
    * already completed, so register it before proposing, or read `tables` right after registering. The returned function
-   * removes the listener.
+   * removes the listener. If you have read the row, pass it as `awaited`. Otherwise, the listener can receive the result of an
+   * earlier invocation with the same ID, whose completion is not durable yet.
    */
-  onCompleted(id: string, listener: (result: Result) => void): () => void;
+  onCompleted(id: string, listener: (result: Result) => void, awaited?: Readonly<Invocation>): () => void;
   /** Calls `listener` whenever entries of a stream have become durable. The returned function removes the listener. */
   watchStream(key: string, listener: StreamListener): () => void;
   /**

@@ -10,6 +10,7 @@ import {
   type DeploymentRow,
   type DocumentChange,
   type ApplyOutcome,
+  type Invocation,
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
@@ -418,8 +419,8 @@ export class Engine implements EngineAccess {
     this.#processor.whenLeading(act, reject);
   }
 
-  onCompleted(id: string, listener: (result: Result) => void): () => void {
-    return this.#processor.onCompleted(id, listener);
+  onCompleted(id: string, listener: (result: Result) => void, awaited?: Readonly<Invocation>): () => void {
+    return this.#processor.onCompleted(id, listener, awaited);
   }
 
   watchStream(key: string, listener: StreamListener): () => void {

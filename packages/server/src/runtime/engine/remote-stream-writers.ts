@@ -62,7 +62,7 @@ async function awaitWriter(engine: EngineAccess, { id, key }: Writer): Promise<W
   let result = known?.result;
   if (known !== undefined && result === undefined && findStreamRef(known, key) === undefined) {
     const { promise, resolve } = Promise.withResolvers<Result>();
-    const stop = engine.onCompleted(id, resolve);
+    const stop = engine.onCompleted(id, resolve, known);
     result = await Promise.race([promise, engine.delay(WAIT_MS).then(() => undefined)]).finally(stop);
   }
   const row = tables.invocations.get(id) ?? known;

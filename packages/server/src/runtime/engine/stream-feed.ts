@@ -15,6 +15,7 @@ import {
 } from "@holdfast/engine";
 import {
   HoldfastError,
+  type Result,
   STREAM_END_EVENT_ID,
   type StreamEvent,
   type StreamRef,
@@ -196,11 +197,11 @@ export class StreamFeed {
       return;
     }
     // An invocation that never writes to the stream leaves no entry in it.
-    const stop = this.#engine.onCompleted(id, (result) => {
+    const end = (result: Result): void => {
       this.#outcome = streamOutcome(invocations.get(id) ?? row, result);
       wake();
-    });
-    this.#stops.push(stop);
+    };
+    this.#stops.push(this.#engine.onCompleted(id, end, row));
   }
 
   #followRemote(

@@ -153,6 +153,22 @@ describe("an attempt of a purged invocation whose ID is reused", () => {
       await until(() => world.status(id) === "completed", "the new invocation's own result");
     });
 
+  it("does not give its failure to a caller that waits for the new invocation", async (t) => {
+    const { puppets, world, id, replace } = await replaceableWorld(t);
+    world.log.isHeld = true;
+    const replaced = replace();
+    const outcome = world.client
+      .handle(id)
+      .attach()
+      .then(() => "succeeded", String);
+    await settle();
+    world.log.resume();
+    await replaced;
+    await until(() => puppets.sessions.length === 2, "the new attempt");
+    for (const message of LAST_WORDS.slice(-2)) puppets.sessions[1].engine.receive(message);
+    assert.equal(await outcome, "succeeded");
+  });
+
   it("does not start in place of the new invocation's attempt", async (t) => {
     const { puppets, replace } = await replaceableWorld(t);
     await Promise.all([replace(), replace()]);

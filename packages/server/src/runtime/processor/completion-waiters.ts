@@ -8,7 +8,8 @@ import { HighChurnMap, type Result } from "@holdfast/protocol";
 export type CompletionListener = (result: Result) => void;
 
 export class CompletionWaiters {
-  readonly #listeners = new HighChurnMap<string, Set<CompletionListener>>();
+  /** By invocation ID. Each listener has the lowest `invocationSerial` that it accepts. */
+  readonly #listeners = new HighChurnMap<string, Map<CompletionListener, number>>();
   #count = 0;
 
   get count(): number {
@@ -16,10 +17,11 @@ export class CompletionWaiters {
   }
 
   /** Calls `listener` once, when the invocation completes. The returned function removes the listener. */
-  on(id: string, listener: CompletionListener): () => void {
+  on(id: string, listener: CompletionListener, serialMin = 0): () => void {
     const listeners = this.#listeners.get(id);
-    if (listeners === undefined) this.#listeners.set(id, new Set([listener]));
-    else listeners.add(listener);
+    if (listeners === undefined)
+      this.#listeners.set(id, new Map<CompletionListener, number>().set(listener, serialMin));
+    else listeners.set(listener, serialMin);
     this.#count += 1;
     return () => {
       const present = this.#listeners.get(id);
@@ -29,11 +31,13 @@ export class CompletionWaiters {
     };
   }
 
-  announce(id: string, result: Result): void {
+  /** Without `serial`, the result goes to every listener of the ID. */
+  announce(id: string, result: Result, serial = Infinity): void {
     const listeners = this.#listeners.get(id);
     if (listeners === undefined) return;
     this.#listeners.delete(id);
     this.#count -= listeners.size;
-    for (const listener of listeners) listener(result);
+    for (const [listener, serialMin] of listeners) if (serialMin > serial) this.on(id, listener, serialMin);
+    for (const [listener, serialMin] of listeners) if (serialMin <= serial) listener(result);
   }
 }

@@ -13,6 +13,8 @@ import {
   decodeRecords,
   type DocumentChange,
   type Effect,
+  type Invocation,
+  invocationSerial,
   type LogRecord,
   type RecordBody,
   type FlushPartitionOutboxEffect,
@@ -535,7 +537,8 @@ export class PartitionProcessor {
     for (const effect of effects) {
       if (effect.kind !== "completed") continue;
       this.onEveryCompletion?.(effect.id, effect.result);
-      this.#completions.announce(effect.id, effect.result);
+      // Records that are not durable yet may have reused the ID, and callers may be waiting for that invocation.
+      this.#completions.announce(effect.id, effect.result, effect.serial);
     }
   }
 
@@ -560,8 +563,8 @@ export class PartitionProcessor {
     }
   }
 
-  onCompleted(id: string, listener: CompletionListener): () => void {
-    return this.#completions.on(id, listener);
+  onCompleted(id: string, listener: CompletionListener, awaited?: Readonly<Invocation>): () => void {
+    return this.#completions.on(id, listener, awaited && invocationSerial(awaited));
   }
 
   /**
