@@ -7,11 +7,11 @@ import { schedule, scheduledSeconds } from "./schedule.ts";
 
 export const PART_MINUTES_MAX = 100;
 /** An upper estimate for the checks and all quick and slow tests, whose durations are not recorded. */
-const QUICK_MINUTES = 12;
+const QUICK_MINUTES = 40;
 
 /** The areas of each part. */
 export const PART_AREAS = {
-  core: ["simulator", "storage", "server", "cli", "outcome", "harnesses"],
+  core: ["storage", "server", "cli", "outcome", "harnesses"],
   clusters: [
     "shared-log",
     "log-repair",
@@ -38,8 +38,10 @@ export const PART_AREAS = {
     "slipway-replicas",
     "slipway-git-hosts",
   ],
-  kubernetes: ["slipway-kubernetes", "slipway-production", "slipway-build-jobs", "slipway-failover", "stack"],
+  kubernetes: ["slipway-kubernetes", "slipway-production", "slipway-build-jobs", "slipway-failover"],
+  stack: ["stack"],
   release: ["release", "package", "slipway-package", "platforms", "real-projects", "site", "compatibility"],
+  simulator: ["simulator"],
   "seeded-bugs": ["seeded-bugs"],
   "fresh-seeds": ["fresh-seeds"],
 } as const;
