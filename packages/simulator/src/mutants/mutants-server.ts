@@ -222,4 +222,12 @@ export const serverMutants: readonly Mutant[] = [
     find: "if (session.credit <= 0 || session.queue.length > 0) session.queue.push({ type, body });",
     replace: "if (session.credit - body.length <= 0) session.queue.push({ type, body });",
   },
+  {
+    name: "old-attempt-recorded-for-reused-id",
+    breaks: "The last messages of a purged invocation are recorded for a new one with the same ID.",
+    file: INVOKER,
+    find: "if (isIdReused(tables, attempt)) {",
+    replace: "if (false) {",
+    theme: "remote-callees",
+  },
 ];
