@@ -112,6 +112,8 @@ export type ApplyOutcomeDetail = {
   /** invoke, restart: the id of the invocation, which may have existed already. emit-event: the ID of the event. */
   readonly id?: string;
   readonly existed?: boolean;
+  /** invoke: see `invocationSerial`. */
+  readonly serial?: number;
   /** invoke: the outcome, if the invocation existed and has completed. */
   readonly result?: Result;
   /** emit-event: the subscribers. The id is "" for a handler that takes batches. */

@@ -140,7 +140,7 @@ for (const count of [0, 300])
     });
     const { clients, keyIn, servers } = await connectPartitions(t, [writer], { "retention.journal": "0s" });
     const { invocationId } = await clients[1].send(writer.write, keyIn(1), keyIn(2));
-    const waits = t.mock.method(servers[1].engine, "onCompleted");
+    const waits = t.mock.method(servers[1].engine, "addWaiter");
     const reading = Array.fromAsync(clients[0].stream(keyIn(2), { invocationId }));
     await until(() => waits.mock.callCount() > 0);
     gate.resolve();

@@ -7,6 +7,7 @@ import type { InvokeRecord } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
 import type { HandlerTarget } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
+import { invocationSerial } from "../rules/core/attempt-identity.ts";
 import { cachedInputDigest } from "../rules/core/input-digest.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { hasSameStructInput } from "../rules/core/struct-inputs.ts";
@@ -32,7 +33,8 @@ export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyO
   const submitted = submitInvocation(context, call);
   if (submitted.kind === "refused") return { ok: false, ...submitted.rejection };
   const { row } = submitted;
-  if (submitted.kind === "created") return { ok: true, detail: { id: row.id, existed: false } };
+  const detail = { id: row.id, existed: submitted.kind === "existed", serial: invocationSerial(row) };
+  if (submitted.kind === "created") return { ok: true, detail };
   const isOther =
     row.inputHash !== record.inputHash &&
     record.idempotencyKey !== undefined &&
@@ -44,7 +46,6 @@ export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyO
       `The idempotency key was used for ${row.id} with a different body`,
     );
   }
-  const detail = { id: row.id, existed: true };
   return { ok: true, detail: row.result === undefined ? detail : { ...detail, result: row.result } };
 }
 

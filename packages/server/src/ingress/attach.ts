@@ -1,6 +1,6 @@
 /** Waits for the result of an earlier invocation, or returns the result if there already is one. */
 
-import { chainPrincipalOf, type Invocation, type Tables } from "@holdfast/engine";
+import { chainPrincipalOf, type Invocation, invocationSerial, type Tables } from "@holdfast/engine";
 import { HoldfastError, IngressHeader } from "@holdfast/protocol";
 
 import { type HttpResponse, sendError, sendJson } from "../base/index.ts";
@@ -51,7 +51,9 @@ export function handleAttach(context: IngressContext, res: HttpResponse, lookup:
   if (row === undefined) return;
   context.waiting.requireCapacity();
   const type = outputOf(context, row);
-  context.waiting.wait(res, id, (result) => respondResult(context, res, id, result, type), row);
+  context.waiting
+    .add(res)
+    .waitFor(id, invocationSerial(row), (result) => respondResult(context, res, id, result, type));
 }
 
 /** Responds immediately with the outcome, or with `output-not-ready`. */

@@ -3,7 +3,14 @@
  * durable, and a call once the invocation has completed.
  */
 
-import type { Invocation, ApplyOutcome, ApplyOutcomeDetail } from "@holdfast/engine";
+import assert from "node:assert/strict";
+
+import {
+  type ApplyOutcome,
+  type ApplyOutcomeDetail,
+  type Invocation,
+  invocationSerial,
+} from "@holdfast/engine";
 import {
   HoldfastError,
   IngressHeader,
@@ -274,49 +281,23 @@ function call(
   record: InvokeRecord,
   output: OutputContentType & { readonly isRepeated: boolean },
 ): void {
-  let { id } = record;
-  // Send the result only if the call was accepted. With an idempotency key, the result may belong to a call with a different
-  // body.
-  let isAccepted = false;
-  let early: Result | undefined;
-  const wait = (): (() => void) =>
-    context.waiting.wait(res, id, (result) => {
-      if (isAccepted) respondToCall(context, res, id, result, output);
-      else early = result;
-    });
-  const stopWaiting = wait();
-  // Responds based on the invocation's current state, and not on the early result alone. That result may belong to an
-  // earlier invocation with the same key, which was cancelled before it started and then replaced by this call.
-  const sendCurrentResult = (ended: Result): void => {
-    const { status = "completed", result = ended } = context.engine.tables.invocations.get(id) ?? {};
-    if (status === "completed") {
-      context.engine.whenDurable(
-        () => respondToCall(context, res, id, result, output),
-        errorSender(context, res),
-      );
-    } else wait();
-  };
+  const waiting = context.waiting.add(res);
   const onOutcome = (outcome: ApplyOutcome): void => {
     const rejection = callRejection(outcome, record, output.isRepeated);
     if (rejection !== undefined) {
-      stopWaiting();
-      sendError(res, rejection, "ingress", context.onInternalError, rejectionHeaders(outcome, id));
+      waiting.end();
+      sendError(res, rejection, "ingress", context.onInternalError, rejectionHeaders(outcome, record.id));
       return;
     }
-    isAccepted = true;
-    const { result: stored, id: accepted = id } = (outcome.ok ? outcome.detail : undefined) ?? {};
     // An idempotency key can refer to a restart, which has another ID.
-    const isRestart = accepted !== id;
-    id = accepted;
-    if (stored !== undefined) {
-      stopWaiting();
-      respondToCall(context, res, id, stored, output, idempotencyExpiryHeader(context.engine, id));
-    } else if (isRestart) {
-      stopWaiting();
-      const result = context.engine.tables.invocations.get(id)?.result;
-      if (result === undefined) wait();
-      else sendCurrentResult(result);
-    } else if (early !== undefined) sendCurrentResult(early);
+    const { id, serial, result } = (outcome.ok ? outcome.detail : undefined) ?? {};
+    assert(id !== undefined && serial !== undefined, "an accepted call has no invocation");
+    if (result === undefined)
+      waiting.waitFor(id, serial, (later) => respondToCall(context, res, id, later, output));
+    else {
+      waiting.end();
+      respondToCall(context, res, id, result, output, idempotencyExpiryHeader(context.engine, id));
+    }
   };
   // The record is deferrable, because the caller waits for the result and not for the invocation to become durable.
   context.engine.submit(record, onOutcome, "deferrable");
@@ -389,7 +370,9 @@ function join(
     const response = toSendResponse(engine, record, { id, existed: true });
     engine.whenDurable(() => sendJson(res, 202, response, [IngressHeader.invocationId, id]), fail);
   } else if (result === undefined)
-    context.waiting.wait(res, id, (later) => respondToCall(context, res, id, later, output), row);
+    context.waiting
+      .add(res)
+      .waitFor(id, invocationSerial(row), (later) => respondToCall(context, res, id, later, output));
   else
     engine.whenDurable(
       () => respondToCall(context, res, id, result, output, idempotencyExpiryHeader(engine, id)),

@@ -53,7 +53,7 @@ export function createIngress(
   const context: IngressContext = {
     engine,
     settings,
-    waiting: new WaitingRequestLimiter(engine, settings.waitingCallsMax),
+    waiting: new WaitingRequestLimiter(engine, settings.waitingCallsMax, onInternalError),
     streamReaders:
       settings.streamReaders ?? new StreamReaders(engine, systemClock, STREAM_READERS_MAX, onInternalError),
     storedHeaders: headerFilter(settings.storedHeaders),

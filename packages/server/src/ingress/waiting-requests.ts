@@ -1,18 +1,26 @@
 /** Tracks the requests that are waiting for an invocation to complete. */
 
-import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, type Result } from "@holdfast/protocol";
 
 import type { HttpResponse } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
+import { sendUnknownOutcome } from "./retried-requests.ts";
+
+export type WaitingRequest = {
+  /** Calls `completed` once, unless the wait ends first. The invocation keeps running either way. See `EngineAccess.addWaiter`. */
+  readonly waitFor: (id: string, serial: number, completed: (result: Result) => void) => void;
+  readonly end: () => void;
+};
 
 /** Limits the number of waiting requests. A request whose client has disconnected no longer counts. */
 export class WaitingRequestLimiter {
   readonly #engine: EngineAccess;
   readonly #max: number;
+  readonly #onInternalError: (error: unknown) => void;
   #waiting = 0;
 
-  constructor(engine: EngineAccess, max: number) {
+  constructor(engine: EngineAccess, max: number, onInternalError: (error: unknown) => void) {
+    this.#onInternalError = onInternalError;
     this.#engine = engine;
     this.#max = max;
   }
@@ -27,35 +35,36 @@ export class WaitingRequestLimiter {
     });
   }
 
-  /**
-   * Calls `completed` once when the invocation completes, unless the response is closed or the wait is cancelled first. The
-   * invocation keeps running either way. The returned function cancels the wait. For `awaited`, see `EngineAccess.onCompleted`.
-   */
-  wait(
-    res: HttpResponse,
-    id: string,
-    completed: (result: Result) => void,
-    awaited?: Readonly<Invocation>,
-  ): () => void {
+  /** Counts the request until its invocation completes, its response is closed, or `end` is called. */
+  add(res: HttpResponse): WaitingRequest {
     // The client can disconnect while its body is validated. The response does not emit "close" again.
-    if (res.destroyed) return () => {};
-    this.#waiting += 1;
-    // This variable is cleared when the wait ends. A Map with high churn keeps removed callbacks alive until the next full
-    // garbage collection, and the callback would otherwise keep the whole request alive.
-    let listener: ((result: Result) => void) | undefined = completed;
-    const onCompleted = (result: Result): void => {
-      const present = listener;
-      end();
-      present?.(result);
-    };
-    const unsubscribe = this.#engine.onCompleted(id, onCompleted, awaited);
+    let isWaiting = !res.destroyed;
+    let removeWaiter: (() => void) | undefined;
     const end = (): void => {
-      if (listener === undefined) return;
-      listener = undefined;
+      if (!isWaiting) return;
+      isWaiting = false;
       this.#waiting -= 1;
-      unsubscribe();
+      removeWaiter?.();
     };
-    res.on("close", end);
-    return end;
+    if (isWaiting) {
+      this.#waiting += 1;
+      res.on("close", end);
+    }
+    const waitFor: WaitingRequest["waitFor"] = (id, serial, completed) => {
+      if (!isWaiting) return;
+      removeWaiter = this.#engine.addWaiter({
+        id,
+        serial,
+        onCompleted: (result) => {
+          end();
+          completed(result);
+        },
+        onLost: () => {
+          end();
+          sendUnknownOutcome(res, this.#onInternalError);
+        },
+      });
+    };
+    return { end, waitFor };
   }
 }

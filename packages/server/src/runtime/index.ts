@@ -135,7 +135,7 @@ export {
   LOG_MARK_META_KEY,
 } from "./processor/checkpointer.ts";
 export { needsFailureReceipt, submitFailureReceipt } from "./engine/failure-receipts.ts";
-export { CompletionWaiters } from "./processor/completion-waiters.ts";
+export { ANY_SERIAL, CompletionWaiters } from "./processor/completion-waiters.ts";
 export { purgedUpToTime } from "./processor/early-removal-watermark.ts";
 export { InvocationIdSecret } from "./processor/id-secret.ts";
 export type {

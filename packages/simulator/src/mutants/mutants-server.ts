@@ -32,7 +32,7 @@ export const serverMutants: readonly Mutant[] = [
     file: PROCESSOR,
     find: ADD,
     replace: `${ADD}
-      for (const effect of applied.effects) if (effect.kind === "completed") this.#completions.announce(effect.id, effect.result);`,
+      for (const effect of applied.effects) if (effect.kind === "completed") this.#completions.announce(effect.id, effect.serial, effect.result);`,
   },
   {
     name: "result-read-before-durable",

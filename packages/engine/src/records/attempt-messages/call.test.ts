@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { encodeValue } from "@holdfast/protocol";
 
+import { invocationSerial } from "../../rules/core/attempt-identity.ts";
 import { describeResult } from "../../testing/format-values.ts";
 import { object, service, workflow, RESTATE } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
@@ -63,7 +64,10 @@ test("an idempotency key is bound to one input, for calls from handlers and from
   const w = world();
   const first = w.invoke("cart/ada/add", { idempotencyKey: "k", input: "shoe" });
   const again = w.tryInvoke("cart/ada/add", { idempotencyKey: "k", input: "shoe" });
-  assert.deepEqual(again, { ok: true, detail: { id: first, existed: true } });
+  assert.deepEqual(again, {
+    ok: true,
+    detail: { id: first, existed: true, serial: invocationSerial(w.tables.invocations.get(first)) },
+  });
   const conflict = w.tryInvoke("cart/ada/add", { idempotencyKey: "k", input: "hat" });
   assert.equal(conflict.ok ? "" : conflict.code, "idempotency-conflict");
   assert.notEqual(w.invoke("cart/bob/add", { idempotencyKey: "k", input: "hat" }), first, "another object");

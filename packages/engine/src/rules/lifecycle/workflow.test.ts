@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { describeResult } from "../../testing/format-values.ts";
 import { object, service, workflow } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
+import { invocationSerial } from "../core/attempt-identity.ts";
 
 function world(): World {
   return new World({ services: [workflow("deploy", ["status"]), service("mail", ["send"])] });
@@ -13,7 +14,10 @@ test("a workflow runs once per key, and starting it again returns the existing r
   const w = world();
   const id = w.invoke("deploy/app/run", { input: "v1" });
   const again = w.tryInvoke("deploy/app/run", { input: "v2" });
-  assert.deepEqual(again, { ok: true, detail: { id, existed: true } });
+  assert.deepEqual(again, {
+    ok: true,
+    detail: { id, existed: true, serial: invocationSerial(w.tables.invocations.get(id)) },
+  });
   w.attempt(id).return("live");
   const after = w.tryInvoke("deploy/app/run", { input: "v1" });
   assert.ok(after.ok && after.detail?.existed === true);
@@ -25,7 +29,10 @@ test("a workflow runs once per key even if the call has an arbitrary id", () => 
   const w = world();
   const id = w.invoke("deploy/app/run");
   const again = w.tryInvoke("deploy/app/run", { as: "made-up" });
-  assert.deepEqual(again, { ok: true, detail: { id, existed: true } });
+  assert.deepEqual(again, {
+    ok: true,
+    detail: { id, existed: true, serial: invocationSerial(w.tables.invocations.get(id)) },
+  });
 });
 
 test("a handler's second call to a workflow fails, and the first call continues", () => {

@@ -4,6 +4,7 @@
  */
 
 import {
+  invocationSerial,
   rejectCompleted,
   type ApplyOutcome,
   declaredPromises,
@@ -312,7 +313,10 @@ function awaitResult({ engine }: OperationContext, id: string): Promise<Result> 
   const row = engine.tables.invocations.get(id);
   if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
   const { result } = row;
-  if (result === undefined) return new Promise((resolve) => void engine.onCompleted(id, resolve, row));
+  if (result === undefined)
+    return new Promise(
+      (resolve) => void engine.addWaiter({ id, serial: invocationSerial(row), onCompleted: resolve }),
+    );
   if (engine.isPassive) return Promise.resolve(result);
   // The result may not be durable yet. An empty proposal resolves once it is.
   return engine.propose({ kind: "timers-fired", keys: [] }).then(() => result);

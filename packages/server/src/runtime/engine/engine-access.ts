@@ -5,12 +5,11 @@ import type {
   DeploymentRow,
   DocumentChange,
   ApplyOutcome,
-  Invocation,
   RecordBody,
   Tables,
   OwnPartition,
 } from "@holdfast/engine";
-import type { StorageUsage, EndpointManifest, HoldfastError, Result } from "@holdfast/protocol";
+import type { StorageUsage, EndpointManifest, HoldfastError } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import type { BodyTaskDispatcher, HandlerMeters, MetricSample } from "../../base/index.ts";
@@ -19,6 +18,7 @@ import type { ReplayChecker } from "../invoker/replay-checker.ts";
 import type { BufferedEndpointResponse } from "../invoker/restate/buffered-request.ts";
 import type { WebhookVerifications } from "../invoker/webhook-verifications.ts";
 import type { RecordUrgency } from "../processor/batcher.ts";
+import type { CompletionWaiter } from "../processor/completion-waiters.ts";
 import type { InvocationIdInputs } from "../processor/invocation-ids.ts";
 import type { PartitionLinks } from "../processor/partition-links.ts";
 import type { StreamListener } from "../processor/stream-watchers.ts";
@@ -96,12 +96,10 @@ export interface EngineAccess {
    */
   whenLeading(act: () => void, reject: (error: HoldfastError) => void): void;
   /**
-   * Calls `listener` once, when the invocation has completed durably. The listener is not called for an invocation that has
-   * already completed, so register it before proposing, or read `tables` right after registering. The returned function
-   * removes the listener. If you have read the row, pass it as `awaited`. Otherwise, the listener can receive the result of an
-   * earlier invocation with the same ID, whose completion is not durable yet.
+   * Notifies the waiter once its invocation has completed durably. Take the serial from a row that has not completed, or from the
+   * outcome that `submit` passes to `done`, and add the waiter immediately. The returned function removes it.
    */
-  onCompleted(id: string, listener: (result: Result) => void, awaited?: Readonly<Invocation>): () => void;
+  addWaiter(waiter: CompletionWaiter): () => void;
   /** Calls `listener` whenever entries of a stream have become durable. The returned function removes the listener. */
   watchStream(key: string, listener: StreamListener): () => void;
   /**

@@ -10,7 +10,6 @@ import {
   type DeploymentRow,
   type DocumentChange,
   type ApplyOutcome,
-  type Invocation,
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
@@ -53,6 +52,7 @@ import { requestOverTransport, RestateTransport } from "../invoker/restate/resta
 import type { TransportDown, RunIfLeader, DeploymentLink } from "../invoker/transport.ts";
 import { WebhookVerifications } from "../invoker/webhook-verifications.ts";
 import type { RecordUrgency } from "../processor/batcher.ts";
+import { ANY_SERIAL, type CompletionWaiter } from "../processor/completion-waiters.ts";
 import type { DiskBudget } from "../processor/disk-budget.ts";
 import { type InvocationIdInputs, InvocationIdGenerator } from "../processor/invocation-ids.ts";
 import type { PartitionLinks } from "../processor/partition-links.ts";
@@ -419,8 +419,13 @@ export class Engine implements EngineAccess {
     this.#processor.whenLeading(act, reject);
   }
 
-  onCompleted(id: string, listener: (result: Result) => void, awaited?: Readonly<Invocation>): () => void {
-    return this.#processor.onCompleted(id, listener, awaited);
+  addWaiter(waiter: CompletionWaiter): () => void {
+    return this.#processor.addWaiter(waiter);
+  }
+
+  /** @deprecated Use `addWaiter`, which ignores earlier invocations with the same ID. */
+  onCompleted(id: string, listener: (result: Result) => void): () => void {
+    return this.addWaiter({ id, serial: ANY_SERIAL, onCompleted: listener });
   }
 
   watchStream(key: string, listener: StreamListener): () => void {

@@ -1,5 +1,11 @@
 /** Tells the reader of a stream about a writer in another partition. The items themselves arrive as messages. */
-import { remoteOwnerOfStream, streamOutcome, findStreamRef, type WrittenStreamRef } from "@holdfast/engine";
+import {
+  invocationSerial,
+  remoteOwnerOfStream,
+  streamOutcome,
+  findStreamRef,
+  type WrittenStreamRef,
+} from "@holdfast/engine";
 import { HoldfastError, type Result, type StreamOutcome } from "@holdfast/protocol";
 
 import type { EngineAccess, Rpc } from "./engine-access.ts";
@@ -62,7 +68,7 @@ async function awaitWriter(engine: EngineAccess, { id, key }: Writer): Promise<W
   let result = known?.result;
   if (known !== undefined && result === undefined && findStreamRef(known, key) === undefined) {
     const { promise, resolve } = Promise.withResolvers<Result>();
-    const stop = engine.onCompleted(id, resolve, known);
+    const stop = engine.addWaiter({ id, serial: invocationSerial(known), onCompleted: resolve });
     result = await Promise.race([promise, engine.delay(WAIT_MS).then(() => undefined)]).finally(stop);
   }
   const row = tables.invocations.get(id) ?? known;

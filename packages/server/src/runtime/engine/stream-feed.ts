@@ -5,6 +5,7 @@
  * Invariant: the feed returns only durable entries, so a reader never sees an item that a crash could undo.
  */
 import {
+  invocationSerial,
   oldestOffset,
   writtenStreamsOf,
   type StreamPageEntry,
@@ -45,7 +46,7 @@ export type StreamReadRequest = StreamRef & {
 /** The value of an item is in its stored form. */
 export type RawStreamEvent = StreamEvent<Uint8Array>;
 
-type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | "pause"> & StreamWriterEngine;
+type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "addWaiter" | "pause"> & StreamWriterEngine;
 
 /** The position before the first entry of a stream that does not exist yet. */
 const NO_STREAM = "0-0";
@@ -201,7 +202,7 @@ export class StreamFeed {
       this.#outcome = streamOutcome(invocations.get(id) ?? row, result);
       wake();
     };
-    this.#stops.push(this.#engine.onCompleted(id, end, row));
+    this.#stops.push(this.#engine.addWaiter({ id, serial: invocationSerial(row), onCompleted: end }));
   }
 
   #followRemote(

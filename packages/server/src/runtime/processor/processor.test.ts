@@ -1,13 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import type { ApplyOutcome } from "@holdfast/engine";
+import { type ApplyOutcome, invocationSerial } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import { MemoryStoreData } from "@holdfast/storage";
 
+import { ANY_SERIAL, CompletionWaiters } from "./completion-waiters.ts";
 import { PartitionHarness, slowStore, START_TIME, waitTicks } from "./testing/partition-harness.ts";
 
-const OK_CREATED = (id: string): ApplyOutcome => ({ ok: true, detail: { id, existed: false } });
+const serialOf = ({ processor }, id) => invocationSerial(processor.tables.invocations.get(id));
+const created = (harness, id) => ({
+  ok: true,
+  detail: { id, existed: false, serial: serialOf(harness, id) },
+});
 
 describe("group commit", () => {
   it("puts all proposals of one tick into one batch", async () => {
@@ -18,7 +23,7 @@ describe("group commit", () => {
     assert.equal(harness.log.appended.length, 1);
     assert.deepEqual(
       outcomes,
-      bodies.map(({ id }) => OK_CREATED(id)),
+      bodies.map(({ id }) => created(harness, id)),
     );
   });
 
@@ -88,7 +93,7 @@ describe("a deferrable record", () => {
     harness.propose([harness.invoke()], outcomes);
     await waitTicks();
     assert.deepEqual([harness.log.appended.length, outcomes.length], [1, 2]);
-    assert.deepEqual(outcomes[0], OK_CREATED(queued.id));
+    assert.deepEqual(outcomes[0], created(harness, queued.id));
   });
 
   it("becomes durable automatically after a short delay", async () => {
@@ -128,7 +133,11 @@ describe("acting after durability", () => {
     harness.log.isHeld = true;
     const body = harness.invoke();
     const completed: string[] = [];
-    harness.processor.onCompleted(body.id, () => completed.push(body.id));
+    harness.processor.addWaiter({
+      id: body.id,
+      serial: ANY_SERIAL,
+      onCompleted: () => completed.push(body.id),
+    });
     const outcomes = harness.propose([body, harness.end(body.id)]);
     assert.equal(harness.status(body.id), "completed");
     await waitTicks(10);
@@ -178,14 +187,84 @@ describe("acting after durability", () => {
     await using harness = await PartitionHarness.open();
     const body = harness.invoke();
     const heard: string[] = [];
-    const stop = harness.processor.onCompleted(body.id, () => heard.push("stopped"));
-    harness.processor.onCompleted(body.id, () => heard.push("listening"));
+    const stop = harness.processor.addWaiter({
+      id: body.id,
+      serial: ANY_SERIAL,
+      onCompleted: () => heard.push("stopped"),
+    });
+    harness.processor.addWaiter({
+      id: body.id,
+      serial: ANY_SERIAL,
+      onCompleted: () => heard.push("listening"),
+    });
     stop();
     stop();
     harness.propose([body, harness.end(body.id)]);
     await waitTicks();
     assert.deepEqual(heard, ["listening"]);
   });
+
+  it("lets a proposer wait for an invocation that completes in the same batch", async () => {
+    await using harness = await PartitionHarness.open();
+    const body = harness.invoke();
+    const heard = [];
+    harness.processor.submitFromOutside(body, ({ detail }) =>
+      harness.processor.addWaiter({ ...detail, onCompleted: ({ kind }) => heard.push(kind) }),
+    );
+    harness.propose([{ kind: "kill", id: body.id }]);
+    await waitTicks();
+    assert.deepEqual(heard, ["failure"]);
+  });
+});
+
+describe("a caller that waits across a change of the leader", () => {
+  /** Returns a caller of an invocation that replaces a killed one. The replacement is durable only if the log is not held. */
+  async function waitForReplacement(isHeld) {
+    const completions = new CompletionWaiters();
+    const harness = await PartitionHarness.open({ completions });
+    const body = { ...harness.invoke(), idempotencyKey: "key" };
+    const { id } = body;
+    await harness.processor.propose(body);
+    harness.log.isHeld = isHeld;
+    harness.propose([{ kind: "kill", id }, { kind: "purge", id, journalOnly: false }, body]);
+    await waitTicks();
+    const heard = [];
+    completions.add({
+      id,
+      serial: serialOf(harness, id),
+      onCompleted: ({ kind }) => heard.push(kind),
+      onLost: () => heard.push("lost"),
+    });
+    return { harness, completions, id, heard };
+  }
+
+  it("does not receive an earlier invocation's outcome from the recovery", async () => {
+    const { harness, completions, id, heard } = await waitForReplacement(false);
+    await using next = await harness.reopen({ completions });
+    await next.processor.propose(next.end(id, 2));
+    assert.deepEqual(heard, ["value"]);
+  });
+
+  it("is told if its invocation was lost with the term", async () => {
+    const { harness, completions, id, heard } = await waitForReplacement(true);
+    await using next = await harness.reopen({ completions });
+    await next.processor.propose(next.end(id, 2));
+    assert.deepEqual([heard, completions.count], [["lost"], 0]);
+  });
+
+  for (const [isPurged, expected] of [
+    [false, "value"],
+    [true, "lost"],
+  ])
+    it(`gets "${expected}" if a checkpoint skips the ${isPurged ? "purge" : "completion"} of its invocation`, async () => {
+      const { harness, completions, id, heard } = await waitForReplacement(false);
+      const other = await harness.reopen();
+      await other.processor.propose(other.end(id, 2));
+      if (isPurged) await other.processor.propose({ kind: "purge", id, journalOnly: false });
+      await other.processor.checkpoint();
+      await using _next = await other.reopen({ completions });
+      assert.deepEqual(heard, [expected]);
+    });
 });
 
 describe("time", () => {
@@ -370,7 +449,7 @@ describe("closing", () => {
     await waitTicks();
     harness.log.release();
     await closed;
-    assert.deepEqual(outcomes, [OK_CREATED(body.id)]);
+    assert.deepEqual(outcomes, [created(harness, body.id)]);
   });
 
   it("drops non-durable records when the partition is abandoned, as a crash would", async () => {

@@ -13,8 +13,6 @@ import {
   decodeRecords,
   type DocumentChange,
   type Effect,
-  type Invocation,
-  invocationSerial,
   type LogRecord,
   type RecordBody,
   type FlushPartitionOutboxEffect,
@@ -37,7 +35,7 @@ import {
   type RecordUrgency,
 } from "./batcher.ts";
 import { Checkpointer, type CheckpointThresholds } from "./checkpointer.ts";
-import { CompletionWaiters, type CompletionListener } from "./completion-waiters.ts";
+import { CompletionWaiters, type CompletionWaiter } from "./completion-waiters.ts";
 import type { EngineCrashPolicy } from "./crash-suspects.ts";
 import { DiskReserve, type LocalDiskSpace } from "./disk-reserve.ts";
 import { withEarlyRemovalWatermark } from "./early-removal-watermark.ts";
@@ -181,6 +179,7 @@ export class PartitionProcessor {
     const tables = new Tables(storeRowReader(options.store));
     const processor = new PartitionProcessor(options, tables);
     for await (const batch of options.log.read(options.store.appliedPosition() + 1)) processor.#replay(batch);
+    processor.#completions.reconcile(tables);
     processor.clock.startAt(tables.meta.now);
     return processor;
   }
@@ -192,7 +191,7 @@ export class PartitionProcessor {
       const { outcome, effects } = this.#partition.apply(record);
       this.#options.onReplayed?.(record, outcome);
       for (const effect of effects) {
-        if (effect.kind === "completed") this.#completions.announce(effect.id, effect.result);
+        if (effect.kind === "completed") this.#completions.announce(effect.id, effect.serial, effect.result);
         else if (effect.kind === "stream-written") this.streams.announce(effect);
       }
     }
@@ -523,11 +522,12 @@ export class PartitionProcessor {
       records.flatMap(({ effects }) => effects).filter((effect) => effect.kind === "send-messages"),
     );
     if (hasCompletions || hasProposers) this.#attempts?.send();
-    if (hasCompletions) for (const record of records) this.#announceAll(record);
     for (let i = 0; i < records.length; i++) {
       const { done, outcome } = records[i] as BatchedRecord;
       done?.(outcome);
     }
+    // Outcomes come first, so that a proposer can wait for an invocation that has completed in the same batch.
+    if (hasCompletions) for (const record of records) this.#announceAll(record);
     this.#durableReads.reached(position);
     this.#durabilityWaits.reached(position);
     this.afterDurable?.();
@@ -537,8 +537,7 @@ export class PartitionProcessor {
     for (const effect of effects) {
       if (effect.kind !== "completed") continue;
       this.onEveryCompletion?.(effect.id, effect.result);
-      // Records that are not durable yet may have reused the ID, and callers may be waiting for that invocation.
-      this.#completions.announce(effect.id, effect.result, effect.serial);
+      this.#completions.announce(effect.id, effect.serial, effect.result);
     }
   }
 
@@ -563,8 +562,8 @@ export class PartitionProcessor {
     }
   }
 
-  onCompleted(id: string, listener: CompletionListener, awaited?: Readonly<Invocation>): () => void {
-    return this.#completions.on(id, listener, awaited && invocationSerial(awaited));
+  addWaiter(waiter: CompletionWaiter): () => void {
+    return this.#completions.add(waiter);
   }
 
   /**

@@ -1,16 +1,19 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { encodeProcedureValue } from "../../../cluster/index.ts";
 import { CompletionWaiters } from "../../../runtime/index.ts";
+import { requestMarkerPrefix } from "./request-link.ts";
 import { RequestRouter, type RequestRouterDeps } from "./request-router.ts";
 
 function createRouter(
   connect: RequestRouterDeps["connect"],
   whyHeld: RequestRouterDeps["whyHeld"] = () => undefined,
+  completions = new CompletionWaiters(),
 ): RequestRouter {
   return new RequestRouter({
     timeoutMs: 1,
-    completions: new CompletionWaiters(),
+    completions,
     connect,
     whyHeld,
     hasApplied: () => true,
@@ -100,4 +103,33 @@ it("a released request is sent after those that have overtaken it", async () => 
   ]);
   router.close();
   await requests;
+});
+
+it("a caller does not receive the outcome of the invocation that its own has replaced", async () => {
+  let link;
+  const completions = new CompletionWaiters();
+  const router = createRouter((listener) => (link = listener).onOpen(1, () => {}), undefined, completions);
+  const sent = router.run("submit", []);
+  router.observe(
+    { body: { kind: "invoke" }, documents: [{ key: `${requestMarkerPrefix(link.clientId)}1/0` }] },
+    { ok: true, detail: { id: "id", existed: false, serial: 2 } },
+  );
+  completions.announce("id", 1, "earlier");
+  link.onMessage({ sequence: 1, position: 1, result: encodeProcedureValue({ output: "id" }) });
+  const result = router.run("result", [await sent]);
+  completions.announce("id", 2, "own");
+  assert.equal(await result, "own");
+});
+
+it("a replica that is behind falls back on the latest outcome of a removed invocation's ID", async () => {
+  let link;
+  const completions = new CompletionWaiters();
+  const router = createRouter((listener) => (link = listener).onOpen(1, () => {}), undefined, completions);
+  const result = router.run("result", ["id"]);
+  completions.announce("id", 1, "earlier");
+  completions.announce("id", 2, "latest");
+  const error = { code: "invocation-not-found", details: { invocationId: "id" } };
+  link.onMessage({ sequence: 1, position: 1, result: encodeProcedureValue({ error }) });
+  assert.equal(await result, "latest");
+  assert.equal(completions.count, 0);
 });

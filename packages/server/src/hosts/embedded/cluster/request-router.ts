@@ -18,7 +18,7 @@ import {
 } from "@holdfast/protocol";
 
 import { decodeProcedureValue, encodeProcedureValue, LEADER_RECONNECT_MS } from "../../../cluster/index.ts";
-import type { CompletionWaiters } from "../../../runtime/index.ts";
+import { ANY_SERIAL, type CompletionWaiters } from "../../../runtime/index.ts";
 import { OPERATIONS, type OperationName } from "../client-operations.ts";
 import type { HoldRule } from "./held-requests.ts";
 import type { OperationResult } from "./request-executor.ts";
@@ -58,6 +58,8 @@ type Pending = PromiseWithResolvers<unknown> & {
   localResult?: Result;
 };
 
+type StartedInvocation = { readonly serial: number; result: Result | undefined };
+
 export class RequestRouter {
   readonly #deps: RequestRouterDeps;
   readonly #clientId = randomBytes(12).toString("base64url");
@@ -70,7 +72,7 @@ export class RequestRouter {
    * The invocations that this replica's current requests have started, with their results. An invocation can complete, and be
    * removed by retention, before its caller has learned its ID.
    */
-  readonly #started = new Map<string, { result?: Result }>();
+  readonly #started = new Map<string, StartedInvocation>();
   #sequence = 0;
   #link: { readonly epoch: number; readonly send: Send<ClientMessage> } | undefined;
   /** True while a link is open, is being opened, or is about to be retried. */
@@ -98,14 +100,13 @@ export class RequestRouter {
     this.#pending.set(request.sequence, pending);
     if (awaitedId === undefined)
       pending.cleanup.use(setTimeout(() => this.#timeOut(pending), this.#deps.timeoutMs));
-    else
+    else if (started === undefined) this.#keepLatestResult(pending, awaitedId);
+    else {
+      const onCompleted = (result: Result): void => this.#remove(pending).resolve(result);
       pending.cleanup.defer(
-        this.#deps.completions.on(awaitedId, (result) => {
-          // Unless this replica saw the start, it may be behind, and this may be an earlier invocation with the same ID.
-          if (started === undefined) pending.localResult = result;
-          else this.#remove(pending).resolve(result);
-        }),
+        this.#deps.completions.add({ id: awaitedId, serial: started.serial, onCompleted }),
       );
+    }
     const abort = (): void =>
       this.#remove(pending).resolve(Promise.resolve().then(() => signal?.throwIfAborted()));
     signal?.addEventListener("abort", abort);
@@ -113,6 +114,15 @@ export class RequestRouter {
     this.#send(pending);
     this.#connect();
     return pending.promise;
+  }
+
+  /** This replica has not seen the start. It may be behind, so a result may belong to an earlier invocation with the same ID. */
+  #keepLatestResult(pending: Pending, id: string): void {
+    const onCompleted = (result: Result): void => {
+      pending.localResult = result;
+      this.#keepLatestResult(pending, id);
+    };
+    pending.cleanup.defer(this.#deps.completions.add({ id, serial: ANY_SERIAL, onCompleted }));
   }
 
   /** Call this for every durable record that may belong to this replica. A record can be reported more than once. */
@@ -123,11 +133,16 @@ export class RequestRouter {
     const pending = this.#pending.get(sequence);
     if (pending === undefined) return;
     pending.request.recorded[index] = outcome;
-    const id = body.kind === "invoke" && outcome.ok ? outcome.detail?.id : undefined;
-    if (!outcome.ok || id === undefined) return;
-    const started: { result?: Result } = { ...(outcome.detail?.result && { result: outcome.detail.result }) };
+    if (body.kind !== "invoke" || !outcome.ok) return;
+    const { id, serial, result } = outcome.detail ?? {};
+    if (id === undefined || serial === undefined) return;
+    const started: StartedInvocation = { serial, result };
     this.#started.set(id, started);
-    const stop = this.#deps.completions.on(id, (result) => (started.result = result));
+    const stop = this.#deps.completions.add({
+      id,
+      serial,
+      onCompleted: (later) => (started.result ??= later),
+    });
     // A caller attaches in the microtasks that follow the response.
     pending.cleanup.defer(() => {
       setImmediate(() => {

@@ -33,6 +33,7 @@ import { ReplayChecker } from "../../invoker/replay-checker.ts";
 import type { BufferedEndpointResponse } from "../../invoker/restate/buffered-request.ts";
 import { WebhookVerifications } from "../../invoker/webhook-verifications.ts";
 import type { RecordUrgency } from "../../processor/batcher.ts";
+import { type CompletionWaiter, CompletionWaiters } from "../../processor/completion-waiters.ts";
 import { type InvocationIdInputs, InvocationIdGenerator } from "../../processor/invocation-ids.ts";
 import type { EngineAccess, EngineHealth } from "../engine-access.ts";
 
@@ -78,7 +79,7 @@ export class FakeEngine implements EngineAccess {
   readonly #partition: StateMachine;
   readonly meters: HandlerMeters = new HandlerMeters([]);
   readonly #ids = new InvocationIdGenerator(() => this.time);
-  readonly #listeners = new Map<string, Set<(result: Result) => void>>();
+  readonly #completions = new CompletionWaiters();
   #position = 0;
   #durable = 0;
 
@@ -94,7 +95,7 @@ export class FakeEngine implements EngineAccess {
   }
 
   get listenerCount(): number {
-    return [...this.#listeners.values()].reduce((sum, { size }) => sum + size, 0);
+    return this.#completions.count;
   }
 
   readonly isPassive = false;
@@ -174,12 +175,8 @@ export class FakeEngine implements EngineAccess {
     return () => {};
   }
 
-  onCompleted(id: string, listener: (result: Result) => void): () => void {
-    const listeners = this.#listeners.get(id) ?? new Set();
-    this.#listeners.set(id, listeners.add(listener));
-    return () => {
-      listeners.delete(listener);
-    };
+  addWaiter(waiter: CompletionWaiter): () => void {
+    return this.#completions.add(waiter);
   }
 
   deploymentId(): string {
@@ -247,10 +244,7 @@ export class FakeEngine implements EngineAccess {
 
   #perform(effect: Effect): void {
     if (effect.kind === "start-attempt") this.#attempt(effect);
-    if (effect.kind !== "completed") return;
-    const listeners = this.#listeners.get(effect.id);
-    this.#listeners.delete(effect.id);
-    for (const listener of listeners ?? []) listener(effect.result);
+    if (effect.kind === "completed") this.#completions.announce(effect.id, effect.serial, effect.result);
   }
 
   #attempt({ id, attempt, start }: StartEffect): void {
