@@ -423,7 +423,7 @@ export class Engine implements EngineAccess {
     return this.#processor.addWaiter(waiter);
   }
 
-  /** @deprecated Use `addWaiter`, which ignores earlier invocations with the same ID. */
+  /** @deprecated Use `addWaiter`, which ignores other invocations with the same ID. */
   onCompleted(id: string, listener: (result: Result) => void): () => void {
     return this.addWaiter({ id, serial: ANY_SERIAL, onCompleted: listener });
   }

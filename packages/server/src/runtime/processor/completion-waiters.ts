@@ -8,7 +8,7 @@ import { HighChurnMap, type Result } from "@holdfast/protocol";
 
 export type CompletionWaiter = {
   readonly id: string;
-  /** See `invocationSerial`. Earlier invocations with the same ID are ignored. */
+  /** See `invocationSerial`. Other invocations with the same ID are ignored. */
   readonly serial: number;
   readonly onCompleted: (result: Result) => void;
   /** Called instead if the invocation no longer exists after a change of the leader. Without it, the wait continues. */
@@ -41,7 +41,7 @@ export class CompletionWaiters {
     if (waiters === undefined) return;
     // Iterate over a copy, because a notified caller can wait again.
     for (const waiter of Array.from(waiters))
-      if (waiter.serial <= serial && this.#remove(waiter)) waiter.onCompleted(result);
+      if (awaits(waiter, serial) && this.#remove(waiter)) waiter.onCompleted(result);
   }
 
   /**
@@ -51,7 +51,7 @@ export class CompletionWaiters {
   reconcile({ invocations }: Tables): void {
     for (const waiter of Array.from(this.#waiters.values()).flatMap((waiters) => Array.from(waiters))) {
       const row = invocations.get(waiter.id);
-      if (row === undefined || invocationSerial(row) < waiter.serial) {
+      if (row === undefined || !awaits(waiter, invocationSerial(row))) {
         if (waiter.onLost !== undefined && this.#remove(waiter)) waiter.onLost();
       } else if (row.result !== undefined && this.#remove(waiter)) waiter.onCompleted(row.result);
     }
@@ -64,4 +64,8 @@ export class CompletionWaiters {
     if (waiters.size === 0) this.#waiters.delete(waiter.id);
     return true;
   }
+}
+
+function awaits(waiter: CompletionWaiter, serial: number): boolean {
+  return waiter.serial === serial || waiter.serial === ANY_SERIAL;
 }

@@ -235,7 +235,7 @@ describe("a caller that waits across a change of the leader", () => {
       onCompleted: ({ kind }) => heard.push(kind),
       onLost: () => heard.push("lost"),
     });
-    return { harness, completions, id, heard };
+    return { harness, completions, body, id, heard };
   }
 
   it("does not receive an earlier invocation's outcome from the recovery", async () => {
@@ -250,6 +250,16 @@ describe("a caller that waits across a change of the leader", () => {
     await using next = await harness.reopen({ completions });
     await next.processor.propose(next.end(id, 2));
     assert.deepEqual([heard, completions.count], [["lost"], 0]);
+  });
+
+  it("does not receive a later invocation's outcome if a checkpoint skips its own", async () => {
+    const { harness, completions, body, id, heard } = await waitForReplacement(false);
+    const other = await harness.reopen();
+    other.propose([other.end(id, 2), { kind: "purge", id, journalOnly: false }, body]);
+    await other.processor.checkpoint();
+    await other.processor.propose({ kind: "kill", id });
+    await using _next = await other.reopen({ completions });
+    assert.deepEqual(heard, ["lost"]);
   });
 
   for (const [isPurged, expected] of [

@@ -141,7 +141,7 @@ export class RequestRouter {
     const stop = this.#deps.completions.add({
       id,
       serial,
-      onCompleted: (later) => (started.result ??= later),
+      onCompleted: (later) => (started.result = later),
     });
     // A caller attaches in the microtasks that follow the response.
     pending.cleanup.defer(() => {
