@@ -21,6 +21,14 @@ describe("ingress calls", () => {
     assert.equal(response.headers.get("idempotency-expires"), null);
   });
 
+  it("explain that the handler did not run if the call was dropped", async () => {
+    const headers = { "x-holdfast-queue": "singleton=drop, group=hint" };
+    await harness.request("/Greeter/hang/send", { headers });
+    const { json } = await harness.request("/Greeter/hang", { headers });
+    assert.deepEqual([json.error, json.docs], ["dropped", "docs/errors.md#dropped"]);
+    assert.match(json.hint, /^The handler did not run/);
+  });
+
   it("send no content type for an empty output, and accept GET and empty bodies", async () => {
     for (const init of [{ method: "GET" }, {}, { headers: { "content-type": "application/json" } }]) {
       const response = await harness.request("/Greeter/echo", init);

@@ -39,7 +39,7 @@ export function respondResult(
   if (res.headersSent || res.destroyed) return;
   headers.push(IngressHeader.invocationId, id);
   if (result.kind === "failure") {
-    sendFailure(context, res, result.failure, headers);
+    sendFailure(context, res, id, result.failure, headers);
     return;
   }
   const body = result.kind === "value" ? result.value : undefined;
@@ -90,13 +90,15 @@ export function toPublicFailure({ code, message, metadata = [] }: Failure): obje
 function sendFailure(
   { engine, onInternalError }: ResultContext,
   res: HttpResponse,
+  id: string,
   failure: Failure,
   headers: RawHeaders,
 ): void {
   // The error's data can be as large as a result, and is parsed for the response.
   const metadata = failure.metadata?.filter(([name]) => name !== DATA_NAME) ?? [];
   const data = failure.metadata?.findLast(([name]) => name === DATA_NAME)?.[1];
-  const rest = { failure: { ...failure, metadata }, hasData: data !== undefined };
+  const isUnstarted = engine.tables.invocations.get(id)?.attempt === 0;
+  const rest = { failure: { ...failure, metadata }, hasData: data !== undefined, isUnstarted };
   catchErrors(
     () =>
       andThen(engine.bodies.run("failureResponse", Buffer.from(data ?? ""), rest), ({ json, ...problem }) =>

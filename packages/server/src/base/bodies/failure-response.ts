@@ -16,12 +16,22 @@ import type { SchemaProblem } from "./input-check.ts";
 /** The prefix of metadata that is only for the SDK, such as stack traces and encoded causes. */
 export const SDK_METADATA_PREFIX = "holdfast.";
 
+/** The engine ends a call with one of these codes before its handler runs. A handler can also pass one on from its callee. */
+const UNSTARTED_CODES = ["queue-expired", "dropped", "superseded"] as const;
+
+type FailedInvocation = {
+  readonly failure: Failure;
+  readonly hasData: boolean;
+  /** True if the invocation is known to have had no attempt. */
+  readonly isUnstarted?: boolean;
+};
+
 export type FailureResponse = Pick<ErrorBody, "code" | "error" | "source"> & { readonly json: Uint8Array };
 
 /** `data` is the data of the handler's error, which the caller has removed from the metadata. */
 export function failureResponse(
   data: Uint8Array,
-  { failure, hasData }: { readonly failure: Failure; readonly hasData: boolean },
+  { failure, hasData, isUnstarted = false }: FailedInvocation,
 ): FailureResponse {
   // Use a Map, because handlers choose the names, and "__proto__" would not become a key of a plain object.
   const metadata = new Map<string, string>();
@@ -33,7 +43,9 @@ export function failureResponse(
   if (hasData) internal.set("data", new TextDecoder().decode(data));
   const details = { ...failureDetails(internal), ...toCancellationDetails(failure) };
   const chosen = internal.get("code");
-  const kind = chosen === undefined ? inferErrorCode(failure, internal.get("name")) : "invocation-failed";
+  const unstarted = isUnstarted ? UNSTARTED_CODES.find((code) => code === chosen) : undefined;
+  const kind =
+    chosen === undefined ? inferErrorCode(failure, internal.get("name")) : (unstarted ?? "invocation-failed");
   const problem: ErrorBody = {
     code: httpStatusOf(failure),
     error: chosen ?? kind,
