@@ -20,7 +20,7 @@ export const cancelMutants: readonly Mutant[] = [
     breaks: "An error that a library throws in place of the cancellation is retried.",
     file: CANCELLATIONS,
     find: 'if (step === undefined) return "final";',
-    replace: 'if (step === undefined) return this.isDelivered ? undefined : "final";',
+    replace: 'if (step === undefined) return this.#lifecycle.isCancelDelivered ? undefined : "final";',
   },
   {
     name: "failure-before-cancellation-retried",
@@ -28,7 +28,7 @@ export const cancelMutants: readonly Mutant[] = [
     breaks: "A handler that fails before its replay reaches the cancellation is retried.",
     file: CANCELLATIONS,
     find: 'if (step === undefined) return "final";',
-    replace: 'if (step === undefined) return this.isDelivered ? "final" : undefined;',
+    replace: 'if (step === undefined) return this.#lifecycle.isCancelDelivered ? "final" : undefined;',
   },
   {
     name: "unreached-undo-dropped",

@@ -23,6 +23,12 @@ describe("the seeded bugs", () => {
       const mutated = mutate(source, mutant);
       assert.notEqual(mutated, source);
       assert.deepEqual(parseErrors(mutant.file, mutated), []);
+      // The replacement is not type-checked, so a renamed member would read as undefined.
+      const members = mutant.replace.match(/(?<=\bthis\.)\w+/g) ?? [];
+      assert.deepEqual(
+        members.filter((name) => !new RegExp(`\\b${name}\\b`).test(source)),
+        [],
+      );
     });
   }
 
