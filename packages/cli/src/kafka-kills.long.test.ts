@@ -73,9 +73,11 @@ describe("Kafka subscriptions with crashes", { skip: lacksKafka() }, () => {
     const offsetsOf = async () =>
       (await client.admin.subscriptions.get(id)).partitions.map(({ offset }) => offset);
     await until(async () => String(await offsetsOf()) === String(ends), "all offsets to be read", PATIENT);
-    const isIdle = async () =>
-      (await (await fetch(`${server.adminUrl}/invocations?status=${OPEN_STATUSES.join(",")}&limit=1`)).json())
-        .items.length === 0;
+    const isIdle = async () => {
+      // A page is also empty if its invocation completes during the request.
+      const { items, nextCursor } = await client.admin.invocations.list({ status: OPEN_STATUSES, limit: 1 });
+      return items.length === 0 && nextCursor === undefined;
+    };
     await until(isIdle, "all invocations to complete", PATIENT);
     const received = ends.map(() => [] as number[]);
     for (const key of KEYS) {

@@ -93,6 +93,22 @@ describe("lists of invocations", () => {
     await own.close();
   });
 
+  it("have a next page if the only invocation of a page completes during the request", async (t) => {
+    const own = await AdminHarness.start();
+    t.after(() => own.close());
+    const older = await own.invoke(hang);
+    own.engine.time += 1_000;
+    const newer = await own.invoke(hang);
+    t.mock.method(own.engine, "queryWaits").mock.mockImplementationOnce(async () => {
+      await own.engine.propose({ kind: "kill", id: newer });
+      return new Map();
+    });
+    const { json: first } = await own.get("/invocations?status=running&limit=1");
+    assert.deepEqual(first.items, []);
+    const { json: second } = await own.get(`/invocations?status=running&limit=1&cursor=${first.nextCursor}`);
+    assert.deepEqual([second.items.map(({ id }) => id), second.nextCursor], [[older], undefined]);
+  });
+
   it("are sorted by duration, and pages stay correct while invocations complete", async () => {
     const own = await AdminHarness.start();
     const ids: string[] = [];
