@@ -47,9 +47,11 @@ async function measure(): Promise<void> {
       Array.from({ length: count }, (_, n) => post(`${ingressUrl}/orders/ship/send`, first + n)),
     );
   }
-  const isAsleep = async (): Promise<boolean> =>
-    ((await (await fetch(`${adminUrl}/invocations?status=running&limit=1`)).json()) as { items: unknown[] })
-      .items.length === 0;
+  const isAsleep = async (): Promise<boolean> => {
+    const response = await fetch(`${adminUrl}/invocations?status=running&limit=1`);
+    const { items, nextCursor } = (await response.json()) as { items: unknown[]; nextCursor?: string };
+    return items.length === 0 && nextCursor === undefined;
+  };
   await until(isAsleep, "all orders to sleep", { pauseMs: 200 });
 
   const url = await addressOf(next);
