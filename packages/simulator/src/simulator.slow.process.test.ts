@@ -41,7 +41,7 @@ describe("the simulator", () => {
     assert.ok((checks.get("PAR-7") ?? 0) > 0);
   });
 
-  for (const seed of ["partitions-mutants-1", "growth-mutants-15"])
+  for (const seed of ["partitions-mutants-1", "growth-mutants-15", "growth-mypcus5f-13"])
     it(`compares each partition with the reference model: ${seed}`, async () => {
       const { failure, checks } = await runTrapped(seed);
       assert.equal(failure, undefined, failure?.message);

@@ -56,10 +56,10 @@ export class PartitionedInvariants {
     return this.#sides.slice(0, this.#layout.count).map((side) => exchange.monitorOf(side));
   }
 
-  #grow({ layout, rows, position }: EventOf<"grown">): void {
+  #grow({ layout, rows, position, queuePositions }: EventOf<"grown">): void {
     checkGrowth(this.#sides.slice(0, this.#layout.count), layout, rows);
     const models = this.#partitions.flatMap(({ modelState }) => modelState ?? []);
-    grow(models, this.#layout.count, layout);
+    grow(models, this.#layout.count, layout, queuePositions);
     this.#layout = layout;
     this.#exchange = [];
     for (const [partition, own] of rows.entries()) this.#partitions[partition]?.adopt(own, position);

@@ -146,6 +146,8 @@ export type WorldEvent =
       readonly layout: PartitionLayout;
       readonly position: number;
       readonly rows: readonly StoreReader[];
+      /** The position that each ready invocation had in its line of a limit queue, by ID. */
+      readonly queuePositions: ReadonlyMap<string, number>;
     }
   /** A handler process has closed its endpoint. */
   | { readonly kind: "handlers-stopping"; readonly process: number }

@@ -4,7 +4,7 @@
  * - All messages are delivered and all deferred tasks run before the data is divided.
  * - Invocations, objects and their timers go to their new owners. Every partition keeps the configuration.
  * - Audit links follow their invocations. Most other documents stay in the partition with the old number.
- * - Running and waiting invocations lose their slots, and are admitted again in order.
+ * - Running and waiting invocations lose their slots, and are admitted again. Each line of a limit queue keeps its order.
  */
 
 import { must, type PartitionLayout } from "@holdfast/engine";
@@ -12,6 +12,7 @@ import { must, type PartitionLayout } from "@holdfast/engine";
 import { scheduleProbe } from "./callees.ts";
 import { runStack } from "./deferred-stops.ts";
 import { startAttempt } from "./lifecycle.ts";
+import { ownTicket } from "./limit-queues.ts";
 import { linkTo, otherPartitions, remoteOwnerOf, remoteOwnerOfKey } from "./links.ts";
 import type { ModelInvocation, ModelState, ModelTimer } from "./model-state.ts";
 import { applyMessage } from "./receive.ts";
@@ -22,7 +23,12 @@ const SHARED_DOCUMENTS = new Set(["ids-secret", "stream-tokens/secret", "inciden
  * Converts `states[n]` into the state of the new partition `n`. Before the call, `states[n]` must equal the state of the old
  * partition `n % oldCount`. Each group of `oldCount` states is therefore a complete installation, and delivers its own messages.
  */
-export function grow(states: readonly ModelState[], oldCount: number, layout: PartitionLayout): void {
+export function grow(
+  states: readonly ModelState[],
+  oldCount: number,
+  layout: PartitionLayout,
+  queuePositions: ReadonlyMap<string, number>,
+): void {
   for (let first = 0; first < states.length; first += oldCount) settle(states.slice(first, first + oldCount));
   for (const [partition, state] of states.entries()) {
     const wasSingle = state.placement === undefined;
@@ -33,7 +39,7 @@ export function grow(states: readonly ModelState[], oldCount: number, layout: Pa
     keepOwnDocuments(state, partition < oldCount);
     if (wasSingle)
       for (const id of [...state.invocations.keys()].toSorted()) scheduleProbe(state, state.invocation(id));
-    admitAgain(state);
+    admitAgain(state, queuePositions);
   }
 }
 
@@ -81,11 +87,15 @@ function keepOwnDocuments(state: ModelState, hasOldNumber: boolean): void {
   }
 }
 
-function admitAgain(state: ModelState): void {
+function admitAgain(state: ModelState, queuePositions: ReadonlyMap<string, number>): void {
   const all = [...state.invocations.values()];
-  const admitted = all
-    .filter(({ status, readySince }) => status === "running" || readySince !== undefined)
-    .toSorted(byAdmission);
+  const admitted = [
+    ...all.filter(({ status }) => status === "running").toSorted(byId),
+    ...inAdmissionOrder(
+      all.filter(({ readySince }) => readySince !== undefined),
+      queuePositions,
+    ),
+  ];
   state.turns.clear();
   state.streaks.clear();
   for (const invocation of all) {
@@ -99,13 +109,34 @@ function admitAgain(state: ModelState): void {
 }
 
 /**
- * Sorts running invocations first, then waiting invocations that have started before, then new calls. Waiting invocations of
- * the same rank are sorted by their positions in their own lines. Priorities are not modeled.
+ * Sorts the waiting invocations that have started before ahead of new calls, and then by their positions. Priorities are not
+ * modeled. No rule says how different lines are interleaved, so the positions of a line are the product's. The model assigns them
+ * in its own order of arrival, and therefore still detects a line that the product has reordered.
  */
-function byAdmission(a: ModelInvocation, b: ModelInvocation): number {
-  const rank = ({ status, attempt }: ModelInvocation): number =>
-    status === "running" ? 0 : attempt > 0 ? 1 : 2;
-  const position = ({ status, linePosition = 0 }: ModelInvocation): number =>
-    status === "running" ? 0 : linePosition;
-  return rank(a) - rank(b) || position(a) - position(b) || (a.id < b.id ? -1 : 1);
+function inAdmissionOrder(
+  waiting: readonly ModelInvocation[],
+  queuePositions: ReadonlyMap<string, number>,
+): ModelInvocation[] {
+  const tickets = waiting.map(ownTicket).toSorted((a, b) => a.arrival - b.arrival);
+  const lines = Map.groupBy(tickets, ({ places, line }) => `${places.at(-1)} ${line}`);
+  const positioned = [...lines.values()].flatMap((line) => {
+    const positions = line
+      .map(({ invocation }) => queuePositions.get(invocation.id) ?? 0)
+      .toSorted((a, b) => a - b);
+    return line.map(({ invocation }, index) => ({
+      invocation,
+      isNew: invocation.attempt === 0,
+      position: must(positions[index], "position"),
+    }));
+  });
+  return positioned
+    .toSorted(
+      (a, b) =>
+        Number(a.isNew) - Number(b.isNew) || a.position - b.position || byId(a.invocation, b.invocation),
+    )
+    .map(({ invocation }) => invocation);
+}
+
+function byId(a: ModelInvocation, b: ModelInvocation): number {
+  return a.id < b.id ? -1 : 1;
 }

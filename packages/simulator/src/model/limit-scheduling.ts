@@ -34,7 +34,6 @@ export function isOverdue(state: ModelState, { expiresAt = Infinity }: ModelInvo
 
 export function joinQueue(state: ModelState, invocation: ModelInvocation): void {
   invocation.status = "ready";
-  invocation.linePosition = countArrival(state, ownTicket(invocation));
   invocation.readySince = state.turnsTaken;
   updateRoundRobin(state);
 }
@@ -57,14 +56,6 @@ function passInFlightLimit(state: ModelState, invocation: ModelInvocation): bool
   joinQueue(state, invocation);
   setTimers(state, bucketsOf(invocation));
   return false;
-}
-
-function countArrival(state: ModelState, ticket: Ticket): number {
-  const lineOf = ({ places, line }: Ticket): string => `${places.at(-1)} ${line}`;
-  const isOccupied = ticketsIn(state).some((other) => lineOf(other) === lineOf(ticket));
-  const arrivals = 1 + (isOccupied ? (state.lineArrivals.get(lineOf(ticket)) ?? 0) : 0);
-  state.lineArrivals.set(lineOf(ticket), arrivals);
-  return arrivals;
 }
 
 export function leaveQueue(state: ModelState, invocation: ModelInvocation, hadTurn: boolean): void {

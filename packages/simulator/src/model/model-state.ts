@@ -104,8 +104,6 @@ export type ModelInvocation = {
   expiresAt?: number | undefined;
   /** The position in the arrival order. Set only while the invocation is in the queue of a limit rule. */
   readySince?: number | undefined;
-  /** The value of `ModelState.lineArrivals` when the invocation last joined a line. */
-  linePosition?: number;
   /** The bucket of the handler rule that applies. Set only while the invocation holds a concurrency slot or waits for one. */
   handlerBucket?: string | undefined;
   /** The bucket in which the invocation holds an in-flight slot. */
@@ -366,8 +364,6 @@ export class ModelState {
    * ticket.
    */
   readonly streaks = new Map<string, number>();
-  /** For each line of a limit queue, the number of invocations that have joined it since it was last empty. */
-  readonly lineArrivals = new Map<string, number>();
   /** The rate-limit debts, keyed by bucket. */
   readonly debts = new Map<string, ModelDebt>();
   turnsTaken = 0;

@@ -8,6 +8,7 @@ import { repartitionStores, type RepartitionTargetStore } from "@holdfast/storag
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "@holdfast/storage/internals";
 
 import { MemoryRows } from "../../../../engine/src/testing/memory-rows.ts";
+import { queuePositionsIn } from "../../../../engine/src/testing/queue-positions.ts";
 import { LOG_DIRECTORY, type EngineHost } from "../engine-host.ts";
 import type { World } from "../world.ts";
 import { layoutOf } from "./partition-network.ts";
@@ -25,7 +26,7 @@ export async function grow(world: World): Promise<boolean> {
   const sources = await Promise.all(
     old.map(async (host) => {
       const store = await MemoryStore.open({ memory: host.machine().storeMemory });
-      return { rows: storeRowReader(store), records: host.recordsAfter(store.appliedPosition()) };
+      return { rows: storeRowReader(store), records: [...host.recordsAfter(store.appliedPosition())] };
     }),
   );
   const targets = await Promise.all(tuning.aheadMs.map(() => newPartition(position)));
@@ -35,7 +36,8 @@ export async function grow(world: World): Promise<boolean> {
   });
   if (layout === undefined) return false;
   for (const host of old) host.retire();
-  world.emit({ kind: "grown", layout, position, rows: targets.map(({ copy }) => copy) });
+  const queuePositions = queuePositionsIn(sources, layoutOf(tuning));
+  world.emit({ kind: "grown", layout, position, rows: targets.map(({ copy }) => copy), queuePositions });
   world.createPartitions(layout, tuning);
   for (const [partition, { memory }] of targets.entries()) begin(world.host(partition), memory);
   return true;
