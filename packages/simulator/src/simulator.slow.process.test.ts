@@ -41,7 +41,12 @@ describe("the simulator", () => {
     assert.ok((checks.get("PAR-7") ?? 0) > 0);
   });
 
-  for (const seed of ["partitions-mutants-1", "growth-mutants-15", "growth-mypcus5f-13"])
+  for (const seed of [
+    "partitions-mutants-1",
+    "growth-mutants-15",
+    "growth-mypcus5f-13",
+    "remote-events-mypkdz7y-4",
+  ])
     it(`compares each partition with the reference model: ${seed}`, async () => {
       const { failure, checks } = await runTrapped(seed);
       assert.equal(failure, undefined, failure?.message);

@@ -151,9 +151,7 @@ function submitCall(
     earlier?.input === hashBytes(parameter) ? state.invocations.get(earlier.callee ?? "") : undefined;
   if (pendingStop(state, caller) !== "kill") stopUnstarted(state, existing(state, id, target));
   const known = joined ?? existing(state, id, target);
-  // With several partitions, the inbox limit does not apply to calls from handlers.
-  if (known === undefined && state.placement === undefined)
-    requireCapacity(state, target, (holder) => closesCycle(state, caller, holder));
+  if (known === undefined) requireCapacity(state, target, (holder) => closesCycle(state, caller, holder));
   const journal = [entryOf(input, 0, { cause: schemaStamp(state, target) })];
   consumeInherited(caller, earlier);
   if (command.type === MessageType.Call) state.newCall = { caller: caller.id, callee: id, isCleanup };

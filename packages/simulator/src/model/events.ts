@@ -170,11 +170,7 @@ function resolve(
   if (kind !== "plain" && key === "") throw new Refused("event-invalid");
   const flow = scope === undefined ? {} : { scope };
   const target = { service, handler, kind, key: kind === "plain" ? "" : key, ...flow };
-  requireCapacity(
-    state,
-    target,
-    (holder) => sender !== undefined && closesCycle(state, sender.invocation, holder),
-  );
+  requireCapacity(state, target, sender && ((holder) => closesCycle(state, sender.invocation, holder)));
   const origin = sender && inheritedOrigin(state, sender.invocation, sender.fingerprint ?? id);
   return [
     {

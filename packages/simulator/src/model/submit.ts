@@ -156,16 +156,17 @@ export function schedule(state: ModelState, invocation: ModelInvocation, startAt
 
 /**
  * Rejects a new call, even a delayed one, if the inbox is full. The limit does not apply to invocations that were already
- * accepted, to restarts, or to calls from the lock holder or from an invocation that the lock holder is waiting for.
+ * accepted, to restarts, or to calls from the lock holder or from an invocation that the lock holder is waiting for. With several
+ * partitions, it applies to no call or event from a handler. `isAwaitedBy` is defined if the sender is a handler.
  */
 export function requireCapacity(
   state: ModelState,
   target: Invoke["target"],
-  isAwaitedBy: (holder: ModelInvocation) => boolean = () => false,
+  isAwaitedBy?: (holder: ModelInvocation) => boolean,
 ): void {
-  if (target.kind !== "exclusive") return;
+  if (target.kind !== "exclusive" || (isAwaitedBy !== undefined && state.placement !== undefined)) return;
   const { holder, queue } = state.object(target);
   if (holder === undefined || queue.length < state.settings.inboxMax) return;
   const holding = state.invocations.get(holder);
-  if (holding === undefined || !isAwaitedBy(holding)) throw new Refused("overloaded");
+  if (holding === undefined || isAwaitedBy?.(holding) !== true) throw new Refused("overloaded");
 }
