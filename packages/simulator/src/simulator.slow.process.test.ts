@@ -53,6 +53,12 @@ describe("the simulator", () => {
       assert.ok((checks.get("MODEL-1") ?? 0) > 0);
     });
 
+  it("lets a backfill start an occurrence that another partition has rejected", async () => {
+    const { failure, checks } = await runTrapped("remote-schedules-mypkdz7y-25");
+    assert.equal(failure, undefined, failure?.message);
+    assert.ok((checks.get("SCH-4") ?? 0) > 0);
+  });
+
   it("shrinks a plan to the items that its failure needs", async () => {
     const plan = planOf("shrink");
     const [wanted] = plan.operations.filter(({ kind }) => kind === "submit");

@@ -43,13 +43,17 @@ export class ScheduleMonitor implements Monitor {
    * backfills never ask to rerun an occurrence.
    */
   readonly #runs = new Map<string, string>();
+  /** The runs that another partition has rejected, so that a backfill may start them. SCH-5 fails if one was created. */
+  readonly #rejected = new Set<string>();
 
   constructor(checker: Checker, durable: DurableState) {
     this.#checker = checker;
     this.#durable = durable;
   }
 
-  follow({ record: { body } }: AppliedRecord): void {
+  follow({ record: { body }, received }: AppliedRecord): void {
+    for (const message of received)
+      if (message.kind === "run-report" && "why" in message.report) this.#rejected.add(message.id);
     if (body.kind !== "change-schedule" && this.#schedules.size === 0) return;
     const { schedules, meta } = this.#durable.tables;
     for (const tick of body.kind === "schedules-due" ? body.ticks : []) {
@@ -74,7 +78,8 @@ export class ScheduleMonitor implements Monitor {
   #checkRuns({ name, running }: Readonly<ScheduleRow>): void {
     for (const { id, due, covers } of running) {
       if (covers === undefined) continue;
-      const first = this.#runs.get(`${name} ${due}`) ?? id;
+      const earlier = this.#runs.get(`${name} ${due}`);
+      const first = earlier === undefined || this.#rejected.has(earlier) ? id : earlier;
       this.#runs.set(`${name} ${due}`, first);
       this.#checker.holds("SCH-4", first === id, () => `${name} started ${first} and ${id} for ${due}`);
     }
