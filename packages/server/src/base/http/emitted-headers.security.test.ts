@@ -111,7 +111,8 @@ describe("caller-supplied data", () => {
         const received = await exchangeRaw(harness.server.port, request);
         const responses = parseResponses(received);
         assert.equal(responses.length, 1, received);
-        assert.doesNotMatch(responses[0]?.head ?? "", /evil/i);
+        // The pattern includes the hyphen, because a random invocation ID can contain the letters.
+        assert.doesNotMatch(responses[0]?.head ?? "", /x-evil/i);
       }
     }
   });
